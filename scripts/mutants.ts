@@ -1,26 +1,40 @@
+import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { parseArgs } from "node:util";
-import type { LogLevel } from "@stryker-mutator/api/core";
-import { Stryker } from "@stryker-mutator/core";
-import type { SampleOptions } from "./mutants/sample.ts";
-import { root } from "./run.ts";
+import { hunt, isFound } from "./mutants/hunt.ts";
+import { sampleMutants } from "./mutants/sample.ts";
 
 /**
  * `npm run mutants -- FOLDER`: would the tests notice? Makes a seeded sample of small changes to
- * `src/FOLDER`, each on its own, and runs that folder's tests and some seeds of its simulation
- * against it. Lists the changes that nothing found.
+ * `src/FOLDER`, runs that folder's tests and some seeds of its simulations against each, and lists
+ * those that nothing found. `--again` leaves out what the last run with that seed has found.
  */
-const simulations = {
-  raft: "raft 40",
-  gossip: "gossip 10",
-  cluster: "ring 4",
-  scheduler: "ring 8",
-  agent: "ring 8",
-  proxy: "ring 4",
-} as const;
-type Folder = keyof typeof simulations;
+const seedsByFolder = new Map<string, Readonly<Record<string, number>>>([
+  ["raft", { raft: 40, runner: 15 }],
+  ["gossip", { gossip: 10 }],
+  ["cluster", { ring: 4 }],
+  ["scheduler", { ring: 4 }],
+  ["agent", { ring: 4 }],
+  ["proxy", { ring: 2 }],
+]);
 
-const names = Object.keys(simulations) as readonly Folder[];
-const usage = `usage: npm run mutants -- ${names.join("|")} [--count 200] [--seed 1] [--file NAME]`;
+function refuse(why: string): never {
+  const folders = [...seedsByFolder.keys()].join("|");
+  const options = "[--count 200] [--seed 1] [--file NAME] [--again]";
+  console.error(`${why}\nusage: npm run mutants -- ${folders} ${options}`);
+  process.exit(2);
+}
+
+function wholeNumber(flag: string, text: string): number {
+  return /^[1-9]\d*$/.test(text)
+    ? Number(text)
+    : refuse(`${flag} takes a whole number from 1, not "${text}".`);
+}
+
+function inShort(code: string): string {
+  const line = code.replaceAll(/\s+/g, " ");
+  return line.length > 90 ? `${line.slice(0, 89)}…` : line;
+}
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -28,48 +42,43 @@ const { values, positionals } = parseArgs({
     count: { type: "string", default: "200" },
     seed: { type: "string", default: "1" },
     file: { type: "string", default: "*" },
+    again: { type: "boolean", default: false },
   },
 });
-const folder = names.find((each) => each === positionals[0]);
-if (folder === undefined || positionals.length > 1) {
-  console.error(usage);
-  process.exit(2);
-}
-const sample: SampleOptions = { count: Number(values.count), seed: Number(values.seed) };
+const folder = positionals.join(" ");
+const seeds = seedsByFolder.get(folder) ?? refuse(`"${folder}" is none of the folders.`);
+const [count, seed] = [wholeNumber("--count", values.count), wholeNumber("--seed", values.seed)];
+const pattern = `src/${folder}/${values.file.replace(/\.ts$/, "")}.ts`;
+const sample = await sampleMutants(pattern, { count, seed });
+if (sample.length === 0) refuse(`There is nothing to change in ${pattern}.`);
 
-process.env["SKEIN_MUTANTS_SEEDS"] = simulations[folder];
-const results = await new Stryker({
-  ...{ mutate: [`src/${folder}/${values.file}.ts`], sample },
-  // What these change is seen by the type checker, or is text for people.
-  mutator: { excludedMutations: ["StringLiteral", "ObjectLiteral"] },
-  plugins: ["@stryker-mutator/tap-runner", `${root}/scripts/mutants/sample.ts`],
-  checkers: ["sample"],
-  testRunner: "tap",
-  tap: {
-    testFiles: [`test/${folder}/*.test.ts`, "scripts/mutants/seeds.ts"],
-    nodeArgs: ["--require", "{{hookFile}}", "{{testFile}}"],
-    forceBail: true,
-  },
-  coverageAnalysis: "perTest",
-  ignorePatterns: ["/docs", "/dist", "/.tap", "/test/e2e"],
-  tempDirName: ".tap/mutants",
-  reporters: ["progress-append-only"],
-  allowConsoleColors: false,
-  logLevel: "warn" as LogLevel,
-  // It cannot know what the sample's own settings are for.
-  warnings: false,
-}).runMutationTest();
+// By way of `exit`, at which the running tests are ended.
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(1));
+process.env["SKEIN_MUTANTS_SEEDS"] = JSON.stringify(seeds);
+const memory = `.tap/mutants/${folder}-${seed}.json`;
+const found = new Set<string>(
+  values.again && existsSync(memory) ? JSON.parse(readFileSync(memory, "utf8")) : [],
+);
+const verdicts = await hunt(
+  sample.filter(({ id }) => !found.has(id)),
+  [...globSync(`test/${folder}/*.test.ts`), "scripts/mutants/seeds.ts"],
+  (text) => console.error(`${Math.round(process.uptime())} s: ${text} …`),
+);
+for (const [{ id }, verdict] of verdicts) if (isFound(verdict)) found.add(id);
+mkdirSync(dirname(memory), { recursive: true });
+writeFileSync(memory, JSON.stringify([...found]));
 
-const tried = results.filter(({ status }) => status !== "CompileError" && status !== "Ignored");
-const survivors = tried.filter(({ status }) => status === "Survived" || status === "NoCoverage");
-for (const { fileName, location, mutatorName, replacement, status } of survivors) {
-  const place = `${fileName.slice(root.length + 1)}:${location.start.line}:${location.start.column}`;
-  console.log(
-    `${place} ${mutatorName} -> ${replacement ?? ""}${status === "NoCoverage" ? " (no test comes here)" : ""}`,
-  );
+const survivors = sample
+  .filter(({ id }) => !found.has(id))
+  .sort((a, b) => a.file.localeCompare(b.file) || a.start - b.start);
+for (const mutant of survivors) {
+  const { file, line, original, replacement } = mutant;
+  const note = verdicts.get(mutant) === "unreached" ? "  (no test comes here)" : "";
+  console.log(`${file}:${line}  ${inShort(original)}  ->  ${inShort(replacement)}${note}`);
 }
-const found = tried.length - survivors.length;
-const share = ((100 * found) / Math.max(1, tried.length)).toFixed(0);
+const noticed = sample.length - survivors.length;
+const share = ((100 * noticed) / sample.length).toFixed(1);
+const hung = [...verdicts.values()].filter((verdict) => verdict === "hung").length;
 console.log(
-  `${folder}: ${found} of ${tried.length} changes found (${share} %), seed ${sample.seed}`,
+  `${folder}, seed ${seed}: ${noticed} of ${sample.length} found (${share} %), ${hung} by a time-out`,
 );

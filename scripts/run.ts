@@ -1,10 +1,13 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
 /** The top of the checkout. */
 export const root: string = dirname(dirname(fileURLToPath(import.meta.url)));
+
+/** For the environment of tests: most of a start goes into stripping types and compiling. */
+export const compileCache = { NODE_COMPILE_CACHE: join(root, ".tap", "compiled") };
 
 /** Runs a command with its output shown; resolves with its exit status (128 for a signal). */
 export async function run(

@@ -43,7 +43,7 @@ function jobsOf(files: readonly string[], timeoutSeconds: number): readonly Test
   return [
     ...whole.map((name) => ({
       name,
-      argv: ["scripts/test-together.ts", name],
+      argv: ["scripts/test-together.ts", ...filesBelow(name)],
       timeoutSeconds: 3 * timeoutSeconds,
     })),
     ...others.map((name) => ({ name, argv: [name], timeoutSeconds })),

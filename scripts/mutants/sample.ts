@@ -1,47 +1,63 @@
-import { type Checker, type CheckResult, CheckStatus } from "@stryker-mutator/api/check";
-import type { Mutant, StrykerOptions } from "@stryker-mutator/api/core";
-import { commonTokens, declareClassPlugin, PluginKind, tokens } from "@stryker-mutator/api/plugin";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { hash } from "node:crypto";
+import { globSync, readFileSync } from "node:fs";
+import { Instrumenter } from "@stryker-mutator/instrumenter";
 
-/** What `scripts/mutants.ts` asks for, under its own key of the options. */
-export type SampleOptions = { readonly count: number; readonly seed: number };
+/** A small mistake: the characters of a file from `start` to `end`, and what stands there instead. */
+export type Mutant = {
+  /** Follows from the seed and the text of its line: changes elsewhere leave a sample as it is. */
+  readonly id: string;
+  readonly file: string;
+  readonly line: number;
+  readonly start: number;
+  readonly end: number;
+  readonly original: string;
+  readonly replacement: string;
+};
 
-/**
- * Lets a seeded sample of all mutants through. Stryker has no option for that, but asks its
- * checkers about every mutant; those that are left out count for nothing.
- */
-class SampleChecker implements Checker {
-  static readonly inject = tokens(commonTokens.options);
-  readonly #options: SampleOptions;
-  readonly #chosen = new Set<string>();
+/** What these change is seen by the type checker, or is text for people. */
+const excludedMutations = ["StringLiteral", "ObjectLiteral"];
+/** What these put in may bind less tightly than what was there. */
+const loose = new Set(["LogicalOperator", "BooleanLiteral", "MethodExpression"]);
 
-  constructor(options: StrykerOptions) {
-    this.#options = options["sample"] as SampleOptions;
-  }
+type Logger = ConstructorParameters<typeof Instrumenter>[0];
+const silent = new Proxy({} as Logger, { get: () => () => false });
 
-  async init(): Promise<void> {}
-
-  /** Is given all mutants at once. */
-  async group(mutants: Mutant[]): Promise<string[][]> {
-    const { count, seed } = this.#options;
-    const random = seededRandom(seed);
-    const ids = mutants.map(({ id }) => id);
-    while (this.#chosen.size < count && ids.length > 0) {
-      for (const id of ids.splice(randomBelow(random, ids.length), 1)) this.#chosen.add(id);
-    }
-    return [mutants.map(({ id }) => id)];
-  }
-
-  async check(mutants: Mutant[]): Promise<Record<string, CheckResult>> {
-    return Object.fromEntries(
-      mutants.map(({ id }) => [
-        id,
-        this.#chosen.has(id)
-          ? { status: CheckStatus.Passed }
-          : { status: CheckStatus.CompileError, reason: "not in the sample" },
-      ]),
-    );
-  }
+/** `count` of all the mistakes that Stryker knows to make in the files of `pattern`. */
+export async function sampleMutants(
+  pattern: string,
+  { count, seed }: { readonly count: number; readonly seed: number },
+): Promise<readonly Mutant[]> {
+  const all = await Promise.all(globSync(pattern).map((file) => mutantsOf(file, seed)));
+  return all
+    .flat()
+    .sort((a, b) => a.id.localeCompare(b.id))
+    .slice(0, count);
 }
 
-export const strykerPlugins = [declareClassPlugin(PluginKind.Checker, "sample", SampleChecker)];
+async function mutantsOf(file: string, seed: number): Promise<readonly Mutant[]> {
+  const content = readFileSync(file, "utf8");
+  const { mutants } = await new Instrumenter(silent).instrument(
+    [{ name: file, content, mutate: true }],
+    { plugins: null, ignorers: [], excludedMutations },
+  );
+  const lines = content.split("\n");
+  const offsetOf = ({ line, column }: { readonly line: number; readonly column: number }): number =>
+    lines.slice(0, line).reduce((sum, text) => sum + text.length + 1, column);
+  const alike = new Map<string, number>();
+  return mutants
+    .filter(({ status }) => status !== "Ignored")
+    .map(({ location, mutatorName, replacement }) => {
+      const [start, end] = [offsetOf(location.start), offsetOf(location.end)];
+      const key = [seed, file, lines[location.start.line], replacement].join("\n");
+      alike.set(key, (alike.get(key) ?? 0) + 1);
+      return {
+        id: hash("sha256", `${key}\n${alike.get(key)}`),
+        file,
+        line: location.start.line + 1,
+        start,
+        end,
+        original: content.slice(start, end),
+        replacement: loose.has(mutatorName) ? `(${replacement})` : replacement,
+      };
+    });
+}

@@ -1,10 +1,13 @@
+import t from "tap";
 import { named, simulations } from "../../sim/simulations.ts";
 
 /**
- * Some seeds of one simulation as a test of its own, in this thread: Stryker follows no worker.
- * Which and how many stands in `SKEIN_MUTANTS_SEEDS`, as in `raft 40`.
+ * Some seeds of simulations as a test, in this thread: no mutant is planted in workers. Which and
+ * how many stands in `SKEIN_MUTANTS_SEEDS`, as in `{"raft":40}`.
  */
-const [name = "", count = ""] = (process.env["SKEIN_MUTANTS_SEEDS"] ?? "").split(" ");
-const simulation = named(simulations, name);
-for (let seed = 1; seed <= Number(count); seed += 1) await simulation.run({ seed });
-console.log(`TAP version 14\nok 1 - ${count} seeds of ${name}\n1..1`);
+const counts: Record<string, number> = JSON.parse(process.env["SKEIN_MUTANTS_SEEDS"] ?? "{}");
+for (const [name, count] of Object.entries(counts)) {
+  void t.test(`${count} seeds of ${name}`, async () => {
+    for (let seed = 1; seed <= count; seed += 1) await named(simulations, name).run({ seed });
+  });
+}

@@ -1,0 +1,41 @@
+import { globSync, mkdtempDisposableSync, readFileSync } from "node:fs";
+import type { Profiler } from "node:inspector";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Mutant } from "./sample.ts";
+import { runTrial } from "./trial.ts";
+
+/** A test file, how long it takes without a mutant, and the mutants whose places it comes to. */
+export type Reach = {
+  readonly file: string;
+  readonly tookMs: number;
+  readonly mutants: ReadonlySet<Mutant>;
+};
+
+const limitMs = 300_000;
+
+/**
+ * Goes by V8's own counts: Node puts spaces where it strips types, so offsets are the source's.
+ * @throws when the file fails as it is: it would seem to find every mutant.
+ */
+export async function measureReach(file: string, mutants: readonly Mutant[]): Promise<Reach> {
+  using directory = mkdtempDisposableSync(join(tmpdir(), "skein-reach-"));
+  const from = performance.now();
+  const outcome = await runTrial([file], { env: { NODE_V8_COVERAGE: directory.path }, limitMs });
+  const tookMs = performance.now() - from;
+  if (outcome !== "passed") throw new Error(`${file} ${outcome} without any mutant; mend it first`);
+  const scripts = globSync(join(directory.path, "*.json")).flatMap(
+    (report): Profiler.ScriptCoverage[] => JSON.parse(readFileSync(report, "utf8")).result,
+  );
+  const reached = mutants.filter((mutant) => scripts.some((script) => comesTo(script, mutant)));
+  return { file, tookMs, mutants: new Set(reached) };
+}
+
+function comesTo({ url, functions }: Profiler.ScriptCoverage, mutant: Mutant): boolean {
+  if (!url.endsWith(`/${mutant.file}`)) return false;
+  const [innermost] = functions
+    .flatMap(({ ranges }) => ranges)
+    .filter(({ startOffset, endOffset }) => startOffset <= mutant.start && mutant.end <= endOffset)
+    .sort((a, b) => a.endOffset - a.startOffset - (b.endOffset - b.startOffset));
+  return innermost === undefined || innermost.count > 0;
+}

@@ -1,0 +1,40 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+
+export type Outcome = "passed" | "failed" | "hung";
+
+/** Runs test files in one process, up to the first failure. */
+export async function runTrial(
+  files: readonly string[],
+  { env, limitMs }: { readonly env: Readonly<Record<string, string>>; readonly limitMs: number },
+): Promise<Outcome> {
+  const flags = ["--max-old-space-size=1024", "--import=./scripts/mutants/plant.ts"];
+  const child = spawn(process.execPath, [...flags, "scripts/test-together.ts", ...files], {
+    stdio: ["ignore", "pipe", "ignore"],
+    env: { ...process.env, ...env, TAP_TIMEOUT: "0", TAP_DIAG: "0" },
+    // A group of its own: tests that are cut short do not end what they have started.
+    detached: true,
+  });
+  const endGroup = (): void => {
+    try {
+      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
+    } catch {
+      // All of it has ended by itself.
+    }
+  };
+  process.once("exit", endGroup);
+  const { promise, resolve } = Promise.withResolvers<Outcome>();
+  const timer = setTimeout(resolve, limitMs, "hung");
+  createInterface({ input: child.stdout }).on("line", (line) => {
+    if (/^\s*not ok /.test(line)) resolve("failed");
+  });
+  const ended = once(child, "exit").then(([code]): Outcome => (code === 0 ? "passed" : "failed"));
+  try {
+    return await Promise.race([promise, ended]);
+  } finally {
+    clearTimeout(timer);
+    process.off("exit", endGroup);
+    endGroup();
+  }
+}
