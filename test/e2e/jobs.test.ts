@@ -119,7 +119,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.notMatch(stdout, /should be/);
     const triggered = await node.skein("cron", "trigger", "batch");
     t.equal(triggered.status, 2);
-    t.match(triggered.stderr, /kinds\/batch has no schedule.*skein job run batch/);
+    t.match(triggered.stderr, /kinds\/batch has no schedule.*skein job run kinds\/batch/);
   });
 
   await t.test("[D7] a schedule is triggered by hand, suspended and resumed", async (t) => {
