@@ -71,6 +71,7 @@ t.test("a container that looks different in the list is inspected again", async 
   const cache = hearing();
   inspect(cache, "a");
   t.equal(cache.find(summaryOf("a", "exited")), undefined);
+  t.equal(cache.find({ ...summaryOf("a"), Names: ["/renamed"] }), undefined);
 });
 
 t.test("what the list tells of a container that has not started is all of it", async (t) => {

@@ -228,7 +228,7 @@ t.test("the Docker runtime", { skip, timeout: 60_000 }, async (t) => {
       StopSignal: "SIGINT",
       StopTimeout: 2,
     });
-    matchWhole(t, inspected.Config.Env, ["A=1", "b.c=x=y"]);
+    t.strictSame(inspected.Config.Env, ["A=1", "b.c=x=y", "PATH=/bin"]);
     t.match(inspected.Config.Labels, { "com.example": "yes", "skein.task": request.taskId });
     matchWhole(t, inspected.HostConfig, {
       Init: true,

@@ -40,6 +40,8 @@ export type InspectedContainer = {
   readonly container: Container;
   /** As the engine knows it. */
   readonly name: string;
+  /** Somebody removes it, or has tried to. */
+  readonly isDoomed: boolean;
   readonly stopSignal: string | undefined;
   readonly tty: boolean;
   readonly mounts: readonly ContainerMount[];
@@ -76,7 +78,8 @@ export function containerOfInspection(inspected: unknown): InspectedContainer | 
     ...(holdsVolumes && { holdsVolumes }),
   };
   const { StopSignal: stopSignal, Tty: tty } = inspection.Config;
-  return { container, name, stopSignal, tty, mounts };
+  const isDoomed = ["removing", "dead"].includes(inspection.State.Status);
+  return { container, name, isDoomed, stopSignal, tty, mounts };
 }
 
 /** Engines name a volume by 64 digits when nobody else does. */

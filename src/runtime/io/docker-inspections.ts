@@ -75,9 +75,9 @@ export class InspectionCache {
   }
 }
 
-function fingerprintOf({ State, Status, Ports, NetworkSettings }: ContainerInfo): string {
+function fingerprintOf({ Names, State, Status, Ports, NetworkSettings }: ContainerInfo): string {
   const addresses = Object.values(NetworkSettings?.Networks ?? {}).map((each) => each.IPAddress);
   // Of `Up 5 minutes (healthy)` only what does not change by itself.
   const health = /\(.*\)/.exec(Status ?? "")?.[0];
-  return JSON.stringify([State, health, addresses, Ports]);
+  return JSON.stringify([Names, State, health, addresses, Ports]);
 }

@@ -60,7 +60,8 @@ export class DockerStarts {
   async #startAgain(request: ContainerRequest, { signal }: Signal): Promise<string | undefined> {
     if (request.again === undefined || request.template.startsAttached !== undefined) return;
     const ended = await this.#containers.inspect(request.again, { signal });
-    if (ended === undefined) return;
+    // A new name is written among the files that the engine deletes, and the removal fails of it.
+    if (ended === undefined || ended.isDoomed) return;
     const { id, state } = ended.container;
     const what = `The container ${request.name} cannot be started again`;
     const container = this.#engine.docker.getContainer(id);
