@@ -11,7 +11,7 @@ export type { CreatedToken, RecoveryView, StatusView, TokenView } from "./cluste
 export type { Handlers, RouteName } from "./contract.ts";
 export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
 export type { IntentView } from "./intent-views.ts";
-export type { KeptVolume, NamespaceView } from "./namespace-views.ts";
+export type { KeptVolume, NamespaceView, Removed } from "./namespace-views.ts";
 export type {
   DoctorLink,
   DoctorNode,

@@ -5,6 +5,7 @@ import {
   nodeName,
   type Quota,
   servicesIn,
+  statusOf,
   tasksOf,
   usageOf,
 } from "../cluster/index.ts";
@@ -35,7 +36,8 @@ export function namespaceHandlers(
 ): Pick<Handlers, Names> {
   async function remove(command: Command, keys: readonly ServiceKey[], request: Asked) {
     const volumes = volumesOf(facts().state, keys);
-    return { index: await change(command, request), removed: [...keys], volumes };
+    const unnamedVolumesOn = nodesWithUnnamedVolumes(facts(), keys);
+    return { index: await change(command, request), removed: [...keys], volumes, unnamedVolumesOn };
   }
 
   return {
@@ -108,4 +110,16 @@ function volumesOf(state: ClusterState, keys: readonly ServiceKey[]): KeptVolume
   return [...nodes]
     .sort(([a], [b]) => compareText(a, b))
     .map(([volume, names]) => ({ volume, nodes: [...names].sort(compareText) }));
+}
+
+function nodesWithUnnamedVolumes(
+  { state, observations }: Facts,
+  keys: readonly ServiceKey[],
+): string[] {
+  const names = keys
+    .flatMap((key) => tasksOf(state, key))
+    // Those of a job go with it.
+    .filter((task) => task.run === undefined && statusOf(observations, task)?.holdsVolumes === true)
+    .map(({ nodeId }) => nodeName(state, nodeId));
+  return [...new Set(names)].sort(compareText);
 }

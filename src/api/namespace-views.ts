@@ -18,7 +18,10 @@ export const removedSchema = z.object({
   index: z.number(),
   removed: z.array(z.string()),
   volumes: z.array(keptVolumeSchema).default([]),
+  /** Nodes on which volumes stay that nobody named. */
+  unnamedVolumesOn: z.array(z.string()).default([]),
 });
 
 export type NamespaceView = z.infer<typeof namespaceViewSchema>;
 export type KeptVolume = z.infer<typeof keptVolumeSchema>;
+export type Removed = z.infer<typeof removedSchema>;

@@ -7,7 +7,9 @@ t.test("a name that no service has keeps a command from changing any", async (t)
   const asked: string[] = [];
   const call = async (route: string) => {
     asked.push(route);
-    return route === "listServices" ? [serviceView()] : { removed: [], volumes: [], changes: [] };
+    return route === "listServices"
+      ? [serviceView()]
+      : { removed: [], volumes: [], unnamedVolumesOn: [], changes: [] };
   };
   const session = quietSession({ call } as unknown as Session["client"]);
   const names = ["web", "nope"];

@@ -23,7 +23,7 @@ async function removedBy(names: readonly string[]): Promise<readonly string[]> {
     if (route === "listTasks") return [];
     const removed = body?.services.map(({ name }) => name) ?? [];
     groups.push(removed.join(" "));
-    return { removed: removed.map((name) => `shop/${name}`), volumes: [] };
+    return { removed: removed.map((name) => `shop/${name}`), volumes: [], unnamedVolumesOn: [] };
   };
   const client = { call } as unknown as Session["client"];
   await down(quietSession(client, { workingDirectory: directory }), {});

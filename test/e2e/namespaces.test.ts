@@ -5,7 +5,7 @@ import { request } from "../../scripts/demo/cluster.ts";
 import type { ServiceView, TaskView } from "../../src/api/index.ts";
 import { docker, testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
-import { OneNode, shell, whyNoNode } from "./one-node.ts";
+import { brief, OneNode, shell, whyNoNode } from "./one-node.ts";
 
 /** Namespaces, their removal and priorities as a person uses them, on the real engine. */
 
@@ -24,7 +24,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
     const path = join(directory, `${name}.yaml`);
     const each = Object.entries(services).map(([key, service]) => [
       key,
-      { image: testImage, stop_grace_period: "1s", ...waits, ...service },
+      { image: testImage, ...brief, ...waits, ...service },
     ]);
     writeFileSync(path, JSON.stringify({ ...top, services: Object.fromEntries(each) }));
     return path;
@@ -86,7 +86,9 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
       t.equal(removed.status, 0, removed.stderr);
       t.equal(await docker("ps", "-aq", ...own), "");
       const left = (await docker("volume", "ls", "-q")).split("\n").filter((id) => mounts.has(id));
-      t.strictSame(left, [`kinds3_${volume}`], "only what has a name is kept");
+      t.teardown(() => docker("volume", "rm", "-f", ...left));
+      t.strictSame(new Set(left), mounts, "no data is lost");
+      t.match(removed.stderr, "volumes without a name stay on n1");
       t.match(removed.stdout, `kept the data of volume kinds3_${volume} on n1`);
       await t.rejects(request({ host: address, port }), { code: "ECONNREFUSED" });
       await t.rejects(request(byName), /status 404/);

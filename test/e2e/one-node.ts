@@ -9,6 +9,9 @@ export async function whyNoNode(): Promise<string | false> {
   return (await whyNoDocker()) ?? false;
 }
 
+/** For services whose start and stop are not what is tested. */
+export const brief = { stop_grace_period: "1s", deploy: { update_config: { monitor: "1s" } } };
+
 /** A daemon on loopback with the real container engine, to be used by its command line. */
 export class OneNode implements AsyncDisposable {
   readonly node: DemoNode;

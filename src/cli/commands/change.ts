@@ -94,13 +94,13 @@ export async function remove(
 ): Promise<void> {
   const found = await Promise.all(names.map((name) => findService(session, name)));
   await eachEvenIfQueued(found, async ({ namespace, name }) => {
-    const { removed, volumes } = await session.client.call("removeService", {
+    const done = await session.client.call("removeService", {
       params: { namespace, name },
       query: queueQuery(flags),
       signal: session.signal,
     });
     await waitUntilGone(session, { namespace, service: name });
-    showRemoved(session, removed, volumes);
+    showRemoved(session, [done]);
   });
 }
 

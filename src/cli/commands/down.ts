@@ -1,4 +1,4 @@
-import type { KeptVolume } from "../../api/index.ts";
+import type { Removed } from "../../api/index.ts";
 import type { Manifest, ServiceSpec } from "../../spec/index.ts";
 import { CliError } from "../cli-error.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
@@ -26,8 +26,7 @@ export async function down(
   const { quorum } = await session.client.call("status", { signal: session.signal });
   // Without a quorum nothing can be awaited: the whole file is one change, kept for later.
   const groups = quorum.hasQuorum ? dependentsFirst(services) : [services];
-  const removed: string[] = [];
-  const volumes: KeptVolume[] = [];
+  const answers: Removed[] = [];
   for (const group of groups) {
     const services = group.map(({ namespace, name }) => ({ namespace, name }));
     const done = await session.client.call("removeServices", {
@@ -35,14 +34,13 @@ export async function down(
       body: { services },
       signal: session.signal,
     });
-    removed.push(...done.removed);
-    volumes.push(...done.volumes);
+    answers.push(done);
     for (const { namespace, name } of services) {
       if (!done.removed.includes(`${namespace}/${name}`)) continue;
       await waitUntilGone(session, { namespace, service: name });
     }
   }
-  showRemoved(session, removed.sort(), volumes);
+  showRemoved(session, answers);
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { KeptVolume, NamespaceView } from "../../api/index.ts";
+import type { NamespaceView, Removed } from "../../api/index.ts";
 import { readBytes, readCpuMillis } from "../../spec/values.ts";
 import { CliError } from "../cli-error.ts";
 import { type Session, show } from "../session.ts";
@@ -105,21 +105,25 @@ export async function removeNamespace(
   namespace: string,
   flags: QueueFlags,
 ): Promise<void> {
-  const { removed, volumes } = await session.client.call("removeNamespace", {
+  const done = await session.client.call("removeNamespace", {
     params: { namespace },
     query: queueQuery(flags),
     signal: session.signal,
   });
   await waitUntilGone(session, { namespace });
-  showRemoved(session, removed, volumes);
+  showRemoved(session, [done]);
 }
 
 /** What is gone, and what data was left where it is. */
-export function showRemoved(
-  session: Session,
-  removed: readonly string[],
-  volumes: readonly KeptVolume[],
-): void {
+export function showRemoved(session: Session, answers: readonly Removed[]): void {
+  const removed = answers.flatMap((each) => each.removed).sort();
+  const volumes = answers.flatMap((each) => each.volumes);
+  const unnamedOn = new Set(answers.flatMap((each) => each.unnamedVolumesOn));
+  if (unnamedOn.size > 0) {
+    session.note(
+      `volumes without a name stay on ${[...unnamedOn].join(", ")}. See there: docker volume ls --filter label=skein.service\n`,
+    );
+  }
   if (session.output === "json") {
     session.print(`${JSON.stringify({ removed, volumes })}\n`);
     return;
