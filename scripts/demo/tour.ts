@@ -64,7 +64,7 @@ services:
 }
 
 async function runningTasks(): Promise<readonly TaskView[]> {
-  const tasks = await second.json<TaskView[]>("ps", "web");
+  const tasks = (await second.get<TaskView[]>("/v1/tasks")) ?? [];
   return tasks.filter(
     ({ desired, status, health }) =>
       desired === "running" && status === "running" && (health === "healthy" || health === "none"),
@@ -121,10 +121,11 @@ async function killOneReplica(): Promise<void> {
   if (victim?.containerId == null) throw new Error("no replica to kill");
   if (runtime === "docker") await capture("docker", ["rm", "-f", victim.containerId]);
   else await killOneProcess(`${directory}/hello-1/app.cjs`);
-  const old = new Set(before.map((task) => task.containerId));
-  await until("the killed replica replaced", async () => {
+  const startOf = ({ containerId, restarts }: TaskView): string => `${containerId} ${restarts}`;
+  const old = new Set(before.map(startOf));
+  await until("the killed replica runs again", async () => {
     const now = await runningTasks();
-    return now.length === 5 && now.some((task) => !old.has(task.containerId));
+    return now.length === 5 && now.some((task) => !old.has(startOf(task)));
   });
 }
 
