@@ -1,6 +1,6 @@
 import { createWriteStream, existsSync, globSync, mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "./run.ts";
+import { compileCache, root } from "./run.ts";
 import { TapLines } from "./tap-lines.ts";
 import { type FileTime, runJobs, type TestJob } from "./test-jobs.ts";
 import { ensureTestTools } from "./test-tools.ts";
@@ -29,6 +29,11 @@ const together = [
 /** They hold the product to what it may use and to short times: nothing may run beside them. */
 const timed = ["hostile", "idle", "main-job"].map((name) => `test/e2e/${name}.test.ts`);
 
+/** They take more than a minute and begin first, so that none is left alone at the end. */
+const lengthy = ["demo", "jobs", "nodes", "trust", "updates"].map(
+  (name) => `test/e2e/${name}.test.ts`,
+);
+
 const slowestShown = 10;
 
 function filesBelow(path: string): readonly string[] {
@@ -53,13 +58,13 @@ function jobsOf(files: readonly string[], timeoutSeconds: number): readonly Test
 const files = (asked.length === 0 ? ["test"] : asked).flatMap(filesBelow);
 const isEndToEnd = (file: string): boolean => /^test\/(e2e|released)\//.test(file);
 const unit = files.filter((file) => !isEndToEnd(file));
-/** The longest first, as far as its text tells, so that none is left alone at the end. */
 const others = files
   .filter((file) => isEndToEnd(file) && !timed.includes(file))
-  .sort((a, b) => statSync(join(root, b)).size - statSync(join(root, a)).size);
+  .sort((a, b) => Number(lengthy.includes(b)) - Number(lengthy.includes(a)));
 const rounds = [
   { name: "unit", jobs: jobsOf(unit, 300), atOnce: 2 },
-  { name: "e2e", jobs: jobsOf(others, 600), atOnce: 2 },
+  // They wait for half of their time.
+  { name: "e2e", jobs: jobsOf(others, 600), atOnce: 3 },
   {
     name: "e2e-timed",
     jobs: jobsOf(
@@ -93,7 +98,7 @@ for (const { name, jobs, atOnce } of rounds) {
   const lines = new TapLines((line) => console.log(line));
   const result = await runJobs(jobs, {
     atOnce,
-    env: isLong ? { SKEIN_LONG: "1" } : {},
+    env: { ...compileCache, ...(isLong && { SKEIN_LONG: "1" }) },
     signal: stopping.signal,
     onLine: (line) => {
       report.write(`${line}\n`);

@@ -57,7 +57,7 @@ services:
     const token = (await watch.skein(1, "token", "create")).stdout.trim();
     for (const number of [2, 3]) start(number, "--join", "10.98.0.1:7946", "--token", token);
     await watch.until("all are ready", 60_000, async () => {
-      return (await watch.seesAllReady(1)) && (await watch.seesAllReady(3));
+      return (await Promise.all(numbers.map((from) => watch.seesAllReady(from)))).every(Boolean);
     });
     await watch.until("m2 knows it", 30_000, async () => {
       return (await inspect(2, "m3"))?.isDialOutOnly === true;

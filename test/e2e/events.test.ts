@@ -96,7 +96,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     const pauses = before
       .filter(({ reason }) => reason === "Restarted")
       .map(({ message }) => /exit code 3\)\. Restart \d+, (.*)\.$/.exec(message)?.[1]);
-    matchWhole(t, pauses, ["at once", /^in [\d.]+ s$/, /^in [\d.]+ s$/]);
+    matchWhole(t, pauses, ["at once", ...Array.from({ length: 4 }, () => /^in [\d.]+ s$/)]);
     t.ok(before.every(({ node }) => node === givenUpBy || node === null));
     matchWhole(
       t,

@@ -5,7 +5,7 @@ import t from "tap";
 import type { TaskView } from "../../src/api/index.ts";
 import { docker, startRegistry, testImage, whyNoRegistry } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
-import { OneNode, shell, whyNoNode } from "./one-node.ts";
+import { brief, OneNode, shell, whyNoNode } from "./one-node.ts";
 
 /** What a person does on any day, on one machine with the real engine. */
 
@@ -15,7 +15,7 @@ const address = "127.0.78.1";
 /** A web server that answers with its variable. */
 const web = (message: string) => ({
   image: testImage,
-  stop_grace_period: "1s",
+  ...brief,
   environment: { MESSAGE: message },
   ...shell('mkdir -p /www && echo "$MESSAGE" >/www/index.html && exec httpd -f -p 8080 -h /www'),
   "x-healthcheck": { http: ":8080/", interval: "1s", timeout: "1s" },

@@ -22,7 +22,7 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     (_, number) =>
       new DemoNode({
         name: `n${number + 1}`,
-        address: `127.0.91.${number + 1}`,
+        address: `127.0.90.${number + 1}`,
         directory,
         runtime: "process",
         // Not "local": so many processes on two cores stall for longer than its timeouts.

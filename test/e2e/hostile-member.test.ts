@@ -18,6 +18,7 @@ import { joinCluster } from "../../src/network/io/join.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/network/io/libp2p-network.ts";
 import { nodeSigner } from "../../src/network/io/node-signer.ts";
 import { shortDirectory } from "./directory.ts";
+import { isLong } from "./long.ts";
 
 /** A member with a certificate that lies about another member, to a real daemon. */
 
@@ -174,7 +175,9 @@ t.test("a member that lies about another", { timeout: 390_000 }, async (t) => {
     t.strictSame(after, held, "nor is it handed on to others");
   });
 
-  await t.test("nor what the victim said two minutes ago, said again", async (t) => {
+  // In virtual time it is shown in every run: test/gossip/replay.test.ts.
+  const skip = isLong ? false : "waits for two minutes: see --long";
+  await t.test("nor what the victim said two minutes ago, said again", { skip }, async (t) => {
     const [first] = heard;
     if (first?.type !== "signed") throw new Error("the liar has kept the victim's message");
     const seen = new Promise<void>((resolve) => {

@@ -122,7 +122,8 @@ services:
     async (t) => {
       const spread = (name: string, replicas: number, more: object = {}) => {
         const file = join(directory, `${name}.yaml`);
-        const service = { image: "skein-test/web:1", deploy: { replicas, ...more } };
+        const deploy = { replicas, update_config: { monitor: "1s" }, ...more };
+        const service = { image: "skein-test/web:1", deploy };
         writeFileSync(file, JSON.stringify({ name: "spread", services: { [name]: service } }));
         return machines.skein(1, "up", "-f", file);
       };
@@ -168,10 +169,12 @@ services:
       `[B2] 4. docker ${how.join(" ")} of a container: replaced within 5 s`,
       async (t) => {
         const [victim = ""] = watch.containers().get(2) ?? [];
-        machines.docker(2, ...how, victim);
+        const startOf = () => machines.docker(2, "inspect", "-f", "{{.State.StartedAt}}", victim);
+        const startedAt = startOf().stdout;
+        t.equal(machines.docker(2, ...how, victim).status, 0);
         const took = await watch.until("replaced", 15_000, () => {
-          const now = watch.allContainers();
-          return now.length === 3 && !now.includes(victim);
+          // It is started again where it is still there.
+          return startOf().stdout !== startedAt && watch.allContainers().length === 3;
         });
         t.ok(took < allowedMs(5_000));
         await watch.until("and served", 10_000, async () => {
