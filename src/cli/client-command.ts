@@ -1,0 +1,67 @@
+import { type Command, Option } from "commander";
+import { codeOf } from "../kernel/index.ts";
+import { CliError } from "./cli-error.ts";
+import { makeSession, type Shared } from "./process-session.ts";
+import type { Session } from "./session.ts";
+
+type Action = (
+  session: Session,
+  args: readonly unknown[],
+  // commander hands options over without types; each command states what it takes.
+  // biome-ignore lint/suspicious/noExplicitAny: see above
+  options: any,
+) => Promise<void>;
+
+/** A command that talks to a daemon, with the flags that all of those have. */
+export function client(command: Command, action: Action): void {
+  addOptions(command, clientOptions);
+  shared(command, async (args, own: Shared) => {
+    const options = { ...givenBefore(command), ...own };
+    const interrupted = new AbortController();
+    const interrupt = () => interrupted.abort(new CliError("interrupted", "Interrupted."));
+    process.once("SIGINT", interrupt);
+    try {
+      const { connect } = await import("./connection.ts");
+      const session = makeSession(options, () => connect(options, process.env), interrupted.signal);
+      await action(session, args, options);
+    } catch (error) {
+      // Whatever broke because of it: the person asked for it. Some commands say what goes on.
+      const isSaid = codeOf(error) === "interrupted";
+      throw interrupted.signal.aborted && !isSaid ? interrupted.signal.reason : error;
+    } finally {
+      process.removeListener("SIGINT", interrupt);
+    }
+  });
+}
+
+// Made once for all commands, as every start makes all of these.
+export const outputOptions = [
+  new Option("-o, --output <FORM>", "table (unless said otherwise) or json"),
+  new Option("--json", "the same as -o json: one document, or with -f one a line"),
+];
+
+export const clientOptions = [
+  ...outputOptions,
+  new Option("--host <ADDR>", "a node to ask (HOST[:PORT], with a token) or a socket path"),
+  new Option("--token-file <FILE>", "a file that holds the token for --host; or SKEIN_TOKEN"),
+  new Option("-n, --namespace <NAME>", "the namespace; the Compose project's name"),
+];
+
+export function addOptions(command: Command, options: readonly Option[]): void {
+  for (const option of options) command.addOption(option);
+}
+
+/** The options that stand before the command's own name. */
+export function givenBefore({ parent }: Command): Partial<Shared> {
+  return parent === null ? {} : { ...givenBefore(parent), ...parent.opts<Partial<Shared>>() };
+}
+
+export function shared<Options>(
+  command: Command,
+  action: (args: readonly unknown[], options: Options) => Promise<unknown>,
+): void {
+  command.exitOverride().action(async (...all: unknown[]) => {
+    const args = all.slice(0, -2);
+    await action(args, all.at(-2) as Options);
+  });
+}

@@ -1,0 +1,27 @@
+import type { Command } from "commander";
+
+export const noQueue = [
+  "--no-queue",
+  "fail where there is no quorum, instead of waiting for one",
+] as const;
+
+/** The flags of all commands that read manifests. */
+export function files(command: Command): Command {
+  return command
+    .option("-f, --file <FILE>", "the Compose file; may be given several times", collect)
+    .option("--env-file <FILE>", "variables for it, instead of those in .env", collect)
+    .option("--profile <NAME>", "run also the services of this profile; * for all", collect)
+    .option("--allow-ignored", "list what has no effect yet instead of refusing it");
+}
+
+export function collect(value: string, before: readonly string[] | undefined): readonly string[] {
+  return [...(before ?? []), value];
+}
+
+export function text(value: unknown): string | undefined {
+  return typeof value === "string" ? value : undefined;
+}
+
+export function texts(value: unknown): readonly string[] {
+  return Array.isArray(value) ? value : [];
+}

@@ -1,0 +1,91 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+import { files, noQueue, texts } from "./arguments.ts";
+
+const load = {
+  change: () => import("../commands/change.ts"),
+  down: () => import("../commands/down.ts"),
+  queue: () => import("../commands/queue.ts"),
+  up: () => import("../commands/up.ts"),
+};
+
+export function addChanging(program: Command): void {
+  client(
+    files(program.command("up").description("run what a Compose file describes"))
+      .option("-d, --detach", "return when it is accepted")
+      .option("--dry-run", "only show what would change")
+      .option(...noQueue),
+    async (session, _, options) => (await load.up()).up(session, options),
+  );
+  client(
+    files(
+      program
+        .command("down")
+        .description("remove the services of the Compose file; with -n alone, a whole namespace"),
+    ).option(...noQueue),
+    async (session, _, options) => (await load.down()).down(session, options),
+  );
+  client(
+    program
+      .command("scale")
+      .description("change the number of replicas")
+      .argument("<SERVICE=N...>")
+      .option("-d, --detach", "return when it is accepted")
+      .option(...noQueue),
+    async (session, [pairs], options) =>
+      (await load.change()).scale(session, texts(pairs), options),
+  );
+  addSteering(program);
+  client(
+    program
+      .command("rm")
+      .description("remove services")
+      .argument("<SERVICE...>")
+      .option(...noQueue),
+    async (session, [names], options) =>
+      (await load.change()).remove(session, texts(names), options),
+  );
+}
+
+/** What changes nothing of a service's description. */
+function addSteering(program: Command): void {
+  const actions = [
+    ["restart", "replace the containers of services by new ones, as an update does"],
+    ["stop", "stop services, which stay known and can be started again"],
+    ["start", "start services that were stopped"],
+  ] as const;
+  for (const [action, description] of actions) {
+    client(
+      program
+        .command(action)
+        .description(description)
+        .argument("<SERVICE...>")
+        .option("-d, --detach", "return when it is accepted")
+        .option(...noQueue),
+      async (session, [names], options) =>
+        (await load.change()).steer(session, action, texts(names), options),
+    );
+  }
+}
+
+/** Changes that wait for a quorum. */
+export function addQueue(program: Command): void {
+  const queue = program
+    .command("queue")
+    .description("changes that wait on a node for a quorum")
+    .exitOverride();
+  client(queue.command("ls").description("list them"), async (session) =>
+    (await load.queue()).listQueue(session),
+  );
+  client(
+    queue.command("cancel").description("take changes back").argument("<NUMBER...>"),
+    async (session, [numbers]) => (await load.queue()).cancelQueued(session, texts(numbers)),
+  );
+  client(
+    queue
+      .command("apply")
+      .description("make a refused change, also over what others have changed since")
+      .argument("<NUMBER>"),
+    async (session, [number]) => (await load.queue()).applyQueued(session, String(number)),
+  );
+}

@@ -1,0 +1,62 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+import { collect, files, noQueue } from "./arguments.ts";
+
+const load = {
+  past: () => import("../commands/past.ts"),
+  plan: () => import("../commands/plan.ts"),
+  planning: () => import("../commands/planning.ts"),
+};
+
+const values = [
+  "--values",
+  "show also the values of variables, labels and commands, which may be secret",
+] as const;
+
+/** What was decided and why, what would be, and the way back. */
+export function addExplaining(program: Command): void {
+  client(
+    program
+      .command("why")
+      .description("why tasks are where they are, or wait")
+      .argument("<SERVICE[.SLOT]>")
+      .option("--at <TIME>", "as it was then: RFC 3339, 14:05, or -10m"),
+    async (session, [name], { at }) =>
+      at === undefined
+        ? (await load.planning()).why(session, String(name))
+        : (await load.past()).whyThen(session, String(name), String(at)),
+  );
+  client(
+    files(
+      program
+        .command("plan")
+        .description("what a Compose file, or an event, would change; changes nothing"),
+    )
+      .option("--kill <NODE>", "suppose that a node fails for good", collect)
+      .option("--add-node <SIZE>", "suppose another machine, such as 4cpu/8g", collect)
+      .option("--scale <SERVICE=N>", "suppose another number of replicas", collect)
+      .option("--exit-code", "exit with 10 when something would change")
+      .option(...values),
+    async (session, _, options) => (await load.plan()).plan(session, options),
+  );
+  client(
+    program
+      .command("history")
+      .description("the revisions of a service")
+      .argument("<SERVICE>")
+      .option(...values),
+    async (session, [name], options) =>
+      (await load.planning()).history(session, String(name), options),
+  );
+  client(
+    program
+      .command("rollback")
+      .description("bring an earlier revision back")
+      .argument("<SERVICE>")
+      .option("--to <REV>", "the revision; default: the one before")
+      .option("-d, --detach", "return when it is accepted")
+      .option(...noQueue),
+    async (session, [name], options) =>
+      (await load.planning()).rollBack(session, String(name), options),
+  );
+}

@@ -1,0 +1,42 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+
+const load = {
+  jobs: () => import("../commands/jobs.ts"),
+};
+
+export function addJobs(program: Command): void {
+  const job = program.command("job").description("services that run to their end").exitOverride();
+  client(job.command("ls").description("list jobs"), async (session) =>
+    (await load.jobs()).listJobs(session, { onlyScheduled: false }),
+  );
+  client(
+    job.command("runs").description("list the runs of a job").argument("<NAME>"),
+    async (session, [name]) => (await load.jobs()).listRuns(session, String(name)),
+  );
+  trigger(job.command("run").description("start a job now and wait for its end"), {
+    onlyScheduled: false,
+  });
+  const cron = program.command("cron").description("jobs on a schedule").exitOverride();
+  client(cron.command("ls").description("list schedules"), async (session) =>
+    (await load.jobs()).listJobs(session, { onlyScheduled: true }),
+  );
+  trigger(cron.command("trigger").description("start a scheduled job now"), {
+    onlyScheduled: true,
+  });
+  client(
+    cron.command("suspend").description("start nothing for now").argument("<NAME>"),
+    async (session, [name]) => (await load.jobs()).suspendSchedule(session, String(name), true),
+  );
+  client(
+    cron.command("resume").description("go on with a schedule").argument("<NAME>"),
+    async (session, [name]) => (await load.jobs()).suspendSchedule(session, String(name), false),
+  );
+}
+
+function trigger(command: Command, which: { readonly onlyScheduled: boolean }): void {
+  command.argument("<NAME>").option("-d, --detach", "return when it is accepted");
+  client(command, async (session, [name], options) =>
+    (await load.jobs()).triggerJob(session, String(name), { ...options, ...which }),
+  );
+}

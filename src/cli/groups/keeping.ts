@@ -1,0 +1,43 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+import { text } from "./arguments.ts";
+
+const load = {
+  backup: () => import("../commands/backup.ts"),
+  recover: () => import("../commands/recover.ts"),
+  voters: () => import("../commands/voters.ts"),
+};
+
+/** What keeps the agreed state safe. */
+export function addKeeping(program: Command): void {
+  client(
+    program
+      .command("voters")
+      .description("show or set how many nodes vote at most")
+      .argument("[COUNT]", "1, 3, 5 or 7"),
+    async (session, [count]) => (await load.voters()).voters(session, text(count)),
+  );
+  client(
+    program
+      .command("backup")
+      .description("write what the cluster agreed to run to a file")
+      .argument("<FILE>", "- for standard output"),
+    async (session, [file]) => (await load.backup()).backup(session, String(file)),
+  );
+  client(
+    program
+      .command("restore")
+      .description("run in this cluster what a backup describes")
+      .argument("<FILE>")
+      .option("-d, --detach", "return when it is accepted"),
+    async (session, [file], options) =>
+      (await load.backup()).restore(session, String(file), options),
+  );
+  client(
+    program
+      .command("recover")
+      .description("go on with the survivors after a majority of the voters was lost for good")
+      .option("--yes", "do it without asking"),
+    async (session, _, options) => (await load.recover()).recover(session, options),
+  );
+}

@@ -1,0 +1,36 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+import { files, text } from "./arguments.ts";
+
+const load = {
+  manifest: () => import("../commands/manifest.ts"),
+};
+
+/** What is about manifests; only `export` asks a daemon. */
+export function addManifests(program: Command): void {
+  client(
+    files(program.command("config").description("show what the Compose files say together"))
+      .option("--format <FORM>", "yaml or json")
+      .option("-q, --quiet", "only check")
+      .option("--services", "only the names of the services")
+      .option("--images", "only the images")
+      .option("--schema", "the JSON Schema of a manifest, for editors"),
+    async (session, _, options) => (await load.manifest()).config(session, options),
+  );
+  client(
+    files(program.command("lint").description("warn of what is allowed, but rarely meant")).option(
+      "--strict",
+      "end with status 1 where there is a warning",
+    ),
+    async (session, _, options) => (await load.manifest()).lint(session, options),
+  );
+  client(
+    program
+      .command("export")
+      .description("show the Compose file of what runs in a namespace")
+      .argument("[NAMESPACE]")
+      .option("--format <FORM>", "yaml or json"),
+    async (session, [namespace], options) =>
+      (await load.manifest()).exportManifest(session, text(namespace), options),
+  );
+}

@@ -1,0 +1,45 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+
+const load = {
+  promote: () => import("../commands/promote.ts"),
+  rollout: () => import("../commands/rollout.ts"),
+};
+
+/** The way of a new revision to all replicas. */
+export function addRollouts(program: Command): void {
+  const rollout = program.command("rollout").description("updates under way").exitOverride();
+  client(
+    rollout
+      .command("pause")
+      .description("halt an update: old and new tasks stay as they are")
+      .argument("<SERVICE>"),
+    async (session, [name]) => (await load.rollout()).pauseRollout(session, String(name)),
+  );
+  client(
+    rollout
+      .command("resume")
+      .description("let an update that was paused go on")
+      .argument("<SERVICE>")
+      .option("-d, --detach", "return when it is accepted"),
+    async (session, [name], options) =>
+      (await load.rollout()).resumeRollout(session, String(name), options),
+  );
+}
+
+export function addPromotion(program: Command): void {
+  client(
+    program
+      .command("promote")
+      .description("run in another namespace what runs in this one, to the digest")
+      .argument("<SERVICE>")
+      .requiredOption("--to <NS>", "the namespace that it is for")
+      .option("--from <NS>", "the namespace that it is in")
+      .option("--all", "take over its environment and limits too, not only its image")
+      .option("-y, --yes", "do it without asking")
+      .option("--dry-run", "only show what would change")
+      .option("-d, --detach", "return when it is accepted"),
+    async (session, [name], options) =>
+      (await load.promote()).promote(session, String(name), options),
+  );
+}

@@ -1,0 +1,56 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+import { collect, texts } from "./arguments.ts";
+
+const load = {
+  exec: () => import("../commands/exec.ts"),
+  run: () => import("../commands/run.ts"),
+};
+
+/** What joins a terminal with a container. */
+export function addRunning(program: Command): void {
+  // What follows the service belongs to the command, also where it looks like a flag.
+  program.enablePositionalOptions();
+  client(
+    program
+      .command("exec")
+      .description("run a command in a container of a service, wherever it runs")
+      .passThroughOptions()
+      .argument("<SERVICE[/TASK]>", "its first task that runs, or web.3, web/3, web/ID")
+      .argument("<COMMAND...>")
+      .option("-i, --interactive", "pass on what is typed or piped in here")
+      .option("-t, --tty", "give it a terminal")
+      .option("-e, --env <NAME[=VALUE]>", "set a variable; may be given several times", collect)
+      .option("-w, --workdir <DIR>", "the folder to run it in")
+      .option("-u, --user <USER[:GROUP]>", "the user to run it as")
+      .option("-c, --container <NAME>", "which container of the task"),
+    async (session, [name, command], options) =>
+      (await load.exec()).exec(session, String(name), texts(command), options),
+  );
+  client(
+    program
+      .command("run")
+      .description("run an image once, with this terminal; with -d in the background")
+      .passThroughOptions()
+      .argument("<IMAGE>")
+      .argument("[COMMAND...]", "all that follows the image, also what looks like a flag")
+      .option("-d, --detach", "print its name once it runs")
+      .option("--rm", "remove it after it has ended, whether this client is there or not")
+      .option("-i, --interactive", "pass on what is typed or piped in here")
+      .option("-t, --tty", "give it a terminal")
+      .option("--name <NAME>", "the service's name; default: made from the image's")
+      .option("-e, --env <NAME[=VALUE]>", "set a variable; may be given several times", collect)
+      .option("--env-file <FILE>", "variables from a file", collect)
+      .option("-v, --volume <VOLUME:PATH>", "a volume, or a folder of the machine", collect)
+      .option("-p, --publish <PORT:PORT>", "a port that answers on every node", collect)
+      .option("-w, --workdir <DIR>", "the folder to run it in")
+      .option("-u, --user <USER[:GROUP]>", "the user to run it as")
+      .option("--entrypoint <PROGRAM>", "what to run instead of the image's own")
+      .option("--cpus <N>", "processors that it gets and may use")
+      .option("-m, --memory <SIZE>", "memory that it gets and may use, such as 256m")
+      .option("--constraint <RULE>", "where it may run, such as node.hostname==n1", collect)
+      .option("--restart <POLICY>", "no, on-failure[:N], always or unless-stopped", "no"),
+    async (session, [image, command], options) =>
+      (await load.run()).run(session, String(image), texts(command), options),
+  );
+}

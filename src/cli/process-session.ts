@@ -1,0 +1,60 @@
+import { checkedNamespace } from "./checked-namespace.ts";
+import { CliError } from "./cli-error.ts";
+import type { Session } from "./session.ts";
+import { typedHere } from "./typed-here.ts";
+import { visible } from "./visible.ts";
+
+export type Shared = {
+  readonly host?: string;
+  readonly tokenFile?: string;
+  readonly output?: string;
+  readonly json?: boolean;
+  readonly namespace?: string;
+};
+
+export function makeSession(
+  options: Shared,
+  connect: () => Session["client"],
+  signal: AbortSignal,
+): Session {
+  const namespace = options.namespace ?? (process.env["SKEIN_NAMESPACE"] || undefined);
+  const output = outputOf(options);
+  const shown = (text: string) => visible(output === "json" ? text : typedHere(text, options));
+  let client: Session["client"] | undefined;
+  return {
+    // Not before it is needed: some commands only read files.
+    get client() {
+      client ??= connect();
+      return client;
+    },
+    output,
+    environment: process.env,
+    // Nor this: most commands work also where the directory is gone.
+    get workingDirectory() {
+      return workingDirectory();
+    },
+    namespace: namespace === undefined ? undefined : checkedNamespace(namespace),
+    print: (text, { asItStands } = { asItStands: false }) =>
+      process.stdout.write(asItStands ? text : shown(text)),
+    note: (text) => process.stderr.write(visible(typedHere(text, options))),
+    setExitCode: (code) => {
+      process.exitCode = code;
+    },
+    now: () => Date.now(),
+    signal,
+  };
+}
+
+function workingDirectory(): string {
+  try {
+    return process.cwd();
+  } catch {
+    throw new CliError("usage", "This directory does not exist any more. Change to one that does.");
+  }
+}
+
+export function outputOf({ json, output = "table" }: Shared): Session["output"] {
+  if (json === true) return "json";
+  if (output === "table" || output === "json") return output;
+  throw new CliError("usage", `"${output}" is no output form. Forms are: table, json`);
+}
