@@ -75,3 +75,24 @@ t.test("keeps its turn when the endpoints change", async (t) => {
   balancer.replace(endpoints("x", "y"));
   t.equal(take(balancer, 4, 0), "xyxy");
 });
+
+t.test("a pause ends on time, and a probe begins another of the same length", async (t) => {
+  const health = new EndpointHealth();
+  health.failed(0);
+  health.failed(0);
+  t.strictSame([health.isEjected(499), health.isEjected(500)], [true, false]);
+  health.chosen(500);
+  t.equal(health.skipUntilMs, 1_000);
+  health.succeeded();
+  health.failed(600);
+  t.equal(health.skipUntilMs, 850, "after a success it begins with the shortest");
+});
+
+t.test("of last chances that are free at the same time, the next in turn is taken", async (t) => {
+  const all = three();
+  for (const { health } of all) health.failed(0);
+  const balancer = new Balancer(all, 1);
+  t.equal(balancer.next(10)?.name, "b");
+  t.equal(balancer.next(10, new Set([all[1]]))?.name, "c");
+  t.equal(balancer.size, 3, "they all still count");
+});

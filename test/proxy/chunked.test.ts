@@ -58,3 +58,36 @@ t.test("a chunked body that is not exactly framed is refused", async (t) => {
     for (const size of [1, 5, 100_000]) t.equal(scan(text, size), "broken", `${name}, by ${size}`);
   }
 });
+
+t.test("sizes, extensions and trailers may be as long as their limits, no longer", async (t) => {
+  for (const [name, limit, bodyOf] of [
+    ["each size", 12, (n: number) => `${"1".padStart(n, "0")}\r\nx\r\n${"0".repeat(n)}\r\n\r\n`],
+    ["each extension", 256, (n: number) => `1;${"e".repeat(n)}\r\nx\r\n0;${"e".repeat(n)}\r\n\r\n`],
+    ["all trailers", 8_192, (n: number) => `0\r\nA:b\r\nC:${"d".repeat(n - 5)}\r\n\r\n`],
+  ] as const) {
+    t.hasStrict(scan(`${bodyOf(limit)}NEXT`, 100), { rest: "NEXT" }, name);
+    t.equal(scan(bodyOf(limit + 1), 100), "broken", name);
+  }
+});
+
+t.test("a size is hexadecimal, in either case", async (t) => {
+  for (const size of ["9", "a", "f", "A", "F", "10", "1fE"]) {
+    const forwarded = `${size}\r\n${"x".repeat(Number.parseInt(size, 16))}\r\n0\r\n`;
+    t.strictSame(scan(`${forwarded}\r\n`, 100), { forwarded, rest: "" }, size);
+  }
+  for (const neighbour of "/:@G`g;\r") t.equal(scan(neighbour, 1), "broken");
+});
+
+t.test("no other octet does in the place of a CR or an LF", async (t) => {
+  const body = "1\r\nx\r\n0;e\r\nA: b\r\n\r\n";
+  for (const { index } of body.matchAll(/[\r\n]/g)) {
+    t.equal(scan(`${body.slice(0, index)}\0`, 100), "broken", `at ${index}`);
+  }
+});
+
+t.test("only the given part of a buffer is looked at", async (t) => {
+  const bytes = Buffer.from("HEAD5\r\nhello\r\n0\r\n\r\nNEXT");
+  const scanner = new ChunkedScanner();
+  t.strictSame([scanner.scan(bytes, 4, 9), scanner.consumed, scanner.isDone], [9, 9, false]);
+  t.strictSame([scanner.scan(bytes, 9, 23), scanner.consumed, scanner.isDone], [17, 19, true]);
+});

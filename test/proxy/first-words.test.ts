@@ -16,6 +16,14 @@ t.test("the first octets of a connection tell HTTP from the rest", async (t) => 
     ["\r\n\r\nGET / HTTP/1.1", "http"],
     ["\n\nPURGE / HTTP/1.1", "http"],
     ["\r\n", "http"],
+    ["GET key", "http"],
+    ["MKCOL", "http"],
+    ["PURGE \t *", "http"],
+    ["ACL HTTPS://a.example/", "http"],
+    ["SAY hello /a", "unclear"],
+    ["SAY GET ", "unclear"],
+    ["\r\nhonk", "unclear"],
+    ["SAY hello\nHTTP/1.1", "other"],
     ["PURG", "unclear"],
     ["honk", "unclear"],
     ["PRI * HT", "unclear"],
@@ -48,4 +56,11 @@ t.test("a line is found to be that of a request wherever it is cut", async (t) =
   t.notOk(other.isOver);
   t.notOk(other.becomesRequest(Buffer.from("hello\nHTTP/1.1")), "a later line says nothing");
   t.ok(other.isOver);
+});
+
+t.test("a line is over with its LF, also where that comes first in a piece", async (t) => {
+  const watch = new FirstLineWatch();
+  t.equal(watch.isOver, false);
+  t.equal(watch.becomesRequest(Buffer.from("\nGET / HTTP/1.1")), false);
+  t.equal(watch.isOver, true);
 });

@@ -86,6 +86,17 @@ const malformed: readonly (readonly [name: string, text: string, status: number]
   ["a tab in the request line", `GET\t/ HTTP/1.1\r\n${host}\r\n`, 400],
   ["a space behind the version", `GET / HTTP/1.1 \r\n${host}\r\n`, 400],
   ["a leading space", ` GET / HTTP/1.1\r\n${host}\r\n`, 400],
+  ["an empty method", ` / HTTP/1.1\r\n${host}\r\n`, 400],
+  ["an empty target, before the rest has come", "GET  ", 400],
+  ["a version without its dot", `GET / HTTP/1,1\r\n${host}\r\n`, 505],
+  ["two LFs after the request line", `GET / HTTP/1.1\n\n${host}\r\n`, 400],
+  ["two CRs after the request line", `GET / HTTP/1.1\r\r${host}\r\n`, 400],
+  ["two LFs after a field", `${get}${host}A: b\n\n\r\n`, 400],
+  ["a scheme that only ends as http", `GET xhttp://a.example/ HTTP/1.1\r\n${host}\r\n`, 400],
+  ["a length of 0, twice", `${get}${host}Content-Length: 0\r\nContent-Length: 0\r\n\r\n`, 400],
+  ["0 and chunked", `${get}${host}Content-Length: 0\r\nTransfer-Encoding: chunked\r\n\r\n`, 400],
+  ["a length of 16 digits", `${get}${host}Content-Length: ${"1".repeat(16)}\r\n\r\n`, 400],
+  ["a bad field before much else", `${get}${host}A : ${longName}`, 400],
   ["HTTP/2.0", `GET / HTTP/2.0\r\n${host}\r\n`, 505],
   ["HTTP/1.2", `GET / HTTP/1.2\r\n${host}\r\n`, 505],
   ["HTTP/11.1", `GET / HTTP/11.1\r\n${host}\r\n`, 505],
@@ -177,6 +188,13 @@ const badAnswers: readonly (readonly [name: string, text: string])[] = [
   ["a status of two digits", "HTTP/1.1 20 OK\r\n\r\n\r\n\r\n"],
   ["a status below 100", "HTTP/1.1 099 OK\r\n\r\n"],
   ["a bare LF", "HTTP/1.1 200 OK\nA: b\r\n\r\n"],
+  ["HTTP/1.2", "HTTP/1.2 200 OK\r\n\r\n"],
+  ["no blank behind the version", "HTTP/1.1-200 OK\r\n\r\n"],
+  ["a status with the octet before 0", "HTTP/1.1 20/ OK\r\n\r\n"],
+  ["a status with the octet behind 9", "HTTP/1.1 20: OK\r\n\r\n"],
+  ["a status of four digits", "HTTP/1.1 2000\r\n\r\n"],
+  ["a bare CR", "HTTP/1.1 200 OK\r \r\n"],
+  ["two LFs", "HTTP/1.1 200 OK\n\n\r\n"],
   ["HTTP/2", "HTTP/2.0 200 OK\r\n\r\n"],
 ];
 
@@ -188,5 +206,119 @@ t.test("an answer that is not proper is a 502", async (t) => {
       { kind: "malformed", status: 502 },
       name,
     );
+  }
+});
+
+const earlier = "the message before this one\r\n";
+
+/** Reads a head out of the middle of a buffer, which holds `stale` behind what has come. */
+function within<Head>(
+  read: (bytes: Buffer, start: number, end: number) => Head,
+  text: string,
+  stale = "",
+): Head {
+  const bytes = Buffer.from(earlier + text + stale, "latin1");
+  return read(bytes, earlier.length, earlier.length + text.length);
+}
+
+/** What is known of a head whose fields say nothing to the proxy. */
+function plainHead(line: string, fields: string) {
+  const fieldsStart = earlier.length + line.length;
+  return {
+    isHttp10: line.includes("HTTP/1.0"),
+    fieldsStart,
+    end: fieldsStart + fields.length + 2,
+    contentLength: -1,
+    isChunked: false,
+    asksClose: false,
+    asksKeepAlive: false,
+    upgrade: undefined,
+    dropped: [],
+  };
+}
+
+t.test("a request is read from where it begins up to its body", async (t) => {
+  for (const [line, fields, name, target, startLine] of [
+    [get, host, "a.example", "/", get],
+    ["GET /a?b HTTP/1.0\r\n", "", "", "/a?b", "GET /a?b HTTP/1.0\r\n"],
+    ["GET HTTP://ab/c HTTP/1.0\r\n", "Host: AB\r\n", "AB", "/c", "GET /c HTTP/1.0\r\n"],
+  ] as const) {
+    t.strictSame(within(parseRequestHead, `${line}${fields}\r\nbody`), {
+      kind: "request",
+      method: "get",
+      host: name,
+      target,
+      startLine,
+      ...plainHead(line, fields),
+    });
+  }
+});
+
+t.test("an answer is read from where it begins, with or without a reason", async (t) => {
+  for (const [line, status] of [
+    ["HTTP/1.1 100 Continue\r\n", 100],
+    ["HTTP/1.0 204\r\n", 204],
+    ["HTTP/1.1 999 \r\n", 999],
+  ] as const) {
+    const head = within(parseResponseHead, `${line}A: b\r\n\r\nbody`);
+    t.strictSame(head, { kind: "response", status, ...plainHead(line, "A: b\r\n") });
+  }
+});
+
+t.test("a cut head asks for more, whatever the buffer holds behind the cut", async (t) => {
+  for (const [read, text] of [
+    [parseRequestHead, `${get}${host}A: \t b\r\n\r\n`],
+    [parseResponseHead, "HTTP/1.1 200 OK\r\nA: b\r\n\r\n"],
+    [parseResponseHead, "HTTP/1.1 200\r\n\r\n"],
+  ] as const) {
+    const kinds = [...text].flatMap((_, cut) =>
+      ["", "\r\n\r\n", longName, text.slice(cut)].map(
+        (stale) => within<{ kind: string }>(read, text.slice(0, cut), stale).kind,
+      ),
+    );
+    t.strictSame([...new Set(kinds)], ["incomplete"]);
+  }
+});
+
+t.test("a bad first line is refused as soon as it is all there", async (t) => {
+  t.strictSame(within(parseRequestHead, "GET / HTTP/2.0\r\n"), { kind: "malformed", status: 505 });
+  t.strictSame(within(parseResponseHead, "HTTP/2.0 200\r\n"), { kind: "malformed", status: 502 });
+});
+
+t.test("the method says whether a request may be sent twice", async (t) => {
+  for (const [method, names] of Object.entries({
+    get: ["GET"],
+    head: ["HEAD"],
+    idempotent: ["PUT", "DELETE", "OPTIONS", "TRACE"],
+    other: ["POST", "PATCH", "get"],
+  })) {
+    for (const name of names) t.hasStrict(parse(`${name} / HTTP/1.0\r\n\r\n`), { method }, name);
+  }
+});
+
+t.test("each part of a request may be as large as its limit, no larger", async (t) => {
+  const open = (n: number) => `${get}${host}A: `.padEnd(n, "b");
+  for (const [name, limit, textOf, kind, status] of [
+    ["method", 20, (n: number) => `${"M".repeat(n)} / HTTP/1.0\r\n\r\n`, "request", 400],
+    ["target", 16_384, (n: number) => `GET ${"/".repeat(n)}`, "incomplete", 414],
+    ["unfinished head", 16_384, open, "incomplete", 431],
+    ["head", 16_384, (n: number) => `${open(n - 4)}\r\n\r\n`, "request", 431],
+    ["fields", 100, (n: number) => `${get}${host}${"A:\r\n".repeat(n - 1)}\r\n`, "request", 431],
+  ] as const) {
+    t.equal(within(parseRequestHead, textOf(limit)).kind, kind, name);
+    t.strictSame(within(parseRequestHead, textOf(limit + 1)), { kind: "malformed", status }, name);
+  }
+  t.equal(parse(`${get}${host}${"A:\r\n".repeat(99)}`).kind, "incomplete", "cut at the last field");
+});
+
+t.test("each part of an answer may be as large as its limit, no larger", async (t) => {
+  for (const [name, limit, textOf, kind] of [
+    ["reason", 65_536, (n: number) => "HTTP/1.1 200 ".padEnd(n, "k"), "incomplete"],
+    ["unfinished head", 65_536, (n: number) => "HTTP/1.1 200\r\nA: ".padEnd(n, "b"), "incomplete"],
+    ["fields", 200, (n: number) => `HTTP/1.1 200\r\n${"A:\r\n".repeat(n)}\r\n`, "response"],
+  ] as const) {
+    t.equal(within(parseResponseHead, textOf(limit)).kind, kind, name);
+    const larger = within(parseResponseHead, textOf(limit + 1));
+    t.strictSame(larger, { kind: "malformed", status: 502 }, name);
   }
 });

@@ -12,7 +12,7 @@ import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
 import { splitAddress } from "../../src/proxy/plan-routes.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
-import { clusterOf, serviceSpec, task } from "../builders.ts";
+import { clusterNode, clusterOf, serviceSpec, task } from "../builders.ts";
 
 const web = serviceKey("shop", "web");
 
@@ -426,4 +426,98 @@ t.test("to a node that nobody can connect to leads a detour, from itself none", 
   ]);
   const direct = planRoutes(before).publishedPorts[0]?.backend.endpoints[1];
   t.notOk(direct?.via.kind === "node" && direct.via.isDetour);
+});
+
+t.test("an address is all of the text, with a port from 1 to 65535", async (t) => {
+  t.strictSame(splitAddress("a:1"), { host: "a", port: 1 });
+  t.strictSame(splitAddress("[fe80::1%eth0]:65535"), { host: "fe80::1%eth0", port: 65_535 });
+  for (const bad of ["a:65536", "a:80x", "a[::1]:80"]) t.equal(splitAddress(bad), undefined, bad);
+});
+
+t.test("of two services that claim one address, the first by key has it", async (t) => {
+  const ingress = ["/b", "/a", "/c"].map((path) => ({ host: "a.example", path, port: 80 }));
+  const given = facts([], { spec: serviceSpec({ ports: [port(8080)], ingress }) });
+  const services = new Map(
+    [...given.state.services.values()].flatMap((service) =>
+      ["web", "api", "zoo"].map((name) => [serviceKey("shop", name), service] as const),
+    ),
+  );
+  const backend = { service: "shop/api", endpoints: [] };
+  t.strictSame(planRoutes({ ...given, state: { ...given.state, services } }), {
+    stateIndex: 7,
+    publishedPorts: [{ port: 8080, appProtocol: "auto", backend }],
+    hostRoutes: ["/a", "/b", "/c"].map((path) => ({ host: "a.example", path, backend })),
+    local: [],
+    silentNodes: [],
+  });
+});
+
+t.test("a replica gets nothing while something about it is not known", async (t) => {
+  const given = facts([
+    { id: "a", node: "n1" },
+    { id: "b", node: "n2" },
+  ]);
+  const without = (state: Partial<ClusterState>, observations: Partial<Observations>) => {
+    const { publishedPorts, local } = planRoutes({
+      ...given,
+      state: { ...given.state, ...state },
+      observations: { ...given.observations, ...observations },
+    });
+    const routed = publishedPorts.flatMap(({ backend }) => backend.endpoints);
+    return { routed: routed.map((each) => each.taskId), lent: local.map((each) => each.taskId) };
+  };
+  t.strictSame(without({}, { reports: new Map() }), { routed: [], lent: [] }, "its status");
+  t.strictSame(without({}, { members: new Map() }), { routed: ["a"], lent: ["a"] }, "who lives");
+  t.strictSame(without({ nodes: new Map() }, {}), { routed: ["a"], lent: ["a"] }, "its address");
+  t.strictSame(without({ services: new Map() }, {}), { routed: [], lent: ["a"] }, "its service");
+});
+
+t.test("what the proxy found is kept for each port of a task that is still known", async (t) => {
+  const ingress = [{ host: "a.example", path: "/", port: 81 }];
+  const spec = serviceSpec({ ports: [port(8080)], ingress });
+  const given = facts([{ id: "a", node: "n2" }], { spec });
+  const via = { kind: "node", nodeId: nodeId("n2"), host: "n2", port: 7946 } as const;
+  const routesTo = (...ids: readonly string[]) => {
+    const backendOf = (target: number) => ({
+      service: web,
+      endpoints: ids.map((id) => ({ taskId: taskId(id), target, via })),
+    });
+    return {
+      ...planRoutes(given),
+      publishedPorts: [{ port: 8080, appProtocol: "auto", backend: backendOf(80) } as const],
+      hostRoutes: [{ host: "a.example", path: "/", backend: backendOf(81) }],
+    };
+  };
+  const observations = { ...given.observations, reports: new Map() };
+  t.strictSame(planRoutes({ ...given, observations, found: routesTo("a", "gone") }), routesTo("a"));
+});
+
+t.test("once its own agent has reported, a node lends what that says", async (t) => {
+  const found = planRoutes(facts([{ id: "a", node: "n1" }]));
+  t.strictSame(planRoutes({ ...facts([{ id: "b", node: "n1" }]), found }).local, [
+    { taskId: "b", target: 80, address: "172.17.0.2", port: 80 },
+  ]);
+});
+
+t.test("lists of nodes are ordered by id, and never name the node itself", async (t) => {
+  const given = facts([], { members: { n1: "failed", n2: "failed", n3: "failed" } });
+  const removedNodes = new Set(["n9", "n8"].map(nodeId));
+  const plan = planRoutes({ ...given, state: { ...clusterOf("n3", "n2", "n1"), removedNodes } });
+  t.strictSame(
+    plan.silentNodes.map((each) => each.nodeId),
+    ["n2", "n3"],
+  );
+  t.strictSame(
+    plan.unattendedNodes?.map((each) => each.nodeId),
+    ["n2", "n3"],
+  );
+  t.strictSame(plan.removedNodes, ["n8", "n9"]);
+});
+
+t.test("no removal is told to a node that is suspect, unknown or has no address", async (t) => {
+  const given = facts([], { members: { n2: "suspect", n3: "left" } });
+  const nodes = new Map(clusterOf("n1", "n2", "n4").nodes);
+  nodes.set(nodeId("n3"), clusterNode("n3", { address: "" }));
+  const state = { ...given.state, nodes, removedNodes: new Set([nodeId("n9")]) };
+  t.equal(planRoutes({ ...given, state }).unattendedNodes, undefined);
 });

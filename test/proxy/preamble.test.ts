@@ -1,7 +1,6 @@
 import t from "tap";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
-import { namesNode } from "../../src/proxy/index.ts";
-import { decodePreamble, encodePreamble } from "../../src/proxy/preamble.ts";
+import { serviceKey, taskId } from "../../src/kernel/index.ts";
+import { decodePreamble, encodePreamble, preambleMaxBytes } from "../../src/proxy/preamble.ts";
 
 t.test("a preamble is read as it was written, and waits while it is cut", async (t) => {
   const task = { taskId: taskId("abcdefghij23"), target: 8080 };
@@ -31,14 +30,29 @@ t.test("anything else is malformed", async (t) => {
   for (const [name, bytes] of bad) t.strictSame(decodePreamble(bytes), { kind: "malformed" }, name);
 });
 
-t.test("which node a certificate names", async (t) => {
-  const node = nodeId("12D3KooWabc");
-  const uri = "URI:skein://node/12D3KooWabc";
-  t.ok(namesNode({ subject: { CN: node } }, node));
-  t.ok(namesNode({ subjectaltname: uri }, node));
-  t.ok(namesNode({ subjectaltname: `DNS:a, ${uri}` }, node));
-  t.notOk(namesNode({ subject: { CN: "other" }, subjectaltname: `${uri}d` }, node));
-  t.notOk(namesNode({ subjectaltname: `DNS:"a, ${uri}"` }, node), "hidden in another name");
-  t.notOk(namesNode({ subject: { CN: [node, "x"] } }, node));
-  t.notOk(namesNode({}, node));
+t.test("both formats have the octets that other releases read", async (t) => {
+  const wanted = { taskId: taskId("a"), target: 258 };
+  t.strictSame([...encodePreamble(wanted)], [1, 1, 97, 1, 2]);
+  const service = serviceKey("b", "c");
+  t.strictSame([...encodePreamble({ ...wanted, service })], [2, 1, 97, 1, 2, 3, 98, 47, 99]);
+});
+
+t.test("the longest preamble is read, and is as long as a reader allows", async (t) => {
+  const service = serviceKey("n".repeat(127), "s".repeat(127));
+  const longest = { taskId: taskId("t".repeat(64)), target: 65_535, service };
+  const bytes = encodePreamble(longest);
+  t.equal(bytes.length, preambleMaxBytes);
+  t.strictSame(decodePreamble(bytes), { kind: "preamble", ...longest });
+});
+
+t.test("what cannot become a preamble is refused without waiting for the rest", async (t) => {
+  t.strictSame(decodePreamble(Uint8Array.of(3)), { kind: "malformed" });
+  t.strictSame(decodePreamble(Uint8Array.of(1, 0)), { kind: "malformed" });
+});
+
+t.test("a service's key has two parts, neither of them empty", async (t) => {
+  for (const key of ["a/b/c", "/b", "a/"]) {
+    const bytes = Uint8Array.of(2, 1, 97, 0, 80, key.length, ...Buffer.from(key));
+    t.strictSame(decodePreamble(bytes), { kind: "malformed" }, key);
+  }
 });

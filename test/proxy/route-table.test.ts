@@ -1,0 +1,65 @@
+import t from "tap";
+import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+import {
+  type Backend,
+  type Endpoint,
+  emptyRouteTable,
+  type RouteTable,
+  standIns,
+  withoutNodes,
+} from "../../src/proxy/route-table.ts";
+
+const service = serviceKey("shop", "web");
+const here: Endpoint = {
+  taskId: taskId("a"),
+  target: 80,
+  via: { kind: "local", address: "172.17.0.2", port: 80 },
+};
+const wanted = { taskId: taskId("old"), target: 80, service };
+
+function on(node: string): Endpoint {
+  const via = { kind: "node", nodeId: nodeId(node), host: node, port: 7946 } as const;
+  return { taskId: taskId(`on-${node}`), target: 80, via };
+}
+
+const web = (...endpoints: readonly Endpoint[]): Backend => ({ service, endpoints });
+
+function table(byPort: readonly Backend[], byHost: readonly Backend[] = []): RouteTable {
+  return {
+    ...emptyRouteTable,
+    publishedPorts: byPort.map((backend, i) => ({ port: 8080 + i, appProtocol: "auto", backend })),
+    hostRoutes: byHost.map((backend, i) => ({ host: "a.example", path: `/${i}`, backend })),
+  };
+}
+
+t.test("the table that a proxy begins with leads nowhere", async (t) => {
+  const { publishedPorts, hostRoutes, local, silentNodes } = emptyRouteTable;
+  t.strictSame([...publishedPorts, ...hostRoutes, ...local, ...silentNodes], []);
+});
+
+t.test("replicas on this machine stand in for one that has ended, else all others", async (t) => {
+  t.strictSame(standIns(table([web(on("n2"), here)]), wanted), [here]);
+  t.strictSame(standIns(table([], [web(on("n2"), on("n3"))]), wanted), [on("n2"), on("n3")]);
+});
+
+t.test("a stand-in is of the same service and container port", async (t) => {
+  const others = [
+    web(),
+    web({ ...here, target: 81 }),
+    { ...web(here), service: serviceKey("shop", "db") },
+  ];
+  t.strictSame(standIns(table(others), wanted), []);
+  t.strictSame(standIns(table([...others, web(on("n2"))]), wanted), [on("n2")]);
+  t.strictSame(standIns(table([web(here)]), { ...wanted, service: undefined }), []);
+});
+
+t.test("nobody stands in for a replica that still has a route", async (t) => {
+  t.strictSame(standIns(table([web(on("n2"), here)]), { ...wanted, taskId: here.taskId }), []);
+});
+
+t.test("nodes that are left out lose their routes, and are noted once each", async (t) => {
+  const [n2, n4] = [nodeId("n2"), nodeId("n4")];
+  const after = withoutNodes(table([web(here, on("n2"), on("n3"))], [web(on("n2"))]), [n2]);
+  t.strictSame(after, { ...table([web(here, on("n3"))], [web()]), removedNodes: [n2] });
+  t.strictSame(withoutNodes(after, [n4, n2]), { ...after, removedNodes: [n2, n4] });
+});
