@@ -1,6 +1,7 @@
 import t from "tap";
 import { apply, type ClusterState, type Command, type Token } from "../../src/cluster/index.ts";
 import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+import type { PortSpec } from "../../src/spec/index.ts";
 import {
   applyAll,
   clusterNode,
@@ -11,6 +12,7 @@ import {
   updateTasks,
 } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
+import { stateAfter, verdict } from "./states.ts";
 
 const web = serviceKey("shop", "web");
 
@@ -274,4 +276,58 @@ t.test("a plan removes a service with its tasks, and bears that it is gone alrea
   t.match(result, { kind: "accepted" });
   t.equal(state.services.size, 0);
   matchWhole(t, [...state.tasks.values()], [{ desired: "stopped", stopReason: /removed/ }]);
+});
+
+t.test("a cluster is founded once", async (t) => {
+  const found: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
+  t.strictSame(applyAll([found]), clusterOf("n1"));
+  t.equal(verdict(clusterOf("n1"), found), "conflict: This is cluster c1 already.");
+});
+
+t.test("a node that returns has its new address, and is drained as before", async (t) => {
+  const { nodes } = stateAfter(
+    { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" },
+    {
+      kind: "admit_node",
+      node: clusterNode("n1", { address: "new:1", admittedAtMs: 9 }),
+      nowMs: 9,
+    },
+  );
+  t.strictSame(
+    nodes.get(nodeId("n1")),
+    clusterNode("n1", { address: "new:1", eligibility: "drain" }),
+  );
+});
+
+t.test("what does not exist is neither changed nor removed", async (t) => {
+  const n9 = nodeId("n9");
+  for (const [command, what] of [
+    [{ kind: "set_eligibility", nodeId: n9, eligibility: "drain" }, "node n9"],
+    [{ kind: "remove_node", nodeId: n9 }, "node n9"],
+    [{ kind: "scale_service", service: web, replicas: 1, nowMs: 9 }, "service shop/web"],
+    [{ kind: "remove_services", services: [web] }, "service shop/web"],
+  ] as const) {
+    t.equal(verdict(stateAfter(), command), `not_found: No ${what}.`, command.kind);
+  }
+  t.equal(stateAfter({ kind: "recover", lost: [n9] }).removedNodes.size, 0);
+});
+
+t.test("jobs and global services say why they are not scaled", async (t) => {
+  const scale: Command = { kind: "scale_service", service: web, replicas: 1, nowMs: 9 };
+  const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
+  t.match(verdict(stateAfter(put({ mode })), scale), /^invalid: shop\/web is a job/);
+  t.match(
+    verdict(stateAfter(put({ mode: { kind: "global" } })), scale),
+    /^invalid: shop\/web runs once on every node/,
+  );
+});
+
+t.test("ports clash by number and protocol; in one file the first by name has it", async (t) => {
+  const any = { target: 53, protocol: "tcp", mode: "ingress", appProtocol: "auto" } as const;
+  const fixed = { ...any, published: 53 };
+  const together = (first: PortSpec, second: PortSpec) =>
+    verdict(stateAfter(), put({ ports: [first] }, { name: "api", ports: [second] }));
+  t.equal(together(any, any), "accepted");
+  t.equal(together(fixed, { ...fixed, protocol: "udp" }), "accepted");
+  t.match(together(fixed, fixed), /^port_taken: Service shop\/web .* shop\/api has it/);
 });

@@ -1,5 +1,6 @@
+import { pack, unpack } from "msgpackr";
 import t from "tap";
-import { decodeCommand, encodeCommand } from "../../src/cluster/command-codec.ts";
+import { decodeCommand, decodeEntry, encodeCommand } from "../../src/cluster/command-codec.ts";
 import {
   ClusterStore,
   type Command,
@@ -8,7 +9,9 @@ import {
   type NodeReport,
 } from "../../src/cluster/index.ts";
 import { nodeId, seededRandom, serviceKey, taskId } from "../../src/kernel/index.ts";
-import { clusterNode, serviceSpec, task } from "../builders.ts";
+import { clusterNode, serviceSpec, task, template } from "../builders.ts";
+import { taskStatus } from "./reports.ts";
+import { put } from "./states.ts";
 
 const commands: readonly Command[] = [
   { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1"), maxVoters: 3 },
@@ -162,4 +165,85 @@ t.test("a newer daemon's report is read as far as it is understood", async (t) =
   };
   const read = decodeReport(encodeReport(newer as NodeReport), "n1");
   t.strictSame(read, { ...report, runtime: "firecracker" });
+});
+
+t.test("the time and the token stand beside a command only where there are any", async (t) => {
+  const command = { kind: "raise_rules", rules: 2 } as const;
+  const authority = { tokenId: "a1", nowMs: 6 };
+  t.strictSame(unpack(encodeCommand(command)), command);
+  t.strictSame(decodeEntry(encodeCommand(command, 5, authority)), { command, atMs: 5, authority });
+  t.strictSame(
+    decodeEntry(encodeCommand(command, -1, authority)),
+    { command, atMs: undefined, authority },
+    "a bad time takes nothing else along",
+  );
+});
+
+t.test("a key that is undefined is read as absent, at any depth", async (t) => {
+  const written = put({ template: template({ user: undefined }) });
+  t.strictSame(decodeCommand(encodeCommand(written)), put());
+});
+
+t.test("commands and reports are plain maps, which any msgpack reader takes", async (t) => {
+  const map16 = 0xde;
+  t.strictSame([encodeCommand(put())[0], encodeReport(report)[0]], [map16, map16]);
+});
+
+t.test("a service's key has two parts, neither of them empty", async (t) => {
+  const isRead = (service: string) =>
+    decodeCommand(pack({ kind: "trigger_job", service, nowMs: 1 })) !== undefined;
+  t.strictSame(["shop/web", "web", "/web", "shop/", "a/b/c"].filter(isRead), ["shop/web"]);
+});
+
+t.test("a report reads back with all that a node can say", async (t) => {
+  const container = {
+    name: "init",
+    role: "init",
+    state: "failed",
+    health: "none",
+    containerId: "c1",
+    exitCode: 1,
+  } as const;
+  const full: Required<NodeReport> = {
+    ...report,
+    usage: { cpuMillis: 0, memoryBytes: 1, diskBytes: 2, diskCapacityBytes: 3 },
+    feeder: nodeId("n2"),
+    awaited: [taskId("t2")],
+    rules: 2,
+    logIndex: 7,
+    isDialOutOnly: true,
+    isEngineSilent: true,
+    digest: { index: 7, value: 2 ** 53 - 1 },
+    images: [{ image: "web:2", isThere: false, failures: 1, message: "denied" }],
+    tasks: [
+      taskStatus({
+        containerId: "c2",
+        containers: [container],
+        exitCode: 1,
+        interruptions: 1,
+        startFailures: 2,
+        retryAtMs: 9,
+        holdsVolumes: true,
+        endpoints: [{ target: 80, address: "10.0.0.1", port: 65_535 }],
+        hostPorts: [{ target: 80, hostPort: 0, protocol: "tcp" }],
+      }),
+    ],
+    eventsHead: 3,
+    portProblems: [{ port: 80, message: "taken" }],
+    warnings: ["The disk is full."],
+    pending: [{ service: serviceKey("shop", "web"), reasons: ["no room"] }],
+  };
+  t.strictSame(decodeReport(encodeReport(full), "n1"), full);
+});
+
+t.test("a report that is cut or out of bounds is none", async (t) => {
+  t.equal(decodeReport(encodeReport(report).subarray(0, 20), "n1"), undefined);
+  for (const wrong of [
+    { httpPort: -1 },
+    { httpPort: 65_536 },
+    { warnings: ["w".repeat(501)] },
+    { warnings: Array.from({ length: 21 }, () => "w") },
+  ]) {
+    t.equal(decodeReport(encodeReport({ ...report, ...wrong }), "n1"), undefined);
+  }
 });

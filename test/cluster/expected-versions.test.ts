@@ -2,6 +2,7 @@ import t from "tap";
 import { apply, type Command, type ExpectedVersions } from "../../src/cluster/index.ts";
 import { serviceKey } from "../../src/kernel/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../builders.ts";
+import { verdict } from "./states.ts";
 
 const web = serviceKey("shop", "web");
 const nowMs = 1_000;
@@ -63,3 +64,23 @@ for (const [what, state, command, outcome] of [
     if (code === "conflict") t.equal(applied.state.services, state.services, "nothing changed");
   });
 }
+
+t.test("a conflict says what became of the service", async (t) => {
+  const stop: Command = {
+    kind: "steer_service",
+    service: web,
+    action: "stop",
+    nowMs,
+    expected: old,
+  };
+  t.equal(
+    verdict(present, stop),
+    "conflict: shop/web was changed since: it is at revision 2 by entry 3 of the log.",
+  );
+  t.equal(verdict(absent, up("web:3", seen)), "conflict: shop/web was removed since.");
+});
+
+t.test("a service that is not named is expected not to exist", async (t) => {
+  t.equal(verdict(absent, up("web:3", {})), "accepted");
+  t.match(verdict(present, up("web:3", {})), /^conflict/);
+});

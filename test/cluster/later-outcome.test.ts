@@ -1,5 +1,5 @@
 import t from "tap";
-import { apply, ClusterStore, type Command } from "../../src/cluster/index.ts";
+import { apply, ClusterStore, type Command, keyOf } from "../../src/cluster/index.ts";
 import { encodeState } from "../../src/cluster/snapshot.ts";
 import { clusterOf, serviceSpec, template } from "../builders.ts";
 
@@ -81,3 +81,28 @@ for (const { title, command, entries, at, kind } of cases) {
     t.match(await outcomeOf(command, entries, at), { kind });
   });
 }
+
+t.test("without a trace of its entry, a command counts where all is as it asked", async (t) => {
+  const stop: Command = { ...restart, action: "stop" };
+  const specs = [serviceSpec(), serviceSpec({ name: "db" })];
+  const both: Command = { kind: "put_services", specs, nowMs };
+  const clear: Command = { kind: "remove_namespace", namespace: "shop" };
+  for (const [name, command, entries, kind] of [
+    ["both services are there", both, [both], "accepted"],
+    ["one of two is there", both, [both, remove], "rejected"],
+    ["one of two is gone", { ...remove, services: specs.map(keyOf) }, [both, remove], "rejected"],
+    ["the namespace is empty", clear, [], "accepted"],
+    ["the namespace is not", clear, [both], "rejected"],
+    ["the replicas are stopped", scale(3), [both, stop], "rejected"],
+    ["there is nothing to scale", scale(3), [], "rejected"],
+    ["a restart cannot be seen", restart, [both], "rejected"],
+  ] as const) {
+    t.equal((await outcomeOf(command, entries, -1)).kind, kind, name);
+  }
+  t.strictSame(
+    await outcomeOf(stop, [both, stop], 2),
+    { kind: "accepted", index: 3 },
+    "a version is a trace",
+  );
+  t.equal((await outcomeOf(both, [both, remove], 1)).kind, "accepted", "one trace is enough");
+});

@@ -2,6 +2,7 @@ import t from "tap";
 import { decodeCommand } from "../../src/cluster/command-codec.ts";
 import {
   apply,
+  type ClusterNode,
   type ClusterState,
   ClusterStore,
   type Command,
@@ -20,6 +21,7 @@ import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
 import { applyAll, clusterNode, clusterOf, serviceSpec, updateTasks } from "../builders.ts";
 import { valid } from "../spec/parse.ts";
 import { reportOf } from "./reports.ts";
+import { web } from "./states.ts";
 
 /** What only size reaches: each limit with as much as it allows, and with one more. */
 
@@ -146,4 +148,32 @@ t.test("a service keeps the last versions to go back to, however often it change
     [35, 36, 37, 38, 39, 40],
   );
   t.end();
+});
+
+t.test("the texts and numbers of a command are read up to their limits", async (t) => {
+  const x = (length: number) => "x".repeat(length);
+  const admit = (node: Partial<ClusterNode>): Command => ({
+    kind: "admit_node",
+    node: clusterNode("n1", node),
+    nowMs: 1,
+  });
+  const limits: readonly (readonly [string, number, (size: number) => Command])[] = [
+    ["a node's id", 128, (n) => admit({ id: nodeId(x(n)) })],
+    ["its name", 253, (n) => admit({ name: x(n) })],
+    ["its address", 300, (n) => admit({ address: x(n) })],
+    ["a label's name", 128, (n) => admit({ assignedLabels: { [x(n)]: null } })],
+    ["its value", 256, (n) => admit({ assignedLabels: { a: x(n) } })],
+    ["a task's id", 64, (n) => updateTasks({ forget: [taskId(x(n))] })],
+    ["a service's key", 256, (n) => updateTasks({ remove: [serviceKey("a", x(n - 2))] })],
+    ["a namespace", 128, (n) => ({ kind: "remove_namespace", namespace: x(n) })],
+    [
+      "replicas",
+      10_000,
+      (replicas) => ({ kind: "scale_service", service: web, replicas, nowMs: 1 }),
+    ],
+  ];
+  for (const [name, most, commandOf] of limits) {
+    t.strictSame(decodeCommand(encodeCommand(commandOf(most))), commandOf(most), name);
+    t.equal(decodeCommand(encodeCommand(commandOf(most + 1))), undefined, name);
+  }
 });

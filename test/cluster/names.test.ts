@@ -1,5 +1,6 @@
 import t from "tap";
 import { apply, ClusterStore, type Command, encodeCommand } from "../../src/cluster/index.ts";
+import { namespaceProblem, serviceNameProblem } from "../../src/cluster/names.ts";
 import { clusterOf, serviceSpec } from "../builders.ts";
 
 const { signal } = new AbortController();
@@ -46,4 +47,23 @@ t.test("what an earlier version let into a log is applied as it was, and can go"
   const removal: Command = { kind: "remove_namespace", namespace: "prod/eu" };
   t.match(await store.submit(log, removal, { signal }), { kind: "accepted" });
   t.equal(store.state.get().services.size, 0);
+});
+
+t.test("a name has up to 63 characters, and of a wrong one 80 are shown", async (t) => {
+  for (const problemOf of [namespaceProblem, serviceNameProblem]) {
+    const good = ["a", "0_a-b", "a".repeat(63)];
+    t.strictSame(
+      [...good, "-a", "a!", "a".repeat(64)].filter((name) => problemOf(name) === undefined),
+      good,
+    );
+    t.match(problemOf("a".repeat(81)), /^"a{80}" cannot be/);
+  }
+});
+
+t.test("a wrong name is found behind a right one", async (t) => {
+  const { store, log } = storeWithLog();
+  const specs = [serviceSpec(), serviceSpec({ name: "a/b" })];
+  t.match(await store.submit(log, { kind: "put_services", specs, nowMs: 1 }, { signal }), {
+    code: "invalid",
+  });
 });

@@ -1,9 +1,10 @@
 import t from "tap";
-import { apply, type ClusterState, type Command, type Quota } from "../../src/cluster/index.ts";
+import { type Command, type Quota, servicesIn, usageOf } from "../../src/cluster/index.ts";
 import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
 import { serviceKey, taskId } from "../../src/kernel/index.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
+import { verdict } from "./states.ts";
 
 const nowMs = 1_000;
 const GiB = 2 ** 30;
@@ -22,11 +23,6 @@ function scale(replicas: number): Command {
 
 function reserving(cpuMillis: number, memoryBytes = GiB): Partial<ServiceSpec> {
   return { template: template({ reservations: { cpuMillis, memoryBytes } }) };
-}
-
-function outcome(state: ClusterState, command: Command): string {
-  const { outcome: result } = apply(state, state.index + 1, command);
-  return result.kind === "accepted" ? "accepted" : `${result.code}: ${result.message}`;
 }
 
 const three = clusterOf("n1", "n2", "n3");
@@ -84,7 +80,7 @@ for (const [what, before, command, result] of [
   ["more without a quota any more", [quota({ tasks: 0 }), quota({})], put(web), "accepted"],
 ] as const satisfies readonly (readonly [string, readonly Command[], Command, string | RegExp])[]) {
   t.test(`[L3] under a quota: ${what}`, async (t) => {
-    t.match(outcome(applyAll(before, three), command), result);
+    t.match(verdict(applyAll(before, three), command), result);
   });
 }
 
@@ -110,7 +106,7 @@ t.test("[L2] a removed namespace takes all that is in it along, and no other", a
   t.match(state.tasks.get(taskId("t1")), { desired: "stopped" });
   t.match(state.tasks.get(taskId("t2")), { desired: "running" });
   const again: Command = { kind: "remove_namespace", namespace: "shop" };
-  t.match(outcome(state, again), /^not_found/);
+  t.match(verdict(state, again), /^not_found/);
 });
 
 t.test("a namespace with a service that nobody had seen is not removed", async (t) => {
@@ -121,11 +117,66 @@ t.test("a namespace with a service that nobody had seen is not removed", async (
     namespace: "shop",
     expected: { "shop/web": [version] },
   };
-  t.match(outcome(state, seen), /^conflict: shop\/db was changed since/);
+  t.match(verdict(state, seen), /^conflict: shop\/db was changed since/);
 });
 
 t.test("quotas are in the snapshot; one from before there were any has none", async (t) => {
   const state = applyAll([quota({ cpuMillis: 500 })], three);
   t.strictSame(decodeState(encodeState(state)).state.quotas, state.quotas);
   t.equal(decodeState(encodeState(three)).state.quotas.size, 0);
+});
+
+t.test(
+  "a namespace without services is removed for its quota, or as it was expected",
+  async (t) => {
+    const remove: Command = { kind: "remove_namespace", namespace: "shop" };
+    t.equal(verdict(applyAll([quota({ tasks: 1 })], three), remove), "accepted");
+    t.equal(verdict(three, { ...remove, expected: {} }), "accepted");
+  },
+);
+
+t.test("usage counts replicas, a job's tasks at a time, and members", async (t) => {
+  const mode = { kind: "replicated-job", completions: 50, parallelism: 2, retries: 0 } as const;
+  const job = {
+    name: "job",
+    mode,
+    template: template({
+      reservations: { cpuMillis: 10 },
+      limits: { cpuMillis: 99, memoryBytes: 7 },
+    }),
+  };
+  const { services } = applyAll([
+    put(web, job, { name: "agent", mode: { kind: "global" } }, { ...web, namespace: "other" }),
+  ]);
+  t.strictSame(usageOf(services, "shop", 4), {
+    services: 3,
+    tasks: 9,
+    cpuMillis: 3_020,
+    memoryBytes: 3 * GiB + 14,
+  });
+  t.strictSame(servicesIn({ ...three, services }, "other"), ["other/web"]);
+});
+
+t.test("only what is new or changed under a quota has to say how much it needs", async (t) => {
+  const state = applyAll([put({ name: "old" }), quota({ cpuMillis: 3_000 })], three);
+  t.equal(verdict(state, put(web, { name: "old" }, { namespace: "other" })), "accepted");
+  t.match(verdict(state, put({})), /a quota of 3 CPUs, so shop\/web .*reservations\.cpus`/);
+});
+
+t.test("what is over its quota may be updated, but not grow", async (t) => {
+  const state = applyAll([put({}), quota({ tasks: 1 }), quota({ tasks: 9 }, "other")], three);
+  t.equal(verdict(state, put(web)), "accepted");
+  t.match(
+    verdict(state, put({ namespace: "other" }, { name: "db" })),
+    /^quota_exceeded: .* shop is 1 task;/,
+  );
+});
+
+t.test("ten thousand namespaces may have a quota", async (t) => {
+  const quotas = new Map(Array.from({ length: 9_999 }, (_, i) => [`n${i}`, { tasks: 1 }]));
+  const full = applyAll([quota({ tasks: 1 })], { ...three, quotas });
+  t.equal(full.quotas.size, 10_000);
+  t.equal(verdict(full, quota({ tasks: 2 })), "accepted");
+  t.match(verdict(full, quota({ tasks: 1 }, "more")), /^invalid: 10000 namespaces/);
+  t.equal(applyAll([quota({})], full).quotas.size, 9_999);
 });

@@ -1,6 +1,7 @@
 import t from "tap";
-import { unmetConstraint } from "../../src/cluster/index.ts";
+import { attributeOf, describeUnmet, unmetConstraint } from "../../src/cluster/index.ts";
 import { clusterNode, serviceSpec } from "../builders.ts";
+import { reportOf } from "./reports.ts";
 
 t.test("Constraints are compared without regard to letter case, as in Swarm", async (t) => {
   const node = clusterNode("N1", { labels: { disk: "SSD" } });
@@ -14,4 +15,39 @@ t.test("Constraints are compared without regard to letter case, as in Swarm", as
   t.notOk(isMet("node.labels.disk", "==", "hdd"));
   t.notOk(isMet("node.labels.Disk", "==", "ssd"), "a label's own name counts by its letters");
   t.notOk(isMet("node.labels.none", "==", "undefined"));
+});
+
+const known = {
+  node: clusterNode("n1", { name: "alpha", labels: { disk: "hdd" } }),
+  report: reportOf("n1")[1],
+};
+const unheard = { ...known, report: undefined };
+
+t.test("a node is known by its id, name and labels, and by the platform it reports", async (t) => {
+  const keys = ["id", "hostname", "labels.disk", "platform.os", "platform.arch", "role"];
+  t.strictSame(
+    keys.map((key) => attributeOf(known, `node.${key}`)),
+    ["n1", "alpha", "hdd", "linux", "amd64", undefined],
+  );
+  t.strictSame(
+    keys.map((key) => attributeOf(unheard, `node.${key}`)),
+    ["n1", "alpha", "hdd", undefined, undefined, undefined],
+  );
+});
+
+t.test("the first unmet constraint is named; a platform not yet reported is none", async (t) => {
+  const met = { key: "node.labels.zone", operator: "!=", value: "a" } as const;
+  const os = { key: "node.platform.os", operator: "==", value: "windows" } as const;
+  const zone = { key: "node.labels.zone", operator: "in", value: "a,b" } as const;
+  const spec = serviceSpec({ placement: { constraints: [met, os, zone] } });
+  t.equal(unmetConstraint(spec, known), os);
+  t.equal(unmetConstraint(spec, unheard), zone);
+  t.equal(
+    describeUnmet(os, known),
+    "constraint node.platform.os == windows is not met (it is linux)",
+  );
+  t.equal(
+    describeUnmet(zone, known),
+    "constraint node.labels.zone in a,b is not met (it has none)",
+  );
 });

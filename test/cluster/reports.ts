@@ -1,5 +1,5 @@
-import type { NodeReport } from "../../src/cluster/index.ts";
-import { type NodeId, nodeId } from "../../src/kernel/index.ts";
+import type { NodeReport, TaskStatus } from "../../src/cluster/index.ts";
+import { type NodeId, nodeId, taskId } from "../../src/kernel/index.ts";
 
 /** What a node says of itself, as an entry of `Observations.reports`. */
 export function reportOf(name: string, said: Partial<NodeReport> = {}): [NodeId, NodeReport] {
@@ -20,4 +20,19 @@ export function reportOf(name: string, said: Partial<NodeReport> = {}): [NodeId,
       ...said,
     },
   ];
+}
+
+/** Of the task t1, which runs and has no health check. */
+export function taskStatus(said: Partial<TaskStatus> = {}): TaskStatus {
+  return {
+    taskId: taskId("t1"),
+    phase: "running",
+    health: "none",
+    restarts: 0,
+    endpoints: [],
+    hostPorts: [],
+    message: "",
+    sinceMs: 0,
+    ...said,
+  };
 }

@@ -1,8 +1,9 @@
 import t from "tap";
-import { apply, type Command, type Service } from "../../src/cluster/index.ts";
+import { apply, type Command } from "../../src/cluster/index.ts";
 import { serviceKey } from "../../src/kernel/index.ts";
 import { applyAll, clusterOf, serviceSpec, template, updateTasks } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
+import { webAfter } from "./states.ts";
 
 const web = serviceKey("shop", "web");
 
@@ -23,14 +24,8 @@ const tidy = updateTasks();
 
 const failure = updateTasks({ rollouts: [{ service: web, state: "rolled_back" }] });
 
-function after(...commands: readonly Command[]): Service {
-  const service = applyAll(commands, clusterOf("n1")).services.get(web);
-  if (service === undefined) throw new Error("no service");
-  return service;
-}
-
 t.test("going back makes the revision before a new one", async (t) => {
-  const service = after(put("web:1"), put("web:2"), rollBack());
+  const service = webAfter(put("web:1"), put("web:2"), rollBack());
   t.equal(service.revision, 3);
   t.equal(service.spec.template.image, "web:1");
   matchWhole(t, service.revisions, [
@@ -41,25 +36,25 @@ t.test("going back makes the revision before a new one", async (t) => {
 });
 
 t.test("going back twice is where it began", async (t) => {
-  const service = after(put("web:1"), put("web:2"), rollBack(), rollBack());
+  const service = webAfter(put("web:1"), put("web:2"), rollBack(), rollBack());
   t.equal(service.spec.template.image, "web:2");
 });
 
 t.test("what the cluster had to go back from is passed over", async (t) => {
   const commands = [put("web:1"), put("web:2"), put("web:bad"), failure];
-  t.equal(after(...commands).spec.template.image, "web:2");
-  t.equal(after(...commands, rollBack()).spec.template.image, "web:1");
-  t.equal(after(...commands, rollBack(3)).spec.template.image, "web:bad", "unless it is named");
+  t.equal(webAfter(...commands).spec.template.image, "web:2");
+  t.equal(webAfter(...commands, rollBack()).spec.template.image, "web:1");
+  t.equal(webAfter(...commands, rollBack(3)).spec.template.image, "web:bad", "unless it is named");
 });
 
 t.test("the cluster goes back to nothing that was paused because it failed", async (t) => {
   const paused = updateTasks({ rollouts: [{ service: web, state: "paused" }] });
   const resumed: Command = { kind: "steer_rollout", service: web, action: "resume", nowMs: 7 };
   const commands = [put("web:1"), put("web:bad"), paused];
-  t.equal(after(...commands, put("web:worse"), failure).spec.template.image, "web:1");
-  const cured = after(...commands, resumed, put("web:worse"), failure);
+  t.equal(webAfter(...commands, put("web:worse"), failure).spec.template.image, "web:1");
+  const cured = webAfter(...commands, resumed, put("web:worse"), failure);
   t.equal(cured.spec.template.image, "web:bad", "unless a person let it go on");
-  t.match(after(put("web:bad"), paused, put("web:worse"), failure), {
+  t.match(webAfter(put("web:bad"), paused, put("web:worse"), failure), {
     spec: { template: { image: "web:worse" } },
     rollout: "paused",
     pauseCause: "failed",
@@ -67,7 +62,7 @@ t.test("the cluster goes back to nothing that was paused because it failed", asy
 });
 
 t.test("any revision that is kept can be named", async (t) => {
-  const service = after(put("web:1"), put("web:2"), put("web:3"), rollBack(1));
+  const service = webAfter(put("web:1"), put("web:2"), put("web:3"), rollBack(1));
   t.equal(service.spec.template.image, "web:1");
 });
 
@@ -86,7 +81,7 @@ t.test("what cannot be gone back to is refused", async (t) => {
 
 t.test("the notes of revisions, and the templates, are bounded", async (t) => {
   const images = Array.from({ length: 40 }, (_, i) => put(`web:${i}`));
-  const service = after(...images, tidy);
+  const service = webAfter(...images, tidy);
   t.equal(service.revisions?.length, 20);
   t.strictSame([...service.templates.keys()], [35, 36, 37, 38, 39, 40]);
 });
@@ -94,9 +89,9 @@ t.test("the notes of revisions, and the templates, are bounded", async (t) => {
 t.test("what failed, and what is there already, pushes out nothing to go back to", async (t) => {
   const good = ["web:1", "web:2", "web:3", "web:4", "web:5", "web:6"].map(put);
   const bad = Array.from({ length: 12 }, (_, i) => [put(`web:bad${i % 2}`), failure]).flat();
-  const service = after(...good, ...bad);
+  const service = webAfter(...good, ...bad);
   t.equal(service.revision, 30);
   t.strictSame([...service.templates.keys()], [1, 2, 3, 4, 5, 26, 27, 28, 29, 30]);
-  t.equal(after(...good, ...bad, rollBack()).spec.template.image, "web:5");
-  t.equal(after(...good, ...bad, rollBack(1)).spec.template.image, "web:1");
+  t.equal(webAfter(...good, ...bad, rollBack()).spec.template.image, "web:5");
+  t.equal(webAfter(...good, ...bad, rollBack(1)).spec.template.image, "web:1");
 });

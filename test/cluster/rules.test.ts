@@ -80,3 +80,25 @@ t.test("what only newer rules know waits for all machines, and names those it wa
   );
   t.end();
 });
+
+t.test("a token with a key waits for the rules, also when all have been upgraded", async (t) => {
+  const reports = new Map([reportOf("n1", { rules: 2 })]);
+  const facts = { state: clusterOf("n1"), observations: { ...noObservations, reports } };
+  const token = { id: "k", role: "node", secretHash: "", createdAtMs: 0, expiresAtMs: 1 } as const;
+  t.equal(upgradeNeeded({ kind: "put_token", token }, facts), undefined);
+  t.match(
+    upgradeNeeded({ kind: "put_token", token: { ...token, publicKey: "k" } }, facts),
+    /^A token whose secret is a key .* All have just been upgraded: try again\.$/,
+  );
+});
+
+t.test("what is new is found in any container of a pod", async (t) => {
+  const test = { kind: "http", port: 80, path: "/", host: "a.example" } as const;
+  const times = { intervalMs: 1, timeoutMs: 1, retries: 1, startPeriodMs: 0, startIntervalMs: 1 };
+  const others = [
+    { ...template({ healthCheck: { test, ...times } }), name: "side", role: "companion" as const },
+  ];
+  const specs = [serviceSpec({ template: template({ pod: { main: "web", others } }) })];
+  const facts = { state: clusterOf("n1"), observations: noObservations };
+  t.match(upgradeNeeded({ kind: "put_services", specs, nowMs: 1 }, facts), /^The host name/);
+});

@@ -1,6 +1,7 @@
 import t from "tap";
 import { encodeCommand } from "../../src/cluster/command-codec.ts";
 import { ClusterStore, type Command } from "../../src/cluster/index.ts";
+import { DigestTrail } from "../../src/cluster/state-digest.ts";
 import { clusterNode, serviceSpec, task } from "../builders.ts";
 
 const first: readonly Command[] = [
@@ -83,4 +84,40 @@ t.test("a digest is remembered for others to be compared with, but not for ever"
   const digests = digestsOf(store, log);
   for (const digest of digests) t.equal(store.digestAt(digest?.index ?? 0), digest?.value);
   t.equal(store.digestAt(2), undefined);
+});
+
+/** A trail after entries of these sizes, from index 1 on, over a state that stays the same. */
+function trailAfter(sizes: readonly number[], state = Buffer.from("skein")): DigestTrail {
+  const trail = new DigestTrail();
+  for (const [i, bytes] of sizes.entries()) trail.applied({ index: i + 1, bytes }, () => state);
+  return trail;
+}
+
+t.test("a digest is due after 4 KiB of entries, or as much as a larger state has", async (t) => {
+  const trail = trailAfter([4_095, 1, 4_999, 1, 7], Buffer.alloc(5_000));
+  t.strictSame(
+    [1, 2, 3, 4, 5].filter((index) => trail.at(index) !== undefined),
+    [2, 4],
+  );
+});
+
+t.test(
+  "the values of digests stay as they are, for other releases compare with them",
+  async (t) => {
+    const trail = trailAfter([4_096, 4_096]);
+    t.strictSame([trail.at(1), trail.at(2)], [2_339_059_537_017_239, 8_016_421_461_927_770]);
+  },
+);
+
+t.test("the last 64 digests are remembered", async (t) => {
+  const trail = trailAfter(Array.from({ length: 65 }, () => 4_096));
+  t.equal(trail.at(1), undefined);
+  t.type(trail.at(2), "number");
+});
+
+t.test("a snapshot from before there were digests begins a new trail", async (t) => {
+  const trail = trailAfter([4_096, 7]);
+  trail.restore(undefined);
+  t.strictSame(trail.store(), { bytesSince: 0, stateBytes: 0, last: undefined });
+  t.equal(trail.at(1), undefined);
 });

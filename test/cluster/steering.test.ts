@@ -1,7 +1,8 @@
 import t from "tap";
-import { apply, type Command, type Service } from "../../src/cluster/index.ts";
+import { apply, type Command } from "../../src/cluster/index.ts";
 import { serviceKey } from "../../src/kernel/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
+import { webAfter } from "./states.ts";
 
 const web = serviceKey("shop", "web");
 const put: Command = { kind: "put_services", specs: [serviceSpec()], nowMs: 5 };
@@ -10,25 +11,19 @@ function steer(action: "restart" | "stop" | "start"): Command {
   return { kind: "steer_service", service: web, action, nowMs: 9 };
 }
 
-function after(...commands: readonly Command[]): Service {
-  const service = applyAll(commands, clusterOf("n1")).services.get(web);
-  if (service === undefined) throw new Error("no service");
-  return service;
-}
-
 t.test("a restart is a revision like the one before, that the same file does not undo", (t) => {
-  const service = after(put, steer("restart"));
+  const service = webAfter(put, steer("restart"));
   t.match(service, { revision: 2, restartedAtRevision: 2, rollout: "normal", updatedAtMs: 9 });
   t.match(service.revisions?.at(-1), { revision: 2, cause: "restart" });
   t.strictSame(service.spec, serviceSpec());
-  t.equal(after(put, steer("restart"), put).revision, 2, "nothing to do");
+  t.equal(webAfter(put, steer("restart"), put).revision, 2, "nothing to do");
   t.end();
 });
 
 t.test("another file after a restart is an update like any other", (t) => {
   const next = serviceSpec({ template: template({ image: "web:2" }) });
   const updated: Command = { kind: "put_services", specs: [next], nowMs: 10 };
-  const service = after(put, steer("restart"), updated);
+  const service = webAfter(put, steer("restart"), updated);
   t.match(service, { revision: 3, spec: { template: { image: "web:2" } } });
   t.notOk("restartedAtRevision" in service);
   t.end();
@@ -43,15 +38,15 @@ t.test("only a roll-out that is going on can be paused", (t) => {
 });
 
 t.test("stopped until it is started, scaled or submitted again", (t) => {
-  t.equal(after(put, steer("stop")).spec.isStopped, true);
+  t.equal(webAfter(put, steer("stop")).spec.isStopped, true);
   const scale: Command = { kind: "scale_service", service: web, replicas: 5, nowMs: 10 };
   for (const back of [steer("start"), put, scale]) {
-    const service = after(put, steer("stop"), back);
+    const service = webAfter(put, steer("stop"), back);
     t.notOk(service.spec.isStopped, back.kind);
     t.equal(service.revision, 1, "of the same description");
   }
-  const stopped = after(put, steer("stop"));
-  t.equal(after(put, steer("stop"), steer("stop")).version, stopped.version, "twice is once");
+  const stopped = webAfter(put, steer("stop"));
+  t.equal(webAfter(put, steer("stop"), steer("stop")).version, stopped.version, "twice is once");
   t.end();
 });
 

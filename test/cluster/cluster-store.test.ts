@@ -1,0 +1,101 @@
+import { pack } from "msgpackr";
+import t from "tap";
+import {
+  ClusterStore,
+  type Command,
+  emptyClusterState,
+  encodeCommand,
+  knownRules,
+} from "../../src/cluster/index.ts";
+import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
+import { nodeId } from "../../src/kernel/index.ts";
+import { applyAll, clusterNode, task, updateTasks } from "../builders.ts";
+import { put, stateAfter } from "./states.ts";
+
+const refused: Command = { kind: "revoke_token", tokenId: "none" };
+
+t.test("a witness is told of what is accepted, and of snapshots", async (t) => {
+  const store = new ClusterStore();
+  const told: unknown[] = [];
+  store.tell({
+    applied: ({ before, after, command, atMs }) =>
+      told.push([command.kind, before.index, after.index, atMs]),
+    restored: (before, after) => told.push(["restored", before.index, after.index]),
+    snapshotTaken: (index) => told.push(["snapshot", index]),
+  });
+  store.apply({ index: 1, data: encodeCommand(refused) });
+  store.apply({ index: 2, data: Uint8Array.of(1) });
+  store.apply({ index: 3, data: encodeCommand(put(), 70) });
+  store.restore(store.snapshot(), 9);
+  t.strictSame(told, [
+    ["put_services", 2, 3, 70],
+    ["snapshot", 3],
+    ["restored", 3, 9],
+  ]);
+});
+
+t.test("no entry is applied twice", async (t) => {
+  const store = new ClusterStore();
+  const entry = { index: 1, data: encodeCommand(refused) };
+  store.apply(entry);
+  t.throws(() => store.apply(entry), { message: /entry 1 comes after the applied 1/ });
+});
+
+t.test("the latest time of the log never goes back", async (t) => {
+  const store = new ClusterStore();
+  const seen = [50, 40, undefined, 60].map((atMs, i) => {
+    store.apply({ index: i + 1, data: encodeCommand(refused, atMs) });
+    return store.latestMs;
+  });
+  store.restore(encodeState(stateAfter(put())), 9);
+  t.strictSame([...seen, store.latestMs], [50, 50, 50, 60, 60]);
+});
+
+t.test("a snapshot tells the time by whatever in it is the latest", async (t) => {
+  const token = {
+    id: "k",
+    role: "node",
+    secretHash: "",
+    createdAtMs: 70,
+    expiresAtMs: 99,
+  } as const;
+  for (const [name, state] of Object.entries({
+    node: applyAll([
+      { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1", { admittedAtMs: 70 }) },
+    ]),
+    service: stateAfter(put({}, 70)),
+    task: stateAfter(put(), updateTasks({ create: [task({ createdAtMs: 70 })] })),
+    token: stateAfter(put(), { kind: "put_token", token }),
+  })) {
+    const store = new ClusterStore();
+    store.restore(encodeState(state), 9);
+    t.equal(store.latestMs, 70, name);
+  }
+});
+
+t.test("a snapshot is checked without being taken over", async (t) => {
+  const store = new ClusterStore();
+  store.check(encodeState(stateAfter(put())));
+  t.equal(store.state.get(), emptyClusterState);
+  t.throws(() => store.check(encodeState({ ...emptyClusterState, rules: knownRules + 1 })), {
+    message: /Upgrade it/,
+  });
+});
+
+t.test("removed nodes and homes of volumes are in a snapshot; an early one has none", async (t) => {
+  const state = {
+    ...stateAfter({ kind: "remove_node", nodeId: nodeId("n2") }),
+    volumeHomes: new Map([["data#1", nodeId("n1")]]),
+  };
+  t.strictSame(decodeState(encodeState(state)).state, state);
+  const early = {
+    formatVersion: 1,
+    index: 0,
+    clusterId: "",
+    nodes: [],
+    services: [],
+    tasks: [],
+    tokens: [],
+  };
+  t.strictSame(decodeState(pack(early)).state, emptyClusterState);
+});
