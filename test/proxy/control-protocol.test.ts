@@ -97,7 +97,8 @@ t.test("a frame is its length and a plain map, as other releases read it", async
 });
 
 t.test("frames come out whole and in order, however the stream is cut", async (t) => {
-  const frames = (["hello", "routes", "stop"] as const).map((kind, id) => ({ id, body: { kind } }));
+  const bodies = [{ kind: "hello" }, { kind: "routes" }, { kind: "stop" }] as const;
+  const frames = bodies.map((body, id) => ({ id, body }));
   const bytes = Buffer.concat(frames.map(encodeControlFrame));
   for (const size of [1, 2, 3, 4, 5, 29, 30, 31, bytes.length]) {
     const reader = new ControlFrameReader();
