@@ -34,7 +34,10 @@ export function describeUnmet({ key, operator, value }: Constraint, node: KnownN
 
 /** What a node is by the name of a constraint's or a preference's key. */
 export function attributeOf({ node, report }: KnownNode, key: string): string | undefined {
-  if (key.startsWith("node.labels.")) return node.labels[key.slice("node.labels.".length)];
+  if (key.startsWith("node.labels.")) {
+    const name = key.slice("node.labels.".length);
+    return Object.hasOwn(node.labels, name) ? node.labels[name] : undefined;
+  }
   switch (key) {
     case "node.id":
       return node.id;

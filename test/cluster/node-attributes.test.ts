@@ -15,6 +15,7 @@ t.test("Constraints are compared without regard to letter case, as in Swarm", as
   t.notOk(isMet("node.labels.disk", "==", "hdd"));
   t.notOk(isMet("node.labels.Disk", "==", "ssd"), "a label's own name counts by its letters");
   t.notOk(isMet("node.labels.none", "==", "undefined"));
+  t.notOk(isMet("node.labels.constructor", "==", "x"), "what every object has is no label");
 });
 
 const known = {
