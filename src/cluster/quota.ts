@@ -2,6 +2,8 @@ import { counted, type ServiceKey } from "../kernel/index.ts";
 import { reservationOf, type TaskTemplate } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected } from "./applied.ts";
 import type { ClusterState, Quota, Service } from "./cluster-state.ts";
+import { rulesOf } from "./rules.ts";
+import { sameValue } from "./same-value.ts";
 
 /** What the services of a namespace ask for together, as a quota counts it. */
 export type NamespaceUsage = Required<Quota>;
@@ -85,14 +87,16 @@ function excess(
 
 /** Where CPU or memory is limited, every new or changed service has to say how much it needs. */
 function unmeasured(
-  { services, quotas }: ClusterState,
+  state: ClusterState,
   next: ReadonlyMap<ServiceKey, Service>,
   namespace: string,
 ): string | undefined {
+  const { services, quotas } = state;
   const quota = quotas.get(namespace);
   for (const [key, service] of next) {
     const { spec } = service;
     if (spec.namespace !== namespace || services.get(key) === service) continue;
+    if (rulesOf(state) >= 2 && isShrunk(services.get(key), service, state.nodes.size)) continue;
     for (const amount of ["cpuMillis", "memoryBytes"] as const) {
       if (quota?.[amount] === undefined || countedOf(spec.template, amount) !== undefined) continue;
       const word = amount === "cpuMillis" ? "cpus" : "memory";
@@ -100,6 +104,11 @@ function unmeasured(
     }
   }
   return undefined;
+}
+
+function isShrunk(before: Service | undefined, { spec }: Service, nodes: number): boolean {
+  if (before === undefined || !sameValue(before.spec.template, spec.template)) return false;
+  return tasksOf(spec.mode, nodes) < tasksOf(before.spec.mode, nodes);
 }
 
 function countedOf(

@@ -1,5 +1,5 @@
 import t from "tap";
-import { type Command, type Quota, servicesIn, usageOf } from "../../src/cluster/index.ts";
+import { apply, type Command, type Quota, servicesIn, usageOf } from "../../src/cluster/index.ts";
 import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
 import { serviceKey, taskId } from "../../src/kernel/index.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
@@ -179,4 +179,21 @@ t.test("ten thousand namespaces may have a quota", async (t) => {
   t.equal(verdict(full, quota({ tasks: 2 })), "accepted");
   t.match(verdict(full, quota({ tasks: 1 }, "more")), /^invalid: 10000 namespaces/);
   t.equal(applyAll([quota({})], full).quotas.size, 9_999);
+});
+
+t.test("what was there before a quota may shrink without saying how much it needs", async (t) => {
+  const before = [put({}), quota({ cpuMillis: 1_000 })];
+  const rules: Command = { kind: "raise_rules", rules: 2 };
+  const last = (command: Command, ...first: Command[]) => {
+    const state = applyAll([...before, ...first], three);
+    return apply(state, state.index + 1, command).outcome.kind;
+  };
+  const other = put({
+    template: template({ image: "other:1" }),
+    mode: { kind: "replicated", replicas: 1 },
+  });
+  t.equal(last(scale(2), rules), "accepted");
+  t.equal(last(scale(4), rules), "rejected");
+  t.equal(last(other, rules), "rejected", "a new version has to say it");
+  t.equal(last(scale(2)), "rejected", "as older members decide");
 });
