@@ -124,9 +124,8 @@ export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]
   const tasks = new Map<TaskId, Task>(state.tasks);
   for (const task of state.tasks.values()) {
     if (services.has(task.service)) continue;
-    const held = rulesOf(state) < 2 ? {} : heldOf(state, task);
     const last = stopped(task, state.index, "the service was removed");
-    tasks.set(task.id, Object.keys(held).length === 0 ? last : { ...last, held });
+    tasks.set(task.id, rulesOf(state) < 2 ? last : { ...last, held: heldOf(state, task) });
   }
   return { ...state, services, tasks };
 }

@@ -118,10 +118,10 @@ t.test("from the second rules on, a task of a removed service says what it holds
     [held],
     "whatever has its name now",
   );
-  t.equal(
-    stateAfter(rules, put(), create({}), remove).tasks.get(t1)?.held,
-    undefined,
-    "nothing to say",
+  t.strictSame(
+    heldAfter(rules, put(), create({}), remove, large),
+    [{}],
+    "also where that is nothing",
   );
 });
 
