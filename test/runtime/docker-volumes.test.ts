@@ -47,7 +47,12 @@ t.test("volumes that an image declares, in Docker", { skip, timeout: 90_000 }, a
   await writeFile(join(context, "Dockerfile"), `FROM ${testImage}\nVOLUME /data\n`);
   await docker("build", "-q", "-t", image, context);
   const open = () =>
-    openDockerRuntime({ ...contractOwner, logger: silentLogger, clock: systemClock });
+    openDockerRuntime({
+      ...contractOwner,
+      dataDir: context,
+      logger: silentLogger,
+      clock: systemClock,
+    });
   let runtime = await open();
   const mine = `label=skein.cluster=${contractOwner.clusterId}`;
   t.teardown(async () => {
@@ -107,7 +112,9 @@ t.test("volumes that an image declares, in Docker", { skip, timeout: 90_000 }, a
   await t.test("are found again where an earlier version let the engine name them", async (t) => {
     const before = await start(undefined, 1_000);
     await end(before.id, { volumeOwner: "shop/old.1" });
-    t.equal((await start("shop/old.1")).text, "2");
+    await runtime[Symbol.asyncDispose]();
+    runtime = await open();
+    t.equal((await start("shop/old.1")).text, "2", "also by the next daemon");
   });
 
   await t.test("go with the container of a job", async (t) => {

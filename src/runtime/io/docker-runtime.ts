@@ -28,6 +28,7 @@ import { OwnDockerContainers } from "./docker-lifecycle.ts";
 import { openLogStream, readFrames, readLogLines } from "./docker-logs.ts";
 import { isMadeOfImage, pinDockerImage } from "./docker-pins.ts";
 import { DockerStarts } from "./docker-start.ts";
+import { LeftVolumes } from "./docker-volumes.ts";
 import { EngineLife } from "./engine-life.ts";
 
 /** Inspections under way at a time while listing. */
@@ -118,6 +119,7 @@ class DockerRuntime implements ContainerRuntime {
       containers: this.#containers,
       images: this.#images,
       leftovers: this.#leftovers,
+      leftVolumes: new LeftVolumes(dataDir && join(dataDir, "volumes.json"), logger),
       desk: this.#desk,
       placement: { nodeId, clusterId, network, hostAddress, home },
       logger: options.logger,
@@ -247,9 +249,11 @@ class DockerRuntime implements ContainerRuntime {
     using _deed = this.#deed();
     const inspected = await this.#containers.inspect(containerId, options);
     if (inspected === undefined) return;
-    await this.#containers.remove(containerId, options);
     const { volumeOwner } = options;
-    if (volumeOwner !== undefined) this.#starts.leftVolumes.leave(volumeOwner, inspected.mounts);
+    if (volumeOwner !== undefined) {
+      await this.#starts.leftVolumes.leave(volumeOwner, inspected.mounts);
+    }
+    await this.#containers.remove(containerId, options);
   }
 
   async exec(

@@ -11,7 +11,7 @@ import type { DockerImages } from "./docker-images.ts";
 import type { DockerLeftovers } from "./docker-leftovers.ts";
 import type { OwnDockerContainers } from "./docker-lifecycle.ts";
 import { type LogLimits, neededLimits } from "./docker-log-limits.ts";
-import { type KeptVolume, keptVolumeOf, LeftVolumes, unnamedTargets } from "./docker-volumes.ts";
+import { type KeptVolume, keptVolumeOf, type LeftVolumes, unnamedTargets } from "./docker-volumes.ts";
 
 type Signal = { readonly signal: AbortSignal };
 
@@ -20,7 +20,7 @@ const hopeless = new Set(["port_in_use", "engine_unreachable", "image_not_found"
 
 /** Starts containers: new ones, and again those that have ended. */
 export class DockerStarts {
-  readonly leftVolumes = new LeftVolumes();
+  readonly leftVolumes: LeftVolumes;
   readonly #engine: DockerEngine;
   readonly #containers: OwnDockerContainers;
   readonly #images: DockerImages;
@@ -36,6 +36,7 @@ export class DockerStarts {
     readonly containers: OwnDockerContainers;
     readonly images: DockerImages;
     readonly leftovers: DockerLeftovers;
+    readonly leftVolumes: LeftVolumes;
     readonly desk: AttachDesk;
     readonly placement: DockerPlacement;
     readonly logger: Logger;
@@ -44,6 +45,7 @@ export class DockerStarts {
     this.#containers = of.containers;
     this.#images = of.images;
     this.#leftovers = of.leftovers;
+    this.leftVolumes = of.leftVolumes;
     this.#desk = of.desk;
     this.#placement = of.placement;
     this.#logger = of.logger;
@@ -164,10 +166,12 @@ export class DockerStarts {
       volumesFrom.map(({ containerId }) => this.#containers.inspect(containerId, { signal })),
     );
     const taken = others.flatMap((each) => each?.mounts.map(({ target }) => target) ?? []);
-    const volumes = unnamedTargets(template.mounts, { declared, taken }).map((target) => {
+    const volumes: KeptVolume[] = [];
+    for (const target of unnamedTargets(template.mounts, { declared, taken })) {
       const volume = keptVolumeOf(request, target, this.#placement);
-      return { ...volume, name: this.leftVolumes.find(volumeOwner, target) ?? volume.name };
-    });
+      const left = await this.leftVolumes.find(volumeOwner, target);
+      volumes.push({ ...volume, name: left ?? volume.name });
+    }
     const inUse = await this.#inUse(volumes, { signal });
     return volumes.filter(({ name }) => !inUse.has(name));
   }

@@ -1,7 +1,9 @@
 import { createHash } from "node:crypto";
+import { readFile, rename, writeFile } from "node:fs/promises";
 import { posix } from "node:path";
 import type { MountSettings } from "dockerode";
-import type { NodeId } from "../../kernel/index.ts";
+import { z } from "zod";
+import { codeOf, type Logger, messageOf, type NodeId } from "../../kernel/index.ts";
 import type { MountSpec } from "../../spec/index.ts";
 import { containerLabels } from "../container-labels.ts";
 import type { ContainerRequest } from "../container-runtime.ts";
@@ -58,21 +60,62 @@ export function keptVolumeOf(
   };
 }
 
+const leftSchema = z.record(z.string(), z.string());
+
 /**
- * Volumes to which an engine gave a name, of containers that were removed since the daemon began:
- * from before there were kept ones.
+ * Volumes to which an engine gave a name, from before there were kept ones. Once their container is
+ * removed nothing else tells whose they are, and the next one may be another daemon's to start.
  */
 export class LeftVolumes {
-  readonly #names = new Map<string, string>();
+  readonly #file: string | undefined;
+  readonly #logger: Logger;
+  readonly #names: Promise<Map<string, string>>;
+  #written: Promise<void> = Promise.resolve();
 
-  leave(owner: string, mounts: readonly ContainerMount[]): void {
+  /** Without a `file` they are known for as long as this object lives. */
+  constructor(file: string | undefined, logger: Logger) {
+    this.#file = file;
+    this.#logger = logger;
+    this.#names = this.#read();
+  }
+
+  async leave(owner: string, mounts: readonly ContainerMount[]): Promise<void> {
+    const names = await this.#names;
     for (const { target, anonymousVolume } of mounts) {
-      if (anonymousVolume !== undefined) this.#names.set(keyOf(owner, target), anonymousVolume);
+      if (anonymousVolume === undefined) continue;
+      names.set(keyOf(owner, target), anonymousVolume);
+      this.#written = this.#written.then(() => this.#write(names));
+    }
+    await this.#written;
+  }
+
+  async find(owner: string, target: string): Promise<string | undefined> {
+    return (await this.#names).get(keyOf(owner, target));
+  }
+
+  async #read(): Promise<Map<string, string>> {
+    if (this.#file === undefined) return new Map();
+    try {
+      const names = leftSchema.parse(JSON.parse(await readFile(this.#file, "utf8")));
+      return new Map(Object.entries(names));
+    } catch (error) {
+      if (codeOf(error) !== "ENOENT") {
+        this.#logger.warn({ reason: messageOf(error) }, "the owners of volumes cannot be read");
+      }
+      return new Map();
     }
   }
 
-  find(owner: string, target: string): string | undefined {
-    return this.#names.get(keyOf(owner, target));
+  async #write(names: ReadonlyMap<string, string>): Promise<void> {
+    if (this.#file === undefined) return;
+    try {
+      const text = JSON.stringify(Object.fromEntries(names));
+      await writeFile(`${this.#file}.new`, text, { mode: 0o600, flush: true });
+      await rename(`${this.#file}.new`, this.#file);
+    } catch (error) {
+      // A full disk must not keep containers from being removed.
+      this.#logger.warn({ reason: messageOf(error) }, "the owners of volumes cannot be noted");
+    }
   }
 }
 
