@@ -45,8 +45,10 @@ export function reportTasks(input: ReportInput): readonly TaskStatus[] {
   const containers = Map.groupBy(input.containers, ({ taskId }) => taskId);
   const statuses: TaskStatus[] = [];
   for (const task of input.tasks) {
-    const status = statusOfTask(input, task, containers.get(task.id) ?? []);
-    if (status !== undefined) statuses.push(inOrder(status, previous.get(task.id)));
+    const own = containers.get(task.id) ?? [];
+    const before = previous.get(task.id);
+    const status = statusOfTask(input, task, own);
+    if (status !== undefined) statuses.push(inOrder(withVolumes(status, own, before), before));
     containers.delete(task.id);
   }
   for (const [taskId, unknown] of containers) {
@@ -128,7 +130,6 @@ function statusOfRunning(
     containerId: container.id,
     endpoints: container.endpoints,
     hostPorts: container.hostPorts,
-    ...(holdsVolumes(input, container) ? { holdsVolumes: true } : {}),
     // Of the container before.
     ...(record?.exitCode === undefined ? {} : { exitCode: record.exitCode }),
     message: (pause ?? ((isTelling && probe?.message) || message)).slice(0, maxMessageLength),
@@ -139,9 +140,14 @@ function statusOfRunning(
   };
 }
 
-/** Whether any container of the task does. */
-function holdsVolumes({ containers }: ReportInput, { taskId }: Container): boolean {
-  return containers.some((each) => each.taskId === taskId && each.holdsVolumes === true);
+/** A task has its volumes also while it is down, and between two of its containers. */
+function withVolumes(
+  status: TaskStatus,
+  containers: readonly Container[],
+  before: TaskStatus | undefined,
+): TaskStatus {
+  const holdsVolumes = [before, ...containers].some((each) => each?.holdsVolumes === true);
+  return holdsVolumes ? { ...status, holdsVolumes } : status;
 }
 
 /** What to say where any container of the task is paused: it is to get no requests meanwhile. */

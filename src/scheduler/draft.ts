@@ -15,6 +15,7 @@ import type { TaskTemplate } from "../spec/index.ts";
 import type { Explanations, Pending } from "./explain.ts";
 import type { Facts } from "./facts.ts";
 import { NodeUsages } from "./node-usage.ts";
+import { withVolumesLeft } from "./reasons.ts";
 
 export type UpdateTasks = Extract<Command, { readonly kind: "update_tasks" }>;
 
@@ -150,7 +151,10 @@ export class Draft {
     return task;
   }
 
-  stop(task: Task, reason: string): void {
+  stop(task: Task, why: string): void {
+    // Those of a job go with it.
+    const leavesVolumes = task.run === undefined && this.facts.status(task)?.holdsVolumes === true;
+    const reason = leavesVolumes ? withVolumesLeft(why) : why;
     this.#stop.push({ id: task.id, reason });
     this.#put({ ...task, desired: "stopped", stopReason: reason });
     this.#touched.add(task.service);

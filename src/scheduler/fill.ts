@@ -24,15 +24,9 @@ import { type Placement, place } from "./placement.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import type { LeavingCause, Position } from "./positions.ts";
 import { makeRoom } from "./preemption.ts";
-import {
-  dependencyReason,
-  leftVolumes,
-  updateReason,
-  wasPreempted,
-  wasStoppedFirst,
-} from "./reasons.ts";
+import { dependencyReason, updateReason, wasPreempted, wasStoppedFirst } from "./reasons.ts";
 import { fitsWhenEmpty } from "./refusal.ts";
-import { holdsVolumes, stopsFirst } from "./stops-first.ts";
+import { lastWithVolumes, stopsFirst } from "./stops-first.ts";
 
 const unmetReason = "Its node does not meet the constraints any more.";
 
@@ -117,8 +111,7 @@ export function replacePosition(
     }
     if (first.cause === "revision" && awaitsImage(draft, position)) return false;
     for (const { task } of position.leaving) {
-      const left = { holdsVolumes: holdsVolumes(draft, task) };
-      draft.stop(task, first.cause === "revision" ? updateReason(service, left) : dependencyReason);
+      draft.stop(task, first.cause === "revision" ? updateReason(service) : dependencyReason);
     }
     return true;
   }
@@ -242,14 +235,16 @@ function requestOf(
   const emptied = draft
     .stoppedOf(key)
     .filter((task) => task.slot === position.slot && wasStoppedFirst(task));
+  const dataHome = lastWithVolumes(draft, position)?.nodeId;
   return {
     service,
     template,
     slot: position.slot,
     siblings: draft.siblingsOf(key, going),
-    failures: failuresAgainst(draft, position, revision),
+    // Elsewhere a database that fails may well start: with nothing in it.
+    failures: dataHome === undefined ? failuresAgainst(draft, position, revision) : new Map(),
     only: position.only,
-    home: (emptied.findLast(leftVolumes) ?? emptied.at(-1))?.nodeId,
+    home: dataHome ?? emptied.at(-1)?.nodeId,
     leaving: new Set(leaving.map(({ id }) => id)),
   };
 }

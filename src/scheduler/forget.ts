@@ -4,8 +4,9 @@ import { isJobMode } from "../spec/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { maxRememberedFailures, rememberedFailures } from "./failures.ts";
-import { wasPreempted, wasStoppedAsFailed, wasStoppedFirst } from "./reasons.ts";
+import { leftVolumes, wasPreempted, wasStoppedAsFailed, wasStoppedFirst } from "./reasons.ts";
 import { wasStoppedForUpdate } from "./rollout.ts";
+import { lastWithVolumes } from "./stops-first.ts";
 
 /** A failure is remembered for so long at most, for the back-off and for people. */
 const rememberFailureMs = 600_000;
@@ -29,10 +30,27 @@ export function forgetEnded(draft: Draft, key: ServiceKey, known: Service | unde
   for (const task of ended) {
     if (draft.isFull) return;
     if (task === sign) continue;
-    if (service !== undefined && isRememberedFailure(draft, service, task)) continue;
-    if (service !== undefined && isMissed(draft, service, task)) continue;
+    if (service !== undefined && isNeeded(draft, service, task)) continue;
     draft.forget(task);
   }
+}
+
+function isNeeded(draft: Draft, service: Service, task: Task): boolean {
+  return (
+    isRememberedFailure(draft, service, task) ||
+    isMissed(draft, service, task) ||
+    showsWhereVolumesLie(draft, service, task)
+  );
+}
+
+/** Nothing else tells where volumes without a name are, until the next task of the place runs. */
+function showsWhereVolumesLie(draft: Draft, { spec: { mode } }: Service, task: Task): boolean {
+  if (mode.kind !== "replicated" || !leftVolumes(task)) return false;
+  if (lastWithVolumes(draft, task) !== task) return false;
+  const running = draft.runningOf(task.service);
+  const next = running.filter(({ slot }) => slot === task.slot);
+  if (next.length === 0) return running.length < mode.replicas;
+  return !next.some((each) => draft.facts.isSettled(each));
 }
 
 function wantsNothing({ spec: { isStopped, mode } }: Service): boolean {

@@ -35,21 +35,23 @@ export function preemptedReason(
   return `${preemptedPrefix}${by} (priority ${higher} > ${lower}).`;
 }
 
-export function updateReason(
-  { revision }: { readonly revision: number },
-  { holdsVolumes = false }: { readonly holdsVolumes?: boolean } = {},
-): string {
-  return `${updatedPrefix}${revision}.${holdsVolumes ? volumesSuffix : ""}`;
+export function updateReason({ revision }: { readonly revision: number }): string {
+  return `${updatedPrefix}${revision}.`;
+}
+
+/** Any reason, of a task that has volumes which no manifest names. */
+export function withVolumesLeft(reason: string): string {
+  return `${reason}${volumesSuffix}`;
 }
 
 /** Whether it has left volumes for its successor that only its own node has. */
 export function leftVolumes(task: Task): boolean {
-  return wasStoppedFirst(task) && (task.stopReason?.endsWith(volumesSuffix) ?? false);
+  return task.desired === "stopped" && (task.stopReason?.endsWith(volumesSuffix) ?? false);
 }
 
 /** Whether the scheduler stopped this task so that another could start in its place. */
 export function wasStoppedFirst({ desired, stopReason = "" }: Task): boolean {
-  const isMeant = stopReason.startsWith(updatedPrefix) || stopReason === dependencyReason;
+  const isMeant = stopReason.startsWith(updatedPrefix) || stopReason.startsWith(dependencyReason);
   return desired === "stopped" && isMeant;
 }
 

@@ -1,6 +1,7 @@
 import { rolloutOf, type Service, type Task } from "../cluster/index.ts";
 import type { Draft } from "./draft.ts";
 import type { Position } from "./positions.ts";
+import { leftVolumes } from "./reasons.ts";
 
 /** Whether the old tasks of a place have to end before the new one may start. */
 export function stopsFirst(draft: Draft, service: Service, leaving: Position["leaving"]): boolean {
@@ -12,6 +13,20 @@ export function stopsFirst(draft: Draft, service: Service, leaving: Position["le
 }
 
 /** Whether a task has volumes that no manifest names, and that its successor takes over. */
-export function holdsVolumes(draft: Draft, task: Task): boolean {
+function holdsVolumes(draft: Draft, task: Task): boolean {
   return draft.facts.status(task)?.holdsVolumes === true;
+}
+
+/** The stopped task on whose node such volumes of a place were used last. */
+export function lastWithVolumes(
+  draft: Draft,
+  { service, slot }: Pick<Task, "service" | "slot">,
+): Task | undefined {
+  // One that this very plan stops has no index yet.
+  const indexOf = (task: Task) => task.stoppedAtIndex ?? Number.MAX_SAFE_INTEGER;
+  return draft
+    .stoppedOf(service)
+    .filter((task) => task.slot === slot && leftVolumes(task))
+    .sort((a, b) => indexOf(a) - indexOf(b))
+    .at(-1);
 }

@@ -698,3 +698,18 @@ t.test("an engine that has not answered for long is told of until it does", asyn
   await rig.clock.advance(10_000);
   t.equal(agent.isEngineSilent.get(), false);
 });
+
+t.test("a task that is down, or given up, still tells of its volumes without a name", async (t) => {
+  const mounts = [{ kind: "volume", target: "/data", readOnly: false } as const];
+  await using rig = new Rig({ template: { mounts } });
+  const agent = await rig.start();
+  await rig.clock.advance(100);
+  const seen = new Set<string>();
+  for (let step = 0; step < 60; step += 1) {
+    if (rig.running.length > 0) rig.crash();
+    await rig.clock.advance(500);
+    const { phase, holdsVolumes } = only(agent.statuses.get());
+    seen.add(`${phase} ${holdsVolumes}`);
+  }
+  t.strictSame([...seen].sort(), ["failed true", "preparing true", "running true"]);
+});

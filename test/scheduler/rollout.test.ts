@@ -696,3 +696,31 @@ t.test("an update of tasks whose volumes no manifest names", async (t) => {
   t.ok(all(world.running(), ({ revision }) => revision === 2));
   t.strictSame(new Map(world.running().map(({ slot, nodeId: home }) => [slot, home])), homes);
 });
+
+t.test("a place stays with its volumes that no manifest names", async (t) => {
+  const spec = { mode: { kind: "replicated", replicas: 1 } } as const;
+  const troubles: Record<string, (world: World) => void> = {
+    "when its task is given up": (world) => {
+      for (const { id } of world.running()) world.fail(id);
+    },
+    "when an update fails before it has a container, and is taken back": (world) =>
+      world.put({ ...spec, template: next, update: update({ failureAction: "rollback" }) }),
+  };
+  for (const [name, trouble] of Object.entries(troubles)) {
+    const world = new World(["n2"], {
+      behaviourOf: (image) => (image === next.image ? "fails" : "serves"),
+    });
+    world.put(spec);
+    world.run(10_000);
+    for (const { id } of world.running()) world.setStatus(id, { holdsVolumes: true });
+    world.join("n1");
+    trouble(world);
+    world.run(90_000);
+    t.strictSame(
+      world.serving().map((task) => task.nodeId),
+      ["n2"],
+      name,
+    );
+    t.equal(world.tasks().length, 1, "and those before it are forgotten");
+  }
+});
