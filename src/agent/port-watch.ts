@@ -83,16 +83,18 @@ export class PortWatch implements AsyncDisposable {
     return watch;
   }
 
-  async #run(watch: Watch, { ports, hasUdp }: PortTarget): Promise<void> {
+  async #run(watch: Watch, { ports, hasUdp, startedAtMs }: PortTarget): Promise<void> {
     const { clock, onChange } = this.#options;
     const { signal } = watch.stopping;
+    // What has run for long, as under the daemon before this one, has had its time for the others.
+    const patienceMs = clock.now() - startedAtMs >= othersWithinMs ? 0 : othersWithinMs;
     let closed = ports;
     let firstAtMs = hasUdp ? clock.monotonic() : undefined;
     for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
       const before = closed.length;
       closed = await this.#closedOf(closed, signal);
       if (closed.length < before) firstAtMs ??= clock.monotonic();
-      const isOver = firstAtMs !== undefined && clock.monotonic() - firstAtMs >= othersWithinMs;
+      const isOver = firstAtMs !== undefined && clock.monotonic() - firstAtMs >= patienceMs;
       if (closed.length === 0 || isOver) break;
       const message = `It does not listen yet on port ${closed.map(({ target }) => target).join(", ")}, or only on its own localhost.`;
       const isKnown = watch.health?.message === message;

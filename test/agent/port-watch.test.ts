@@ -8,9 +8,12 @@ import { VirtualClock } from "./virtual-clock.ts";
 const refused: ProbeResult = { kind: "failed", message: "connect ECONNREFUSED" };
 
 /** A watch of one container, started `ageMs` ago, whose open ports the test decides on. */
-function watchOf(targets: readonly number[], { ageMs = 0, hasUdp = false } = {}) {
+function watchOf(
+  targets: readonly number[],
+  { ageMs = 0, hasUdp = false, listening = [] as readonly number[] } = {},
+) {
   const clock = new VirtualClock();
-  const open = new Set<number>();
+  const open = new Set(listening);
   let asked = 0;
   const tcp = async ({ port }: { readonly port: number }): Promise<ProbeResult> => {
     asked += 1;
@@ -64,6 +67,14 @@ t.test(
     t.match(watch.of("c1"), { health: "starting" });
   },
 );
+
+t.test("a port that was never open takes no requests away at a daemon's start", async (t) => {
+  for (const how of [{ listening: [80] }, { hasUdp: true }]) {
+    const { clock, watch } = watchOf([80, 443], { ageMs: 60_000, ...how });
+    await clock.advance(0);
+    t.match(watch.of("c1"), { health: "none" });
+  }
+});
 
 t.test("a task without a health check serves once its published port listens", async (t) => {
   await using rig = new Rig({ ingress: [{ host: "a.example", path: "/", port: 80 }] });
