@@ -57,11 +57,12 @@ export class RolloutWatch {
     this.#startedAt = session.now();
     this.#progressedAt = this.#startedAt;
     this.#stall = new StallWatch(session, options.namespace);
-    const { namespace } = options;
+    const { namespace, changes = [] } = options;
+    const unchanged = changes.filter(({ action }) => action === "none").map(({ name }) => name);
     const note = (service: string, text: string) => this.note(service, text);
-    this.#starts = new StartWatch(session, { namespace, note });
+    this.#starts = new StartWatch(session, { namespace, unchanged, note });
     this.#quorum = new QuorumWatch(session);
-    const others = new OthersWatch(names, options.changes ?? []);
+    const others = new OthersWatch(names, changes);
     this.#others = others;
     this.#told = {
       since: new Date(this.#startedAt - earlyMs),

@@ -13,6 +13,8 @@ type Started = {
 
 export type StartWatchOptions = {
   readonly namespace: string;
+  /** Services of which nothing was changed. */
+  readonly unchanged: readonly string[];
   /** A line of progress. */
   readonly note: (service: string, text: string) => void;
 };
@@ -26,10 +28,13 @@ export class StartWatch {
   readonly #session: Session;
   readonly #options: StartWatchOptions;
   readonly #started = new Map<string, Started>();
+  /** Unchanged, and all up whenever they were seen. */
+  readonly #untouched: Set<string>;
 
   constructor(session: Session, options: StartWatchOptions) {
     this.#session = session;
     this.#options = options;
+    this.#untouched = new Set(options.unchanged);
   }
 
   /**
@@ -40,6 +45,7 @@ export class StartWatch {
     const { name, updated, desired, job, rollout } = service;
     if (job !== null || rollout === "paused") return true;
     if (updated < desired) {
+      this.#untouched.delete(name);
       this.#started.delete(name);
       return false;
     }
@@ -64,7 +70,11 @@ export class StartWatch {
     const { name, version, spec } = service;
     const sinceMs = this.#session.now();
     const tasks = await this.#tasksOf(service);
-    const isOld = ({ createdAtIndex }: TaskView) => (createdAtIndex ?? 0) < version;
+    const isOld = ({ createdAtIndex, createdAt, restarts }: TaskView) =>
+      (createdAtIndex ?? 0) < version ||
+      (this.#untouched.has(name) &&
+        restarts === 0 &&
+        sinceMs - Date.parse(createdAt) >= spec.update.monitorMs);
     const isProven = tasks.length === 0 || tasks.some((task) => isOld(task) && !isWaitedFor(task));
     const watchedMs = isProven ? 0 : spec.update.monitorMs;
     const restarts = new Map(tasks.map((task) => [task.id, task.restarts]));

@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient, type ServiceView, type TaskView } from "../../src/api/index.ts";
+import { ApiClient, type Change, type ServiceView, type TaskView } from "../../src/api/index.ts";
 import { followRollout } from "../../src/cli/follow.ts";
 import { serviceSpec } from "../builders.ts";
 import { quietSession, serviceView, statusWith, taskView } from "./views.ts";
@@ -11,7 +11,11 @@ const down = { ...up, running: 0, updated: 0 };
 const running = taskView({ status: "running", createdAtIndex: 8 });
 
 /** Follows a service that looks so, second by second, with these tasks whenever it is asked. */
-async function follow(views: readonly ServiceView[], tasksAt: (second: number) => TaskView) {
+async function follow(
+  views: readonly ServiceView[],
+  tasksAt: (second: number) => TaskView,
+  changes: readonly Change[] = [],
+) {
   let nowMs = 0;
   const notes: string[] = [];
   const client = new ApiClient({
@@ -28,7 +32,11 @@ async function follow(views: readonly ServiceView[], tasksAt: (second: number) =
     }),
   });
   const session = quietSession(client, { now: () => nowMs, note: (text) => notes.push(text) });
-  const followed = followRollout(session, new Set(["web"]), { namespace: "shop", isUpdate: true });
+  const followed = followRollout(session, new Set(["web"]), {
+    namespace: "shop",
+    isUpdate: true,
+    changes,
+  });
   const error = await followed.then(
     () => undefined,
     (reason: Error) => reason,
@@ -70,4 +78,15 @@ t.test("what dies again and again fails, though it runs at every look", async (t
 t.test("a version that ran before is not watched again", async (t) => {
   const { seconds } = await follow(always(up), () => ({ ...running, createdAtIndex: 3 }));
   t.equal(seconds, 1);
+});
+
+t.test("what a file leaves as it is is watched only where it has yet to stay up", async (t) => {
+  const changes: Change[] = [{ namespace: "shop", name: "web", action: "none", details: [] }];
+  const old = { ...running, createdAt: new Date(-60_000).toISOString() };
+  const secondsOf = async (task: TaskView, views = always(up)) =>
+    (await follow(views, () => task, changes)).seconds;
+  t.equal(await secondsOf(old), 1);
+  t.equal(await secondsOf(running), 5, "made just now");
+  t.equal(await secondsOf({ ...old, restarts: 2 }), 5, "it has died before");
+  t.equal(await secondsOf(old, [down, ...always(up)]), 6, "up only now");
 });
