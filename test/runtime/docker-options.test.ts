@@ -299,6 +299,18 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
   const signal = AbortSignal.timeout(170_000);
   t.teardown(async () => await runtime[Symbol.asyncDispose]());
 
+  t.test("the logs of a daemon's first containers have limits, however they overlap", async (t) => {
+    const options = { ...contractOwner, logger: silentLogger, clock: systemClock };
+    await using fresh = await openDockerRuntime(options);
+    const template = { ...templateOf("logging: {driver: json-file}"), entrypoint: ["true"] };
+    const limitOf = async () => {
+      const id = await fresh.run(containerRequest(template), { signal });
+      t.teardown(async () => await runtime.remove(id, { signal }));
+      return await docker("inspect", "-f", '{{index .HostConfig.LogConfig.Config "max-size"}}', id);
+    };
+    for (const limit of await Promise.all([1, 2, 3, 4].map(limitOf))) t.not(limit, "");
+  });
+
   for (const { key, lines, inside, inspect, output } of cases) {
     t.test(`${key} has its effect`, async (t) => {
       const template = { ...templateOf(lines), entrypoint: ["sleep"], command: ["100"] };
@@ -370,7 +382,7 @@ t.test("a log has a limit where neither manifest nor engine gives it one", async
     createOptionsOf(containerRequest(templateOf(lines)), placement, { logLimits: limits })
       .HostConfig?.LogConfig;
   t.strictSame(logOf(""), { Type: "json-file", Config: limits });
-  const said = logOf('logging: {options: {max-size: "-1", tag: web}}');
-  t.strictSame(said?.Config, { ...limits, "max-size": "-1", tag: "web" });
+  const said = logOf('logging: {options: {max-size: "1g", tag: web}}');
+  t.strictSame(said?.Config, { ...limits, "max-size": "1g", tag: "web" });
   t.equal(logOf("logging: {driver: none}")?.Type, "none");
 });

@@ -20,7 +20,7 @@ export function neededLimits(
   return isEndless ? usualLimits : {};
 }
 
-/** What a manifest says of the log counts for more, `max-size: "-1"` included. */
+/** What a manifest says of the log counts for more. */
 export function withLogLimits(logging: EngineOptions["logging"], limits: LogLimits) {
   const { driver = "", options = {} } = logging ?? {};
   if (Object.keys(limits).length === 0 || (driver !== "" && driver !== fileDriver)) return {};

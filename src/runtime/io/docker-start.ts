@@ -11,7 +11,12 @@ import type { DockerImages } from "./docker-images.ts";
 import type { DockerLeftovers } from "./docker-leftovers.ts";
 import type { OwnDockerContainers } from "./docker-lifecycle.ts";
 import { type LogLimits, neededLimits } from "./docker-log-limits.ts";
-import { type KeptVolume, keptVolumeOf, type LeftVolumes, unnamedTargets } from "./docker-volumes.ts";
+import {
+  type KeptVolume,
+  keptVolumeOf,
+  type LeftVolumes,
+  unnamedTargets,
+} from "./docker-volumes.ts";
 
 type Signal = { readonly signal: AbortSignal };
 
@@ -28,8 +33,8 @@ export class DockerStarts {
   readonly #desk: AttachDesk;
   readonly #placement: DockerPlacement;
   readonly #logger: Logger;
-  /** Undefined until the first container has shown what is needed. */
-  #logLimits: LogLimits | undefined;
+  /** By the driver that a manifest names, once a container with it has shown what is needed. */
+  readonly #logLimits = new Map<string | undefined, LogLimits>();
 
   constructor(of: {
     readonly engine: DockerEngine;
@@ -124,8 +129,11 @@ export class DockerStarts {
   ): Promise<DockerContainer> {
     const { image, engine } = request.template;
     const keptVolumes = await this.#volumesOf(request, signal);
+    const driver = engine?.logging?.driver;
+    // As of now: another start may find out while this container is made without any.
+    let logLimits = this.#logLimits.get(driver);
     const create = (abortSignal: AbortSignal) => {
-      const how = { keptVolumes, logLimits: this.#logLimits ?? {} };
+      const how = { keptVolumes, logLimits: logLimits ?? {} };
       // Apart, because the client would repeat the whole body in the address.
       const _body = createOptionsOf(request, this.#placement, how);
       const options = { _query: { name: request.name }, _body, abortSignal };
@@ -138,17 +146,17 @@ export class DockerStarts {
       await this.#images.ensure(image, { signal }); // It was removed since it was seen.
       return await createOnce();
     });
-    if (this.#logLimits !== undefined) return created;
+    if (logLimits !== undefined) return created;
     // Only a container tells what the engine does with logs of which nothing is said.
     const { HostConfig } = await this.#engine.call(
       what,
       (abortSignal) => created.inspect({ abortSignal }),
       unbounded,
     );
-    const needed = neededLimits(HostConfig.LogConfig);
-    const isNeeded = Object.keys(needed).length > 0;
+    logLimits = neededLimits(HostConfig.LogConfig);
+    const isNeeded = Object.keys(logLimits).length > 0;
     // Of a limit that the manifest gives it cannot be told whether the engine has one too.
-    if (isNeeded || engine?.logging === undefined) this.#logLimits = needed;
+    if (isNeeded || engine?.logging === undefined) this.#logLimits.set(driver, logLimits);
     if (!isNeeded) return created;
     await this.#containers.remove(created.id, unbounded);
     return await createOnce();
