@@ -1,0 +1,301 @@
+import t from "tap";
+import { simSigner } from "../../sim/gossip/signer.ts";
+import { type Claim, gossipTimings } from "../../src/gossip/index.ts";
+import { maxRecordBytes } from "../../src/gossip/message.ts";
+import { nodeId } from "../../src/kernel/index.ts";
+import { amongPeers, claim, nameOf, record, self } from "./scripted-peers.ts";
+
+/** What one node says and believes, message by message. */
+
+const timing = gossipTimings.lan;
+const told = (...claims: Claim[]) => claims.map((each) => ({ kind: "claims", claims: [each] }));
+const own = (version: number, bytes = 1) => ({
+  kind: "record",
+  record: record(self, { epoch: 5, version, bytes }),
+});
+
+t.test("a node starts above its last life, says so, and greets each member once", async (t) => {
+  const { saved, atStart } = await amongPeers(t);
+  t.strictSame(saved, [5]);
+  t.strictSame(atStart.published, told(claim(self, "alive", 5)));
+  const claims = [claim(self, "alive", 5), claim("a", "suspect", 0), claim("b", "suspect", 0)];
+  t.strictSame(atStart.exchanges, [{ claims, digest: [], records: [] }]);
+});
+
+t.test("the first change of a record goes at once, and those close behind it as one", async (t) => {
+  const { gossip, clock, a, held } = await amongPeers(t);
+  await clock.advance(100);
+  for (let times = 0; times < 3; times += 1) gossip.publish(Buffer.alloc(1));
+  t.strictSame(held(), ["self 5.3"]);
+  await clock.advance(timing.coalesceMs - 1);
+  t.strictSame(a.published.splice(0), [own(1)]);
+  await clock.advance(1);
+  t.strictSame(a.published.splice(0), [own(3)]);
+  await clock.advance(timing.coalesceMs);
+  for (let times = 0; times < 2; times += 1) gossip.publish(Buffer.alloc(1));
+  await clock.advance(0);
+  t.strictSame(a.published, [own(4)], "after a pause, at once again");
+});
+
+t.test("by its size a record is published, announced or refused", async (t) => {
+  const { gossip, clock, a, logged } = await amongPeers(t);
+  for (const bytes of [15 * 1024, 15 * 1024 + 1, maxRecordBytes, maxRecordBytes + 1]) {
+    gossip.publish(Buffer.alloc(bytes));
+    await clock.advance(timing.coalesceMs);
+  }
+  t.strictSame(
+    a.published.map((message) => message?.kind),
+    ["record", "announce", "announce"],
+  );
+  t.strictSame(logged("record too large"), [{ bytes: 524_289, maxBytes: 524_288 }]);
+});
+
+t.test("what cannot be published is logged, and is no obstacle to leaving", async (t) => {
+  const { gossip, network, logged, statusOf } = await amongPeers(t);
+  network.publish = () => Promise.reject(new Error("no peers"));
+  gossip.publish(Buffer.alloc(1));
+  await gossip.leave();
+  t.strictSame(logged("not published"), [{ topic: "skein/state/1", error: "no peers" }]);
+  t.equal(statusOf(self), "left");
+});
+
+t.test("a node that leaves tells the others", async (t) => {
+  const { gossip, clock, a } = await amongPeers(t);
+  await gossip.leave();
+  await clock.advance(0);
+  t.strictSame(a.published, told(claim(self, "left", 5)));
+});
+
+t.test(
+  "a node that has stopped keeps nothing open, says nothing and follows nothing",
+  async (t) => {
+    const { gossip, clock, a, admit, stop, statusOf } = await amongPeers(t);
+    for (let times = 0; times < 2; times += 1) gossip.publish(Buffer.alloc(1));
+    await stop();
+    await admit("a");
+    await clock.advance(2 * timing.syncIntervalMs);
+    t.strictSame([a.published, a.exchanges, a.openStreams], [[own(1)], [], 0]);
+    t.equal(statusOf("b"), "alive");
+  },
+);
+
+t.test("a suspicion of oneself is refuted, whichever way it comes", async (t) => {
+  const { a, b, saved, logged } = await amongPeers(t);
+  await a.tell(claim(self, "suspect", 5));
+  await b.exchange({ claims: [claim(self, "suspect", 6)] });
+  t.strictSame(await a.ping({ incarnation: 1, about: claim(self, "failed", 7) }), {
+    incarnation: 8,
+  });
+  await a.tell(claim(self, "suspect", 7));
+  t.strictSame(b.published, told(...[6, 7, 8].map((life) => claim(self, "alive", life))));
+  t.strictSame(saved, [5, 6, 7, 8]);
+  t.strictSame(logged("refuting"), [
+    { by: "a", incarnation: 6 },
+    { by: "b", incarnation: 7 },
+    { by: "a", incarnation: 8 },
+  ]);
+});
+
+t.test("news of others is believed and logged, and not told again", async (t) => {
+  const { a, logged } = await amongPeers(t);
+  await a.tell(claim("b", "alive", 2));
+  await a.tell(claim("b", "suspect", 2));
+  await a.tell(claim("b", "left", 2));
+  t.strictSame(logged("member changed"), [
+    { member: "b", status: "suspect", was: "alive" },
+    { member: "b", status: "left", was: "suspect" },
+  ]);
+  t.strictSame(a.published, []);
+});
+
+t.test("a failure that is handed on in an exchange counts, and a suspicion does not", async (t) => {
+  const { a, statusOf } = await amongPeers(t);
+  await a.exchange({ claims: [claim("b", "suspect")] });
+  t.equal(statusOf("b"), "alive");
+  await a.exchange({ claims: [claim("b", "failed")] });
+  t.equal(statusOf("b"), "failed");
+});
+
+t.test(
+  "others may raise a member's numbers by 2^20 above the known one, and no more",
+  async (t) => {
+    const { a, statusOf, held } = await amongPeers(t);
+    const say = (epoch: number) =>
+      a.exchange({ claims: [claim("b", "left", epoch)], records: [record("b", { epoch })] });
+    await say(2 ** 20 + 2);
+    t.strictSame([statusOf("b"), held()], ["alive", []]);
+    await say(2 ** 20 + 1);
+    t.strictSame([statusOf("b"), held()], ["left", ["b 1048577.1"]]);
+  },
+);
+
+t.test("the word of one who is not admitted counts for nothing", async (t) => {
+  const { connect, statusOf, saved, held } = await amongPeers(t);
+  const stranger = connect("stranger");
+  await stranger.tell(claim("a", "left"));
+  await stranger.exchange({ claims: [claim("a", "left")], records: [record("a")] });
+  await stranger.ping({ incarnation: 1, about: claim(self, "failed", 5) });
+  t.strictSame([statusOf("a"), statusOf("stranger"), saved, held()], ["alive", undefined, [5], []]);
+});
+
+t.test("a removed member takes its record, its suspicions and its stream with it", async (t) => {
+  const { a, b, admit, clock, statusOf, held } = await amongPeers(t);
+  await a.exchange({ records: [record("a"), record("b")] });
+  await a.tell(claim("b", "suspect"));
+  await admit("b");
+  t.strictSame([statusOf("a"), statusOf("b"), held()], [undefined, "alive", ["b 1.1"]]);
+  await clock.advance(timing.pingIntervalMs);
+  t.strictSame([a.openStreams, b.openStreams], [0, 1]);
+});
+
+t.test("newcomers are suspect until heard, and eight of them are asked at once", async (t) => {
+  const { a, connect, admit, clock, statusOf } = await amongPeers(t);
+  const names = [..."cdefghijk"];
+  const newcomers = names.map(connect);
+  await clock.advance(0);
+  for (const { exchanges } of newcomers) exchanges.length = 0;
+  await admit("a", "b", ...names);
+  t.strictSame(
+    newcomers.map(({ exchanges }) => exchanges.length),
+    [1, 1, 1, 1, 1, 1, 1, 1, 0],
+  );
+  t.strictSame(new Set(names.map(statusOf)), new Set(["suspect"]));
+  t.strictSame([statusOf("a"), a.exchanges], ["alive", []]);
+});
+
+t.test("a published record is taken from its owner only, however well it is signed", async (t) => {
+  const { a, held } = await amongPeers(t);
+  for (const owner of ["a", "b"]) await a.publish({ kind: "record", record: record(owner) });
+  t.strictSame(held(), ["a 1.1"]);
+});
+
+t.test("a record is fetched when its owner announces a newer one", async (t) => {
+  const { a, held } = await amongPeers(t);
+  await a.publish({ kind: "record", record: record("a") });
+  a.holds = { records: [record("a", { version: 2 })] };
+  const announce = (owner: string, version: number) =>
+    a.publish({ kind: "announce", id: { owner: nodeId(owner), epoch: 1, version } });
+  await announce("a", 1);
+  await announce("b", 2);
+  t.strictSame(a.exchanges, []);
+  await announce("a", 2);
+  t.strictSame(held(), ["a 1.2"]);
+});
+
+t.test("whoever hands on forgeries is named once", async (t) => {
+  const { a, b, logged, held } = await amongPeers(t);
+  for (const peer of [a, a, b]) await peer.exchange({ records: [record("b", { by: "a" })] });
+  t.strictSame(logged("record refused"), [
+    { from: "a", owner: "b" },
+    { from: "b", owner: "b" },
+  ]);
+  t.strictSame(held(), []);
+});
+
+t.test("no signature is checked of a record that would not be kept", async (t) => {
+  let checks = 0;
+  const signer = simSigner(self, { onVerify: () => (checks += 1) });
+  const { a, held, gossip } = await amongPeers(t, { signer });
+  const records = [record("a"), record("stranger"), record(self)];
+  for (let times = 0; times < 2; times += 1) await a.exchange({ records });
+  t.strictSame([checks, held(), gossip.warnings()], [1, ["a 1.1"], []]);
+});
+
+t.test("an exchange carries 768 KiB of records, and the rest follows with the next", async (t) => {
+  const { gossip, a, b } = await amongPeers(t);
+  const large = [record("a", { bytes: 512 * 1024 }), record("b", { bytes: 256 * 1024 })];
+  await a.exchange({ records: large });
+  gossip.publish(Buffer.alloc(1));
+  t.strictSame((await b.exchange()).records.map(nameOf), ["a 1.1", "b 1.1"]);
+  t.strictSame((await b.exchange({ digest: large })).records.map(nameOf), ["self 5.1"]);
+});
+
+t.test("a node writes its record anew above a credible one that others hold of it", async (t) => {
+  const { gossip, a, held } = await amongPeers(t);
+  const id = (epoch: number, version: number, owner = self) => ({ owner, epoch, version });
+  await a.exchange({ digest: [id(6, 1)] });
+  t.strictSame(held(), [], "as soon as it has one");
+  gossip.publish(Buffer.alloc(1));
+  await a.exchange({ digest: [id(6, 2), id(9, 9, nodeId("a")), id(2 ** 20 + 6, 1)] });
+  t.strictSame(held(), ["self 6.2"]);
+  await a.exchange({ digest: [id(7, 3), id(7, 1)] });
+  t.strictSame(held(), ["self 7.4"]);
+});
+
+t.test("a twin is found among others' records, and warned of for five minutes", async (t) => {
+  const { gossip, a, clock } = await amongPeers(t, { timing: { ...timing, pingIntervalMs: 1e6 } });
+  gossip.publish(Buffer.alloc(1));
+  await clock.advance(100);
+  await a.exchange({ records: [record("a"), record(self, { epoch: 6 })] });
+  await clock.advance(299_999);
+  t.equal(gossip.warnings().length, 1);
+  await clock.advance(1);
+  t.strictSame(gossip.warnings(), []);
+});
+
+t.test("a member whose process ends is suspected at once, and soon told to be gone", async (t) => {
+  const { a, b, admit, clock, dropped } = await amongPeers(t);
+  await admit("a");
+  await a.network[Symbol.asyncDispose]();
+  await clock.advance(0);
+  t.strictSame(b.published.splice(0), told(claim("a", "suspect")));
+  await clock.advance(2 * timing.pingIntervalMs);
+  t.strictSame(b.published, told({ ...claim("a", "failed"), isGone: true }));
+  t.strictSame(dropped, [], "there is no connection to close");
+});
+
+t.test("a member that another part of the daemon hears is pinged only once", async (t) => {
+  const { a, b, clock } = await amongPeers(t, {
+    heardMs: (node) => (node === "a" ? 3_000 : undefined),
+  });
+  await clock.advance(3_000);
+  t.strictSame([a.streamedPings.length, b.streamedPings.length], [1, 4]);
+});
+
+t.test(
+  "the connection to a failed member is closed when one last ping stays unanswered",
+  async (t) => {
+    const { a, b, clock, dropped } = await amongPeers(t);
+    await a.tell(claim("b", "failed"));
+    t.strictSame(b.singlePings.splice(0), [{ incarnation: 5, about: claim("b", "failed") }]);
+    b.isSilent = true;
+    for (const life of [2, 3]) {
+      await a.tell(claim("b", "alive", life));
+      await a.tell(claim("b", "failed", life));
+    }
+    await clock.advance(timing.pingTimeoutMs - 1);
+    t.strictSame([b.singlePings.length, dropped], [1, []]);
+    await clock.advance(1);
+    t.strictSame(dropped, ["b"]);
+  },
+);
+
+type Stage = Awaited<ReturnType<typeof amongPeers>>;
+for (const [name, happen] of Object.entries({
+  "the member objects": ({ a }: Stage) => a.tell(claim("b", "alive", 2)),
+  "the member is removed": ({ admit }: Stage) => admit("a"),
+  "this node stops": ({ stop }: Stage) => stop(),
+})) {
+  t.test(`a connection stays where ${name} during the last ping`, async (t) => {
+    const stage = await amongPeers(t);
+    stage.b.isSilent = true;
+    await stage.a.tell(claim("b", "failed"));
+    await happen(stage);
+    await stage.clock.advance(timing.pingTimeoutMs);
+    t.strictSame(stage.dropped, []);
+  });
+}
+
+t.test(
+  "a node that hears nobody closes its connections, and is alone until a member speaks",
+  async (t) => {
+    const { a, b, connect, clock, dropped, statusOf } = await amongPeers(t);
+    for (const peer of [a, b]) peer.isSilent = true;
+    await clock.advance(4_000);
+    t.strictSame([dropped, a.published], [["a", "b"], []]);
+    await connect("stranger").ping({ incarnation: 1 });
+    t.equal(statusOf("b"), "suspect");
+    await a.ping({ incarnation: 1 });
+    t.strictSame([statusOf("b"), b.singlePings.length], ["alive", 1]);
+  },
+);

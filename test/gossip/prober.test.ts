@@ -1,0 +1,76 @@
+import t, { type Test } from "tap";
+import { type Claim, gossipTimings } from "../../src/gossip/index.ts";
+import { Prober } from "../../src/gossip/prober.ts";
+import { type NodeId, nodeId } from "../../src/kernel/index.ts";
+import { createMemoryNetwork } from "../../src/network/index.ts";
+import { VirtualClock } from "../agent/virtual-clock.ts";
+import { claim, self } from "./scripted-peers.ts";
+
+const timing = gossipTimings.lan;
+const [helper, target] = [nodeId("helper"), nodeId("target")];
+
+/** Three probers; what is sent to the `slow` one takes a minute. */
+function stage(t: Test, { known, slow }: { known?: Claim | undefined; slow?: NodeId } = {}) {
+  const clock = new VirtualClock();
+  const hub = createMemoryNetwork({ clock, delayMs: (_, to) => (to === slow ? 60_000 : 0) });
+  const stopping = new AbortController();
+  t.teardown(() => stopping.abort());
+  const { signal } = stopping;
+  const events: string[] = [];
+  const start = (node: NodeId, incarnation: number) =>
+    new Prober({
+      network: hub.join(node),
+      clock,
+      timing,
+      incarnation: () => incarnation,
+      known: () => known,
+      onAsked: ({ status }, from) => events.push(`${from} calls ${node} ${status}`),
+      onHeard: (from, life) => events.push(`${node} hears ${from} ${life}`),
+      onBroken: () => undefined,
+      signal,
+    });
+  start(helper, 2);
+  start(target, 3);
+  return { prober: start(self, 1), hub, clock, events, signal };
+}
+
+t.test("a ping is a sign of life to both, and tells what there is to object to", async (t) => {
+  const heard = ["target hears self 1", "self hears target 3"];
+  for (const [known, wanted] of [
+    [undefined, heard],
+    [claim(target, "alive"), heard],
+    [claim(target, "suspect"), ["self calls target suspect", ...heard]],
+  ] as const) {
+    const { prober, events, signal } = stage(t, { known });
+    await prober.askOnce(target, { atMostMs: 1, signal });
+    t.strictSame([events.splice(0), prober.isOpenTo(target)], [wanted, false]);
+    await prober.ping(target, signal);
+    t.strictSame([events, prober.isOpenTo(target)], [wanted, true]);
+  }
+});
+
+t.test(
+  "a helper tells an answer from a refusal, and one that is out of reach tells nothing",
+  async (t) => {
+    const { prober, hub, signal } = stage(t);
+    t.equal(await prober.indirectPing(helper, target, signal), "answered");
+    hub.cut(helper, target);
+    t.equal(await prober.indirectPing(helper, target, signal), "refused");
+    hub.cut(self, helper);
+    t.equal(await prober.indirectPing(helper, target, signal), undefined);
+  },
+);
+
+for (const [slow, afterMs, wanted] of [
+  [target, timing.helperPingTimeoutMs, "silent"],
+  [helper, timing.indirectTimeoutMs, undefined],
+] as const) {
+  t.test(`a ${slow} that says nothing is waited for ${afterMs} ms`, async (t) => {
+    const { prober, clock, signal } = stage(t, { slow });
+    const outcome = prober
+      .indirectPing(helper, target, signal)
+      .then((reach) => [reach, clock.monotonic()]);
+    await clock.advance(5_000);
+    t.strictSame(await outcome, [wanted, afterMs]);
+  });
+}

@@ -1,0 +1,82 @@
+import t from "tap";
+import { gossipTimings } from "../../src/gossip/index.ts";
+import { nodeId } from "../../src/kernel/index.ts";
+import { amongPeers, nameOf, record, self } from "./scripted-peers.ts";
+
+const withoutPings = { timing: { ...gossipTimings.lan, pingIntervalMs: 1e6 } };
+const announcement = {
+  kind: "announce",
+  id: { owner: nodeId("a"), epoch: 1, version: 1 },
+} as const;
+
+t.test("whoever connects gets a digest, and then the records that it lacks", async (t) => {
+  const { gossip, hub, clock, a, b } = await amongPeers(t);
+  gossip.publish(Buffer.alloc(1));
+  const sentOnReturn = async () => {
+    hub.cut(self, a.network.self);
+    hub.heal(self, a.network.self);
+    await clock.advance(0);
+    return a.exchanges.splice(0).map(({ records }) => records.map(nameOf));
+  };
+  t.strictSame(await sentOnReturn(), [[], ["self 5.1"]]);
+  a.holds = { digest: [record(self, { epoch: 5 })] };
+  t.strictSame(await sentOnReturn(), [[]]);
+  t.strictSame(b.exchanges, [], "who stayed is not asked");
+});
+
+t.test(
+  "an exchange is given up after five seconds, and one follows for all that waited",
+  async (t) => {
+    const { clock, a, logged } = await amongPeers(t, withoutPings);
+    a.isSilent = true;
+    for (let times = 0; times < 4; times += 1) await a.publish(announcement);
+    a.isSilent = false;
+    await clock.advance(4_999);
+    t.equal(a.exchanges.length, 1);
+    await clock.advance(1);
+    t.equal(a.exchanges.length, 2);
+    t.strictSame(logged("no exchange"), [{ node: "a", error: "no answer within 5000 ms" }]);
+  },
+);
+
+t.test("an exchange that a stop cuts short is neither logged nor repeated", async (t) => {
+  const { clock, a, network, logged, stop } = await amongPeers(t);
+  a.isSilent = true;
+  for (let times = 0; times < 2; times += 1) await a.publish(announcement);
+  const requests = t.capture(network, "request", network.request);
+  await stop();
+  await clock.advance(0);
+  t.strictSame([requests().length, logged("no exchange")], [0, []]);
+});
+
+for (const [drawn, afterMs, wanted] of [
+  [0, 22_500, [1, 0, 0]],
+  [0.75, 33_750, [0, 0, 1]],
+] as const) {
+  t.test(
+    `a draw of ${drawn} picks a member by name for an exchange every ${afterMs} ms`,
+    async (t) => {
+      const { clock, a, b, connect } = await amongPeers(t, {
+        ...withoutPings,
+        random: { next: () => drawn },
+      });
+      const byName = [a, connect("aa"), b];
+      const exchanges = () => byName.map((peer) => peer.exchanges.splice(0).length);
+      await clock.advance(0);
+      exchanges();
+      for (let round = 0; round < 2; round += 1) {
+        await clock.advance(afterMs - 1);
+        t.strictSame(exchanges(), [0, 0, 0]);
+        await clock.advance(1);
+        t.strictSame(exchanges(), wanted);
+      }
+    },
+  );
+}
+
+t.test("a node without connections tries no exchange", async (t) => {
+  const { clock, a, b, logged } = await amongPeers(t, withoutPings);
+  for (const { network } of [a, b]) await network[Symbol.asyncDispose]();
+  await clock.advance(60_000);
+  t.strictSame(logged("no exchange"), []);
+});

@@ -1,0 +1,165 @@
+import type { Test } from "tap";
+import { simSigner } from "../../sim/gossip/signer.ts";
+import {
+  type Claim,
+  type GossipOptions,
+  gossipTimings,
+  type MemberStatus,
+  type StateRecord,
+  startGossip,
+} from "../../src/gossip/index.ts";
+import {
+  decodeMessage,
+  decodePing,
+  decodeSync,
+  encode,
+  type GossipMessage,
+  type Ping,
+  type Sync,
+} from "../../src/gossip/message.ts";
+import { signedBytes } from "../../src/gossip/record-table.ts";
+import { Cell, type Logger, type NodeId, nodeId } from "../../src/kernel/index.ts";
+import { createMemoryNetwork, type PeerNetwork } from "../../src/network/index.ts";
+import { VirtualClock } from "../agent/virtual-clock.ts";
+
+export const self = nodeId("self");
+const { signal } = new AbortController();
+const nothing: Sync = { claims: [], digest: [], records: [] };
+const [memberTopic, stateTopic] = ["skein/members/1", "skein/state/1"];
+
+export function claim(of: string, status: MemberStatus, incarnation = 1): Claim {
+  return { nodeId: nodeId(of), status, incarnation };
+}
+
+export function record(
+  of: string,
+  { epoch = 1, version = 1, bytes = 1, by = of } = {},
+): StateRecord {
+  const unsigned = { owner: nodeId(of), epoch, version, body: Buffer.alloc(bytes) };
+  return { ...unsigned, signature: simSigner(nodeId(by)).sign(signedBytes(unsigned)) };
+}
+
+/** A member that answers, notes what it gets, and says only what a test has it say. */
+class ScriptedPeer {
+  readonly network: PeerNetwork;
+  readonly published: (GossipMessage | undefined)[] = [];
+  readonly exchanges: Sync[] = [];
+  /** Those that came as requests, not on a stream. */
+  readonly singlePings: Ping[] = [];
+  readonly streamedPings: Ping[] = [];
+  openStreams = 0;
+  /** Its answer in an exchange. */
+  holds: Partial<Sync> = {};
+  isSilent = false;
+  readonly #clock: VirtualClock;
+
+  constructor(network: PeerNetwork, clock: VirtualClock) {
+    this.network = network;
+    this.#clock = clock;
+    for (const topic of [memberTopic, stateTopic]) {
+      network.subscribe(topic, (from, body) => {
+        if (from === self) this.published.push(decodeMessage(body));
+      });
+    }
+    network.handle("/skein/sync/1", (_, body) => {
+      this.exchanges.push(decodeSync(body));
+      return this.#answer({ ...nothing, ...this.holds });
+    });
+    network.handle("/skein/ping/1", (_, body) => {
+      this.singlePings.push(decodePing(body));
+      return this.#answer({ incarnation: 1 });
+    });
+    network.handle("/skein/indirect-ping/1", () => this.#answer(nothing));
+    network.handleStream("/skein/watch/1", async (_, stream) => {
+      this.openStreams += 1;
+      try {
+        for await (const ping of stream.frames()) {
+          this.streamedPings.push(decodePing(ping));
+          if (!this.isSilent) await stream.send(encode({ incarnation: 1 }), { signal });
+        }
+      } finally {
+        this.openStreams -= 1;
+      }
+    });
+  }
+
+  async publish(message: GossipMessage): Promise<void> {
+    await this.network.publish(
+      message.kind === "claims" ? memberTopic : stateTopic,
+      encode(message),
+    );
+    await this.#clock.advance(0);
+  }
+
+  tell(...claims: Claim[]): Promise<void> {
+    return this.publish({ kind: "claims", claims });
+  }
+
+  async exchange(what: Partial<Sync> = {}): Promise<Sync> {
+    return decodeSync(await this.#ask("/skein/sync/1", { ...nothing, ...what }));
+  }
+
+  async ping(ping: Ping): Promise<Ping> {
+    return decodePing(await this.#ask("/skein/ping/1", ping));
+  }
+
+  async #ask(protocol: string, what: Ping | Sync): Promise<Uint8Array> {
+    const answer = await this.network.request(self, protocol, encode(what), { signal });
+    await this.#clock.advance(0);
+    return answer;
+  }
+
+  #answer(what: Ping | Sync): Promise<Uint8Array> {
+    return this.isSilent ? new Promise(() => undefined) : Promise.resolve(encode(what));
+  }
+}
+
+/**
+ * One real node, in its fifth life, that has just met the scripted members `a` and `b`. What it
+ * said and did until then is in `atStart`, and in no other list.
+ */
+export async function amongPeers(t: Test, options: Partial<GossipOptions> = {}) {
+  const clock = new VirtualClock();
+  const hub = createMemoryNetwork();
+  const connect = (name: string) => new ScriptedPeer(hub.join(nodeId(name)), clock);
+  const [a, b] = [connect("a"), connect("b")];
+  const network = hub.join(self);
+  const dropped: NodeId[] = [];
+  network.drop = (peer) => void dropped.push(peer);
+  const admitted = new Cell<ReadonlySet<NodeId>>(new Set([self, "a", "b"].map(nodeId)));
+  const saved: number[] = [];
+  const lines: { readonly message: string; readonly fields: unknown }[] = [];
+  const note = (fields: unknown, message: string) => void lines.push({ message, fields });
+  const logger: Logger = { debug: note, info: note, warn: note, error: note, child: () => logger };
+  const gossip = await startGossip({
+    network,
+    signer: simSigner(self),
+    admitted,
+    incarnation: { load: () => 4, save: (value) => void saved.push(value) },
+    clock,
+    random: { next: () => 0.75 },
+    logger,
+    timing: gossipTimings.lan,
+    ...options,
+  });
+  const stop = () => gossip[Symbol.asyncDispose]();
+  void t.teardown(stop);
+  await clock.advance(0);
+  const atStart = { published: a.published.splice(0), exchanges: a.exchanges.splice(0) };
+  for (const list of [b.published, b.exchanges, lines]) list.length = 0;
+  return {
+    ...{ gossip, clock, hub, network, a, b, connect, dropped, saved, atStart, stop },
+    admit: async (...others: string[]) => {
+      admitted.set(new Set([self, ...others].map(nodeId)));
+      await clock.advance(0);
+    },
+    logged: (text: string) =>
+      lines.filter(({ message }) => message.startsWith(text)).map(({ fields }) => fields),
+    statusOf: (name: string) => gossip.members.get().get(nodeId(name))?.status,
+    held: () => [...gossip.records.get().values()].map(nameOf),
+  };
+}
+
+export function nameOf({ owner, epoch, version }: StateRecord): string {
+  return `${owner} ${epoch}.${version}`;
+}
