@@ -1,6 +1,7 @@
 import t from "tap";
-import { FailureDetector } from "../../src/gossip/failure-detector.ts";
+import { FailureDetector, type FailureDetectorOptions } from "../../src/gossip/failure-detector.ts";
 import { gossipTimings, type MemberStatus } from "../../src/gossip/index.ts";
+import type { Reach } from "../../src/gossip/prober.ts";
 import { watchedBy } from "../../src/gossip/watch-ring.ts";
 import { type NodeId, nodeId, seededRandom } from "../../src/kernel/index.ts";
 import { NetworkError } from "../../src/network/index.ts";
@@ -29,6 +30,7 @@ class Bench implements AsyncDisposable {
   readonly silent: NodeId[] = [];
   readonly isolated: boolean[] = [];
   readonly pinged: NodeId[] = [];
+  readonly targetPingedMs: number[] = [];
   readonly gone: NodeId[] = [];
   readonly asked: (readonly [NodeId, NodeId])[] = [];
   script: Script;
@@ -39,7 +41,7 @@ class Bench implements AsyncDisposable {
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
 
-  constructor(script: Script) {
+  constructor(script: Script, options: Partial<FailureDetectorOptions> = {}) {
     this.script = script;
     this.detector = new FailureDetector({
       self,
@@ -78,6 +80,7 @@ class Bench implements AsyncDisposable {
       onTick: ({ isGoneOnly }) => {
         if (!isGoneOnly) this.ticks += 1;
       },
+      ...options,
     });
     this.#running = this.detector.run(this.#stopping.signal);
   }
@@ -89,6 +92,7 @@ class Bench implements AsyncDisposable {
 
   #ping(node: NodeId): Promise<void> {
     this.pinged.push(node);
+    if (node === target) this.targetPingedMs.push(this.clock.monotonic());
     if (this.script.answers?.(node) !== true) {
       const refusal = new NetworkError("unreachable", "nothing listens there");
       return Promise.reject(this.script.isRefused === true ? refusal : new Error("no answer"));
@@ -385,3 +389,189 @@ t.test("a node that was late itself still believes a machine that refuses", asyn
   await bench.clock.advance(2 * timing.pingIntervalMs);
   t.ok(bench.gone.includes(target));
 });
+
+t.test(
+  "pauses between tries at a failed member double up to a limit, until it answers",
+  async (t) => {
+    const others = { target: "failed" } as const;
+    const options = { timing: { ...timing, pingIntervalMs: 250 }, random: { next: () => 0.5 } };
+    await using bench = new Bench({ others, isRefused: true }, options);
+    await bench.clock.advance(13_500);
+    t.strictSame(bench.targetPingedMs.splice(0), [0, 250, 750, 1_500, 3_000, 6_000, 9_750, 13_500]);
+    bench.script = { others, answers: () => true };
+    await bench.clock.advance(3_750);
+    bench.script = { others };
+    await bench.clock.advance(1_000);
+    t.strictSame(bench.targetPingedMs, [17_250, 17_500, 17_750, 18_250]);
+    t.strictSame(bench.silent, [], "its refusals are no news");
+  },
+);
+
+t.test("a member that is not given up yet is pinged in every round", async (t) => {
+  await using bench = new Bench({ others: few, answers: allButTarget });
+  await bench.clock.advance(4_000);
+  t.strictSame(bench.targetPingedMs, [0, 1_000, 2_000, 3_000, 4_000]);
+});
+
+t.test(
+  "the next on the ring is watched in the place of a failed member, until it returns",
+  async (t) => {
+    const all = Object.keys(many).map(nodeId);
+    const [failed = target] = watchedBy(self, all);
+    const watched = watchedBy(
+      self,
+      all.filter((node) => node !== failed),
+    );
+    const released: NodeId[] = [];
+    const script = { others: { ...many, [failed]: "failed" }, answers: () => true } as const;
+    await using bench = new Bench(script, { onReleased: (node) => released.push(node) });
+    t.strictSame(bench.pinged, [...watched, failed]);
+    bench.script = { ...script, others: many };
+    await bench.clock.advance(2_000);
+    t.strictSame(released, watched.slice(-1));
+  },
+);
+
+for (const [lateMs, wanted] of [
+  [500, [false, false, false, false, false, false, false]],
+  [501, [false, true, true, true, false, false]],
+] as const) {
+  t.test(
+    `a round that is ${lateMs} ms late ${lateMs > 500 ? "holds" : "does not hold"} suspicions up`,
+    async (t) => {
+      const goneOnly: boolean[] = [];
+      await using bench = new Bench({}, { onTick: ({ isGoneOnly }) => goneOnly.push(isGoneOnly) });
+      bench.frozenMs = lateMs;
+      await bench.clock.advance(6_000);
+      t.strictSame(goneOnly, wanted);
+    },
+  );
+}
+
+t.test("a round may share its wake-up with others, within a sixth of the interval", async (t) => {
+  const clock = new VirtualClock();
+  const sleeps = t.capture(clock, "sleep", clock.sleep);
+  await using _ = new Bench({}, { clock, timing: { ...timing, pingIntervalMs: 600 } });
+  t.has(sleeps()[0]?.args, [600, { slackMs: 100 }]);
+});
+
+for (const [name, heardMs, isOpen, frozenMs, pings] of [
+  ["heard 599 ms ago is not pinged", 401, true, 0, 1],
+  ["heard 600 ms ago is pinged", 400, true, 0, 2],
+  ["just heard is pinged where nothing is open to it", 1_000, false, 0, 2],
+  ["just heard is pinged by a node that stood still", 2_000, true, 1_000, 2],
+] as const) {
+  t.test(`a member that was ${name}`, async (t) => {
+    const options = { heardMs: () => heardMs, isOpenTo: () => isOpen };
+    await using bench = new Bench({ others: few, answers: () => true }, options);
+    bench.frozenMs = frozenMs;
+    await bench.clock.advance(1_000);
+    t.equal(bench.targetPingedMs.length, pings);
+  });
+}
+
+t.test("a node that is alone pings also those who talk, for an answer ends that", async (t) => {
+  await using bench = new Bench({ others: few, answers: () => true });
+  bench.script = { others: few };
+  await bench.clock.advance(2_000);
+  bench.script = { others: few, answers: () => true, talks: () => true };
+  await bench.clock.advance(1_000);
+  t.strictSame(bench.isolated, [true, false]);
+});
+
+t.test(
+  "others are asked once the silence is exceeded, and their success begins it anew",
+  async (t) => {
+    const script = { others: few, answers: allButTarget, helper: () => true };
+    await using bench = new Bench(script, { timing: { ...timing, silenceMs: 2_000 } });
+    const asked: number[] = [];
+    for (let round = 0; round < 6; round += 1) {
+      await bench.clock.advance(1_000);
+      asked.push(bench.asked.splice(0).length);
+    }
+    t.strictSame(asked, [0, 0, 2, 0, 0, 2]);
+  },
+);
+
+t.test("a node is alone once the silence of the last that it heard is exceeded", async (t) => {
+  await using bench = new Bench({ others: few });
+  await bench.clock.advance(2_000 - timing.silenceMs);
+  bench.detector.heardFrom(nodeId("h1"));
+  await bench.clock.advance(timing.silenceMs);
+  t.strictSame(bench.isolated, []);
+  await bench.clock.advance(1_000);
+  t.strictSame(bench.isolated, [true]);
+});
+
+t.test("the same draws pick the same helpers, in whatever order members are known", async (t) => {
+  const others = { h2: "alive", target: "alive", h1: "alive" } as const;
+  await using bench = new Bench({ others, answers: allButTarget }, { random: { next: () => 0 } });
+  await bench.clock.advance(2_000);
+  t.strictSame(
+    bench.asked.map(([helper]) => helper),
+    ["h1", "h2"],
+  );
+});
+
+for (const [name, happen, wanted] of [
+  ["counts once, however long it takes", () => undefined, [target]],
+  [
+    "is void where the member has spoken since",
+    (bench: Bench) => bench.detector.heardFrom(target),
+    [],
+  ],
+  ["is void where this node has stopped since", (bench: Bench) => bench[Symbol.asyncDispose](), []],
+] as const) {
+  t.test(`the helpers' word ${name}`, async (t) => {
+    const word = Promise.withResolvers<Reach>();
+    await using bench = new Bench(
+      { others: few, answers: allButTarget },
+      { indirectPing: () => word.promise },
+    );
+    await bench.clock.advance(4_000);
+    await happen(bench);
+    word.resolve("silent");
+    await bench.clock.advance(0);
+    t.strictSame(bench.silent, wanted);
+  });
+}
+
+for (const [isRefused, asked] of [
+  [false, 0],
+  [true, 8],
+] as const) {
+  t.test(
+    `a node that stood still blames nobody on ${isRefused ? "a refusal that only it gets" : "silence"}`,
+    async (t) => {
+      await using bench = new Bench({ others: few, answers: () => true });
+      bench.script = { others: few, answers: allButTarget, helper: () => false, isRefused };
+      bench.frozenMs = 10_000;
+      await bench.clock.advance(4_000);
+      t.strictSame([bench.asked.length, bench.silent], [asked, []]);
+      await bench.clock.advance(1_000);
+      t.equal(bench.silent[0], target, "until four rounds have passed");
+    },
+  );
+}
+
+t.test("a member is not gone where only others are refused", async (t) => {
+  await using bench = new Bench({ others: few, answers: () => true });
+  bench.script = { others: few, answers: allButTarget, helper: () => "refused" };
+  await bench.clock.advance(2_000);
+  t.strictSame([bench.silent, bench.gone], [[target], []]);
+});
+
+t.test(
+  "a broken connection is followed up once in an interval, and not after a stop",
+  async (t) => {
+    await using bench = new Bench({ others: few, answers: () => true });
+    for (const afterMs of [100, 999, 1]) {
+      await bench.clock.advance(afterMs);
+      bench.detector.brokeOff(target);
+    }
+    await bench[Symbol.asyncDispose]();
+    await bench.clock.advance(2_000);
+    bench.detector.brokeOff(target);
+    t.strictSame(bench.targetPingedMs, [0, 100, 1_000, 1_100]);
+  },
+);

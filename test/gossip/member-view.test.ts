@@ -34,3 +34,47 @@ t.test("who is out of reach of an isolated node is so since it is isolated", asy
   await clock.advance(80_000);
   t.strictSame(shown(true), { ...before, old: "suspect 1000000" }, "each isolation counts anew");
 });
+
+t.test("any change of one member makes a new map, and only that of a status is told", async (t) => {
+  const [steady, before] = [entry("self", "alive", 0), entry("a", "alive", 0)];
+  for (const [after, isNew, changes] of [
+    [[before], false, []],
+    [[], true, []],
+    [[{ ...before, incarnation: 2 }], true, []],
+    [[entry("a", "alive", 7)], true, []],
+    [[entry("a", "left", 0)], true, [{ member: "a", status: "left", was: "alive" }]],
+    [[entry("b", "alive", 0)], true, [{ member: "b", status: "alive", was: undefined }]],
+  ] as const) {
+    const view = new MemberView(steady.nodeId, new VirtualClock());
+    view.show([steady, before], false);
+    const { members } = view;
+    t.strictSame(view.show([steady, ...after], false), changes);
+    t.equal(view.members !== members, isNew);
+  }
+});
+
+t.test("only a member that has failed is shown as gone", async (t) => {
+  const view = new MemberView(nodeId("self"), new VirtualClock(0));
+  const gone = [entry("a", "suspect", 0), entry("b", "failed", 0)].map((each) => ({
+    ...each,
+    isGone: true,
+  }));
+  view.show([...gone, entry("c", "failed", 0)], false);
+  t.strictSame(
+    [...view.members.values()].map(({ isGone }) => isGone),
+    [undefined, true, undefined],
+  );
+});
+
+t.test("a change keeps the wall time that it got first, when the clock is set later", async (t) => {
+  const clock = new VirtualClock(5_000);
+  const view = new MemberView(nodeId("self"), clock);
+  await clock.advance(100);
+  view.show([entry("a", "alive", 30)], false);
+  clock.now = () => 9_100;
+  view.show([entry("a", "alive", 30), entry("b", "alive", 30)], false);
+  t.strictSame(
+    [...view.members.values()].map(({ sinceMs }) => sinceMs),
+    [5_030, 9_030],
+  );
+});

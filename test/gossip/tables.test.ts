@@ -1,15 +1,17 @@
 import t from "tap";
 import {
   type Claim,
+  claimOf,
   type MemberStatus,
   MemberTable,
   supersedes,
   suspicionTimeoutMs,
 } from "../../src/gossip/member-table.ts";
-import { RecordTable, type StateRecord } from "../../src/gossip/record-table.ts";
+import { newestOf, RecordTable, signedBytes } from "../../src/gossip/record-table.ts";
 import { watchedBy } from "../../src/gossip/watch-ring.ts";
 import { nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
 import { matchWhole } from "../match-whole.ts";
+import { nameOf, record } from "./scripted-peers.ts";
 
 const [self, other] = [nodeId("self"), nodeId("other")];
 const statuses: readonly MemberStatus[] = ["alive", "suspect", "failed", "left"];
@@ -207,24 +209,17 @@ t.test("who is not admitted any more is forgotten, except oneself", (t) => {
 });
 
 t.test("the newest record of each owner wins, by epoch and version, never by order", (t) => {
-  const record = (epoch: number, version: number, owner = other): StateRecord => {
-    return {
-      owner,
-      epoch,
-      version,
-      body: Uint8Array.of(epoch, version),
-      signature: Uint8Array.of(1),
-    };
-  };
+  const of = (epoch: number, version: number, owner = other) => record(owner, { epoch, version });
   const table = new RecordTable();
-  t.equal(table.put(record(1, 9)), true);
-  t.equal(table.put(record(1, 9)), false);
-  t.equal(table.put(record(1, 8)), false);
-  t.equal(table.put(record(2, 1)), true, "a restart begins anew, above");
-  t.equal(table.put(record(1, 99)), false);
-  table.put(record(1, 1, self));
-  t.strictSame(table.newerThan([{ owner: other, epoch: 2, version: 1 }]), [record(1, 1, self)]);
+  t.equal(table.put(of(1, 9)), true);
+  t.equal(table.put(of(1, 9)), false);
+  t.equal(table.put(of(1, 8)), false);
+  t.equal(table.put(of(2, 1)), true, "a restart begins anew, above");
+  t.equal(table.put(of(1, 99)), false);
+  table.put(of(1, 1, self));
+  t.strictSame(table.newerThan([{ owner: other, epoch: 2, version: 1 }]), [of(1, 1, self)]);
   t.strictSame(table.newerThan(table.digest()), []);
+  t.equal(table.keepOnly(new Set([self, other])), false);
   t.equal(table.keepOnly(new Set([self])), true);
   t.strictSame([...table.records.keys()], [self]);
   t.end();
@@ -249,4 +244,81 @@ t.test("everybody has the same number of watchers, and a newcomer changes few", 
   });
   t.equal(changed.length, 3, "only its three watchers look elsewhere");
   t.end();
+});
+
+t.test("the ring has one order, on which nodes of all versions must agree", async (t) => {
+  // By FNV-1a: d e10c2473, a e40c292c, c e60c2c52, b e70c2de5, foobar bf9cf968.
+  t.strictSame(watchedBy(nodeId("c"), ["a", "b", "d", "foobar"].map(nodeId)), ["b", "foobar", "d"]);
+  const alike = ["costarring", "liquid"].map(nodeId);
+  for (const named of [alike, alike.toReversed()]) {
+    t.strictSame(watchedBy(self, named), alike, "ids of the same hash go by the alphabet");
+  }
+});
+
+t.test("an owner signs its name, both numbers and the body", async (t) => {
+  const bytes = signedBytes({ owner: other, epoch: 2, version: 3, body: Buffer.from("body") });
+  t.equal(bytes.toString(), "skein-record 1\nother\n2\n3\nbody");
+});
+
+t.test("of a list of records the newest of each owner is left", async (t) => {
+  const records = [...[1, 3, 2].map((version) => record(other, { version })), record(self)];
+  t.strictSame(newestOf(records).map(nameOf), ["other 1.3", "self 1.1"]);
+});
+
+t.test("that a member is gone is told and believed only together with its failure", async (t) => {
+  for (const status of statuses) {
+    for (const isGone of [true, false, undefined]) {
+      const said = { ...claim(status, 1), isGone };
+      const counts = status === "failed" && isGone === true;
+      t.strictSame(claimOf(said), counts ? said : claim(status, 1));
+      const { table } = tableOf();
+      table.hear(said, 0);
+      t.equal(table.get(other)?.isGone, counts);
+    }
+  }
+});
+
+t.test("the revision grows with each change, and not with its repetition", async (t) => {
+  const { table } = tableOf();
+  for (const change of [
+    () => table.heardFrom(other, 1, 0),
+    () => table.heardFrom(other, 2, 0),
+    () => table.suspect(other, self, 0),
+    () => table.suspect(other, self, 0, { isGone: true }),
+    () => table.expire(bounds.goneMs, bounds),
+    () => table.keepOnly(new Set()),
+  ]) {
+    const { revision } = table;
+    change();
+    change();
+    table.acquit(0);
+    t.equal(table.revision, revision + 1, String(change));
+  }
+});
+
+t.test("a status dates from when it began, whatever the incarnation", async (t) => {
+  const { table } = tableOf();
+  const since = [claim("alive", 1), claim("alive", 2), claim("left", 2)].map((each, at) => {
+    table.hear(each, 10 + at);
+    return table.get(other)?.sinceMs;
+  });
+  t.strictSame(since, [10, 10, 12]);
+});
+
+t.test("a node that stood still gives up only those who are gone", async (t) => {
+  const { table } = tableOf();
+  const silent = nodeId("silent");
+  table.suspect(silent, self, 0);
+  table.suspect(other, self, 0, { isGone: true });
+  table.suspect(other, silent, 0);
+  const expire = (isGoneOnly: boolean) => table.expire(bounds.maxMs, { ...bounds, isGoneOnly });
+  t.strictSame(expire(true), [{ ...claim("failed", 0), isGone: true }]);
+  t.strictSame(expire(false), [claim("failed", 0, silent)]);
+});
+
+t.test("no confirmation is awaited from members that have failed or left", async (t) => {
+  const { table } = tableOf();
+  for (const status of ["failed", "left"] as const) table.hear(claim(status, 1, nodeId(status)), 0);
+  table.suspect(other, self, 0);
+  t.strictSame(table.expire(bounds.minMs, bounds), [claim("failed", 0)]);
 });

@@ -149,3 +149,53 @@ t.test("whoever is watched no more has no stream", async (t) => {
   await ask();
   t.equal(opened.length, 2);
 });
+
+t.test("a ping fails when the new stream breaks, too, and leaves nothing open", async (t) => {
+  const { ask, streams, broken } = stage(t, (network) =>
+    network.handleStream(protocol, async (_, stream) => {
+      for await (const _ping of stream.frames()) await stream.close();
+    }),
+  );
+  await t.rejects(ask(), { code: "timed_out" });
+  t.strictSame([streams.isOpenTo(watched), broken], [false, []]);
+});
+
+t.test("an answer may have 1,024 bytes, and no more", async (t) => {
+  const { streams, stopping, answers } = stage(t);
+  const askFor = (bytes: number) =>
+    streams.ask(watched, Buffer.alloc(bytes - "watcher said ".length), stopping.signal);
+  await askFor(1_024);
+  await t.rejects(askFor(1_025), { code: "timed_out" });
+  t.strictSame(
+    answers.map(({ length }) => length),
+    [1_024],
+  );
+});
+
+t.test("a stream that its watcher closes is closed in return", async (t) => {
+  const { watcher: end, stopping } = stage(t);
+  const stream = await end.openStream(watched, protocol, stopping);
+  await stream.close();
+  t.strictSame(await Array.fromAsync(stream.frames()), []);
+});
+
+t.test("a stop ends the stream that is answered on, also one that replaced another", async (t) => {
+  const { watcher: end, stopping } = stage(t);
+  await end.openStream(watched, protocol, stopping);
+  const second = await end.openStream(watched, protocol, stopping);
+  await new Promise(setImmediate);
+  stopping.abort();
+  await t.rejects(Array.fromAsync(second.frames()), { code: "unreachable" });
+});
+
+t.test(
+  "a stop is no sign of the other's end, and a stream that opens later is not kept",
+  async (t) => {
+    const { ask, streams, stopping, broken } = stage(t);
+    await ask();
+    stopping.abort();
+    await new Promise(setImmediate);
+    await t.rejects(ask(new AbortController().signal), { code: "timed_out" });
+    t.strictSame([streams.isOpenTo(watched), broken], [false, []]);
+  },
+);
