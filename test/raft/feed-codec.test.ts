@@ -89,7 +89,12 @@ const hostile: readonly { readonly name: string; readonly frame: unknown }[] = [
   },
   {
     name: "a snapshot of a later term",
-    frame: { kind: "snapshot", term: 4, meta: { index: 1, term: 5, configuration: [] }, bytes: 1 },
+    frame: {
+      kind: "snapshot",
+      term: 4,
+      meta: { index: 1, term: 5, configuration: [["a"], [], [], []] },
+      bytes: 1,
+    },
   },
   {
     name: "a snapshot with a wrong configuration",
@@ -132,4 +137,11 @@ t.test("bytes changed at random are read or refused, never anything else", async
     }
   }
   t.ok(refused > 500, `${refused} refused`);
+});
+
+t.test("a frame of 2 MiB is read", async (t) => {
+  const carrying = (bytes: number) =>
+    packr.pack({ ...entries, entries: [["normal", 8, 4, Buffer.alloc(bytes)]] });
+  const overhead = carrying(100_000).length - 100_000;
+  t.equal(decodeFeed(carrying(2 ** 21 - overhead)).kind, "entries");
 });

@@ -258,3 +258,54 @@ t.test("what a feeder can give depends on where the other one is", async (t) => 
     entries: [{ index: 3 }],
   });
 });
+
+const snapshotAt = (index: number, term: number) => ({
+  term: 3,
+  meta: { index, term, configuration: simpleConfiguration({ voters: [a], learners: [] }) },
+  data: new Uint8Array(),
+});
+const asVoter = () =>
+  nodeWith([configurationEntry(1, 1, ["a", "self"]), entry(2, 1), entry(3, 1)], { commitIndex: 1 });
+
+t.test("a snapshot whose entry is in the log only commits it", async (t) => {
+  const node = asVoter();
+  node.takeSnapshot({ ...snapshotAt(1, 1), term: 9 });
+  t.equal(node.takeSnapshot(snapshotAt(2, 1)), "taken");
+  t.strictSame([textOf(node), node.commitIndex, node.term], ["1 1 1", 2, 3]);
+});
+
+for (const [name, take] of Object.entries({
+  entries: (node: Raft) =>
+    node.takeCommitted(batch({ previous: { index: 1, term: 1 }, entries: [entry(2, 2)] })),
+  snapshots: (node: Raft) => node.takeSnapshot(snapshotAt(9, 2)),
+})) {
+  t.test(`new ${name} end a pre-vote, and leave a follower its leader`, async (t) => {
+    const [asking, following] = [asVoter(), asVoter()];
+    for (let tick = 0; tick < 20; tick += 1) asking.tick();
+    asking.takeCommitted(batch({}));
+    t.strictSame([asking.role, asking.leaderHint], ["pre_candidate", undefined]);
+    t.strictSame([take(asking), asking.role, asking.leaderHint], ["taken", "follower", undefined]);
+    following.step(a, { kind: "heartbeat", term: 3, commitIndex: 0, readContext: 0 });
+    t.strictSame([take(following), following.leader], ["taken", a]);
+  });
+
+  t.test(`neither a candidate nor a leader takes ${name}`, async (t) => {
+    const node = asVoter();
+    node.step(a, { kind: "timeout_now", term: 3 });
+    t.strictSame([take(node), node.role], ["refused", "candidate"]);
+    for (const from of [a, self])
+      node.step(from, { kind: "vote_response", term: 4, isGranted: true });
+    t.strictSame([take(node), node.role], ["refused", "leader"]);
+  });
+}
+
+t.test("a follower believes in another leader whatever its age, but never in itself", async (t) => {
+  const node = nodeWith(log);
+  for (const [named, ageTicks] of [
+    [a, 1],
+    [b, 19],
+    [self, 0],
+  ] as const)
+    node.takeCommitted(batch({ leader: { node: named, ageTicks } }));
+  t.strictSame(node.leaderHint, { node: b, ageTicks: 19 });
+});

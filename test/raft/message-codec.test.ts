@@ -2,6 +2,7 @@ import { Packr } from "msgpackr";
 import t from "tap";
 import { nodeId } from "../../src/kernel/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
+import { parseEntries } from "../../src/raft/entry-codec.ts";
 import type { PeerMessage } from "../../src/raft/index.ts";
 import {
   decodeFrame,
@@ -91,4 +92,50 @@ t.test("a proposal carries its id, and a broken one is refused", async (t) => {
   }
   const request = encodeExchange({ kind: "propose", proposals: [Uint8Array.of(0)] });
   t.throws(() => decodeLeaderRequest(request), { code: "malformed_message" });
+});
+
+const malformed = { code: "malformed_message" };
+
+t.test("a frame holds up to 4,096 messages", async (t) => {
+  const frameOf = (count: number) =>
+    encodeFrame(new Array(count).fill(encodeMessage({ kind: "timeout_now", term: 1 })));
+  t.equal(decodeFrame(frameOf(4_096)).length, 4_096);
+  t.throws(() => decodeFrame(frameOf(4_097)), malformed);
+});
+
+t.test("a refusal says what is wrong with a frame, and where", async (t) => {
+  const frame = encodeFrame([1, -1].map((term) => encodeMessage({ kind: "timeout_now", term })));
+  t.throws(() => decodeFrame(frame), /wrong message at 1\.term: Too small/);
+  t.throws(() => decodeFrame(new Uint8Array(4 * 2 ** 20).fill(0xdd)), /no msgpack/);
+});
+
+t.test("entries are up to 65,536 lists of a kind, two numbers of 48 bits and bytes", async (t) => {
+  const good: readonly unknown[] = ["empty", 0, 2 ** 48 - 1, new Uint8Array()];
+  t.equal(parseEntries(new Array(65_536).fill(good)).length, 65_536);
+  for (const list of ["text", new Array(65_537).fill(good)])
+    t.throws(() => parseEntries(list), malformed);
+  const numbers = [-1, 0.5, 2 ** 48, "1"].flatMap((value) => [
+    good.with(1, value),
+    good.with(2, value),
+  ]);
+  for (const wrong of [null, [...good, 1], good.with(0, "other"), good.with(3, "x"), ...numbers]) {
+    t.throws(() => parseEntries([wrong]), malformed);
+  }
+});
+
+t.test("the id of a proposal has 1 to 64 bytes, and its data may have none", async (t) => {
+  const proposal = { id: "x".repeat(64), data: new Uint8Array() };
+  const encoded = encodeProposal(proposal);
+  t.strictSame(decodeProposal(encoded), proposal);
+  t.equal(decodeProposal(encoded.subarray(0, -1)), undefined);
+  t.equal(decodeProposal(new Uint8Array(70).fill(65)), undefined);
+  t.throws(() => encodeProposal({ ...proposal, id: "x".repeat(65) }), { code: "too_large" });
+});
+
+t.test("one broken proposal among good ones spoils a request", async (t) => {
+  const packr = new Packr({ useRecords: false });
+  for (const broken of [Buffer.of(0), null]) {
+    const request = packr.pack({ kind: "propose", proposals: [Buffer.of(1, 65), broken] });
+    t.throws(() => decodeLeaderRequest(request), malformed);
+  }
 });

@@ -182,6 +182,54 @@ const cases: readonly {
     maxVoters: 3,
     expected: ["bcd", ""],
   },
+  {
+    name: "takes equal candidates by name, in whatever order they are given",
+    members: [..."daecb"].map((name) => member(name)),
+    voters: "e",
+    maxVoters: 3,
+    expected: ["e", "ab"],
+  },
+  {
+    name: "passes over no learner for a better name",
+    members: [..."abcde"].map((name) => member(name)),
+    voters: "e",
+    learners: "cd",
+    maxVoters: 3,
+    expected: ["cde", ""],
+  },
+  {
+    name: "makes no learner of a node that may not vote",
+    members: [member("a"), member("b"), member("c", { isEligible: false })],
+    voters: "a",
+  },
+  {
+    name: "prefers a healthy voter to a silent one in an empty zone",
+    members: [
+      member("a", { ...silent, zone: "2", isNear: true }),
+      ...[..."bcde"].map((name) => member(name)),
+    ],
+    voters: "abcde",
+    maxVoters: 3,
+    expected: ["bcd", ""],
+  },
+  {
+    name: "takes half of the voters for no majority",
+    members: [member("a"), member("b"), member("c", silent), member("d", silent)],
+    voters: "abcd",
+  },
+  {
+    name: "does not shrink to voters without a ready majority",
+    members: [member("a", { isReady: false }), member("b"), member("c")],
+    voters: "abc",
+    maxVoters: 1,
+  },
+  {
+    name: "gives the seat of one of two failed voters to the only learner",
+    members: [...[..."abcf"].map((name) => member(name)), member("d", failed), member("e", failed)],
+    voters: "abcde",
+    learners: "f",
+    expected: ["abcdf", ""],
+  },
 ];
 
 t.test("planVoters", async (t) => {

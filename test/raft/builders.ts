@@ -1,0 +1,67 @@
+import { codeOf, type Logger, messageOf, type NodeId, nodeId } from "../../src/kernel/index.ts";
+import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
+import { type Configuration, type Entry, MemoryLogStorage } from "../../src/raft/index.ts";
+
+export const [a, b, c, d] = [nodeId("a"), nodeId("b"), nodeId("c"), nodeId("d")];
+/** For calls that nobody gives up. */
+export const patiently: { readonly signal: AbortSignal } = {
+  get signal() {
+    return new AbortController().signal;
+  },
+};
+
+/** One for each letter. */
+export function nodes(names: string): NodeId[] {
+  return [...names].map(nodeId);
+}
+
+export function configurationOf(voters: string, learners = ""): Configuration {
+  return simpleConfiguration({ voters: nodes(voters), learners: nodes(learners) });
+}
+
+export function entry(index: number, term = 1, data: Uint8Array = new Uint8Array()): Entry {
+  return { index, term, kind: "normal", data };
+}
+
+export function configurationEntry(index: number, voters: string, learners = ""): Entry {
+  const data = encodeConfiguration(configurationOf(voters, learners));
+  return { index, term: 1, kind: "configuration", data };
+}
+
+/** In the term of its last entry. */
+export function storageWith(
+  entries: readonly Entry[],
+  commitIndex = entries.length,
+): MemoryLogStorage {
+  const storage = new MemoryLogStorage();
+  const term = entries.at(-1)?.term ?? 0;
+  storage.saveNow({ hardState: { term, vote: undefined, commitIndex }, entries });
+  return storage;
+}
+
+/** `logged` gives the fields of the lines whose message holds a text. */
+export function recordingLogger() {
+  const lines: { readonly message: string; readonly fields: Record<string, unknown> }[] = [];
+  const note: Logger["info"] = (fields, message) => void lines.push({ message, fields });
+  const logger: Logger = { debug: note, info: note, warn: note, error: note, child: () => logger };
+  const logged = (text: string) =>
+    lines.filter(({ message }) => message.includes(text)).map(({ fields }) => fields);
+  return { logger, logged };
+}
+
+/** Tells, without waiting for it, what has come of a promise: its value, its error's code, or `waiting`. */
+export function outcomeOf(promise: PromiseLike<unknown>): () => Promise<unknown> {
+  let outcome: unknown = "waiting";
+  void promise.then(
+    (value) => {
+      outcome = value;
+    },
+    (error: unknown) => {
+      outcome = codeOf(error) ?? messageOf(error);
+    },
+  );
+  return async () => {
+    await new Promise(setImmediate);
+    return outcome;
+  };
+}

@@ -1,0 +1,59 @@
+import t from "tap";
+import { Progress } from "../../src/raft/progress.ts";
+
+const limits = { messages: 3, bytes: 100 };
+const shown = ({ state, matchIndex, nextIndex, isPaused }: Progress) =>
+  `${state} ${matchIndex} ${nextIndex}${isPaused ? " paused" : ""}`;
+
+function matching(index: number): Progress {
+  const progress = new Progress(10);
+  progress.acknowledge(index);
+  return progress;
+}
+
+t.test("appends are streamed until the bytes under way reach their limit", async (t) => {
+  const progress = matching(2);
+  progress.becomeReplicate();
+  for (let times = 0; times < 3; times += 1) progress.sent({ lastIndex: 2, bytes: 0 }, limits);
+  progress.sent({ lastIndex: 3, bytes: 99 }, limits);
+  t.equal(shown(progress), "replicate 2 4");
+  progress.sent({ lastIndex: 4, bytes: 1 }, limits);
+  t.strictSame([progress.acknowledge(2), shown(progress)], [false, "replicate 2 5 paused"]);
+  t.strictSame([progress.acknowledge(3), progress.isInFlightFull(limits)], [true, false]);
+  t.equal(progress.reject({ rejectedIndex: 3, hintIndex: 1 }), false);
+  t.strictSame(
+    [progress.reject({ rejectedIndex: 4, hintIndex: 1 }), shown(progress)],
+    [true, "probe 3 4"],
+  );
+});
+
+t.test("a rejected probe goes back to the hint, but never behind what matched", async (t) => {
+  for (const [rejectedIndex, hintIndex, wanted] of [
+    [8, 5, "probe 2 10 paused"],
+    [9, 5, "probe 2 6"],
+    [9, 9, "probe 2 9"],
+    [9, 0, "probe 2 3"],
+  ] as const) {
+    const progress = matching(2);
+    progress.sent({ lastIndex: 12, bytes: 1 }, limits);
+    t.strictSame(
+      [progress.reject({ rejectedIndex, hintIndex }), shown(progress)],
+      [rejectedIndex === 9, wanted],
+    );
+  }
+});
+
+t.test(
+  "no answer ends the pause for a snapshot, and a lost one leads back to the match",
+  async (t) => {
+    const progress = matching(2);
+    progress.becomeSnapshot(20);
+    progress.acknowledge(3);
+    t.strictSame(
+      [progress.reject({ rejectedIndex: 20, hintIndex: 5 }), shown(progress)],
+      [false, "snapshot 3 21 paused"],
+    );
+    progress.abortSnapshot();
+    t.equal(shown(progress), "probe 3 4");
+  },
+);

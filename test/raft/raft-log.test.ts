@@ -1,0 +1,107 @@
+import t from "tap";
+import type { Entry } from "../../src/raft/index.ts";
+import { RaftLog } from "../../src/raft/raft-log.ts";
+import { configurationOf, entry, storageWith } from "./builders.ts";
+
+const indexesOf = (entries: readonly Entry[]) => entries.map(({ index }) => index);
+const snapshotAt = (index: number, term: number) => ({
+  meta: { index, term, configuration: configurationOf("a") },
+  data: new Uint8Array(),
+});
+
+/** Three entries on disk, of which the first is committed, and two behind them. Each counts 32 bytes, the third 42. */
+function start() {
+  const storage = storageWith([entry(1, 1), entry(2, 2), entry(3, 2, new Uint8Array(10))]);
+  const log = new RaftLog(storage, { commitIndex: 1, appliedIndex: 0 });
+  log.append([entry(4, 3), entry(5, 3)]);
+  return { storage, log };
+}
+
+t.test("entries are read across the end of the disk, up to a size but at least one", async (t) => {
+  const { log } = start();
+  for (const [from, to, maxBytes, wanted] of [
+    [1, 9, 999, [1, 2, 3, 4, 5]],
+    [2, 4, 999, [2, 3, 4]],
+    [1, 2, 999, [1, 2]],
+    [2, 5, 0, [2]],
+    [4, 5, 0, [4]],
+    [2, 5, 73, [2]],
+    [2, 5, 74, [2, 3]],
+    [2, 5, 105, [2, 3]],
+    [2, 5, 106, [2, 3, 4]],
+  ] as const)
+    t.strictSame(indexesOf(log.entries({ from, to, maxBytes })), wanted);
+});
+
+t.test("what would break the order of applied, committed and last entry is refused", async (t) => {
+  const { log, storage } = start();
+  t.throws(() => new RaftLog(storage, { commitIndex: 4, appliedIndex: 0 }), /within the log/);
+  t.throws(() => new RaftLog(storage, { commitIndex: 1, appliedIndex: 2 }), /not committed/);
+  t.throws(() => log.append([entry(1)]), /never superseded/);
+  t.throws(() => log.append([entry(7)]), /without a gap/);
+  t.throws(() => log.commitTo(6), /lost entries/);
+  t.throws(() => log.restore(snapshotAt(1, 1)), /moves the log forward/);
+  t.throws(() => log.applied(1), /handed out/);
+  t.strictSame(
+    [2, 2, 1].map((index) => log.commitTo(index)),
+    [true, false, false],
+  );
+});
+
+t.test("of compacted entries nothing is known but the snapshot's own term", async (t) => {
+  const { log, storage } = start();
+  t.strictSame(log.lastPossibleMatch({ index: 5, term: 0 }), { index: 0, term: 0 });
+  const { meta, data } = snapshotAt(2, 2);
+  await storage.saveSnapshot(meta, data);
+  await storage.compact(2);
+  t.strictSame(
+    [0, 1, 2, 6].map((index) => log.term(index)),
+    [undefined, undefined, 2, undefined],
+  );
+  t.strictSame(
+    [1, 2, 4].map((index) => log.differs({ index, term: 3 })),
+    [false, true, false],
+  );
+  t.strictSame(log.lastPossibleMatch({ index: 5, term: 2 }), { index: 3, term: 2 });
+  t.strictSame(log.lastPossibleMatch({ index: 5, term: 1 }), { index: 1, term: 0 });
+});
+
+t.test(
+  "a snapshot hides the log at once, and nothing is applied until the newest is written",
+  async (t) => {
+    const { log } = start();
+    const [older, newer] = [snapshotAt(7, 4), snapshotAt(9, 4)];
+    log.restore(older);
+    t.strictSame(
+      [log.firstIndex, log.term(3), log.lastEntry, log.hasUnstable],
+      [8, undefined, { index: 7, term: 4 }, true],
+    );
+    log.restore(newer);
+    const entries = [entry(10, 4)];
+    log.append(entries);
+    log.persisted({ snapshot: older, entries });
+    t.strictSame([log.appliedIndex, log.stableIndex, log.takeCommitted(999)], [7, 9, []]);
+    log.persisted({ snapshot: newer, entries });
+    log.applied(3);
+    t.strictSame([log.appliedIndex, log.stableIndex, log.hasUnstable], [9, 10, false]);
+  },
+);
+
+t.test("the log in memory compacts up to its snapshot, and guards both of its ends", async (t) => {
+  const { storage } = start();
+  const firstAfter = async (index: number) => {
+    await storage.compact(index);
+    return storage.firstIndex();
+  };
+  t.equal(await firstAfter(3), 1);
+  const { meta, data } = snapshotAt(2, 2);
+  await storage.saveSnapshot(meta, data);
+  t.strictSame([await firstAfter(1), await firstAfter(3), await firstAfter(1)], [2, 3, 3]);
+  t.strictSame(
+    [storage.term(2), indexesOf(storage.entries({ from: 3, to: 9, maxBytes: 999 }))],
+    [2, [3]],
+  );
+  t.throws(() => storage.entries({ from: 2, to: 3, maxBytes: 999 }), /not compacted/);
+  t.throws(() => storage.saveNow({ entries: [entry(2)] }), /never rewritten/);
+  t.throws(() => storage.saveNow({ entries: [entry(5)] }), /consecutive/);
+});

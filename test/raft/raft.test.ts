@@ -1,0 +1,272 @@
+import t from "tap";
+import { type Message, Raft } from "../../src/raft/index.ts";
+import { a, b, c, configurationEntry, configurationOf, d, entry, storageWith } from "./builders.ts";
+import { CoreCluster } from "./core-cluster.ts";
+
+/** The core's timers, limits and guards, at their edges. */
+
+const lastEntry = { index: 1, term: 1 };
+const heartbeat = { kind: "heartbeat", term: 1, commitIndex: 0, readContext: 0 } as const;
+
+/** Node `b`, whose election timeout is 18 ticks. */
+function member(storage = storageWith([configurationEntry(1, "abc")])): Raft {
+  const timing = { tickMs: 1, heartbeatTicks: 3, electionTicks: 12 };
+  return new Raft({
+    self: b,
+    storage,
+    random: { next: () => 0.5 },
+    timing,
+    appliedIndex: storage.snapshotMeta()?.index ?? 0,
+  });
+}
+
+function pass(raft: Raft, ticks: number): Raft {
+  for (let tick = 0; tick < ticks; tick += 1) raft.tick();
+  return raft;
+}
+
+/** What the node sends for this message alone. */
+function answersTo(raft: Raft, message: Message, from = a): readonly Message[] {
+  raft.takeReady();
+  raft.step(from, message);
+  const { send = [], sendAfterPersist = [] } = raft.takeReady() ?? {};
+  return [...send, ...sendAfterPersist].map((each) => each.message);
+}
+
+function elected(): Raft {
+  const raft = member();
+  raft.step(a, { kind: "timeout_now", term: 1 });
+  for (const from of [a, c]) raft.step(from, { kind: "vote_response", term: 2, isGranted: true });
+  return raft;
+}
+
+function ledByA(options: Partial<ConstructorParameters<typeof CoreCluster>[0]> = {}) {
+  const cluster = new CoreCluster({ voters: ["a", "b", "c"], ...options });
+  cluster.elect("a");
+  return { cluster, raft: cluster.raft("a") };
+}
+
+t.test("only the sole voter stands for election with its first tick", async (t) => {
+  const due = ["b", "a", "bc"].map(
+    (voters) =>
+      member(storageWith([configurationEntry(1, voters, voters === "a" ? "b" : "")])).ticksUntilDue,
+  );
+  t.strictSame(due, [1, 18, 18]);
+});
+
+t.test("a follower's election comes sooner when the connection to its leader breaks", async (t) => {
+  const raft = member();
+  raft.step(a, heartbeat);
+  pass(raft, 2).disconnected(c);
+  t.equal(raft.ticksUntilDue, 16);
+  raft.disconnected(a);
+  t.equal(raft.ticksUntilDue, 5);
+});
+
+t.test(
+  "a leader is due at its heartbeats, and at each tick while its end may be near",
+  async (t) => {
+    const raft = elected();
+    const due = Array.from({ length: 12 }, () => pass(raft, 1).ticksUntilDue);
+    t.strictSame(due, [2, 1, 3, 2, 1, 3, 2, 1, 3, 1, 1, 1]);
+    t.strictSame([raft.role, pass(raft, 1).role], ["leader", "follower"]);
+    const leaving = elected();
+    leaving.transferLeadership(a);
+    t.equal(leaving.ticksUntilDue, 1);
+  },
+);
+
+t.test(
+  "a voter is active, and may succeed the leader, for one election timeout of silence",
+  async (t) => {
+    const raft = pass(elected(), 12);
+    raft.step(c, { kind: "heartbeat_response", term: 2, readContext: 0 });
+    const seen = () => [raft.progress()?.[0]?.isActive, raft.mostAdvancedVoter()];
+    t.strictSame(seen(), [true, a]);
+    raft.tick();
+    t.strictSame(seen(), [false, c]);
+  },
+);
+
+t.test(
+  "the lead is handed to other voters only, and best to the one with the longest log",
+  async (t) => {
+    const { cluster, raft } = ledByA();
+    raft.proposeConfiguration(configurationOf("abc", "d"));
+    cluster.drain("a");
+    cluster.deliver(({ to }) => to !== b);
+    t.equal(raft.mostAdvancedVoter(), c);
+    t.strictSame(
+      [a, d, c, c].map((to) => raft.transferLeadership(to)),
+      [false, false, true, true],
+    );
+    t.strictSame(raft.proposeConfiguration(configurationOf("abc")), {
+      kind: "dropped",
+      reason: "pending",
+    });
+  },
+);
+
+t.test("a follower does nothing that is a leader's to do", async (t) => {
+  const raft = member();
+  raft.announceCommit();
+  t.strictSame(
+    [raft.progress(), raft.mostAdvancedVoter(), raft.readIndex()],
+    [undefined, undefined, undefined],
+  );
+  t.strictSame([raft.transferLeadership(a), raft.isAnnouncementDue], [false, false]);
+  t.throws(() => raft.persisted(), /acknowledged once/);
+});
+
+t.test("a leader ignores answers that cannot be true, and a call to take over", async (t) => {
+  const { raft } = ledByA();
+  raft.readIndex();
+  raft.takeReady();
+  const before = raft.progress();
+  raft.step(b, { kind: "append_accepted", term: 2, matchIndex: 3 });
+  raft.step(b, { kind: "heartbeat_response", term: 2, readContext: 2 });
+  raft.step(d, { kind: "append_rejected", term: 2, rejectedIndex: 1, hint: lastEntry });
+  raft.step(b, { kind: "timeout_now", term: 2 });
+  t.strictSame([raft.takeReady(), raft.progress()], [undefined, before]);
+  t.throws(() => raft.step(b, { ...heartbeat, term: 2 }), /has one leader/);
+});
+
+t.test("a late answer takes back no confirmation of a read", async (t) => {
+  const { cluster, raft } = ledByA({ voters: [..."abcde"] });
+  raft.readIndex();
+  for (const [from, readContext] of [
+    [b, 1],
+    [b, 0],
+    [c, 1],
+  ] as const)
+    cluster.step("a", from, { kind: "heartbeat_response", term: 2, readContext });
+  t.strictSame(cluster.node("a").reads, [2]);
+});
+
+t.test("4,096 rounds of reads may be under way", async (t) => {
+  const raft = elected();
+  t.strictSame(Array.from({ length: 4_097 }, () => raft.readIndex()).slice(-2), [4_096, undefined]);
+});
+
+t.test("proposals wait up to their limit, which one alone may exceed", async (t) => {
+  const { cluster } = ledByA({ limits: { uncommittedBytes: 100 } });
+  const propose = (bytes: number) => cluster.propose("a", "x".repeat(bytes)).kind;
+  t.equal(propose(101), "appended");
+  cluster.deliver();
+  t.strictSame([18, 51, 50].map(propose), ["appended", "dropped", "appended"]);
+});
+
+t.test("a configuration is unchanged only where all of its members are", async (t) => {
+  const { cluster, raft } = ledByA({ voters: ["a"] });
+  for (const [learners, kind] of [
+    ["b", "appended"],
+    ["b", "unchanged"],
+    ["c", "appended"],
+  ]) {
+    t.equal(raft.proposeConfiguration(configurationOf("a", learners)).kind, kind);
+    t.equal(raft.isConfigurationSettled, kind === "unchanged");
+    cluster.drain("a");
+  }
+});
+
+t.test("a leader's lease lasts one election timeout", async (t) => {
+  for (const [ticks, answers] of [
+    [11, 0],
+    [12, 1],
+  ] as const) {
+    const raft = member();
+    raft.step(c, heartbeat);
+    t.equal(
+      answersTo(pass(raft, ticks), { kind: "pre_vote_request", term: 2, lastEntry }).length,
+      answers,
+    );
+  }
+});
+
+t.test(
+  "a rival's pre-vote is refused only in the same tick, with the same log and a lower name",
+  async (t) => {
+    for (const [ticks, from, change, isGranted] of [
+      [18, a, {}, false],
+      [18, c, {}, true],
+      [19, a, {}, true],
+      [0, a, {}, true],
+      [18, a, { term: 3 }, true],
+      [18, a, { lastEntry: { index: 2, term: 1 } }, true],
+      [18, a, { lastEntry: { index: 1, term: 2 } }, true],
+    ] as const) {
+      const request = { kind: "pre_vote_request", term: 2, lastEntry, ...change } as const;
+      const answer = { kind: "pre_vote_response", term: isGranted ? request.term : 1, isGranted };
+      t.strictSame(
+        answersTo(pass(member(), ticks), request, from),
+        isGranted ? [answer] : [answer, request],
+      );
+    }
+  },
+);
+
+t.test("who grants a pre-vote waits at least one more tick with its own", async (t) => {
+  for (const [ticks, term, due] of [
+    [17, 2, 2],
+    [17, 1, 1],
+    [5, 2, 13],
+  ] as const) {
+    const raft = pass(member(), ticks);
+    raft.step(a, { kind: "pre_vote_request", term, lastEntry });
+    t.equal(raft.ticksUntilDue, due);
+  }
+});
+
+t.test("only the first answer of each voter to this very pre-vote counts", async (t) => {
+  const raft = pass(member(), 18);
+  raft.step(a, { kind: "vote_response", term: 1, isGranted: true });
+  for (const [term, isGranted] of [
+    [1, true],
+    [3, true],
+    [1, false],
+    [2, true],
+  ] as const)
+    raft.step(a, { kind: "pre_vote_response", term, isGranted });
+  t.equal(raft.role, "pre_candidate");
+  raft.step(c, { kind: "pre_vote_response", term: 1, isGranted: false });
+  t.equal(raft.role, "follower");
+});
+
+t.test("no vote is given for a past term, nor for one that has a leader", async (t) => {
+  const raft = member();
+  raft.step(c, heartbeat);
+  for (const term of [0, 1]) {
+    t.strictSame(answersTo(raft, { kind: "vote_request", term, lastEntry, isTransfer: false }), [
+      { kind: "vote_response", term: 1, isGranted: false },
+    ]);
+    t.strictSame(answersTo(raft, { kind: "pre_vote_request", term, lastEntry }), [
+      { kind: "pre_vote_response", term: 1, isGranted: false },
+    ]);
+  }
+});
+
+t.test(
+  "a new term takes back the acknowledgements that wait for the disk, and nothing else",
+  async (t) => {
+    const raft = member();
+    const append = { kind: "append_request", term: 1, commitIndex: 1 } as const;
+    raft.step(a, { ...append, previous: lastEntry, entries: [entry(2)] });
+    raft.step(a, { ...append, previous: { index: 7, term: 1 }, entries: [] });
+    raft.step(c, { ...heartbeat, term: 2 });
+    t.strictSame(
+      raft.takeReady()?.sendAfterPersist.map(({ message }) => message.kind),
+      ["append_rejected"],
+    );
+  },
+);
+
+t.test("a snapshot outranks an older vote and older configurations on the same disk", async (t) => {
+  const storage = storageWith([configurationEntry(1, "abc"), entry(2, 2)]);
+  storage.saveNow({ hardState: { term: 1, vote: a, commitIndex: 1 }, entries: [] });
+  storage.saveSnapshotNow(
+    { index: 2, term: 2, configuration: configurationOf("bcd") },
+    new Uint8Array(),
+  );
+  const { term, vote, commitIndex, configuration } = member(storage);
+  t.strictSame([term, vote, commitIndex, configuration], [2, undefined, 2, configurationOf("bcd")]);
+});
