@@ -1,137 +1,224 @@
-import t, { type Test } from "tap";
-import {
-  Cell,
-  nodeId,
-  randomBelow,
-  seededRandom,
-  silentLogger,
-  whenCell,
-} from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
+import t from "tap";
+import { codeOf, messageOf } from "../../src/kernel/index.ts";
 import type { SnapshotOffer } from "../../src/raft/message.ts";
-import { decodeLeaderRequest, encodeExchange } from "../../src/raft/proposal.ts";
+import { decodeLeaderRequest, encodeExchange, type LeaderAnswer } from "../../src/raft/proposal.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
 import {
-  maxSnapshotBytes,
   SnapshotReceiver,
+  type SnapshotReceiverOptions,
   SnapshotSource,
-  snapshotChunkBytes,
 } from "../../src/raft/snapshot-transfer.ts";
+import { VirtualClock } from "../agent/virtual-clock.ts";
+import { a, b, configurationOf, recordingLogger } from "./builders.ts";
 
-const a = nodeId("a");
-const configuration = { voters: [a], votersOutgoing: [], learners: [], learnersNext: [] };
+const chunkBytes = 512 * 1_024;
+const refused = { kind: "refused" } as const;
 
-function snapshotOf(index: number, bytes: number): Snapshot {
-  const random = seededRandom(index);
-  const data = Uint8Array.from({ length: bytes }, () => randomBelow(random, 256));
-  return { meta: { index, term: 3, configuration }, data };
+function snapshotOf(index: number, bytes = 10, term = 3): Snapshot {
+  // Seven letters: no chunk is like its neighbours.
+  return {
+    meta: { index, term, configuration: configurationOf("a") },
+    data: Buffer.alloc(bytes, "abcdefg"),
+  };
 }
 
 function offerOf({ meta, data }: Snapshot): SnapshotOffer {
   return { kind: "snapshot_offer", term: 4, meta, bytes: data.byteLength };
 }
 
-/** A source and a receiver, with whatever the test puts between them. */
-function connect(t: Test, source: () => Snapshot | undefined) {
-  const stop = new AbortController();
-  const isIdle = new Cell(false);
-  t.teardown(() => stop.abort());
-  const served = new SnapshotSource({ load: async () => source(), clock: systemClock });
-  const offsets: number[] = [];
-  const received: Snapshot[] = [];
-  let waiting = Promise.withResolvers<Snapshot>();
-  const between: { fate: (count: number) => "lost" | "refused" | "arrives" } = {
-    fate: () => "arrives",
+function serve(snapshot: Snapshot | undefined) {
+  const clock = new VirtualClock();
+  const disk = { snapshot, loads: 0 };
+  const load = async () => {
+    disk.loads += 1;
+    return disk.snapshot;
   };
+  const source = new SnapshotSource({ clock, load });
+  const offered = async (firstIndex: number) =>
+    (await source.offered({ newest: disk.snapshot?.meta, firstIndex }))?.meta.index;
+  return { clock, disk, source, offered };
+}
+
+/** A receiver that was just offered a snapshot; `fate` may replace the answer to its n-th request. */
+function fetching(
+  snapshot: Snapshot,
+  fate: (count: number) => LeaderAnswer | "lost" | false = () => false,
+  options: Partial<SnapshotReceiverOptions> = {},
+) {
+  const { clock, source } = serve(snapshot);
+  const stop = new AbortController();
+  const { logger, logged } = recordingLogger();
+  const [chunks, askedMs]: [number[], number[]] = [[], []];
+  const outcomes: string[] = [];
   const receiver = new SnapshotReceiver({
-    clock: systemClock,
-    logger: { ...silentLogger, warn: () => isIdle.set(true) },
+    clock,
+    logger,
     signal: stop.signal,
     attemptMs: 1_000,
     request: async (_to, body) => {
       const request = decodeLeaderRequest(body);
       if (request.kind !== "snapshot_chunk") throw new Error(`unexpected ${request.kind}`);
-      offsets.push(request.offset);
-      const answer = await served.chunk(request, request.offset);
-      const fate = between.fate(offsets.length);
-      if (fate === "lost") throw new Error("the answer was lost");
-      return encodeExchange(fate === "refused" ? { kind: "refused" } : answer);
+      chunks.push(request.offset / chunkBytes);
+      askedMs.push(clock.monotonic());
+      const answer = fate(chunks.length) || (await source.chunk(request, request.offset));
+      if (answer === "lost") throw new Error("lost");
+      return encodeExchange(answer);
     },
-    onSnapshot: (_from, _term, snapshot) => {
-      received.push(snapshot);
-      waiting.resolve(snapshot);
-      waiting = Promise.withResolvers();
+    onSnapshot: (from, term, { meta, data }) => {
+      const isWhole = Buffer.compare(data, snapshotOf(0, data.length).data) === 0;
+      outcomes.push(isWhole ? `${meta.index}@${meta.term} from ${from} in ${term}` : "damaged");
     },
+    onFailed: (error) => outcomes.push(codeOf(error) ?? messageOf(error)),
+    ...options,
   });
-  return { served, receiver, offsets, received, between, next: () => waiting.promise, isIdle };
+  receiver.offer(a, offerOf(snapshot));
+  return { clock, receiver, stop, chunks, askedMs, outcomes, logged };
 }
 
-t.test("a snapshot arrives in chunks; a lost one is asked for again, no other", async (t) => {
-  const snapshot = snapshotOf(70, 3 * snapshotChunkBytes + 5);
-  const { receiver, offsets, between, next } = connect(t, () => snapshot);
-  between.fate = (count) => (count === 2 || count === 3 ? "lost" : "arrives");
-  const arrived = next();
-  receiver.offer(a, offerOf(snapshot));
-  receiver.offer(a, offerOf(snapshot));
-  t.ok(Buffer.from(snapshot.data).equals((await arrived).data));
+t.test(
+  "a snapshot arrives in chunks at 64 MiB a second; a lost one is asked for again, no other",
+  async (t) => {
+    const snapshot = snapshotOf(70, 3 * chunkBytes + 5);
+    const { receiver, clock, chunks, askedMs, outcomes, logged } = fetching(
+      snapshot,
+      (count) => (count === 2 || count === 3) && "lost",
+    );
+    receiver.offer(a, offerOf(snapshot));
+    await clock.advance(1_000);
+    t.strictSame(
+      [chunks, askedMs[1], outcomes],
+      [[0, 1, 1, 1, 2, 3], 1_000 / 128, ["70@3 from a in 4"]],
+    );
+    t.strictSame(logged("fetching"), [{ from: a, index: 70, bytes: snapshot.data.length }]);
+  },
+);
+
+t.test("a transfer that was given up goes on where it was with the next offer", async (t) => {
+  const snapshot = snapshotOf(70, 3 * chunkBytes);
+  const { receiver, clock, chunks, outcomes } = fetching(
+    snapshot,
+    (count) => count === 2 && refused,
+  );
+  await clock.advance(1_000);
+  receiver.offer(a, { ...offerOf(snapshot), term: 5 });
+  await clock.advance(1_000);
   t.strictSame(
-    offsets.map((offset) => offset / snapshotChunkBytes),
-    [0, 1, 1, 1, 2, 3],
+    [chunks, outcomes],
+    [
+      [0, 1, 1, 2],
+      ["not_leader", "70@3 from a in 5"],
+    ],
   );
 });
 
-t.test("a transfer that was given up goes on where it was with the next offer", async (t) => {
-  const snapshot = snapshotOf(70, 3 * snapshotChunkBytes);
-  const { receiver, offsets, between, next, isIdle } = connect(t, () => snapshot);
-  between.fate = (count) => (count === 2 ? "refused" : "arrives");
-  const arrived = next();
-  receiver.offer(a, offerOf(snapshot));
-  await whenCell(isIdle, (value) => value, { signal: AbortSignal.timeout(5_000) });
-  receiver.offer(a, offerOf(snapshot));
-  t.ok(Buffer.from(snapshot.data).equals((await arrived).data));
-  t.equal(offsets.filter((offset) => offset === 0).length, 1, "the first chunk came once");
-});
-
-t.test("another snapshot takes the place of the one under way", async (t) => {
-  const [old, fresh] = [snapshotOf(70, 2 * snapshotChunkBytes), snapshotOf(90, 100)];
-  let newest = old;
-  const { served, receiver, between, received, next } = connect(t, () => newest);
-  between.fate = (count) => (count === 1 ? "lost" : "arrives");
-  const arrived = next();
-  receiver.offer(a, offerOf(old));
-  newest = fresh;
-  await served.offered({ newest: fresh.meta, firstIndex: 80 });
-  receiver.offer(a, offerOf(fresh));
-  t.equal((await arrived).meta.index, 90);
-  t.equal(received.length, 1);
-});
-
-t.test("a snapshot too large to hold is refused before anything is fetched", (t) => {
-  const snapshot = snapshotOf(70, 10);
-  const { receiver, offsets } = connect(t, () => snapshot);
-  receiver.offer(a, { ...offerOf(snapshot), bytes: maxSnapshotBytes + 1 });
-  t.strictSame(offsets, []);
-  t.end();
-});
-
-t.test("what is fetched stays, whatever else is asked for", async (t) => {
-  const old = snapshotOf(70, 10);
-  let loads = 0;
-  const served = new SnapshotSource({
-    clock: systemClock,
-    load: async () => {
-      loads += 1;
-      return old;
-    },
+for (const [name, answer, error] of [
+  ["is lost", "lost", "lost"],
+  ["is empty", { kind: "chunk", data: new Uint8Array() }, "malformed_message"],
+  ["is too long", { kind: "chunk", data: new Uint8Array(11) }, "malformed_message"],
+] as const) {
+  t.test(`a chunk that ${name} is asked for ten more times, after growing pauses`, async (t) => {
+    const { clock, askedMs, outcomes, logged } = fetching(snapshotOf(70), () => answer);
+    await clock.advance(20_000);
+    t.strictSame(askedMs, [0, 50, 150, 350, 750, 1_550, 3_150, 5_150, 7_150, 9_150, 11_150]);
+    t.strictSame([outcomes, logged("not fetched").length], [[error], 1]);
   });
-  const log = { newest: { index: 90, term: 3 }, firstIndex: 60 };
-  t.equal((await served.offered(log))?.meta.index, 70);
-  for (let index = 80; index < 100; index += 1) {
-    t.strictSame(await served.chunk({ index, term: 3 }, 0), { kind: "refused" });
+}
+
+t.test("an offer that differs in anything takes the place of the one under way", async (t) => {
+  for (const [from, other] of [
+    [b, snapshotOf(70)],
+    [a, snapshotOf(90)],
+    [a, snapshotOf(70, 9)],
+    [a, snapshotOf(70, 10, 4)],
+  ] as const) {
+    const { data, meta } = other;
+    const { receiver, clock, outcomes } = fetching(snapshotOf(70), (count) =>
+      count === 1 ? "lost" : { kind: "chunk", data },
+    );
+    receiver.offer(from, offerOf(other));
+    await clock.advance(20_000);
+    t.strictSame(outcomes, [`${meta.index}@${meta.term} from ${from} in 4`]);
   }
-  t.equal((await served.offered(log))?.meta.index, 70, "it is on offer while it is fetched");
-  t.match(await served.chunk(old.meta, 0), { kind: "chunk" });
-  t.equal(loads, 1);
-  await served.offered({ ...log, firstIndex: 71 });
-  t.equal(loads, 2, "the log does not go on from it any more");
+});
+
+t.test("a snapshot above 512 MiB is refused before anything is fetched", async (t) => {
+  const { receiver, chunks, outcomes, logged, stop } = fetching(snapshotOf(70));
+  for (const bytes of [2 ** 29, 2 ** 29 + 1])
+    receiver.offer(a, { ...offerOf(snapshotOf(70)), bytes });
+  t.strictSame([chunks, outcomes, logged("too large").length], [[0, 0], ["too_large"], 1]);
+  stop.abort();
+});
+
+t.test(
+  "a snapshot that fails its check is not handed on, and is fetched anew next time",
+  async (t) => {
+    const check = () => {
+      throw new Error("too new");
+    };
+    const { receiver, clock, chunks, outcomes, logged } = fetching(snapshotOf(70), undefined, {
+      check,
+    });
+    await clock.advance(1);
+    t.strictSame(
+      [outcomes, logged("unreadable")],
+      [["too new"], [{ from: a, index: 70, error: "too new" }]],
+    );
+    receiver.offer(a, offerOf(snapshotOf(70)));
+    t.strictSame(chunks, [0, 0]);
+  },
+);
+
+t.test("after a stop nothing is handed on, and nothing has failed", async (t) => {
+  const { receiver, stop, clock, outcomes } = fetching(snapshotOf(70));
+  stop.abort();
+  receiver.offer(a, offerOf(snapshotOf(80, 0)));
+  await clock.advance(1_000);
+  t.strictSame(outcomes, []);
+});
+
+t.test(
+  "what is fetched stays on offer while the log goes on from it, whatever else is asked for",
+  async (t) => {
+    const { source, disk, offered } = serve(snapshotOf(70));
+    t.equal(await offered(60), 70);
+    disk.snapshot = snapshotOf(90);
+    t.strictSame(await source.chunk({ index: 90, term: 3 }, 0), refused);
+    t.strictSame(await source.chunk({ index: 70, term: 2 }, 0), refused);
+    t.strictSame([await offered(70), disk.loads], [70, 1]);
+    t.strictSame([await Promise.all([offered(71), offered(91)]), disk.loads], [[90, 90], 2]);
+  },
+);
+
+t.test("a snapshot counts as fetched for ten seconds after its last chunk", async (t) => {
+  const { source, disk, clock, offered } = serve(snapshotOf(70));
+  t.equal(source.fetchedIndex, undefined);
+  await offered(60);
+  await clock.advance(5_000);
+  await source.chunk({ index: 70, term: 3 }, 0);
+  disk.snapshot = snapshotOf(90);
+  await clock.advance(10_000);
+  t.equal(await offered(60), 70);
+  await clock.advance(1);
+  t.equal(await offered(60), 90);
+});
+
+t.test("a snapshot that nobody asks for is let go of after ten seconds", async (t) => {
+  const { source, disk, clock, offered } = serve(snapshotOf(70));
+  for (const [pauseMs, loads] of [
+    [5, 1],
+    [10_000, 1],
+    [10_001, 2],
+  ] as const) {
+    await clock.advance(pauseMs);
+    source.tick();
+    t.strictSame([await offered(60), disk.loads], [70, loads]);
+  }
+});
+
+t.test("a node without a snapshot offers and serves none", async (t) => {
+  const { source, offered } = serve(undefined);
+  t.strictSame(
+    [await offered(1), await source.chunk({ index: 1, term: 1 }, 0)],
+    [undefined, refused],
+  );
 });
