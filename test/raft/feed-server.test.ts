@@ -7,6 +7,7 @@ import { decodeFeed, encodeFollow, type FeedFrame } from "../../src/raft/feed-co
 import { FeedServer, type FeedServerOptions } from "../../src/raft/feed-server.ts";
 import { type Entry, MemoryLogStorage, Raft } from "../../src/raft/index.ts";
 import { matchWhole } from "../match-whole.ts";
+import { a, b, configurationOf, outcomeOf } from "./builders.ts";
 
 const self = nodeId("self");
 const timing = { tickMs: 10, heartbeatTicks: 1, electionTicks: 20 };
@@ -193,4 +194,160 @@ t.test("who subscribes anew takes the place of its own older subscription", asyn
   await t.rejects(old.next());
   await turn();
   t.strictSame(server.children, ["f"]);
+});
+
+/** A server over a core that the test plays: a follower at index 5 which has heard of a leader. */
+function startRelay(
+  core: Partial<FeedServerOptions["raft"]> = {},
+  overrides: Partial<FeedServerOptions> = {},
+) {
+  const raft: FeedServerOptions["raft"] = {
+    term: 2,
+    leaderHint: { node: a, ageTicks: 3 },
+    commitIndex: 5,
+    isMember: false,
+    role: "follower",
+    readCommitted: () => ({ kind: "entries", entries: [] }),
+    ...core,
+  };
+  const started = startServer({ raft, ...overrides });
+  const subscribe = async (name: string, index = 5) => {
+    const child = started.connect(name);
+    await child.follow(index, 1);
+    return { ...child, first: await child.next() };
+  };
+  return { ...started, raft, subscribe };
+}
+
+t.test(
+  "a heartbeat is due four times in an election timeout, for each child by itself",
+  async (t) => {
+    const { server, subscribe } = startRelay();
+    t.equal(server.ticksUntilDue, Number.POSITIVE_INFINITY);
+    server.tick();
+    const { sent } = await subscribe("f");
+    const seen: string[] = [];
+    for (let tick = 0; tick < 6; tick += 1) {
+      server.tick();
+      if (tick < 4) server.wake();
+      await turn();
+      seen.push(`${sent.frames} sent, next in ${server.ticksUntilDue}`);
+    }
+    t.strictSame(seen, [
+      ...[4, 3, 2, 1].map((ticks) => `1 sent, next in ${ticks}`),
+      "2 sent, next in 5",
+      "2 sent, next in 4",
+    ]);
+    const two = startRelay({ isMember: true });
+    await two.subscribe("f");
+    two.server.tick();
+    await two.subscribe("g");
+    t.equal(two.server.ticksUntilDue, 4);
+  },
+);
+
+t.test("news of a leader or a term does not wait for a heartbeat", async (t) => {
+  const { server, raft, subscribe } = startRelay();
+  const { first, next } = await subscribe("f");
+  t.strictSame(first, {
+    kind: "entries",
+    term: 2,
+    leader: { node: a, ageMs: 30 },
+    heartbeatMs: 50,
+    previous: { index: 5, term: 1 },
+    entries: [],
+    commitIndex: 5,
+  });
+  for (const [change, told] of [
+    [{ leaderHint: { node: b, ageTicks: 3 } }, { leader: { node: b, ageMs: 30 } }],
+    [{ leaderHint: undefined }, { leader: undefined }],
+    [{ term: 3 }, { leader: undefined, term: 3 }],
+  ]) {
+    Object.assign(raft, change);
+    server.wake();
+    t.strictSame(await outcomeOf(next())(), { ...first, ...told });
+  }
+});
+
+for (const [name, core, wanted] of [
+  ["a relay feeds as many as relays may", {}, "entries redirect redirect"],
+  ["a relay that knows no leader feeds nobody", { leaderHint: undefined }, "behind behind behind"],
+  [
+    "a member feeds more, also without a leader",
+    { isMember: true, leaderHint: undefined },
+    "entries entries redirect",
+  ],
+  ["a leader on its way out feeds like a member", { role: "leader" }, "entries entries redirect"],
+] as const) {
+  t.test(name, async (t) => {
+    const { subscribe } = startRelay(core);
+    const kinds: string[] = [];
+    for (const child of "fgh") kinds.push((await subscribe(child)).first.kind);
+    t.equal(kinds.join(" "), wanted);
+    t.strictSame((await subscribe("ahead", 6)).first, { kind: "behind" });
+  });
+}
+
+t.test("a full feeder names sixteen of its children", async (t) => {
+  const { subscribe } = startRelay({}, { limits: { member: 0, relay: 17 } });
+  for (let count = 0; count < 17; count += 1) await subscribe(`f${count}`);
+  const { first } = await subscribe("late");
+  t.equal(first.kind === "redirect" && new Set(first.nodes).size, 16);
+});
+
+t.test(
+  "for compacted entries a snapshot is offered if it leads further, and the feed ends",
+  async (t) => {
+    const at = (index: number) => ({
+      meta: { index, term: 1, configuration: configurationOf("a") },
+      data: new Uint8Array(3),
+    });
+    for (const [snapshot, wanted] of [
+      [undefined, { kind: "behind" }],
+      [at(4), { kind: "behind" }],
+      [at(5), { kind: "snapshot", term: 2, meta: at(5).meta, bytes: 3 }],
+    ] as const) {
+      const { server, subscribe } = startRelay(
+        { readCommitted: () => ({ kind: "compacted" }) },
+        { snapshot: async () => snapshot },
+      );
+      const { first, next } = await subscribe("f", 4);
+      t.strictSame(
+        [first, await outcomeOf(next())(), server.children],
+        [wanted, "the feed ended", []],
+      );
+    }
+  },
+);
+
+t.test("who was turned away has five election timeouts to leave", async (t) => {
+  const { server, subscribe } = startRelay();
+  server.tick();
+  const outcome = outcomeOf((await subscribe("ahead", 6)).served);
+  await turn();
+  for (let tick = 0; tick < 5 * timing.electionTicks; tick += 1) server.tick();
+  t.equal(await outcome(), "waiting");
+  server.tick();
+  t.equal(await outcome(), undefined);
+});
+
+t.test("a child that leaves is forgotten, also before it has subscribed", async (t) => {
+  const { server, subscribe, connect } = startRelay();
+  const fed = await subscribe("f");
+  await fed.follow(0, 0);
+  await turn();
+  t.strictSame(server.children, ["f"], "whatever else it says is ignored");
+  for (const { stream, served } of [fed, connect("g")]) {
+    await stream.close();
+    t.equal(await outcomeOf(served)(), undefined);
+  }
+  t.equal(server.ticksUntilDue, Number.POSITIVE_INFINITY);
+});
+
+t.test("a stop ends all feeds, and no other begins", async (t) => {
+  const { subscribe, connect, stop } = startRelay();
+  const { next } = await subscribe("f");
+  stop.abort();
+  t.equal(await outcomeOf(next())(), "unreachable");
+  t.has(await outcomeOf(connect("g").served)(), { code: "stopped" });
 });

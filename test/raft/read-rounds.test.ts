@@ -1,3 +1,4 @@
+import { getEventListeners } from "node:events";
 import t from "tap";
 import { nodeId } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
@@ -15,6 +16,7 @@ class Reader {
   readonly sent: { readonly to: string; readonly message: ReadRequest | ReadAnswer }[] = [];
   readonly outcomes: (number | string)[] = [];
   started = 0;
+  wakes = 0;
   applied = 100;
   nowMs = 0;
   isLeader = false;
@@ -28,7 +30,9 @@ class Reader {
     isLeader: () => this.isLeader,
     appliedIndex: () => this.applied,
     send: (to, message) => this.sent.push({ to, message }),
-    wake: () => undefined,
+    wake: () => {
+      this.wakes += 1;
+    },
   });
 
   read(options = { signal }): void {
@@ -195,3 +199,92 @@ t.test("reads beyond the limit are refused", async (t) => {
   reader.rounds.failAll(new Error("closed"));
   t.equal((await reader.settled()).length, maxWaitingReads + 1);
 });
+
+t.test("one round begins in a tick, and sixteen are under way at most", async (t) => {
+  const reader = new Reader();
+  for (let tick = 1; tick <= 17; tick += 1) {
+    for (let times = 0; times < 2; times += 1) {
+      reader.read();
+      reader.rounds.flush(following);
+    }
+    t.equal(reader.asked(b).length, Math.min(tick, 16));
+    reader.tick();
+  }
+});
+
+t.test(
+  "a round is waited for as long as an answer may take, and a read until its deadline",
+  async (t) => {
+    const reader = new Reader();
+    reader.read();
+    reader.rounds.flush(following);
+    reader.nowMs = 4_999;
+    reader.tick(answerTicks);
+    reader.rounds.flush(following);
+    t.strictSame(
+      [reader.asked(b), await reader.settled(), reader.rounds.isWaiting],
+      [["session:1"], [], true],
+    );
+  },
+);
+
+t.test("a round that the own core refuses is tried again with the next tick", async (t) => {
+  const reader = new Reader();
+  reader.read();
+  for (const reign of [undefined, led]) reader.rounds.flush(reign);
+  reader.isLeader = true;
+  reader.rounds.flush(led);
+  t.equal(reader.started, 0);
+  reader.tick();
+  reader.rounds.flush(led);
+  t.strictSame([reader.started, reader.sent], [1, []]);
+});
+
+t.test("nobody is asked for a read that was abandoned, at whatever stage", async (t) => {
+  const reader = new Reader();
+  const caller = new AbortController();
+  reader.read(caller);
+  reader.rounds.flush(following);
+  reader.read(caller);
+  caller.abort(new Error("given up"));
+  reader.read(caller);
+  reader.rounds.flush({ leader: c, term: 2 });
+  t.strictSame([reader.asked(c), await reader.settled()], [[], new Array(3).fill("given up")]);
+});
+
+t.test("the end of a round wakes the reads that wait, and leaves nothing behind", async (t) => {
+  const reader = new Reader();
+  const caller = new AbortController();
+  reader.read(caller);
+  reader.rounds.flush(following);
+  reader.read(caller);
+  for (const round of ["session:1", "session:2"]) {
+    reader.rounds.answered(b, answer(round, 5));
+    t.equal(reader.wakes, 3);
+    reader.rounds.flush(following);
+  }
+  t.strictSame(
+    [await reader.settled(), reader.rounds.isWaiting, getEventListeners(caller.signal, "abort")],
+    [[5, 5], false, []],
+  );
+});
+
+t.test(
+  "another node gets one answer, whether its read is confirmed in time or too late",
+  async (t) => {
+    for (const [nowMs, index] of [
+      [0, 7],
+      [5_000, null],
+    ] as const) {
+      const reader = new Reader();
+      reader.isLeader = true;
+      reader.rounds.asked(c, { kind: "read_request", round: "r" });
+      reader.rounds.flush(led);
+      reader.nowMs = nowMs;
+      reader.tick();
+      reader.rounds.confirm([{ context: 1, index: 7 }]);
+      reader.rounds.flush(led);
+      t.strictSame(reader.sent, [{ to: c, message: answer("r", index) }]);
+    }
+  },
+);

@@ -119,3 +119,40 @@ t.test("makes up for ticks that come late one by one", async (t) => {
   t.equal(counted(), 1 + 4 * 2);
   t.equal(acts.length, 9);
 });
+
+t.test("sleeps on where nothing falls due sooner", async (t) => {
+  const { clock, ticker, sleeps } = countdown(t, 5);
+  ticker.replan();
+  await clock.advance(100);
+  t.equal(sleeps(), 1);
+});
+
+t.test("takes a timer that ends a little early for its tick", async (t) => {
+  for (const [earlyMs, atMs] of [
+    [5, 495],
+    [15, 500],
+  ] as const) {
+    const { clock, acts, freeze } = countdown(t, 5, { lateTicks: 0 });
+    freeze(-earlyMs);
+    await clock.advance(600);
+    t.strictSame(acts, [0, atMs]);
+  }
+});
+
+t.test(
+  "catching up puts off no tick that is on time, is the next one, or may come late",
+  async (t) => {
+    for (const [every, lateTicks, frozenMs] of [
+      [5, 0, 1],
+      [1, 0, 700],
+      [5, 5, 700],
+    ] as const) {
+      const { clock, ticker, acts, freeze } = countdown(t, every, { lateTicks });
+      await clock.advance(every * tickMs - 1);
+      freeze(frozenMs);
+      ticker.catchUp();
+      await clock.advance(1);
+      t.strictSame(acts, [0, every * tickMs + frozenMs]);
+    }
+  },
+);

@@ -39,3 +39,11 @@ t.test("a disk that is fast again is forgiven after a minute or two", async (t) 
   idle.note(400, 0);
   t.equal(idle.slowMs(10 * minuteMs), undefined, "also when nothing is written");
 });
+
+t.test("a slow write is remembered through the minute after its own", async (t) => {
+  const watch = new WriteWatch({ electionMs });
+  watch.note(400, minuteMs);
+  const slow = [2 * minuteMs, 3 * minuteMs - 1, 3 * minuteMs].map((nowMs) => watch.slowMs(nowMs));
+  t.strictSame(slow, [400, 400, undefined]);
+  t.strictSame([watch.note(400, 3 * minuteMs), watch.note(400, 3 * minuteMs)], [true, false]);
+});

@@ -1,0 +1,103 @@
+import type { Test } from "tap";
+import { messageOf, type NodeId } from "../../src/kernel/index.ts";
+import type {
+  MemoryLogStorage,
+  PeerMessage,
+  RaftRunnerOptions,
+  RaftTransport,
+} from "../../src/raft/index.ts";
+import { decodeLeaderAnswer, encodeExchange, type LeaderRequest } from "../../src/raft/proposal.ts";
+import { VirtualClock } from "../agent/virtual-clock.ts";
+import {
+  a,
+  b,
+  configurationEntry,
+  outcomeOf,
+  patiently,
+  recordingLogger,
+  storageWith,
+} from "./builders.ts";
+import { bytesOf, MemoryNetwork, startNode } from "./runners.ts";
+
+type Options = Partial<RaftRunnerOptions> & { readonly memory?: MemoryLogStorage };
+
+/**
+ * The runner of `a` in virtual time, with an election timeout of one second. The test plays all
+ * others; those in `agreeing` grant and accept whatever they are sent.
+ */
+export async function startLone(t: Test, voters: string, options: Options = {}) {
+  const [clock, network] = [new VirtualClock(), new MemoryNetwork()];
+  const { logger, logged } = recordingLogger();
+  const agreeing = new Set<NodeId>();
+  const sent: (PeerMessage & { readonly to: NodeId })[] = [];
+  const [askedToFeed, fatal]: [NodeId[], string[]] = [[], []];
+  let receive: Parameters<RaftTransport["onMessages"]>[0] = () => undefined;
+  const plain = network.transport(a);
+  const transport: RaftTransport = {
+    ...plain,
+    onMessages: (listener) => {
+      receive = listener;
+    },
+    send: (to, messages) => {
+      sent.push(...messages.map((message) => ({ ...message, to })));
+      if (agreeing.has(to)) queueMicrotask(() => receive(to, messages.flatMap(agreeTo)));
+    },
+    openStream: (to, how) => {
+      askedToFeed.push(to);
+      return plain.openStream(to, how);
+    },
+  };
+  const node = await startNode(network, a, {
+    ...{ clock, logger, transport },
+    memory: storageWith([configurationEntry(1, voters)]),
+    timing: { tickMs: 100, heartbeatTicks: 3, electionTicks: 10 },
+    random: { next: () => 0 },
+    nextTurn: queueMicrotask,
+    onFatal: (error) => fatal.push(messageOf(error)),
+    ...options,
+  });
+  // Not awaited: a test may leave a write hanging.
+  t.teardown(() => void node.runner[Symbol.asyncDispose]());
+  await clock.advance(0);
+  const peer = network.transport(b);
+  return {
+    ...node,
+    ...{ clock, network, peer, agreeing, askedToFeed, fatal, logged },
+    status: () => node.runner.status.get(),
+    propose: (text: string, id = text) =>
+      outcomeOf(node.runner.propose(bytesOf(text), { ...patiently, id })),
+    /** The messages of a kind, among all that were sent since the last look. */
+    take: (kind: PeerMessage["kind"]) => sent.splice(0).filter((each) => each.kind === kind),
+    hear: async (message: PeerMessage, from = b) => {
+      receive(from, [message]);
+      await clock.advance(0);
+    },
+    ask: async (request: LeaderRequest) => {
+      const answer = await peer.request(a, encodeExchange(request), patiently);
+      await clock.advance(0);
+      return decodeLeaderAnswer(answer);
+    },
+  };
+}
+
+/** Leads `b` and a silent `c` in term 2, with two entries committed. */
+export async function startLeader(t: Test, options: Options = {}) {
+  const lone = await startLone(t, "abc", options);
+  lone.agreeing.add(b);
+  await lone.hear({ kind: "timeout_now", term: 1 });
+  await lone.clock.advance(100);
+  lone.take("append_request");
+  return lone;
+}
+
+function agreeTo(message: PeerMessage): PeerMessage[] {
+  if (!("term" in message)) return [];
+  const { kind, term } = message;
+  if (kind === "vote_request") return [{ kind: "vote_response", term, isGranted: true }];
+  if (kind === "heartbeat")
+    return [{ kind: "heartbeat_response", term, readContext: message.readContext }];
+  if (kind !== "append_request") return [];
+  return [
+    { kind: "append_accepted", term, matchIndex: message.previous.index + message.entries.length },
+  ];
+}
