@@ -284,10 +284,6 @@ export class FollowLoop {
         },
       }),
     );
-    if (result === "refused") {
-      const why = "this node stands for election, or was told an impossible term";
-      throw new LeavingError({ kind: "failed", why, pauseMs: leaderlessPauseMs });
-    }
     if (result === "gap") throw new RaftError("malformed_message", `${feeder} left out entries.`);
     attempt.feederCommitIndex = frame.commitIndex;
     const allowedTicks = Math.ceil((missedHeartbeats * frame.heartbeatMs) / timing.tickMs);
@@ -323,6 +319,10 @@ export class FollowLoop {
       throw error;
     }
     if (result === "diverged") throw this.#diverged(feeder);
+    if (result === "refused") {
+      const why = "this node stands for election, or was told an impossible term";
+      throw new LeavingError({ kind: "failed", why, pauseMs: leaderlessPauseMs });
+    }
     onChange();
     return result;
   }
