@@ -49,6 +49,7 @@ t.test("a node that hears what it signed and does not know says so, once", async
   t.strictSame(errors, [], "another's lie is none of its own");
   t.strictSame(gossip.warnings(), []);
   await hand(self, { epoch: 5, version: 100 });
+  t.equal(errors.length, 1, "at the first sign");
   await hand(self, { epoch: 6, version: 1 });
   t.equal(errors.length, 1);
   t.match(errors[0], /in this node's name/);

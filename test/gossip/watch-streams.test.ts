@@ -97,7 +97,7 @@ t.test("whom nothing leads to is unreachable", async (t) => {
 
 t.test("a stream on which nothing is answered is given up after some pings", async (t) => {
   let isDeaf = true;
-  const { ask, opened } = stage(t, (network) =>
+  const { ask, opened, streams } = stage(t, (network) =>
     network.handleStream(protocol, async (_, stream) => {
       const isThisDeaf = isDeaf;
       for await (const frame of stream.frames()) {
@@ -112,9 +112,11 @@ t.test("a stream on which nothing is answered is given up after some pings", asy
     await t.rejects(asked, { message: "too late" });
   }
   t.equal(opened.length, 1, "a late answer would still count");
+  await t.rejects(ask(AbortSignal.abort(new Error("too late"))), { message: "too late" });
+  t.equal(streams.isOpenTo(watched), false, "also where no other can be opened");
   isDeaf = false;
   await ask();
-  t.equal(opened.length, 2);
+  t.equal(opened.length, 3);
 });
 
 t.test("a member watches over one stream at a time", async (t) => {
