@@ -176,3 +176,14 @@ t.test("a connection that is gone is told, once and to no closed transport", asy
   hub.cut(a, b);
   t.strictSame(gone, [c]);
 });
+
+t.test("closing waits for a stream that is being opened", async (t) => {
+  const { send, sender, network } = start(t);
+  const opening = Promise.withResolvers<never>();
+  network.openStream = () => opening.promise;
+  await send(heartbeat(1));
+  const closed = outcomeOf(sender[Symbol.asyncDispose]());
+  t.equal(await closed(), "waiting");
+  opening.reject(new Error("given up"));
+  t.equal(await closed(), undefined);
+});

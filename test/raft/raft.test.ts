@@ -270,3 +270,25 @@ t.test("a snapshot outranks an older vote and older configurations on the same d
   const { term, vote, commitIndex, configuration } = member(storage);
   t.strictSame([term, vote, commitIndex, configuration], [2, undefined, 2, configurationOf("bcd")]);
 });
+
+t.test("a configuration is forgotten once the next one is applied", async (t) => {
+  const raft = member(storageWith([configurationEntry(1, "abc"), configurationEntry(2, "ab")]));
+  raft.takeReady();
+  raft.applied(1);
+  t.strictSame(raft.configurationAt(1).voters, [a, b, c]);
+  raft.applied(2);
+  t.strictSame(raft.configurationAt(1).voters, []);
+});
+
+t.test("a leader addresses its members by name, in whatever order they came", async (t) => {
+  const { cluster, raft } = ledByA({ voters: ["a", "c", "d"], others: ["b"] });
+  raft.proposeConfiguration(configurationOf("acd", "b"));
+  cluster.drain("a");
+  cluster.deliver();
+  cluster.tick("a");
+  cluster.propose("a", "x");
+  t.strictSame(
+    cluster.take().map(({ to }) => to),
+    [b, c, d, b, c, d],
+  );
+});

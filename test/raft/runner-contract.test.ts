@@ -415,3 +415,9 @@ t.test("a broken invariant ends the log, once", async (t) => {
     ["storage_failed", 1, [{ error: fatal[0] }]],
   );
 });
+
+t.test("an answer that was due in the next turn is not sent after a stop", async (t) => {
+  const { runner, hear, take } = await startLone(t, "abc");
+  await Promise.all([hear(heartbeat(1)), runner[Symbol.asyncDispose]()]);
+  t.strictSame(take("heartbeat_response"), []);
+});

@@ -192,3 +192,15 @@ t.test(
     t.strictSame([logged("fetching").length, storage.snapshotMeta(), fatal], [1, undefined, []]);
   },
 );
+
+t.test("a recovery that waits for the disk ends with its caller, or with a stop", async (t) => {
+  for (const end of ["withdrawn", "stopped"]) {
+    const { runner, storage } = await startLone(t, "abc");
+    holdSaves(storage);
+    const caller = new AbortController();
+    const outcome = outcomeOf(runner.recover({ learners: [], data: bytesOf("x") }, caller));
+    if (end === "stopped") void runner[Symbol.asyncDispose]();
+    else caller.abort(new Error(end));
+    t.equal(await outcome(), end);
+  }
+});
