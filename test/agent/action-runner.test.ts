@@ -1,0 +1,240 @@
+import t from "tap";
+import { type ActionOutcome, ActionRunner } from "../../src/agent/action-runner.ts";
+import type { NodeAction, StopOrder } from "../../src/agent/plan-node.ts";
+import { CodedError, nodeId, silentLogger, taskId } from "../../src/kernel/index.ts";
+import { type ContainerRuntime, MemoryMachine, MemoryRuntime } from "../../src/runtime/index.ts";
+import { task, template } from "../builders.ts";
+import { WatchedClock } from "./watched-clock.ts";
+
+type Step = "pull" | "run" | "stop" | "remove";
+const [t1, t2] = [taskId("t1"), taskId("t2")];
+const main = { name: "", role: "main", template: template(), startsAfterHealthy: [] } as const;
+
+/** A runner whose engine notes what it is asked, takes its time, and fails with the given codes. */
+function runnerOf(
+  takesMs: Partial<Record<Step, number>> = {},
+  fails: Partial<Record<Step, string>> = {},
+) {
+  const clock = new WatchedClock();
+  const calls: unknown[][] = [];
+  const answer =
+    (step: Step) =>
+    async (what: string, { signal, ...how }: { readonly signal: AbortSignal }) => {
+      calls.push([step, what, how]);
+      await clock.sleep(takesMs[step] ?? 0, { signal });
+      if (fails[step] !== undefined) throw new CodedError(fails[step], "no");
+    };
+  const self = nodeId("n1");
+  const runtime: ContainerRuntime = new MemoryRuntime({
+    machine: new MemoryMachine({ clock }),
+    nodeId: self,
+    clusterId: "c1",
+  });
+  runtime.ensureImage = answer("pull");
+  runtime.stop = answer("stop");
+  runtime.remove = answer("remove");
+  runtime.run = ({ name, taskId: _id, template: _template, labels: _labels, ...how }, options) =>
+    answer("run")(name, { ...how, ...options }).then(() => "new");
+  const outcomes: ActionOutcome[] = [];
+  const told: string[] = [];
+  const stopping = new AbortController();
+  const onDone = (outcome: ActionOutcome) => {
+    outcomes.push(outcome);
+    told.push(`${outcome.taskId} ${outcome.kind} at ${clock.monotonic()}`);
+  };
+  const runner = new ActionRunner({
+    runtime,
+    clock,
+    logger: silentLogger,
+    self,
+    clusterId: () => "c1",
+    saveState: async () => undefined,
+    onProgress: () => undefined,
+    onDone,
+    signal: stopping.signal,
+  });
+  const perform = async (action: NodeAction, ms = 0) => {
+    runner.run(action);
+    await clock.advance(ms);
+  };
+  return { clock, runner, perform, calls, outcomes, told, stopping, fails };
+}
+
+function start(
+  overrides: Partial<Extract<NodeAction, { readonly kind: "start" }>> = {},
+): NodeAction {
+  return {
+    kind: "start",
+    taskId: t1,
+    task: task(),
+    template: template(),
+    container: main,
+    networkOf: undefined,
+    volumesFrom: [],
+    images: ["web:1"],
+    restarts: 0,
+    again: undefined,
+    remains: [],
+    ...overrides,
+  };
+}
+
+function stop(...orders: readonly Partial<StopOrder>[]): NodeAction {
+  const usual = {
+    id: "a",
+    isRunning: true,
+    graceMs: 5_000,
+    stopSignal: undefined,
+    isKept: false,
+    isLast: false,
+    volumeOwner: undefined,
+  };
+  return { kind: "stop", taskId: t1, containers: orders.map((each) => ({ ...usual, ...each })) };
+}
+
+t.test("a start gets its image, removes what remains, and hands on the volumes", async (t) => {
+  const { clock, perform, calls, outcomes } = runnerOf();
+  const shared = {
+    networkOf: "web",
+    again: "last",
+    volumesFrom: [{ containerId: "web", readOnly: true }],
+  };
+  await perform(
+    start({ ...shared, remains: ["old"], container: { ...main, name: "log", role: "companion" } }),
+  );
+  const volumeOwner = "shop/web.1/log";
+  t.strictSame(calls, [
+    ["pull", "web:1", {}],
+    ["remove", "old", { isEnded: true, volumeOwner }],
+    ["run", "shop-web-1-t1-log", { ...shared, volumeOwner }],
+  ]);
+  t.strictSame(outcomes, [{ kind: "started", taskId: t1, containerId: "new", isMain: false }]);
+  t.equal(clock.sleepers, 0);
+});
+
+t.test("the start of a job's only container shares nothing", async (t) => {
+  for (const volumesFrom of [[], undefined]) {
+    const { perform, calls, outcomes } = runnerOf();
+    await perform(start({ task: task({ run: 1 }), remains: ["old"], volumesFrom }));
+    t.strictSame(calls.slice(1), [
+      ["remove", "old", { isEnded: true }],
+      ["run", "shop-web-1-t1", {}],
+    ]);
+    t.strictSame(outcomes, [{ kind: "started", taskId: t1, containerId: "new", isMain: true }]);
+  }
+});
+
+t.test(
+  "a stop ends what runs and removes what is not kept, the network's owner last",
+  async (t) => {
+    const { perform, calls } = runnerOf();
+    await perform(
+      stop(
+        { id: "web", isLast: true, volumeOwner: "me" },
+        { id: "log", isKept: true, stopSignal: "SIGINT" },
+        { id: "setup", isRunning: false },
+      ),
+    );
+    t.strictSame(calls, [
+      ["stop", "log", { graceMs: 5_000, stopSignal: "SIGINT" }],
+      ["remove", "setup", { isEnded: true }],
+      ["stop", "web", { graceMs: 5_000 }],
+      ["remove", "web", { isEnded: true, volumeOwner: "me" }],
+    ]);
+  },
+);
+
+t.test("a task has one action at a time, and it is known how far that is", async (t) => {
+  const { runner, perform, told } = runnerOf({ pull: 10, run: 10, stop: 10 });
+  await perform(start());
+  const seen = [runner.activityOf(t1)];
+  for (const ms of [10, 10, 5]) {
+    await perform(stop({}), ms);
+    seen.push(runner.activityOf(t1));
+  }
+  t.strictSame(seen, ["preparing", "starting", undefined, "stopping"]);
+  t.strictSame(told, ["t1 started at 20"]);
+});
+
+t.test("one pull serves all who wait for it, also when the first gives up", async (t) => {
+  const { clock, runner, perform, told } = runnerOf({ pull: 100 });
+  await perform(start(), 30);
+  await perform(start({ taskId: t2 }), 30);
+  runner.keep([task({ desired: "stopped" }), task({ id: t2 })]);
+  await clock.advance(40);
+  await perform(start(), 100);
+  t.strictSame(told, ["t1 ended at 60", "t2 started at 100", "t1 started at 200"]);
+});
+
+t.test("a stop goes on though its task is not wanted, and is waited for", async (t) => {
+  const { clock, runner, perform } = runnerOf({ stop: 100 });
+  await perform(stop({}));
+  runner.keep([]);
+  const finishedAtMs = runner.finished().then(() => clock.monotonic());
+  await clock.advance(200);
+  t.equal(await finishedAtMs, 100);
+});
+
+t.test("a runner that was stopped tells nothing more and begins nothing", async (t) => {
+  const { clock, runner, perform, told, stopping } = runnerOf({ pull: 100 });
+  await perform(start());
+  stopping.abort();
+  await clock.advance(0);
+  runner.run(start());
+  t.strictSame([told, runner.busy().size, clock.sleepers], [[], 0, 0]);
+});
+
+for (const [step, action, end] of [
+  ["pull", start(), "start_failed at 900000"],
+  ["run", start(), "start_failed at 120000"],
+  ["stop", stop({}), "ended at 36000"],
+] as const) {
+  t.test(`a ${step} that hangs is given up`, async (t) => {
+    const { perform, told } = runnerOf({ [step]: 2_000_000 });
+    await perform(action, 1_000_000);
+    t.strictSame(told, [`t1 ${end}`]);
+  });
+}
+
+t.test("a failure that is not the task's is followed by a rest, and not counted", async (t) => {
+  for (const [code, end] of [
+    ["engine_failed", "start_failed at 0"],
+    ["still_running", "ended at 0"],
+    ["stopped", "ended at 1000"],
+    ["engine_unreachable", "ended at 1000"],
+  ] as const) {
+    const { perform, told } = runnerOf({}, { run: code });
+    await perform(start(), 1_000);
+    t.strictSame(told, [`t1 ${end}`], code);
+  }
+});
+
+t.test("an engine in trouble", async (t) => {
+  async function troubledFor(ms: number) {
+    const rig = runnerOf({}, { run: "engine_unreachable" });
+    await rig.perform(start(), ms);
+    const next = () => rig.perform(start(), 1_000).then(() => rig.outcomes.at(-1)?.kind);
+    return { ...rig, next };
+  }
+
+  t.test("fails a start after 15 s, and then has as long again", async (t) => {
+    t.equal(await (await troubledFor(14_999)).next(), "ended");
+    const { runner, next } = await troubledFor(15_000);
+    runner.keep([task()]);
+    t.strictSame([await next(), await next()], ["start_failed", "ended"]);
+  });
+
+  t.test("is forgotten with the task", async (t) => {
+    const { runner, next } = await troubledFor(15_000);
+    runner.keep([]);
+    t.equal(await next(), "ended");
+  });
+
+  t.test("is forgotten once it has started the task", async (t) => {
+    const { fails, next } = await troubledFor(15_000);
+    delete fails.run;
+    t.equal(await next(), "started");
+    fails.run = "engine_unreachable";
+    t.equal(await next(), "ended");
+  });
+});

@@ -1,0 +1,179 @@
+import t, { type Test } from "tap";
+import { startAgent, startImagesAhead } from "../../src/agent/index.ts";
+import type { TaskStatus } from "../../src/cluster/index.ts";
+import { Cell, nodeId, silentLogger, taskId } from "../../src/kernel/index.ts";
+import { containerLabels, MemoryRuntime } from "../../src/runtime/index.ts";
+import { applyAll, serviceSpec, task, template } from "../builders.ts";
+import { healthCheck } from "./containers.ts";
+import { Rig } from "./rig.ts";
+import { WatchedClock } from "./watched-clock.ts";
+
+const self = nodeId("n1");
+
+/** An agent whose work is counted. */
+async function startCounted(t: Test, rig: Rig) {
+  const clock = new WatchedClock();
+  const counts = { lists: 0, saves: 0, probes: 0, reports: 0 };
+  const warnings: string[] = [];
+  const runtime = new MemoryRuntime({ machine: rig.machine, nodeId: self, clusterId: "c1" });
+  const list = runtime.list.bind(runtime);
+  runtime.list = async (options) => {
+    counts.lists += 1;
+    await clock.sleep(rig.listMs, options);
+    return await list(options);
+  };
+  const probe = async () => {
+    counts.probes += 1;
+    return rig.probeResult;
+  };
+  const saveState = async () => {
+    counts.saves += 1;
+  };
+  const agent = await startAgent({
+    self,
+    clusterId: new Cell("c1"),
+    state: rig.state,
+    saveState,
+    runtime,
+    probes: { http: probe, tcp: probe },
+    isSettled: rig.isSettled,
+    drained: () => false,
+    drainChanged: rig.drained,
+    clock,
+    logger: { ...silentLogger, warn: (_, message) => warnings.push(message) },
+  });
+  t.teardown(() => agent[Symbol.asyncDispose]());
+  agent.statuses.subscribe(() => {
+    counts.reports += 1;
+  });
+  await clock.advance(0);
+  return { agent, clock, counts, warnings };
+}
+
+t.test("an idle agent looks every 30 s, whatever happens on other nodes", async (t) => {
+  const [own, second] = [task(), task({ id: taskId("t2"), slot: 2 })];
+  const rig = new Rig({ tasks: [own, second] });
+  const { clock, counts } = await startCounted(t, rig);
+  t.equal(rig.running[0]?.labels[containerLabels.clusterId], "c1");
+  const before = { ...counts };
+  rig.setTasks(own, second, task({ id: taskId("t3"), nodeId: nodeId("n2") }));
+  await clock.advance(25_000);
+  t.strictSame(counts, before);
+  await clock.advance(10_000);
+  t.strictSame(counts, { ...before, lists: before.lists + 1 });
+  rig.setTasks(own, { ...second, desired: "stopped" });
+  t.equal(counts.saves, before.saves + 1, "a change of one of its own is saved at once");
+});
+
+t.test(
+  "a task that drains is not checked, and is looked at again when its time is over",
+  async (t) => {
+    const rig = new Rig({ template: { healthCheck } });
+    const { clock, counts } = await startCounted(t, rig);
+    await clock.advance(500);
+    rig.setTasks(task({ desired: "stopped" }));
+    await clock.advance(0);
+    const before = { ...counts };
+    await clock.advance(9_999);
+    t.strictSame(counts, before);
+    await clock.advance(1);
+    t.strictSame(rig.running, []);
+  },
+);
+
+t.test("an agent that was disposed of leaves no timer and hears of nothing", async (t) => {
+  const second = task({ id: taskId("t2"), slot: 2 });
+  const rig = new Rig({ template: { healthCheck }, tasks: [task(), second] });
+  const { agent, clock, counts } = await startCounted(t, rig);
+  for (const stoppedAtIndex of [1, 2]) {
+    rig.setTasks(task({ desired: "stopped", stoppedAtIndex }), second);
+    await clock.advance(0);
+  }
+  await agent[Symbol.asyncDispose]();
+  const before = { ...counts };
+  rig.setTasks();
+  await clock.advance(0);
+  t.strictSame([counts, clock.sleepers], [before, 0]);
+});
+
+t.test("an engine is silent 15 s after the first question that it did not answer", async (t) => {
+  for (const listMs of [14_999, 15_000]) {
+    const rig = new Rig();
+    rig.listMs = listMs;
+    rig.machine.isReachable = false;
+    const { agent, clock, warnings } = await startCounted(t, rig);
+    await clock.advance(listMs);
+    t.equal(agent.isEngineSilent.get(), listMs === 15_000);
+    t.strictSame([agent.statuses.get(), warnings], [[], ["agent pass failed"]]);
+  }
+});
+
+t.test("short silences of an engine do not add up", async (t) => {
+  const rig = new Rig();
+  const { agent, clock } = await startCounted(t, rig);
+  for (const isReachable of [false, true, false]) {
+    rig.machine.isReachable = isReachable;
+    rig.drained.set(new Set());
+    await clock.advance(12_000);
+    t.equal(agent.isEngineSilent.get(), false);
+  }
+});
+
+t.test("a container that is removed before it was ever listed is missed", async (t) => {
+  const rig = new Rig();
+  rig.listMs = 100;
+  const { agent, clock } = await startCounted(t, rig);
+  await clock.advance(150);
+  rig.machine.remove(rig.running[0]?.id ?? "");
+  await clock.advance(1_000);
+  t.strictSame(
+    agent.statuses.get().map(({ restarts, message }) => [restarts, message]),
+    [[1, "The container was removed from outside."]],
+  );
+});
+
+t.test("an image is fetched ahead once, and only for as long as it is wanted", async (t) => {
+  const { state } = new Rig();
+  const clock = new WatchedClock();
+  const put = (image: string) => {
+    const spec = serviceSpec({
+      template: template({ image }),
+      update: { ...serviceSpec().update, order: "stop-first" },
+    });
+    state.set(applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], state.get()));
+    return clock.advance(0);
+  };
+  const pulls: AbortSignal[] = [];
+  const ensureImage = (_: string, { signal }: { readonly signal: AbortSignal }) => {
+    pulls.push(signal);
+    return clock.sleep(60_000, { signal });
+  };
+  const statuses = new Cell<readonly TaskStatus[]>([]);
+  const ahead = startImagesAhead({
+    self,
+    state,
+    statuses,
+    clock,
+    logger: silentLogger,
+    runtime: { ensureImage },
+  });
+  const told: string[] = [];
+  ahead.images.subscribe(() =>
+    told.push(
+      ahead.images
+        .get()
+        .map(({ image }) => image)
+        .join(),
+    ),
+  );
+  await put("web:2");
+  statuses.set([]);
+  await put("web:3");
+  t.strictSame(
+    pulls.map(({ aborted }) => aborted),
+    [true, false],
+  );
+  ahead[Symbol.dispose]();
+  await put("web:4");
+  t.strictSame([told, clock.sleepers], [["web:2", "web:3"], 0]);
+});

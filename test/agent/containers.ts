@@ -1,0 +1,95 @@
+import { type ContainerHealth, startingHealth } from "../../src/agent/health.ts";
+import { newTaskRecord, type TaskRecord } from "../../src/agent/task-record.ts";
+import { taskId } from "../../src/kernel/index.ts";
+import { type Container, containerLabels } from "../../src/runtime/index.ts";
+import type { HealthCheckSpec, PodContainer, TaskTemplate } from "../../src/spec/index.ts";
+import { template } from "../builders.ts";
+
+/** What a node sees and remembers, with good defaults: by these all belongs to the task `t1`. */
+
+type Exited = Extract<Container["state"], { readonly kind: "exited" }>;
+
+export const noRestart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
+
+export const healthCheck: HealthCheckSpec = {
+  test: { kind: "tcp", port: 80 },
+  intervalMs: 1_000,
+  timeoutMs: 500,
+  retries: 2,
+  startPeriodMs: 0,
+  startIntervalMs: 5_000,
+};
+
+export function container(
+  id: string,
+  {
+    name,
+    restarts = 0,
+    ...rest
+  }: Partial<Container> & { readonly name?: string; readonly restarts?: number } = {},
+): Container {
+  const named = name === undefined ? {} : { [containerLabels.container]: name };
+  const labels = { [containerLabels.restarts]: String(restarts), ...named };
+  return {
+    id,
+    taskId: taskId("t1"),
+    labels,
+    state: upSince(100),
+    endpoints: [],
+    hostPorts: [],
+    ...rest,
+  };
+}
+
+/** A container of a pod, whose id is its name. */
+export function part(name: string, state: Container["state"] = upSince(100)): Container {
+  return container(name, { name, state });
+}
+
+export function upSince(startedAtMs: number) {
+  return { kind: "running", startedAtMs } as const;
+}
+
+export function exited(exitCode: number, overrides: Partial<Exited> = {}): Exited {
+  return {
+    kind: "exited",
+    exitCode,
+    finishedAtMs: 500,
+    isOomKilled: false,
+    error: "",
+    ...overrides,
+  };
+}
+
+export function endpoint(target: number): Container["endpoints"][number] {
+  return { target, address: "127.0.0.1", port: 30_000 + target };
+}
+
+export function record(
+  overrides: Partial<TaskRecord> = {},
+  history: Partial<TaskRecord["history"]> = {},
+): TaskRecord {
+  return { ...newTaskRecord, history: { ...newTaskRecord.history, ...history }, ...overrides };
+}
+
+export function health(
+  health: ContainerHealth["health"],
+  overrides: Partial<ContainerHealth> = {},
+): ContainerHealth {
+  return { ...startingHealth, health, ...overrides };
+}
+
+/** `web` with these others, which are companions unless they say otherwise. */
+export function podOf(others: Readonly<Record<string, Partial<PodContainer>>>): TaskTemplate {
+  const { pod: _, ...plain } = template();
+  const named = Object.entries(others).map(
+    ([name, own]): PodContainer => ({
+      ...plain,
+      role: "companion",
+      name,
+      image: `${name}:1`,
+      ...own,
+    }),
+  );
+  return template({ pod: { main: "web", others: named } });
+}

@@ -1,0 +1,269 @@
+import t from "tap";
+import { type NodePlanInput, planNode } from "../../src/agent/plan-node.ts";
+import type { TaskRecord } from "../../src/agent/task-record.ts";
+import { taskId } from "../../src/kernel/index.ts";
+import type { Container } from "../../src/runtime/index.ts";
+import { task, template } from "../builders.ts";
+import {
+  container,
+  exited,
+  health,
+  healthCheck,
+  noRestart,
+  part,
+  podOf,
+  record,
+} from "./containers.ts";
+
+const t1 = taskId("t1");
+const stopped = [task({ desired: "stopped" })];
+const created = { kind: "created" } as const;
+
+function planOf(
+  containers: readonly Container[],
+  { known, ...input }: Partial<NodePlanInput> & { readonly known?: TaskRecord } = {},
+) {
+  const plan = planNode({
+    tasks: [task()],
+    templateOf: () => template(),
+    containers,
+    records: new Map(known === undefined ? [] : [[t1, known]]),
+    healthOf: () => undefined,
+    isDrained: () => false,
+    busy: new Set(),
+    now: 900_000,
+    monotonicMs: 50_000,
+    ...input,
+  });
+  const steps = plan.actions.flatMap((action) =>
+    action.kind === "start"
+      ? `start ${action.container.name || action.taskId}`
+      : action.containers.map(({ id, isKept }) => `${isKept ? "stop" : "remove"} ${id}`),
+  );
+  return {
+    plan,
+    steps,
+    record: plan.records.get(t1),
+    start: plan.actions.find((action) => action.kind === "start"),
+  };
+}
+
+t.test("tasks are started in the order of their ids", async (t) => {
+  const tasks = ["b", "c", "a"].map((id) => task({ id: taskId(id) }));
+  t.strictSame(planOf([], { tasks }).steps, ["start a", "start b", "start c"]);
+});
+
+t.test("the next pass is due when the first pause ends", async (t) => {
+  const records = new Map(
+    [70_000, 50_001, 80_000, 50_000].map((startAtMs, i) => [
+      taskId(`t${i}`),
+      record({ startAtMs }),
+    ]),
+  );
+  const { plan, steps } = planOf([], {
+    records,
+    tasks: [...records.keys()].map((id) => task({ id })),
+  });
+  t.equal(plan.nextWakeMs, 50_001);
+  t.strictSame(steps, ["start t3"]);
+});
+
+t.test("nothing is decided of a task while something is done to it", async (t) => {
+  const busy = new Set([t1]);
+  const known = record({ runningId: "a" });
+  t.strictSame(planOf([], { busy, known }).plan, { actions: [], records: new Map([[t1, known]]) });
+  t.strictSame(planOf([], { busy }).plan, { actions: [], records: new Map() });
+  t.strictSame(planOf([container("a")], { busy, tasks: [] }).steps, []);
+});
+
+t.test("a container of an unknown task has ten seconds, and keeps no volumes", async (t) => {
+  const order = {
+    id: "a",
+    isRunning: true,
+    isKept: false,
+    graceMs: 10_000,
+    stopSignal: undefined,
+    isLast: false,
+    volumeOwner: undefined,
+  };
+  t.strictSame(planOf([container("a")], { tasks: [] }).plan.actions, [
+    { kind: "stop", taskId: t1, containers: [order] },
+  ]);
+});
+
+t.test("a task whose template is unknown is left as it is, and says so", async (t) => {
+  const found = planOf([container("a", { restarts: 2 })], { templateOf: () => undefined });
+  t.strictSame(found.steps, []);
+  t.strictSame(
+    found.record,
+    record({ message: "The template of this task is not known." }, { restarts: 2 }),
+  );
+});
+
+t.test("a task that is to stop", async (t) => {
+  const both = [container("a"), container("b", { state: exited(1) })];
+
+  t.test("waits for its requests while any container runs, but in bounds", async (t) => {
+    const since = (stoppingSinceMs: number) =>
+      planOf(both, {
+        tasks: stopped,
+        templateOf: () => undefined,
+        known: record({ stoppingSinceMs }),
+      });
+    t.strictSame([since(40_001).steps, since(40_001).plan.nextWakeMs], [[], 50_001]);
+    t.strictSame(since(40_000).steps, ["remove a", "remove b"]);
+    t.strictSame(planOf(both.slice(1), { tasks: stopped }).steps, ["remove b"]);
+    t.strictSame(planOf(both, { tasks: stopped }).record, record({ stoppingSinceMs: 50_000 }));
+  });
+
+  t.test("is remembered without containers only where it has ended for good", async (t) => {
+    const known = record({ final: "failed" });
+    t.equal(planOf([], { tasks: stopped, known }).record, known);
+    t.strictSame(planOf([], { tasks: stopped, known: record() }).plan, {
+      actions: [],
+      records: new Map(),
+    });
+  });
+
+  t.test("stops each container of its pod in that one's own way", async (t) => {
+    const templateOf = () => podOf({ log: { stopGracePeriodMs: 3, stopSignal: "SIGINT" } });
+    const { plan } = planOf([part("web", exited(0)), part("log")], {
+      tasks: stopped,
+      templateOf,
+      isDrained: () => true,
+    });
+    const containers = [
+      {
+        id: "web",
+        isRunning: false,
+        isKept: false,
+        graceMs: 10_000,
+        stopSignal: undefined,
+        isLast: true,
+        volumeOwner: "shop/web.1/web",
+      },
+      {
+        id: "log",
+        isRunning: true,
+        isKept: false,
+        graceMs: 3,
+        stopSignal: "SIGINT",
+        isLast: false,
+        volumeOwner: "shop/web.1/log",
+      },
+    ];
+    t.strictSame(plan.actions, [{ kind: "stop", taskId: t1, containers }]);
+  });
+});
+
+t.test(
+  "what is fenced off keeps its containers as long as it may have its place back",
+  async (t) => {
+    const isFencedOff = () => true;
+    const [up, down] = [container("up"), container("down", { state: exited(0), restarts: 2 })];
+    t.strictSame(planOf([up, down], { isFencedOff }).steps, ["stop up"]);
+    t.strictSame(planOf([down], { isFencedOff }).plan, {
+      actions: [],
+      records: new Map([[t1, record({}, { restarts: 2 })]]),
+    });
+    t.strictSame(planOf([up, down], { isFencedOff, tasks: stopped }).steps, ["remove up"]);
+    t.strictSame(planOf([down], { isFencedOff, tasks: stopped }).steps, ["remove down"]);
+  },
+);
+
+t.test("of a task with an agreed result nothing runs on, and nothing is removed", async (t) => {
+  const tasks = [task({ result: { outcome: "failed", message: "", atMs: 0 } })];
+  t.strictSame(planOf([part("web", exited(1)), part("log")], { tasks }).steps, ["stop log"]);
+  t.strictSame(planOf([part("web", exited(1))], { tasks }).plan.actions, []);
+});
+
+t.test("what still runs of a task that has ended for good goes by how it ended", async (t) => {
+  const stepsOf = (final: "failed" | "completed", tasks = [task()]) =>
+    planOf([container("a")], { tasks, known: record({ final, ended: new Set(["a"]) }) }).steps;
+  t.strictSame(stepsOf("failed"), ["remove a"]);
+  t.strictSame(stepsOf("completed"), ["stop a"]);
+  t.strictSame(stepsOf("failed", [task({ run: 1 })]), [], "a job's failure is agreed first");
+  t.strictSame(stepsOf("completed", [task({ run: 1 })]), ["stop a"]);
+  const known = record({ final: "completed", ended: new Set(["a"]) });
+  t.strictSame(planOf([container("a", { state: exited(1) })], { known }).record, known);
+});
+
+t.test("a restart takes the container that ran last, and removes the others", async (t) => {
+  const ended = [1, 2, 0].map((restarts) =>
+    container(`c${restarts}`, { restarts, state: exited(1) }),
+  );
+  const never = container("never", { restarts: 3, state: created });
+  const { start } = planOf([...ended, never], { known: record({}, { restarts: 3 }) });
+  t.strictSame([start?.again, start?.remains, start?.restarts], ["c2", ["c1", "c0", "never"], 3]);
+});
+
+t.test("what remains beside a container that runs is removed", async (t) => {
+  const up = container("up", { restarts: 1 });
+  t.strictSame(planOf([up, container("old", { state: exited(1) })]).steps, ["remove old"]);
+  t.strictSame(planOf([up]).plan.actions, []);
+});
+
+t.test("a container that comes up by itself in its pause is taken as it is", async (t) => {
+  const pausing = record({ startAtMs: 60_000 }, { restarts: 1 });
+  const first = planOf([container("a", { state: exited(1) })], { known: pausing });
+  const known = { ...pausing, ended: new Set(["a"]) };
+  t.strictSame([first.steps, first.record], [[], known]);
+  t.equal(planOf([container("a")], { known }).start?.again, "a");
+  t.strictSame(
+    planOf([container("a")], { known: pausing }).steps,
+    ["stop a"],
+    "not one that never ended",
+  );
+  const templateOf = () => podOf({ a: {} });
+  t.strictSame(planOf([part("a")], { known, templateOf }).steps, [], "a companion ends no pause");
+});
+
+t.test(
+  "an unhealthy container ends a task that wants no restart by its own check only",
+  async (t) => {
+    const finalOf = (own: Parameters<typeof template>[0]) =>
+      planOf([container("a")], {
+        healthOf: () => health("unhealthy"),
+        templateOf: () => template({ restart: noRestart, ...own }),
+      }).record?.final;
+    t.equal(finalOf({ healthCheck }), "failed");
+    t.equal(finalOf({}), undefined);
+  },
+);
+
+t.test("a pod", async (t) => {
+  const volumesFrom = ["setup", "web"].map((name) => ({ container: name, readOnly: true }));
+  const templateOf = () => podOf({ setup: { role: "init" }, log: { volumesFrom }, last: {} });
+
+  t.test("gets all images for its first container, and its own for each later one", async (t) => {
+    const first = planOf([], { templateOf }).start;
+    t.strictSame(
+      [first?.images, first?.volumesFrom],
+      [["setup:1", "web:1", "log:1", "last:1"], []],
+    );
+    const later = planOf([part("web")], { templateOf }).start;
+    t.strictSame([later?.images, later?.networkOf], [["log:1"], "web"]);
+    t.strictSame(
+      later?.volumesFrom,
+      [{ containerId: "web", readOnly: true }],
+      "of those that are left",
+    );
+  });
+
+  t.test("ends for the reason of the container that ended first", async (t) => {
+    const messageOf = (...containers: Container[]) =>
+      planOf(containers, { templateOf }).record?.message;
+    const log = (finishedAtMs: number) => part("log", exited(2, { finishedAtMs }));
+    t.equal(messageOf(part("web", exited(1)), log(499)), "The container log exited (exit code 2).");
+    t.equal(messageOf(part("web", exited(1)), log(501)), "The container web exited (exit code 1).");
+    t.equal(messageOf(log(501)), "The container log exited (exit code 2).");
+    t.equal(messageOf(part("web"), part("last")), "The container log was removed from outside.");
+  });
+
+  t.test("is known to run by its main container", async (t) => {
+    t.strictSame(
+      planOf([part("web"), part("log")], { templateOf }).record,
+      record({ runningId: "web", runningSinceMs: 100, ended: new Set() }),
+    );
+  });
+});

@@ -1,0 +1,127 @@
+import t from "tap";
+import { type Access, healthTargetsOf, isDone, mayStart } from "../../src/agent/pod.ts";
+import { containerStatuses, healthOfPod, isPodUp } from "../../src/agent/pod-status.ts";
+import type { TaskHealth } from "../../src/cluster/index.ts";
+import type { Container } from "../../src/runtime/index.ts";
+import { template } from "../builders.ts";
+import {
+  container,
+  endpoint,
+  exited,
+  health,
+  healthCheck,
+  noRestart,
+  part,
+  podOf,
+} from "./containers.ts";
+
+const pod = podOf({ setup: { role: "init", healthCheck }, log: { healthCheck } });
+const statusesOf = (...containers: Container[]) =>
+  containerStatuses(pod, undefined, containers, () => undefined);
+const interrupted = exited(0, { isInterrupted: true });
+
+t.test("only a container that stays and has a check waits for its first probe", async (t) => {
+  t.strictSame(
+    statusesOf(part("setup"), part("web"), part("log")).map((each) => each.health),
+    ["none", "none", "starting"],
+  );
+});
+
+t.test("a container has succeeded where it exited with 0 by itself", async (t) => {
+  t.strictSame(
+    statusesOf(part("setup", exited(0)), part("web", exited(1)), part("log", interrupted)).map(
+      (each) => each.state,
+    ),
+    ["succeeded", "failed", "failed"],
+  );
+});
+
+t.test("a pod is up while its main container runs and no companion lacks", async (t) => {
+  t.equal(isPodUp(statusesOf(part("web"), part("log", exited(0)))), true);
+  t.equal(isPodUp(statusesOf(part("web"), part("log", exited(1)))), false);
+  t.equal(isPodUp(statusesOf(part("web", exited(0)), part("log"))), false);
+});
+
+t.test("a pod is as healthy as the worst of its containers", async (t) => {
+  const order = ["none", "healthy", "starting", "unhealthy"] as const;
+  const all = order.map(
+    (health) => ({ name: "", role: "main", state: "running", health }) as const,
+  );
+  t.strictSame(
+    order.map((_, i) => healthOfPod(all.slice(0, i + 1))),
+    order,
+  );
+});
+
+t.test("a container has done its part where it ended well and need not stay", async (t) => {
+  const once = template({ restart: noRestart });
+  t.equal(isDone({ role: "init", template: template() }, exited(0)), true);
+  t.equal(isDone({ role: "init", template: once }, interrupted), false);
+  t.equal(isDone({ role: "companion", template: once }, exited(0)), true);
+  t.equal(isDone({ role: "companion", template: template() }, exited(0)), false);
+  t.equal(isDone({ role: "main", template: once }, exited(0)), false);
+});
+
+t.test("a container waits until all that it names run, and are healthy if checked", async (t) => {
+  const next = {
+    name: "last",
+    role: "companion",
+    template: template(),
+    startsAfterHealthy: ["web", "log"],
+  } as const;
+  const may = (containers: Container[], known: Record<string, TaskHealth>) =>
+    mayStart(
+      { healthOf: (id) => known[id] && health(known[id]) },
+      pod,
+      next,
+      new Map(containers.map((each) => [each.id, each])),
+    );
+  const [web, log] = [part("web"), part("log")];
+  t.equal(may([web, log], { log: "healthy" }), true);
+  t.equal(may([web, log], {}), false);
+  t.equal(may([log], { log: "healthy" }), false);
+  t.equal(may([part("web", exited(0)), log], { log: "healthy" }), false);
+  const ofImage = { ...web, imageHealth: { status: "starting", message: "" } } as const;
+  t.equal(may([ofImage, log], { log: "healthy", web: "starting" }), false);
+});
+
+t.test("a companion is checked at the ports of the main container of its own start", async (t) => {
+  const others = [
+    container("old", { name: "web", restarts: 1, endpoints: [endpoint(1)] }),
+    part("setup"),
+    part("unknown"),
+    part("log"),
+  ];
+  const target = { containerId: "log", spec: healthCheck, startedAtMs: 100, host: "localhost" };
+  const endpoints = [endpoint(80)];
+  t.strictSame(healthTargetsOf(pod, [...others, { ...part("web"), endpoints }]), [
+    { ...target, endpoints },
+  ]);
+  const ingress = [{ host: "a.example", path: "/", port: 80 }];
+  t.strictSame(healthTargetsOf(pod, others, { ports: [], ingress }), [
+    { ...target, endpoints: [] },
+  ]);
+  t.strictSame(healthTargetsOf(pod, [part("log", exited(1))]), []);
+});
+
+t.test(
+  "without a check those TCP ports of the main container are tried that are served",
+  async (t) => {
+    const endpoints = [80, 81, 82, 83].map(endpoint);
+    const containers = ["web", "log"].map((name) => ({ ...part(name), endpoints }));
+    const targetsOf = (protocol: "tcp" | "udp") => {
+      const access: Access = {
+        ports: [{ target: 81, protocol: "tcp", appProtocol: "auto" }],
+        ingress: [{ host: "a.example", path: "/", port: 80 }],
+      };
+      return healthTargetsOf(
+        { ...podOf({ log: {} }), hostPorts: [{ target: 82, protocol }] },
+        containers,
+        access,
+      );
+    };
+    const web = { containerId: "web", startedAtMs: 100 };
+    t.strictSame(targetsOf("tcp"), [{ ...web, ports: endpoints.slice(0, 3), hasUdp: false }]);
+    t.strictSame(targetsOf("udp"), [{ ...web, ports: endpoints.slice(0, 2), hasUdp: true }]);
+  },
+);

@@ -1,0 +1,146 @@
+import t from "tap";
+import type { ContainerEnd } from "../../src/agent/restart-policy.ts";
+import {
+  adoptedRecord,
+  endOfExited,
+  endOfMissing,
+  recordEnd,
+  recordRunning,
+  restartsOf,
+  type TaskRecord,
+  volumeOwnerOf,
+} from "../../src/agent/task-record.ts";
+import { containerLabels } from "../../src/runtime/index.ts";
+import type { TaskTemplate } from "../../src/spec/index.ts";
+import { task, template } from "../builders.ts";
+import { container, exited, record } from "./containers.ts";
+
+const up = record({ runningId: "a", runningSinceMs: 100 });
+
+t.test("restarts are read from labels, where these hold a count", async (t) => {
+  const containers = ["2", "7", "-1", "1.5", "many"].map((text) =>
+    container("a", { labels: { [containerLabels.restarts]: text } }),
+  );
+  t.strictSame(containers.map(restartsOf), [2, 7, 0, 0, 0]);
+  t.strictSame(adoptedRecord(containers), record({}, { restarts: 7 }));
+});
+
+t.test("a container runs since it was first seen to", async (t) => {
+  t.equal(recordRunning(up, { id: "a", startedAtMs: 200 }), up);
+  t.strictSame(
+    recordRunning(record({ startFailures: 1, message: "no image" }), { id: "a", startedAtMs: 100 }),
+    up,
+  );
+});
+
+t.test("an end is told by its cause", async (t) => {
+  for (const [state, cause, how] of [
+    [exited(0), "exited", 'exited (exit code 0). It printed last: "bye".'],
+    [
+      exited(127, { error: "no sh" }),
+      "exited",
+      'exited (exit code 127): no sh. It printed last: "bye".',
+    ],
+    [exited(137), "killed", "was killed from outside (exit code 137)."],
+    [exited(143), "killed", "was killed from outside (exit code 143)."],
+    [
+      exited(137, { isOomKilled: true }),
+      "exited",
+      'was killed because it used more memory than its limit (exit code 137). It printed last: "bye".',
+    ],
+  ] as const) {
+    t.strictSame(endOfExited(up, { name: "", role: "main" }, { ...state, lastOutput: "bye" }), {
+      cause,
+      exitCode: state.exitCode,
+      message: `The container ${how}`,
+      workedForMs: 400,
+    });
+  }
+});
+
+t.test("that a companion ends well is no success of its task", async (t) => {
+  t.strictSame(
+    endOfExited(record(), { name: "log", role: "companion" }, { ...exited(0), lastOutput: "" }),
+    { cause: "exited", message: "The container log exited (exit code 0).", workedForMs: 0 },
+  );
+});
+
+t.test("what was removed has worked until now, as far as that is known", async (t) => {
+  t.equal(endOfMissing(up, "", 350).workedForMs, 250);
+  t.equal(endOfMissing(up, "", 50).workedForMs, 0, "the clock was set back");
+  t.equal(endOfMissing(record(), "", 350).workedForMs, 0);
+});
+
+t.test("volumes without a name belong to a place, but not of a job", async (t) => {
+  t.equal(volumeOwnerOf(task({ slot: 2 }), ""), "shop/web.2");
+  t.equal(volumeOwnerOf(task(), "log"), "shop/web.1/log");
+  t.equal(volumeOwnerOf(task({ run: 1 }), ""), undefined);
+});
+
+t.test("after an end", async (t) => {
+  function after(
+    before: TaskRecord,
+    end: Partial<ContainerEnd>,
+    policy: Partial<TaskTemplate["restart"]> = {},
+  ) {
+    const restart = { ...template().restart, ...policy };
+    return recordEnd(
+      before,
+      template({ restart }),
+      { cause: "exited", message: "why", workedForMs: 0, ...end },
+      50,
+    );
+  }
+
+  t.test("starts that fail are counted while they are in a row", async (t) => {
+    const before = { ...up, startFailures: 2, exitCode: 9 };
+    t.strictSame(
+      after(before, { cause: "start_failed" }),
+      record(
+        { startFailures: 3, message: "why", startAtMs: 1_050 },
+        { restarts: 1, attempts: 1, quickFailures: 1, backOffSteps: 2 },
+      ),
+    );
+    t.equal(after(before, {}).startFailures, 0);
+  });
+
+  t.test("success is final without a message, unless it is always to run", async (t) => {
+    t.strictSame(
+      after(up, { exitCode: 0 }, { condition: "none" }),
+      record({ final: "completed", exitCode: 0, startFailures: 0 }),
+    );
+    t.strictSame(
+      after(up, { exitCode: 1 }, { condition: "none" }),
+      record({ final: "failed", exitCode: 1, startFailures: 0, message: "why" }),
+    );
+    t.equal(after(up, { exitCode: 0 }).final, undefined);
+  });
+
+  t.test("ten seconds of work, or the policy's window, end a row of quick failures", async (t) => {
+    const before = record({}, { quickFailures: 5 });
+    t.equal(after(before, { workedForMs: 9_999 }).final, "failed");
+    t.equal(after(before, { workedForMs: 10_000 }).history.quickFailures, 0);
+    t.equal(after(before, { workedForMs: 2_000 }, { windowMs: 2_000 }).final, undefined);
+  });
+
+  t.test("attempts are counted anew only after the policy's own window", async (t) => {
+    const attemptsAfter = (workedForMs: number, windowMs: number) =>
+      after(record({}, { attempts: 3 }), { workedForMs }, { windowMs }).history.attempts;
+    t.strictSame(
+      [attemptsAfter(5_000, 5_000), attemptsAfter(4_999, 5_000), attemptsAfter(99_000, 0)],
+      [1, 4, 4],
+    );
+  });
+
+  t.test(
+    "a kill within the first second is free once, and never a reason to give up",
+    async (t) => {
+      const startOf = (killsInARow: number, workedForMs: number) =>
+        after(record({}, { killsInARow, backOffSteps: 1, quickFailures: 5 }), {
+          cause: "killed",
+          workedForMs,
+        }).startAtMs;
+      t.strictSame([startOf(0, 0), startOf(1, 999), startOf(1, 1_000)], [50, 1_050, 50]);
+    },
+  );
+});
