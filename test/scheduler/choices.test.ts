@@ -1,0 +1,213 @@
+import t from "tap";
+import {
+  draining,
+  GiB,
+  gone,
+  lost,
+  many,
+  type Nodes,
+  paused,
+  planOf,
+  Scene,
+  type ServiceSketch,
+  sized,
+  starting,
+  stepsOf,
+  stopFirst,
+  stopping,
+  suspect,
+  type TaskSketch,
+  type Tasks,
+  upFor,
+} from "./scene.ts";
+
+/** Who stops of two tasks; asked in both orders, so that neither id nor slot decides. */
+function loserOf(
+  service: ServiceSketch,
+  [stays, goes]: readonly [TaskSketch, TaskSketch],
+  { slot = 1, nodes = {} }: { readonly slot?: number; readonly nodes?: Nodes } = {},
+) {
+  const stopped = (a: TaskSketch, b: TaskSketch) =>
+    planOf(service, { a, b: { ...b, slot } }, nodes)
+      .command?.stop.map(({ id }) => id)
+      .join();
+  const both = `${stopped(stays, goes)} ${stopped(goes, stays)}`;
+  return both === "b a" ? "the second" : both;
+}
+
+const young = { createdAtMs: 5 };
+const pairs: Readonly<Record<string, readonly [TaskSketch, TaskSketch]>> = {
+  "does not serve": [{ ...young, ...upFor(1) }, starting],
+  "has not served for long": [{ ...young, ...upFor(5_000) }, upFor(4_999)],
+  "is younger": [{ createdAtMs: 4 }, young],
+};
+
+for (const [what, pair] of Object.entries(pairs)) {
+  t.test(`of two tasks that one goes which ${what}`, async (t) => {
+    t.equal(loserOf({}, pair), "the second", "in one place");
+    t.equal(loserOf({ revision: 2 }, pair), "the second", "both outdated");
+    t.equal(loserOf({}, pair, { slot: 2 }), "the second", "when scaling down");
+  });
+}
+
+t.test("of two revisions the older goes, unless the roll-out is paused", async (t) => {
+  t.equal(
+    loserOf({ revision: 2, template: { image: "same" } }, [{ ...young, revision: 2 }, {}]),
+    "the second",
+  );
+  t.equal(loserOf({ revision: 2 }, [{ ...young, revision: 2 }, {}], { slot: 2 }), "the second");
+  t.equal(loserOf({ revision: 2, ...paused }, [young, { revision: 2 }]), "the second");
+});
+
+t.test("of two that both have to leave, one is kept until they are replaced", async (t) => {
+  t.equal(
+    loserOf({ revision: 2 }, [young, { on: "n2" }], { nodes: { n2: draining } }),
+    "the second",
+  );
+  t.equal(loserOf({}, [{}, young], { nodes: { n1: lost } }), "the second");
+  const unheard = { ...young, on: "n2" };
+  t.equal(loserOf({ revision: 2 }, [{}, unheard], { nodes: { n2: suspect } }), "the second");
+  t.equal(loserOf({ revision: 2 }, [starting, { ...young, ...starting }]), "the second");
+  t.strictSame(
+    stepsOf({ revision: 2 }, { a: starting, b: unheard }, { n2: suspect }),
+    ["start web.1 r2 on n1"],
+    "and one that may be all that serves",
+  );
+});
+
+t.test("among equals every leader keeps the first", async (t) => {
+  t.strictSame(stepsOf({}, { b: {}, a: {} }), ["stop b"]);
+  t.strictSame(stepsOf({ revision: 2, ...stopFirst }, { b: {}, a: {} }), ["stop b", "stop a"]);
+  t.strictSame(
+    stepsOf(
+      {},
+      many(3, (slot) => ({ slot })),
+    ),
+    ["stop t3", "stop t2"],
+  );
+});
+
+t.test(
+  "scaling down relieves the node with most siblings, then that with most tasks",
+  async (t) => {
+    const busy = (on: string) => many(3, () => ({ ...stopping, of: "db", on }));
+    const c = { slot: 3, on: "n2" };
+    t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { slot: 2 }, c, ...busy("n2") }), ["stop b"]);
+    t.strictSame(stepsOf({}, { a: {}, c, ...busy("n1") }), ["stop a"]);
+    t.strictSame(
+      stepsOf(
+        { revision: 2 },
+        { a: {}, b: { ...starting, revision: 2, createdAtMs: 9 }, c: { ...c, ...young } },
+      ),
+      ["stop c"],
+      "an update makes no replica younger",
+    );
+  },
+);
+
+t.test("packing takes the node that is fullest by its scarcest part, then by tasks", async (t) => {
+  const chosen = (first: NonNullable<TaskSketch["held"]>, second: typeof first, more: Tasks = {}) =>
+    stepsOf(
+      { placement: { constraints: [], strategy: "pack" } },
+      {
+        a: { ...stopping, of: "db", held: first },
+        b: { ...stopping, of: "db", on: "n2", held: second },
+        ...more,
+      },
+    );
+  const onSecond = ["start web.1 r1 on n2"];
+  t.strictSame(chosen({ cpuMillis: 2_000, memoryBytes: GiB }, { memoryBytes: 5 * GiB }), onSecond);
+  t.strictSame(chosen({ memoryBytes: 3 * GiB }, { cpuMillis: 2_000 }), onSecond);
+  t.strictSame(chosen({}, {}, { c: { ...stopping, of: "db", on: "n2" } }), onSecond);
+});
+
+t.test(
+  "where preferences leave a choice, siblings decide, then free memory, then the id",
+  async (t) => {
+    const service = {
+      replicas: 2,
+      placement: { constraints: [], preferences: [{ spread: "node.labels.zone" }] },
+    };
+    t.strictSame(
+      stepsOf(service, { a: {}, ...many(2, () => ({ ...stopping, of: "db", on: "n2" })) }),
+      ["start web.2 r1 on n2"],
+    );
+    t.strictSame(stepsOf(service, {}, { n0: {}, n2: sized(4_000, 9 * GiB) }), [
+      "start web.1 r1 on n2",
+      "start web.2 r1 on n0",
+    ]);
+  },
+);
+
+for (const what of ["cpuMillis", "memoryBytes"] as const) {
+  t.test(`for ${what} that a higher priority lacks`, async (t) => {
+    const ranked = (priority: number) => ({ placement: { constraints: [], priority } });
+    const holding = (amount: number, more: TaskSketch = {}): TaskSketch => ({
+      of: "low",
+      held: { [what]: amount },
+      ...more,
+    });
+    function victimsOf(tasks: Tasks, replicas = 1) {
+      const slotted = Object.fromEntries(
+        Object.entries(tasks).map(([id, each], i) => [id, { slot: i + 1, ...each }]),
+      );
+      const n2 = Object.values(tasks).some(({ on }) => on === "n2") ? sized(100, 100) : draining;
+      const { command, pending } = new Scene(
+        { ...ranked(2), replicas, template: { reservations: { [what]: 50 } } },
+        slotted,
+        { n1: sized(100, 100), n2 },
+      )
+        .beside("low", { replicas: 5 })
+        .beside("mid", ranked(1))
+        .beside("peer", ranked(2))
+        .plan();
+      return {
+        ids: command?.stop
+          .filter(({ reason }) => reason.startsWith("Preempted"))
+          .map(({ id }) => id)
+          .join(" "),
+        pending,
+      };
+    }
+
+    t.test("the lowest goes, then what is no job, then the youngest", async (t) => {
+      for (const [a, b] of [
+        [{ ...young, of: "mid" }, {}],
+        [{ ...young, run: 1 }, {}],
+        [{ createdAtMs: 4 }, young],
+      ] as const) {
+        t.equal(victimsOf({ a: holding(50, a), b: holding(50, b) }).ids, "b");
+        t.equal(victimsOf({ a: holding(50, b), b: holding(50, a) }).ids, "a");
+      }
+      t.strictSame(victimsOf({ b: holding(50), a: holding(50) }), {
+        ids: "a",
+        pending: ["shop/web.1 waits for room on n1: until shop/low.2 (priority 0) has stopped."],
+      });
+      t.equal(victimsOf({ a: holding(100, { of: "peer" }) }).ids, "");
+      t.equal(
+        victimsOf({ a: holding(40, { of: "mid" }), b: holding(30), c: holding(30) }).ids,
+        "b c",
+      );
+    });
+
+    t.test("the node with the fewest victims is taken, then that with the lowest", async (t) => {
+      const three = (on: string) => many(3, () => holding(33, { on }));
+      t.equal(victimsOf({ ...three("n1"), b: holding(100, { on: "n2", of: "mid" }) }).ids, "b");
+      t.equal(victimsOf({ ...three("n2"), a: holding(100, { of: "mid" }) }).ids, "a");
+      t.equal(
+        victimsOf({ a: holding(100, { of: "mid" }), b: holding(100, { on: "n2" }) }).ids,
+        "b",
+      );
+      t.equal(victimsOf({ a: holding(100), b: holding(100, { on: "n2" }) }).ids, "a");
+    });
+
+    t.test("what stops already counts as free, for one task", async (t) => {
+      const tasks = { a: holding(50), b: holding(50, stopping), c: holding(50, gone) };
+      t.strictSame(victimsOf(tasks), {
+        ids: "",
+        pending: ["shop/web.1 waits for room on n1: until what stops there now has stopped."],
+      });
+      t.equal(victimsOf(tasks, 2).ids, "a");
+    });
+  });
+}

@@ -1,0 +1,116 @@
+import t from "tap";
+import { nodeId, taskId } from "../../src/kernel/index.ts";
+import { task, template } from "../builders.ts";
+import {
+  gone,
+  many,
+  now,
+  planOf,
+  Scene,
+  type ServiceSketch,
+  stepsOf,
+  type Tasks,
+} from "./scene.ts";
+import { web } from "./world.ts";
+
+const ids = (tasks: readonly { readonly id: string }[]) => tasks.map(({ id }) => id).join(" ");
+const n1 = nodeId("n1");
+
+t.test("a draft lists tasks by slot, then id, as they will be", async (t) => {
+  const scene = new Scene({}, { c: gone, a: { ...gone, slot: 2 }, b: gone, d: {} });
+  const draft = scene.draft();
+  const lists = () => [draft.tasksOf(web), draft.stoppedOf(web), draft.onNode(n1)].map(ids);
+  t.strictSame(lists(), ["b c d a", "b c a", "c a b d"]);
+  draft.stop(scene.task("d"), "");
+  draft.create(task(), template());
+  t.strictSame(lists(), ["b c d new1 a", "b c d a", "c a b d new1"]);
+  draft.forget(scene.task("c"));
+  t.strictSame(lists(), ["b d new1 a", "b d a", "a b d new1"]);
+  t.strictSame(draft.onNode(nodeId("n2")), []);
+});
+
+t.test("a view hides the other tasks for as long as it lasts", async (t) => {
+  const draft = new Scene(
+    {},
+    { a: {}, b: gone, c: { slot: 2 }, d: { ...gone, slot: 2 }, e: {} },
+  ).draft();
+  const lists = () => [
+    ids(draft.tasksOf(web)),
+    ids(draft.stoppedOf(web)),
+    draft.siblingsOf(web, new Set([taskId("e")])).get(n1),
+  ];
+  const seen: unknown[] = [];
+  draft.within(
+    ({ slot }) => slot === 1,
+    () => seen.push(lists()),
+  );
+  t.strictSame(
+    [...seen, lists()],
+    [
+      ["a b e", "b", 1],
+      ["a b e c d", "b d", 2],
+    ],
+  );
+});
+
+t.test("the next pass is asked for at the earliest time that is still to come", async (t) => {
+  const draft = new Scene().draft();
+  draft.wakeAt(now);
+  t.strictSame(draft.outcome(), { command: undefined, explanations: new Map() });
+  for (const ms of [5, 1, 9]) draft.wakeAt(now + ms);
+  t.equal(draft.outcome().nextWakeMs, now + 1);
+});
+
+t.test("a command holds what was decided, and the versions of services that exist", async (t) => {
+  t.strictSame(planOf({ isStopped: true }, { a: {}, z: { of: "z" }, b: { of: "b" } }).command, {
+    kind: "update_tasks",
+    basedOn: { [web]: 7 },
+    create: [],
+    forget: [],
+    rollouts: [],
+    stop: [
+      { id: "a", reason: "The service was stopped." },
+      { id: "b", reason: "The service was removed." },
+      { id: "z", reason: "The service was removed." },
+    ],
+  });
+});
+
+t.test("a plan ends after 500 changes of any kind", async (t) => {
+  const job = {
+    mode: { kind: "replicated-job", completions: 600, parallelism: 600, retries: 0 },
+  } as const;
+  const done = many(10, (slot) => ({ slot, run: 1, status: { phase: "completed" } }));
+  t.equal(planOf(job, done).command?.create.length, 490);
+  t.equal(
+    stepsOf(
+      { replicas: 0 },
+      many(501, () => gone),
+    ).length,
+    500,
+  );
+  const old = many(499, () => ({ of: "a" }));
+  const afterOthers = (service: ServiceSketch, tasks: Tasks = {}) =>
+    new Scene(service, { ...old, ...tasks, z: { of: "z" } })
+      .beside("a", { isStopped: true })
+      .beside("z", { isStopped: true })
+      .plan()
+      .steps.slice(499);
+  const two = { x: {}, y: { slot: 2 } };
+  t.strictSame(afterOthers({ replicas: 2 }), ["start web.1 r1 on n2"]);
+  t.strictSame(afterOthers({ replicas: 0 }, two), ["stop y"]);
+  t.strictSame(afterOthers({ replicas: 2, revision: 2, update: { parallelism: 0 } }, two), [
+    "start web.1 r2 on n2",
+  ]);
+});
+
+t.test("services choose by priority, then by name", async (t) => {
+  const scene = new Scene()
+    .beside("z", { placement: { constraints: [], priority: 1 } })
+    .beside("a");
+  t.strictSame(scene.plan().steps, [
+    "start z.1 r1 on n1",
+    "start a.1 r1 on n2",
+    "start web.1 r1 on n1",
+  ]);
+});

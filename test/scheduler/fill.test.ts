@@ -1,0 +1,270 @@
+import t from "tap";
+import type { NodeReport } from "../../src/cluster/index.ts";
+import {
+  draining,
+  emptied,
+  everywhere,
+  failedAgo,
+  fenced,
+  GiB,
+  gone,
+  hostPort,
+  lost,
+  type NodeSketch,
+  notOn,
+  now,
+  paused,
+  planOf,
+  type ServiceSketch,
+  sick,
+  sized,
+  starting,
+  stepsOf,
+  stopFirst,
+  stopping,
+  suspect,
+  type TaskSketch,
+  upFor,
+} from "./scene.ts";
+
+const updating = { ...stopFirst, revision: 2 };
+const keepOriginal = { failover: { reconnect: "keep-original" } } as const;
+
+t.test("a place waits for its own predecessor, where the two must not overlap", async (t) => {
+  const waits = ["shop/web.1 waits until its predecessor a has stopped."];
+  t.strictSame(stepsOf({}, { a: { ...stopping, slot: 2 }, b: stopping }), ["start web.1 r1 on n2"]);
+  t.strictSame(planOf({ template: hostPort }, { a: stopping }).pending, waits);
+  t.strictSame(planOf({}, { a: { ...emptied, ...stopping } }).pending, waits);
+  t.strictSame(stepsOf({ ...stopFirst, replicas: 2 }, { a: { ...stopping, slot: 3 } }), [
+    "start web.1 r1 on n2",
+  ]);
+  t.strictSame(stepsOf(stopFirst, { a: { ...gone, slot: 3 } }), [
+    "start web.1 r1 on n1",
+    "forget a",
+  ]);
+  t.strictSame(stepsOf({ ...stopFirst, ...everywhere }, { a: stopping }), ["start web.1 r1 on n2"]);
+});
+
+t.test("a node that is away is neither given its global task nor updated", async (t) => {
+  for (const more of [{}, { a: {} }]) {
+    const { steps, pending } = planOf(
+      { ...updating, ...everywhere },
+      { ...more, b: { on: "n2" } },
+      { n1: suspect },
+    );
+    t.strictSame([steps, pending], [["stop b"], []]);
+  }
+});
+
+t.test("a task and its successor both say why the one follows the other", async (t) => {
+  const cases: readonly (readonly [ServiceSketch, NodeSketch, string, string])[] = [
+    [{}, lost, "Replaces a, whose node was lost.", "Its node was lost; b replaces it."],
+    [{}, draining, "Replaces a, whose node is draining.", "Its node is draining; b replaces it."],
+    [
+      notOn("n1"),
+      {},
+      "Replaces a, whose node does not meet the constraints any more.",
+      "Its node does not meet the constraints any more; b replaces it.",
+    ],
+    [{ revision: 2 }, {}, "Updates a from revision 1.", "Updated to revision 2 by b."],
+  ];
+  for (const [service, n1, comes, goes] of cases) {
+    const { reasons, command } = planOf(service, { a: {} }, { n1 });
+    t.strictSame([reasons, command?.create[0]?.replaces], [[comes], "a"]);
+    const b = { on: "n2", revision: service.revision ?? 1 };
+    t.strictSame(stepsOf(service, { a: {}, b: { ...b, ...starting } }, { n1 }), []);
+    t.strictSame(planOf(service, { a: {}, b }, { n1 }).reasons, [goes]);
+  }
+  t.strictSame(planOf({}, { a: { on: "removed" } }).reasons, [
+    "Fills a free place of the service.",
+  ]);
+});
+
+t.test("a fenced task stops before it moves, and only if it has somewhere to go", async (t) => {
+  t.strictSame(planOf(fenced, { a: {} }, { n1: draining }).reasons, [
+    "Its node is draining; it stops before another one starts.",
+  ]);
+  t.strictSame(
+    planOf({ ...fenced, ...notOn("n1"), replicas: 2 }, { a: {}, b: { slot: 2 } }).reasons,
+    ["Its node does not meet the constraints any more; it stops before another one starts."],
+  );
+  t.strictSame(stepsOf(fenced, { a: {} }, { n1: draining, n2: draining }), []);
+  t.strictSame(planOf(fenced, { a: {} }, { n1: lost, n2: draining }).reasons, [
+    "Its node was lost.",
+  ]);
+});
+
+t.test("a stand-in that has to move is followed by another stand-in of the original", async (t) => {
+  const tasks = { a: {}, b: { on: "n2", createdAtMs: 1 } };
+  for (const [service, n2, stops] of [
+    [{}, lost, ["stop b"]],
+    [notOn("n2"), {}, ["stop b"]],
+    [{}, draining, []],
+  ] as const) {
+    const { steps, command } = planOf({ ...keepOriginal, ...service }, tasks, {
+      n1: lost,
+      n2,
+      n3: {},
+    });
+    t.strictSame([steps, command?.create[0]?.replaces], [[...stops, "start web.1 r1 on n3"], "a"]);
+  }
+  t.strictSame(
+    stepsOf({}, tasks, { n1: lost, n2: draining }),
+    ["stop a"],
+    "else the lost one goes",
+  );
+  t.strictSame(
+    stepsOf(keepOriginal, tasks, { n1: draining }),
+    ["stop a"],
+    "as does one that is not lost",
+  );
+  t.strictSame(
+    planOf(
+      { ...keepOriginal, replicas: 2 },
+      { a: {}, b: { slot: 2 } },
+      { n1: lost },
+    ).command?.create.map(({ replaces }) => replaces),
+    ["a", "b"],
+  );
+});
+
+t.test("an update stops first only if a node that may have the task is large enough", async (t) => {
+  const large = {
+    ...updating,
+    template: { reservations: { cpuMillis: 4_000, memoryBytes: 8 * GiB } },
+  };
+  const n1 = sized(1);
+  for (const n2 of [{}, { report: null }])
+    t.strictSame(stepsOf(large, { a: {} }, { n1, n2 }), ["stop a"]);
+  for (const n2 of [sized(3_999), sized(4_000, 8 * GiB - 1)])
+    t.strictSame(stepsOf(large, { a: {} }, { n1, n2 }), []);
+  t.strictSame(stepsOf({ ...large, ...notOn("n2") }, { a: {} }, { n1 }), []);
+  t.strictSame(stepsOf({ ...large, ...everywhere }, { a: {}, b: { on: "n2" } }, { n1 }), [
+    "stop b",
+  ]);
+});
+
+t.test("a place that backs off is passed over by an update", async (t) => {
+  const tasks = { a: upFor(9_000), b: { slot: 2 }, c: { ...failedAgo(0), revision: 2 } };
+  for (const [order, step] of [
+    ["stop-first", "stop b"],
+    ["start-first", "start web.2 r2 on n2"],
+  ] as const) {
+    t.strictSame(
+      stepsOf({ revision: 2, replicas: 2, update: { order, failureAction: "continue" } }, tasks),
+      [step],
+    );
+  }
+});
+
+t.test("an update waits for its image until the third attempt has failed", async (t) => {
+  const withReport = (report: Partial<NodeReport>) =>
+    planOf(updating, { a: {} }, { n1: { report } });
+  const after = (failures: number) =>
+    withReport({ images: [{ image: "web:2", isThere: false, failures, message: "denied" }] });
+  t.strictSame(withReport({ images: [] }).pending, [
+    "shop/web.1 is updated when n1 has fetched web:2.",
+  ]);
+  t.strictSame(after(2).pending, ["shop/web.1 is not updated: n1 cannot fetch web:2: denied"]);
+  t.strictSame(after(3).steps, ["rollout paused"]);
+  t.strictSame(
+    [1, 2].map((rules) => withReport({ rules, images: [] }).steps),
+    [["stop a"], []],
+    "an older daemon fetches nothing",
+  );
+  const others = (length: number) =>
+    Array.from({ length }, (_, i) => ({ image: `other:${i}`, isThere: true, failures: 0 }));
+  t.strictSame(
+    [99, 100].map((count) => withReport({ images: others(count) }).steps),
+    [[], ["stop a"]],
+    "a full report may leave it out",
+  );
+  for (const service of [updating, { revision: 2, template: hostPort }]) {
+    t.strictSame(
+      stepsOf(
+        { ...service, ...everywhere },
+        { a: {}, b: { on: "n2" }, c: { on: "n3" } },
+        { n1: { report: { images: [] } }, n3: {} },
+      ),
+      ["stop b"],
+      "the next node goes first",
+    );
+  }
+});
+
+for (const what of ["cpuMillis", "memoryBytes"] as const) {
+  t.test(`a failing task gives its ${what} to its update, where that is enough`, async (t) => {
+    const steps = (a: TaskSketch, amount: number) =>
+      stepsOf(
+        { revision: 2, template: { reservations: { [what]: 100 } } },
+        { a: { ...a, on: "n2" } },
+        { n1: draining, n2: sized(amount, amount) },
+      );
+    t.strictSame(steps(sick, 100), ["stop a"]);
+    t.strictSame(steps(sick, 99), []);
+    t.strictSame(steps(starting, 100), []);
+    t.strictSame(steps({ status: { restarts: 2, sinceMs: now } }, 100), [], "not while it serves");
+  });
+}
+
+t.test("a failing task stays where room is not what its successor lacks", async (t) => {
+  t.strictSame(stepsOf({ revision: 2 }, { a: sick }, { n1: suspect, n2: draining }), []);
+  t.strictSame(stepsOf({ template: hostPort }, { a: sick }, { n1: draining, n2: draining }), []);
+});
+
+t.test(
+  "a successor goes where its predecessor made room, first of all to its volumes",
+  async (t) => {
+    const [stopReason = ""] = planOf(
+      { revision: 2 },
+      { a: { status: { holdsVolumes: true } } },
+    ).reasons;
+    t.equal(
+      stopReason,
+      "Stopped first, to be updated to revision 2. Its volumes wait on its node.",
+    );
+    const others = { b: emptied, c: { ...emptied, on: "n2" }, d: gone, e: { ...emptied, slot: 2 } };
+    t.equal(stepsOf({}, { a: emptied, ...others })[0], "start web.1 r1 on n2");
+    t.equal(
+      stepsOf({}, { a: { ...gone, stopReason, on: "n3" }, ...others }, { n3: {} })[0],
+      "start web.1 r1 on n3",
+    );
+    t.equal(stepsOf({}, { a: { ...emptied, slot: 3 } })[0], "start web.3 r1 on n1");
+  },
+);
+
+t.test(
+  "the room of an emptied place is owed no more once another place has taken it",
+  async (t) => {
+    const service = { replicas: 2, template: { reservations: { cpuMillis: 4_000 } } };
+    const b = { ...emptied, slot: 2, on: "n2" };
+    t.strictSame(stepsOf(service, { a: {}, b }, { n1: lost }), [
+      "start web.1 r1 on n2",
+      "forget b",
+    ]);
+    t.strictSame(stepsOf(service, { a: emptied, b }, { n1: draining }), [
+      "start web.1 r1 on n2",
+      "forget a",
+    ]);
+    t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { ...b, ...stopping } }, { n1: lost }), [
+      "start web.1 r1 on n2",
+    ]);
+    t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { ...b, ...failedAgo(0) } }, { n1: lost }), [
+      "start web.1 r1 on n2",
+    ]);
+  },
+);
+
+t.test("while a roll-out is paused, new and moved tasks get what runs already", async (t) => {
+  const service = { revision: 4, ...paused };
+  t.strictSame(stepsOf(service, { a: {} }, { n1: draining }), ["start web.1 r1 on n2"]);
+  t.strictSame(stepsOf({ revision: 4 }, { a: {} }, { n1: draining }), ["start web.1 r4 on n2"]);
+  t.strictSame(
+    stepsOf(
+      { ...service, replicas: 4 },
+      { a: {}, b: { slot: 2, revision: 2 }, c: { slot: 3, revision: 4 } },
+    ),
+    ["start web.4 r2 on n2"],
+  );
+  t.strictSame(stepsOf(service), ["start web.1 r4 on n1"]);
+});

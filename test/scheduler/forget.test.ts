@@ -1,0 +1,116 @@
+import t from "tap";
+import { forgetEnded } from "../../src/scheduler/forget.ts";
+import { preemptedReason } from "../../src/scheduler/reasons.ts";
+import {
+  draining,
+  emptied,
+  everywhere,
+  failedAgo,
+  gone,
+  lost,
+  many,
+  notOn,
+  paused,
+  planOf,
+  Scene,
+  sized,
+  starting,
+  stopping,
+  suspect,
+  type TaskSketch,
+  upFor,
+} from "./scene.ts";
+import { web } from "./world.ts";
+
+function forgotten(...sketches: Parameters<typeof planOf>): readonly string[] {
+  const scene = new Scene(...sketches);
+  const draft = scene.draft();
+  forgetEnded(draft, web, scene.service);
+  return draft.outcome().command?.forget ?? [];
+}
+
+const preempted = { ...gone, stopReason: preemptedReason("db.1", { higher: 1, lower: 0 }) };
+
+t.test("the last seven failures of a place are remembered, for ten minutes", async (t) => {
+  t.strictSame(
+    forgotten({}, { a: failedAgo(600_000), b: failedAgo(600_001), c: stopping, d: gone }),
+    ["b", "d"],
+  );
+  const onTwo = many(8, (n) => ({ ...failedAgo(n), on: `n${1 + (n % 2)}` }));
+  t.strictSame(forgotten({}, onTwo), ["t8"]);
+  t.strictSame(forgotten(everywhere, onTwo), []);
+});
+
+t.test("a place that has served for a minute has a clean record", async (t) => {
+  const a = failedAgo(90_000);
+  t.strictSame(forgotten({}, { a, b: upFor(59_999), c: { slot: 2 }, d: starting }), []);
+  t.strictSame(forgotten({}, { a, b: { ...upFor(60_000), on: "n2" }, c: starting }), ["a"]);
+  t.strictSame(forgotten(everywhere, { a, b: { ...a, on: "n2" }, c: {} }), ["a"]);
+});
+
+t.test("nothing is remembered of a service that is to run nothing", async (t) => {
+  for (const service of [{ replicas: 0 }, { isStopped: true }] as const)
+    t.strictSame(forgotten(service, { a: failedAgo(0), b: preempted }), ["a", "b"]);
+});
+
+t.test("the old task that stopped last is kept until the new ones have proven", async (t) => {
+  const old = { a: gone, b: { ...gone, stoppedAtIndex: 60 }, c: gone };
+  const beside = (sketch: TaskSketch) => ({ ...old, d: { revision: 2, ...sketch } });
+  t.strictSame(forgotten({ revision: 2 }, old), ["a", "c"]);
+  t.strictSame(forgotten({ revision: 2, update: { monitorMs: 0 } }, beside(starting)), ["a", "c"]);
+  t.equal(planOf({ revision: 2 }, beside(starting)).wakesInMs, undefined);
+  const { steps, wakesInMs } = planOf({ revision: 2 }, beside(upFor(4_999)));
+  t.strictSame([steps, wakesInMs], [["forget a", "forget c"], 1]);
+  t.strictSame(forgotten({ revision: 2 }, beside(upFor(5_000))), ["a", "b", "c"]);
+  t.strictSame(forgotten({ revision: 2, ...paused }, old), ["a", "b", "c"]);
+  t.strictSame(
+    forgotten({ revision: 2, mode: { kind: "global-job", retries: 0 } }, { a: emptied }),
+    ["a"],
+  );
+});
+
+for (const [what, a] of [
+  ["made room", preempted],
+  ["stopped for an update", emptied],
+] as const) {
+  t.test(`the last task that ${what} is kept while its place is empty`, async (t) => {
+    t.strictSame(
+      forgotten(
+        { replicas: 3 },
+        { a, b: a, c: gone, d: { ...a, slot: 2 }, e: { slot: 2, on: "n2" } },
+      ),
+      ["a", "c", "d"],
+    );
+    t.strictSame(forgotten(everywhere, { a, b: { ...a, on: "n2" }, c: {} }), ["a"]);
+  });
+}
+
+t.test("an update owes nothing for a place that would be empty without it", async (t) => {
+  const a = emptied;
+  t.strictSame(forgotten({}, { a, b: { slot: 2 } }), ["a"]);
+  t.strictSame(forgotten({}, { a, b: { ...a, slot: 2, on: "removed" } }, { n1: lost }), ["a", "b"]);
+  t.strictSame(forgotten({ ...everywhere, ...notOn("n1") }, { a }), ["a"]);
+  for (const n1 of [suspect, draining]) {
+    t.strictSame(forgotten(everywhere, { a }, { n1 }), ["a"]);
+    t.strictSame(forgotten({}, { a }, { n1 }), [], "a replica can run elsewhere");
+  }
+});
+
+t.test("that an older revision had to make room is forgotten", async (t) => {
+  t.strictSame(forgotten({ revision: 2, ...paused }, { a: preempted }), ["a"]);
+});
+
+t.test("an empty place tells for whom its own task made room", async (t) => {
+  const nodes = { n1: sized(1), n2: sized(1) };
+  for (const mode of [{ replicas: 2 }, everywhere]) {
+    const { pending } = planOf(
+      { ...mode, template: { reservations: { cpuMillis: 2 } } },
+      { a: preempted, b: gone },
+      nodes,
+    );
+    t.strictSame(
+      pending.map((each) => each.endsWith(preempted.stopReason)),
+      [true, false],
+    );
+  }
+});

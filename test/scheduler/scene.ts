@@ -1,0 +1,264 @@
+import {
+  type ClusterNode,
+  type ClusterState,
+  keyOf,
+  knownRules,
+  type Member,
+  type NodeReport,
+  type Observations,
+  type Service,
+  type Task,
+  type TaskStatus,
+} from "../../src/cluster/index.ts";
+import { type NodeId, nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+import { Draft } from "../../src/scheduler/draft.ts";
+import { defaultSchedulerSettings, Facts, type FactsInput } from "../../src/scheduler/facts.ts";
+import { plan } from "../../src/scheduler/plan.ts";
+import { failedReason, updateReason } from "../../src/scheduler/reasons.ts";
+import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../src/spec/index.ts";
+import { clusterNode, clusterOf, serviceSpec, task, template } from "../builders.ts";
+import { reportOf } from "../cluster/reports.ts";
+
+export const now = 1_000_000;
+export const GiB = 2 ** 30;
+
+export type NodeSketch = Partial<Member & Pick<ClusterNode, "eligibility" | "labels">> & {
+  /** Null: it has not reported. */
+  readonly report?: Partial<NodeReport> | null;
+};
+
+/** Its revision `n` has the image `web:n`. */
+export type ServiceSketch = Partial<Omit<ServiceSpec, "template" | "update">> & {
+  readonly replicas?: number;
+  readonly revision?: number;
+  readonly template?: Partial<TaskTemplate>;
+  readonly update?: Partial<RolloutSpec>;
+  readonly agreed?: Partial<Service>;
+};
+
+export type TaskSketch = Partial<Task> & {
+  readonly on?: string;
+  readonly of?: string;
+  /** Null: its node does not report it. */
+  readonly status?: Partial<TaskStatus> | null;
+};
+
+export type Tasks = Readonly<Record<string, TaskSketch>>;
+export type Nodes = Readonly<Record<string, NodeSketch>>;
+
+export const lost = { status: "failed" } as const;
+export const suspect = { status: "suspect" } as const;
+export const draining = { eligibility: "drain" } as const;
+
+export const everywhere = { mode: { kind: "global" } } as const;
+export const paused = { agreed: { rollout: "paused" } } as const;
+export const stopFirst = { update: { order: "stop-first" } } as const;
+export const fenced = { ...stopFirst, failover: { isFenced: true, afterMs: 30_000 } } as const;
+export const hostPort: Partial<TaskTemplate> = {
+  hostPorts: [{ target: 80, published: 8080, protocol: "tcp", mode: "host", appProtocol: "auto" }],
+};
+
+export const starting = { status: { phase: "starting" } } as const;
+export const sick = { status: { health: "unhealthy" } } as const;
+export const stopping = {
+  desired: "stopped",
+  stoppedAtIndex: 50,
+  status: { phase: "stopping" },
+} as const;
+export const gone = { ...stopping, status: null } as const;
+export const emptied = { ...gone, stopReason: updateReason({ revision: 2 }) } as const;
+
+export function failedAgo(ms: number): TaskSketch {
+  return { ...gone, stopReason: failedReason("boom"), createdAtMs: now - ms };
+}
+
+export function upFor(ms: number): TaskSketch {
+  return { status: { sinceMs: now - ms } };
+}
+
+export function notOn(value: string): ServiceSketch {
+  return { placement: { constraints: [{ key: "node.id", operator: "!=", value }] } };
+}
+
+export function sized(cpuMillis: number, memoryBytes = 8 * GiB): NodeSketch {
+  return { report: { capacity: { cpuMillis, memoryBytes } } };
+}
+
+/** `t1`, `t2` … as `sketchOf` says by their numbers. */
+export function many(count: number, sketchOf: (n: number) => TaskSketch): Tasks {
+  return Object.fromEntries(
+    Array.from({ length: count }, (_, i) => [`t${i + 1}`, sketchOf(i + 1)]),
+  );
+}
+
+/**
+ * One moment of a cluster, written down as it is, where a `World` would have to be led there.
+ * Unless they say otherwise `shop/web` wants one replica, a task has long served in slot 1 on `n1`,
+ * and `n1` and `n2` are alive and know the whole log.
+ */
+export class Scene {
+  readonly now = now;
+  readonly service: Service;
+  readonly observations: Observations;
+  state: ClusterState;
+
+  constructor(web: ServiceSketch = {}, tasks: Tasks = {}, nodes: Nodes = {}) {
+    this.service = serviceOf(web);
+    const all = Object.entries(tasks).map(([id, sketch]) => taskOf(id, sketch));
+    const admitted = new Map<NodeId, ClusterNode>();
+    const members = new Map<NodeId, Member>();
+    const reports = new Map<NodeId, NodeReport>();
+    for (const [name, sketch] of Object.entries<NodeSketch>({ n1: {}, n2: {}, ...nodes })) {
+      const { report, eligibility = "active", labels = {}, ...member } = sketch;
+      admitted.set(nodeId(name), clusterNode(name, { eligibility, labels }));
+      members.set(nodeId(name), { status: "alive", sinceMs: 0, ...member });
+      if (report === null) continue;
+      const own = all.flatMap(({ agreed, told }) => (agreed.nodeId === name ? told : []));
+      const images = [{ image: this.service.spec.template.image, isThere: true, failures: 0 }];
+      reports.set(
+        ...reportOf(name, {
+          appliedIndex: 100,
+          routesIndex: 100,
+          rules: knownRules,
+          images,
+          tasks: own,
+          ...report,
+        }),
+      );
+    }
+    this.observations = { members, reports };
+    this.state = {
+      ...clusterOf(),
+      index: 100,
+      rules: knownRules,
+      nodes: admitted,
+      services: new Map([[keyOf(this.service.spec), this.service]]),
+      tasks: new Map(all.map(({ agreed }) => [agreed.id, agreed])),
+    };
+  }
+
+  /** Adds another service. */
+  beside(name: string, sketch: ServiceSketch = {}): this {
+    const other = serviceOf({ name, ...sketch });
+    this.state = {
+      ...this.state,
+      services: new Map(this.state.services).set(keyOf(other.spec), other),
+    };
+    return this;
+  }
+
+  task(id: string): Task {
+    const found = this.state.tasks.get(taskId(id));
+    if (found === undefined) throw new Error(`There is no task ${id}.`);
+    return found;
+  }
+
+  facts(more: Partial<FactsInput> = {}): Facts {
+    return new Facts({ ...this, settings: defaultSchedulerSettings, leaderSinceMs: 0, ...more });
+  }
+
+  draft(more: Partial<FactsInput> = {}): Draft {
+    return new Draft(this.facts(more), newIds());
+  }
+
+  /** One pass; `steps` is all that it decides, in short. */
+  plan() {
+    const { command, explanations, nextWakeMs } = plan({ ...this, newTaskId: newIds() });
+    const {
+      stop = [],
+      create = [],
+      forget = [],
+      results = [],
+      rollouts = [],
+      traffic = [],
+      runs = [],
+      remove = [],
+    } = command ?? {};
+    const steps = [
+      ...stop.map(({ id }) => `stop ${id}`),
+      ...create.map(
+        (each) =>
+          `start ${each.service.replace("shop/", "")}.${each.slot} r${each.revision} on ${each.nodeId}`,
+      ),
+      ...forget.map((id) => `forget ${id}`),
+      ...results.map(({ id, result }) => `${id} ${result.outcome}`),
+      ...rollouts.map(({ state }) => `rollout ${state}`),
+      ...traffic.map(({ revision }) => `traffic to r${revision}`),
+      ...runs
+        .map(({ change }) => (change.kind === "end" ? change : change.run))
+        .map(({ number, state }) => `run ${number} ${state}`),
+      ...remove.map((key) => `remove ${key}`),
+    ];
+    return {
+      command,
+      steps,
+      reasons: [...stop, ...create].map(({ reason }) => reason),
+      pending: [...explanations.values()].flat().map(({ message }) => message),
+      wakesInMs: nextWakeMs === undefined ? undefined : nextWakeMs - now,
+    };
+  }
+}
+
+export function planOf(...sketches: ConstructorParameters<typeof Scene>) {
+  return new Scene(...sketches).plan();
+}
+
+export function stepsOf(...sketches: ConstructorParameters<typeof Scene>): readonly string[] {
+  return planOf(...sketches).steps;
+}
+
+function serviceOf({
+  replicas = 1,
+  revision = 1,
+  template: own,
+  update,
+  agreed,
+  ...rest
+}: ServiceSketch): Service {
+  const templateOf = (n: number) => template({ image: `web:${n}`, ...own });
+  const spec = serviceSpec({
+    mode: { kind: "replicated", replicas },
+    template: templateOf(revision),
+    update: { ...serviceSpec().update, ...update },
+    ...rest,
+  });
+  const templates = new Map(Array.from({ length: revision }, (_, i) => [i + 1, templateOf(i + 1)]));
+  return {
+    spec,
+    revision,
+    templates,
+    version: 7,
+    createdAtMs: 0,
+    updatedAtMs: 0,
+    rollout: "normal",
+    ...agreed,
+  };
+}
+
+function taskOf(id: string, { on = "n1", of = "web", status, ...rest }: TaskSketch) {
+  const agreed = task({
+    id: taskId(id),
+    nodeId: nodeId(on),
+    service: serviceKey("shop", of),
+    ...rest,
+  });
+  const serving: TaskStatus = {
+    taskId: agreed.id,
+    phase: "running",
+    health: "none",
+    restarts: 0,
+    endpoints: [],
+    hostPorts: [],
+    message: "",
+    sinceMs: 0,
+  };
+  return { agreed, told: status === null ? [] : [{ ...serving, ...status }] };
+}
+
+function newIds() {
+  let count = 0;
+  return () => {
+    count += 1;
+    return taskId(`new${count}`);
+  };
+}

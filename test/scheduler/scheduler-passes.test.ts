@@ -1,0 +1,114 @@
+import t from "tap";
+import type { Outcome } from "../../src/cluster/index.ts";
+import { Cell, seededRandom, silentLogger } from "../../src/kernel/index.ts";
+import { defaultSchedulerSettings } from "../../src/scheduler/facts.ts";
+import {
+  type SchedulerLoopOptions,
+  startSchedulerLoop,
+} from "../../src/scheduler/scheduler-loop.ts";
+import { WatchedClock } from "../agent/watched-clock.ts";
+import { failedAgo, fenced, lost, now, Scene, stopping } from "./scene.ts";
+
+/** A loop that is made leader at second 1, and whose commands are accepted and change nothing. */
+async function lead(
+  scene: Pick<Scene, "state" | "observations">,
+  more: Partial<SchedulerLoopOptions> = {},
+) {
+  const clock = new WatchedClock(now - 1_000);
+  const cells = {
+    isLeader: new Cell(false),
+    state: new Cell(scene.state),
+    observations: new Cell(scene.observations),
+  };
+  const [passes, submits]: [number[], number[]] = [[], []];
+  const logged: string[] = [];
+  const log = (_: unknown, message: string) => logged.push(message);
+  const submit = async (): Promise<Outcome> => {
+    submits.push(clock.now() - now);
+    return { kind: "accepted", index: 1 };
+  };
+  const loop = await startSchedulerLoop({
+    ...cells,
+    submit,
+    clock,
+    random: seededRandom(1),
+    logger: { ...silentLogger, info: log, warn: log },
+    ...more,
+  });
+  loop.explanations.subscribe(() => passes.push(clock.now() - now));
+  await clock.advance(500);
+  cells.state.set({ ...scene.state });
+  await clock.advance(500);
+  cells.isLeader.set(true);
+  await clock.advance(0);
+  return {
+    ...cells,
+    clock,
+    passes,
+    submits,
+    logged,
+    [Symbol.asyncDispose]: () => loop[Symbol.asyncDispose](),
+  };
+}
+
+t.test("changes within 20 ms of a pass are planned together, later ones at once", async (t) => {
+  await using rig = await lead(new Scene({}, { a: {} }));
+  for (const ms of [5, 5, 90]) {
+    await rig.clock.advance(ms);
+    rig.state.set({ ...rig.state.get() });
+  }
+  await rig.clock.advance(1_000);
+  t.strictSame([rig.passes, rig.logged], [[0, 20, 100], []]);
+});
+
+t.test(
+  "a new leader waits two seconds for the report of a live node, not for others",
+  async (t) => {
+    for (const [status, atMs] of [
+      ["alive", 2_000],
+      ["failed", 0],
+    ] as const) {
+      await using rig = await lead(new Scene({}, {}, { n2: { status, report: null } }));
+      await rig.clock.advance(3_000);
+      t.strictSame([rig.submits, rig.logged], [[atMs], ["tasks updated"]]);
+    }
+  },
+);
+
+t.test("a node that was never heard of is missed since this one leads", async (t) => {
+  const { state } = new Scene({}, { a: { on: "n3" } }, { n3: {} });
+  await using rig = await lead(
+    { state, observations: new Scene().observations },
+    { settings: { ...defaultSchedulerSettings, replaceUnknownAfterMs: 3_000 } },
+  );
+  await rig.clock.advance(4_000);
+  t.strictSame([rig.passes, rig.submits], [[2_000, 3_000], [3_000]]);
+});
+
+for (const [what, scene, ms] of [
+  ["a lease", new Scene(fenced, { a: stopping }, { n1: lost }), 25_000],
+  ["a silence", new Scene({}, { a: {} }, { n1: { report: { isEngineSilent: true } } }), 10_000],
+] as const) {
+  t.test(`who leads again counts ${what} anew`, async (t) => {
+    await using rig = await lead(scene);
+    await rig.clock.advance(3_000);
+    rig.isLeader.set(false);
+    rig.isLeader.set(true);
+    await rig.clock.advance(ms);
+    t.equal(rig.submits[0], 3_000 + ms);
+  });
+}
+
+t.test("a refused plan is logged as a failed pass", async (t) => {
+  await using rig = await lead(new Scene(), {
+    submit: async () => ({ kind: "rejected", code: "stale", message: "Changed." }),
+  });
+  t.strictSame(rig.logged, ["scheduler pass failed"]);
+});
+
+t.test("a loop that was disposed of leaves no timer", async (t) => {
+  const rig = await lead(new Scene({}, { a: failedAgo(0) }));
+  await rig[Symbol.asyncDispose]();
+  await rig.clock.advance(0);
+  t.equal(rig.clock.sleepers, 0);
+});
