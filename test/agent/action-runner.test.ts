@@ -37,6 +37,8 @@ function runnerOf(
     answer("run")(name, { ...how, ...options }).then(() => "new");
   const outcomes: ActionOutcome[] = [];
   const told: string[] = [];
+  const logged: string[] = [];
+  const log = (_: unknown, message: string) => logged.push(message);
   const stopping = new AbortController();
   const onDone = (outcome: ActionOutcome) => {
     outcomes.push(outcome);
@@ -45,7 +47,7 @@ function runnerOf(
   const runner = new ActionRunner({
     runtime,
     clock,
-    logger: silentLogger,
+    logger: { ...silentLogger, info: log, warn: log },
     self,
     clusterId: () => "c1",
     saveState: async () => undefined,
@@ -57,7 +59,7 @@ function runnerOf(
     runner.run(action);
     await clock.advance(ms);
   };
-  return { clock, runner, perform, calls, outcomes, told, stopping, fails };
+  return { clock, runner, perform, calls, outcomes, told, logged, stopping, fails };
 }
 
 function start(
@@ -237,4 +239,10 @@ t.test("an engine in trouble", async (t) => {
     fails.run = "engine_unreachable";
     t.equal(await next(), "ended");
   });
+});
+
+t.test("each start, stop and failure is logged", async (t) => {
+  const { perform, logged } = runnerOf({}, { remove: "engine_failed" });
+  for (const action of [start(), stop({ isKept: true }), stop({})]) await perform(action);
+  t.strictSame(logged, ["container started", "container stopped", "action failed"]);
 });

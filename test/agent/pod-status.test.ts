@@ -111,11 +111,14 @@ t.test(
     const containers = ["web", "log"].map((name) => ({ ...part(name), endpoints }));
     const targetsOf = (protocol: "tcp" | "udp") => {
       const access: Access = {
-        ports: [{ target: 81, protocol: "tcp", appProtocol: "auto" }],
+        ports: [{ target: 81, protocol: "tcp", mode: "ingress", appProtocol: "auto" }],
         ingress: [{ host: "a.example", path: "/", port: 80 }],
       };
       return healthTargetsOf(
-        { ...podOf({ log: {} }), hostPorts: [{ target: 82, protocol }] },
+        {
+          ...podOf({ log: {} }),
+          hostPorts: [{ target: 82, protocol, mode: "host", appProtocol: "auto" }],
+        },
         containers,
         access,
       );
@@ -125,3 +128,10 @@ t.test(
     t.strictSame(targetsOf("udp"), [{ ...web, ports: endpoints.slice(0, 2), hasUdp: true }]);
   },
 );
+
+t.test("a task that nobody reaches, as that of a job, is asked for as localhost", async (t) => {
+  const spec = { ...healthCheck, test: { kind: "http", port: 80, path: "/" } } as const;
+  t.strictSame(healthTargetsOf(template({ healthCheck: spec }), [container("a")]), [
+    { containerId: "a", spec, startedAtMs: 100, endpoints: [], host: "localhost" },
+  ]);
+});
