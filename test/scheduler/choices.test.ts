@@ -1,4 +1,7 @@
 import t from "tap";
+import { taskId } from "../../src/kernel/index.ts";
+import { chooseVictims } from "../../src/scheduler/victims.ts";
+import { task } from "../builders.ts";
 import {
   draining,
   GiB,
@@ -211,3 +214,24 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
     });
   });
 }
+
+t.test("where both are short, CPU and memory count by their shares, not their units", async (t) => {
+  const amounts = [
+    [0, 10],
+    [700, 0],
+    [700, 0],
+    [600, 6],
+    [600, 6],
+  ] as const;
+  const candidates = amounts.map(([cpuMillis, gib], i) => ({
+    task: task({ id: taskId(`t${i}`) }),
+    priority: 0,
+    cpuMillis,
+    memoryBytes: gib * GiB,
+    isNeeded: false,
+  }));
+  t.strictSame(
+    chooseVictims(candidates, { cpuMillis: 1_000, memoryBytes: 10 * GiB }),
+    candidates.slice(3),
+  );
+});

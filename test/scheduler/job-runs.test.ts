@@ -337,3 +337,14 @@ t.test("what depends on another service", async (t) => {
     t.strictSame(planOf({ ...job(), ...on("started") }).pending, []);
   });
 });
+
+t.test("a job and a service take over none of each other's tasks", async (t) => {
+  t.strictSame(planOf({}, { a: working }).reasons, [
+    "The service is no job any more.",
+    "Fills a free place of the service.",
+  ]);
+  t.strictSame(planOf(job(), { a: {} }).reasons, [
+    "The service became a job.",
+    "Run 1 of the job.",
+  ]);
+});

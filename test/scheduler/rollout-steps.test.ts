@@ -9,6 +9,7 @@ import {
   fenced,
   lost,
   many,
+  notOn,
   now,
   paused,
   planOf,
@@ -287,3 +288,21 @@ t.test("tasks from before the update of a service that they are bound to start a
   t.strictSame(after({ a: {} }), []);
   t.strictSame(after({ a, db: { of: "db", ...starting } }), []);
 });
+
+t.test("a service whose revisions were never noted starts nobody anew", async (t) => {
+  const scene = new Scene(
+    { dependsOn: [{ service: "db", condition: "healthy", isRequired: true, restart: true }] },
+    { a: { createdAtIndex: 8 }, db: { of: "db" } },
+  );
+  t.strictSame(scene.beside("db").plan().steps, []);
+});
+
+t.test(
+  "a new task is watched for its time though its node meets the constraints no more",
+  async (t) => {
+    const service = { ...updateOf(2, stopFirst.update), ...notOn("n2") };
+    const after = (ms: number) =>
+      stepsOf(service, { a: {}, b: { slot: 2, revision: 2, on: "n2", ...upFor(ms) } });
+    t.strictSame([after(4_999), after(5_000)], [[], ["stop a"]]);
+  },
+);
