@@ -45,6 +45,8 @@ export const taskViewSchema = z.object({
   health: z.enum(["none", "starting", "healthy", "unhealthy"]),
   /** Of a blue-green service: traffic goes to another revision, and this one waits or goes. */
   isStandby: z.boolean().default(false),
+  /** It has volumes that nobody named. */
+  hasUnnamedVolumes: z.boolean().default(false),
   restarts: z.number(),
   node: z.string(),
   nodeId: z.string(),

@@ -183,6 +183,7 @@ export function taskView(facts: Facts, task: Task): TaskView {
     createdAtIndex: task.createdAtIndex ?? null,
     health: status?.health ?? "none",
     isStandby: service !== undefined && !getsTraffic(service, task.revision),
+    hasUnnamedVolumes: status?.holdsVolumes === true,
     restarts: status?.restarts ?? 0,
     node: nodeName(state, task.nodeId),
     nodeId: task.nodeId,

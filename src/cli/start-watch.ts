@@ -2,6 +2,9 @@ import type { ServiceView, TaskView } from "../api/index.ts";
 import type { Session } from "./session.ts";
 import { hopelessRestarts, isWaitedFor, notStayingUp } from "./stalled.ts";
 
+const unnamedVolumes =
+  "has a volume without a name (by its image, or the file), which is empty on another machine; name it under `volumes` if its data counts";
+
 /** A version that has all of its tasks up, and since when. */
 type Started = {
   readonly sinceMs: number;
@@ -80,6 +83,9 @@ export class StartWatch {
     const restarts = new Map(tasks.map((task) => [task.id, task.restarts]));
     const started = { sinceMs, watchedMs, restarts };
     this.#started.set(name, started);
+    if (!isProven && tasks.some(({ hasUnnamedVolumes }) => hasUnnamedVolumes)) {
+      this.#options.note(name, unnamedVolumes);
+    }
     if (watchedMs > 0) {
       this.#options.note(name, `all up, watched for ${watchedMs / 1_000} s`);
     }

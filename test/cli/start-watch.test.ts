@@ -90,3 +90,9 @@ t.test("what a file leaves as it is is watched only where it has yet to stay up"
   t.equal(await secondsOf({ ...old, restarts: 2 }), 5, "it has died before");
   t.equal(await secondsOf(old, [down, ...always(up)]), 6, "up only now");
 });
+
+t.test("who starts what keeps its data in a volume without a name is told so", async (t) => {
+  const said = /web: has a volume without a name/;
+  t.match((await follow(always(up), () => ({ ...running, hasUnnamedVolumes: true }))).notes, said);
+  t.notMatch((await follow(always(up), () => running)).notes, said);
+});

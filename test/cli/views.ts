@@ -46,6 +46,7 @@ export function taskView(overrides: Partial<TaskView> = {}): TaskView {
     createdAtIndex: 1,
     health: "none",
     isStandby: false,
+    hasUnnamedVolumes: false,
     restarts: 0,
     node: "n1",
     nodeId: "n1",
