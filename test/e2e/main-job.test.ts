@@ -218,7 +218,10 @@ services:
       await sleep(1_000);
       const samples = await load.stop();
       const failed = failures(samples);
-      t.comment(`${failed.length} of ${samples.length} requests failed`);
+      t.ok(
+        failed.length <= 1,
+        `only an answer that was under way is lost: ${JSON.stringify(failed)}`,
+      );
       const late = failed.filter(({ atMs }) => atMs > lostAtMs + 3_000);
       t.strictSame(late, [], "no traffic to it after 3 s");
       const slow = samples.filter(({ atMs, tookMs }) => atMs > lostAtMs + 3_000 && tookMs > 900);
