@@ -17,6 +17,7 @@ import {
   wasPreempted,
   wasStoppedAsFailed,
   wasStoppedFirst,
+  withVolumesLeft,
 } from "../../src/scheduler/reasons.ts";
 import { task } from "../builders.ts";
 import {
@@ -118,7 +119,7 @@ t.test("a reason is read back from stopped tasks that have it, and no others", a
     [wasNotStarted, notStarted.stopReason],
     [wasPreempted, preemptedReason("x", { higher: 1, lower: 0 })],
     [wasStoppedFirst, dependencyReason],
-    [leftVolumes, updateReason({ revision: 2 }, { holdsVolumes: true })],
+    [leftVolumes, withVolumesLeft(updateReason({ revision: 2 }))],
   ] as const) {
     t.strictSame(
       [
