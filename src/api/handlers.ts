@@ -70,7 +70,7 @@ export interface ApiBackend extends EventsBackend, LogsBackend {
   /** The proposer's wall clock, ms. */
   now(): number;
   /** By which tokens end, ms. */
-  tokenNow(): number;
+  tokenNow(tokenId: string): number;
   createToken(
     request: { readonly role: "node" | "admin"; readonly ttlMs: number; readonly uses?: number },
     options: Partial<Asking> & { readonly signal: AbortSignal },
@@ -322,7 +322,7 @@ export function makeHandlers(backend: ApiBackend): Handlers {
     recover: ({ body, signal }) => backend.recovery.recover(body.lost, { signal }),
     listTokens: async () =>
       [...backend.facts().state.tokens.values()].map((token) =>
-        tokenView(token, backend.tokenNow()),
+        tokenView(token, backend.tokenNow(token.id)),
       ),
     revokeToken: async (request) => ({
       index: await submit({ kind: "revoke_token", tokenId: request.params.id }, request),

@@ -194,16 +194,6 @@ export function templateOf(state: ClusterState, task: Task): TaskTemplate | unde
   return state.services.get(task.service)?.templates.get(task.revision);
 }
 
-/** The latest wall clock of a proposer that the state tells of, ms; 0 where it tells of none. */
-export function latestTimeIn({ nodes, services, tasks, tokens }: ClusterState): number {
-  let latestMs = 0;
-  for (const { admittedAtMs } of nodes.values()) latestMs = Math.max(latestMs, admittedAtMs);
-  for (const { updatedAtMs } of services.values()) latestMs = Math.max(latestMs, updatedAtMs);
-  for (const { createdAtMs } of tasks.values()) latestMs = Math.max(latestMs, createdAtMs);
-  for (const { createdAtMs } of tokens.values()) latestMs = Math.max(latestMs, createdAtMs);
-  return latestMs;
-}
-
 /** Orders by code unit, the same on every machine (unlike `localeCompare`). */
 export function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;

@@ -1,6 +1,6 @@
 import { assert, Cell, type ReadableCell } from "../kernel/index.ts";
 import { applyFor, applyUnreadable } from "./apply.ts";
-import { type ClusterState, emptyClusterState, latestTimeIn } from "./cluster-state.ts";
+import { type ClusterState, emptyClusterState } from "./cluster-state.ts";
 import type { Command, Outcome } from "./command.ts";
 import { decodeEntry, type EntryFacts, encodeCommand, proposalProblem } from "./command-codec.ts";
 import { laterOutcome } from "./later-outcome.ts";
@@ -43,15 +43,15 @@ export class ClusterStore implements StateMachine {
   readonly #outcomes = new Map<number, Outcome>();
   readonly #digests = new DigestTrail();
   #witness: StoreWitness | undefined;
-  #latestMs = 0;
+  #proposedAtMs: number | undefined;
 
   get state(): ReadableCell<ClusterState> {
     return this.#state;
   }
 
-  /** The latest wall clock that the log has come by here, whoever proposed it, ms. */
-  get latestMs(): number {
-    return this.#latestMs;
+  /** The wall clock of whoever proposed the entry that led to the state, ms; a snapshot has none. */
+  get proposedAtMs(): number | undefined {
+    return this.#proposedAtMs;
   }
 
   /** The last digest of the state; every node with the same log has the same one. */
@@ -88,7 +88,7 @@ export class ClusterStore implements StateMachine {
       if (!oldest.done) this.#outcomes.delete(oldest.value);
     }
     this.#digests.applied({ index, bytes: data.byteLength }, () => encodeState(state));
-    this.#latestMs = Math.max(this.#latestMs, entry?.atMs ?? 0);
+    this.#proposedAtMs = entry?.atMs;
     this.#state.set(state);
     if (entry !== undefined && outcome.kind === "accepted") {
       this.#witness?.applied({ before, after: state, ...entry });
@@ -108,7 +108,7 @@ export class ClusterStore implements StateMachine {
     this.#outcomes.clear();
     const { state, digest } = decodeState(snapshot);
     this.#digests.restore(digest);
-    this.#latestMs = Math.max(this.#latestMs, latestTimeIn(state));
+    this.#proposedAtMs = undefined;
     const before = this.#state.get();
     this.#state.set({ ...state, index });
     this.#witness?.restored(before, this.#state.get());

@@ -19,7 +19,7 @@ export function admitter(options: {
     options: { readonly signal: AbortSignal },
   ) => Promise<Outcome>;
   /** By which tokens end, wall clock, ms. */
-  readonly now: () => number;
+  readonly now: (tokenId: string) => number;
 }): (
   admission: Admission,
   options: { readonly signal: AbortSignal },
@@ -27,7 +27,7 @@ export function admitter(options: {
   const { state, submit, now } = options;
   return async ({ nodeId, name, address, labels, tokenId, secret, ...known }, { signal }) => {
     if (rulesOf(known) < rulesOf(state.get())) throw new CodedError("invalid", tooOld);
-    const nowMs = now();
+    const nowMs = now(tokenId);
     const secretHash = hashSecret(secret);
     const refusal = joinRefusal(state.get(), { nodeId, tokenId, secretHash }, nowMs);
     if (refusal !== undefined) throw new CodedError("token_invalid", refusal);

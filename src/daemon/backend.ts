@@ -44,7 +44,7 @@ type BackendOptions = {
   readonly isMadeOf: ApiBackend["isMadeOf"];
   readonly certificateExpiresAtMs: () => number;
   /** By which tokens end, wall clock, ms. */
-  readonly tokenNow: () => number;
+  readonly tokenNow: (tokenId?: string) => number;
   readonly clock: Clock;
 };
 

@@ -101,12 +101,17 @@ export async function startApi(
     isMadeOf: async (containerId, image, wanted) =>
       (await runtime.isMadeOf?.(containerId, image, wanted)) ?? true,
     certificateExpiresAtMs: () => validityOf(trust.credentials.get()).untilMs,
-    tokenNow: () => tokenTime.now(),
+    tokenNow: (tokenId) => tokenTime.now(tokenId),
     clock,
   });
   const api = logger.child({ part: "api" });
   const handlers = makeHandlers(backend);
-  const access = new TokenAccess({ self, state: store.state, now: () => tokenTime.now(), clock });
+  const access = new TokenAccess({
+    self,
+    state: store.state,
+    now: (tokenId) => tokenTime.now(tokenId),
+    clock,
+  });
   const consoles = new Consoles({ self, network, runtime, state: store.state, clock, logger: api });
   const ending = endOfMembership(base, starting);
   const serving = { handlers, consoles: { open: consoles.open, clock }, ending, logger: api };

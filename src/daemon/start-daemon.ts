@@ -66,18 +66,19 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
       logger: base.logger.child({ part: "network" }),
     }),
   );
+  // Before the log is read, whose times it has to see.
+  const tokenTime = starting.use(new TokenTime({ store: base.store, clock }));
   const knownHead = new Cell(0);
   const raft = starting.use(await startLog(base, { storage, network, knownHead, starting }));
   starting.defer(noteLogHeld(base.paths.data, raft.status));
   starting.defer(noteAddress(base.paths.data, { self: base.self, state: base.store.state }));
   const { observations, gossip } = await startObserving(base, { network, raft, starting });
-  const tokenTime = starting.use(new TokenTime({ store: base.store, clock }));
   const submit = submitter({
     store: base.store,
     log: raft,
     observations,
     now: () => clock.now(),
-    tokenNow: () => tokenTime.now(),
+    tokenNow: (tokenId) => tokenTime.now(tokenId),
   });
   starting.defer(followHead(knownHead, observations));
   const digests = starting.use(
@@ -187,6 +188,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     eventsHead: events.journal.head,
     portProblems: routes.problems,
     trust,
+    tokenTime,
     starting,
   });
   const { createToken } = await startApi(base, {

@@ -14,6 +14,7 @@ import { watchReachability } from "./reachability.ts";
 import { startReportLoop } from "./report-loop.ts";
 import type { startNodeAgent, startRuntime } from "./start-agent.ts";
 import type { Trust } from "./start-trust.ts";
+import type { TokenTime } from "./token-time.ts";
 
 /**
  * Measures this machine, and publishes this node's report whenever something of it changed.
@@ -34,6 +35,7 @@ export async function startReporting(
     readonly eventsHead: ReadableCell<number>;
     readonly portProblems: ReadableCell<readonly PortProblem[]>;
     readonly trust: Trust;
+    readonly tokenTime: TokenTime;
     readonly starting: AsyncDisposableStack;
   },
 ): Promise<() => readonly string[]> {
@@ -63,6 +65,9 @@ export async function startReporting(
     logger,
     signal: measuring.signal,
   });
+  starting.defer(
+    others.clockAheadMs.subscribe(() => parts.tokenTime.compared(others.clockAheadMs.get())),
+  );
   const warnings = () => [
     ...gossip.warnings(),
     ...trust.warnings(),

@@ -53,7 +53,7 @@ export function startTrust(
     voters: () => raft.status.get().voters,
     keyHolders: () => [...raft.status.get().voters, ...raft.status.get().learners],
     isMember: (node) => store.state.get().nodes.has(node),
-    admit: admitter({ state: store.state, submit, now: () => tokenTime.now() }),
+    admit: admitter({ state: store.state, submit, now: (tokenId) => tokenTime.now(tokenId) }),
     now: () => clock.now(),
     lifetimeMs: settings.certificateLifetimeMs,
   });

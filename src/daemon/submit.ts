@@ -16,7 +16,7 @@ export function submitter(options: {
   /** The wall clock, for those who read the history. */
   readonly now: () => number;
   /** By which tokens end, wall clock, ms. */
-  readonly tokenNow: () => number;
+  readonly tokenNow: (tokenId: string) => number;
 }): Submit {
   const { store, log, observations, now, tokenNow } = options;
   return async (command, { author = "", ...wanted }) => {
@@ -24,7 +24,7 @@ export function submitter(options: {
     const message = upgradeNeeded(command, facts);
     if (message !== undefined) return { kind: "rejected", code: "conflict", message };
     const tokenId = tokenIdOf(author);
-    const authority = tokenId === undefined ? undefined : { tokenId, nowMs: tokenNow() };
+    const authority = tokenId === undefined ? undefined : { tokenId, nowMs: tokenNow(tokenId) };
     return await store.submit(log, command, { ...wanted, atMs: now(), authority });
   };
 }

@@ -10,7 +10,7 @@ type TokenAccessOptions = {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
   /** By which tokens end. */
-  readonly now: () => number;
+  readonly now: (tokenId: string) => number;
   readonly clock: Clock;
 };
 
@@ -24,14 +24,15 @@ export class TokenAccess implements ApiAccess {
 
   refusalOf(bearer: string | undefined): string | undefined {
     const { self, state, now } = this.#options;
-    return apiRefusal(state.get(), bearer, { self, nowMs: now() });
+    const [tokenId = ""] = bearer?.split(".") ?? [];
+    return apiRefusal(state.get(), bearer, { self, nowMs: now(tokenId) });
   }
 
   watch(tokenId: string, onEnd: (reason: string) => void): () => void {
     const { state, now } = this.#options;
     const over = new AbortController();
     const look = () => {
-      const reason = endOfAccess(state.get().tokens.get(tokenId), now());
+      const reason = endOfAccess(state.get().tokens.get(tokenId), now(tokenId));
       if (reason === undefined || over.signal.aborted) return;
       over.abort();
       onEnd(reason);
@@ -44,7 +45,7 @@ export class TokenAccess implements ApiAccess {
   async #lookAtExpiry(tokenId: string, look: () => void, signal: AbortSignal): Promise<void> {
     const { state, now, clock } = this.#options;
     while (!signal.aborted) {
-      const leftMs = (state.get().tokens.get(tokenId)?.expiresAtMs ?? 0) - now();
+      const leftMs = (state.get().tokens.get(tokenId)?.expiresAtMs ?? 0) - now(tokenId);
       await clock
         .sleep(Math.min(Math.max(leftMs, 1), maxSleepMs), { signal })
         .catch(() => undefined);

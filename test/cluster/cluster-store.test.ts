@@ -9,7 +9,6 @@ import {
 } from "../../src/cluster/index.ts";
 import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
 import { nodeId } from "../../src/kernel/index.ts";
-import { applyAll, clusterNode, task, updateTasks } from "../builders.ts";
 import { put, stateAfter } from "./states.ts";
 
 const refused: Command = { kind: "revoke_token", tokenId: "none" };
@@ -41,36 +40,14 @@ t.test("no entry is applied twice", async (t) => {
   t.throws(() => store.apply(entry), { message: /entry 1 comes after the applied 1/ });
 });
 
-t.test("the latest time of the log never goes back", async (t) => {
+t.test("the time of the last entry is told, and none of a snapshot", async (t) => {
   const store = new ClusterStore();
   const seen = [50, 40, undefined, 60].map((atMs, i) => {
     store.apply({ index: i + 1, data: encodeCommand(refused, atMs) });
-    return store.latestMs;
+    return store.proposedAtMs;
   });
   store.restore(encodeState(stateAfter(put())), 9);
-  t.strictSame([...seen, store.latestMs], [50, 50, 50, 60, 60]);
-});
-
-t.test("a snapshot tells the time by whatever in it is the latest", async (t) => {
-  const token = {
-    id: "k",
-    role: "node",
-    secretHash: "",
-    createdAtMs: 70,
-    expiresAtMs: 99,
-  } as const;
-  for (const [name, state] of Object.entries({
-    node: applyAll([
-      { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1", { admittedAtMs: 70 }) },
-    ]),
-    service: stateAfter(put({}, 70)),
-    task: stateAfter(put(), updateTasks({ create: [task({ createdAtMs: 70 })] })),
-    token: stateAfter(put(), { kind: "put_token", token }),
-  })) {
-    const store = new ClusterStore();
-    store.restore(encodeState(state), 9);
-    t.equal(store.latestMs, 70, name);
-  }
+  t.strictSame([...seen, store.proposedAtMs], [50, 40, undefined, 60, undefined]);
 });
 
 t.test("a snapshot is checked without being taken over", async (t) => {

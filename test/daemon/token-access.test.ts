@@ -4,7 +4,7 @@ import { admitter } from "../../src/daemon/admit.ts";
 import { TokenAccess } from "../../src/daemon/token-access.ts";
 import { TokenTime } from "../../src/daemon/token-time.ts";
 import { hashSecret } from "../../src/daemon/tokens.ts";
-import { Cell, type Clock, nodeId } from "../../src/kernel/index.ts";
+import { type Clock, nodeId } from "../../src/kernel/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 const dayMs = 86_400_000;
@@ -23,14 +23,14 @@ function startNode(t: Test, { behindMs = 0 } = {}) {
   const access = new TokenAccess({
     self: nodeId("n1"),
     state: store.state,
-    now: () => time.now(),
+    now: (tokenId) => time.now(tokenId),
     clock,
   });
   let index = 0;
   /** What a machine with the right clock has proposed is applied here. */
-  const apply = (command: Parameters<typeof encodeCommand>[0]) => {
+  const apply = (command: Parameters<typeof encodeCommand>[0], atMs = right.now()) => {
     index += 1;
-    store.apply({ index, data: encodeCommand(command, right.now()) });
+    store.apply({ index, data: encodeCommand(command, atMs) });
   };
   const put = (ttlMs: number, role: Token["role"] = "admin") => {
     const times = { createdAtMs: right.now(), expiresAtMs: right.now() + ttlMs };
@@ -50,10 +50,31 @@ t.test("a token that has ended is refused by a machine whose clock is behind", a
 
   const restarted = new ClusterStore();
   restarted.restore(store.snapshot(), store.state.get().index);
-  const { latestMs } = restarted;
-  t.equal(latestMs, store.latestMs, "a snapshot tells of the time, too");
   using later = new TokenTime({ store: restarted, clock });
-  t.equal(later.now(), latestMs);
+  t.equal(later.now("a1"), right.now() - 61_000, "a snapshot tells when it was made");
+  later.compared(-30 * dayMs);
+  t.equal(later.now("a1"), right.now() - 2_000, "and the others how late it is");
+  t.equal(later.now(), later.now("a1"), "by which new tokens are dated");
+  later.compared(undefined);
+  t.equal(later.now(), clock.now());
+});
+
+t.test("an entry of after a token's end has ended it, whatever later ones say", async (t) => {
+  const { right, clock, access, apply, put } = startNode(t, { behindMs: dayMs });
+  put(60_000);
+  apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 60_000);
+  apply({ kind: "set_max_voters", maxVoters: 5 }, clock.now());
+  t.match(access.refusalOf("a1.secret"), /has expired/);
+});
+
+t.test("a clock that was ahead once is nothing to the tokens of afterwards", async (t) => {
+  const { right, time, access, apply, put } = startNode(t);
+  apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 900 * dayMs);
+  t.equal(time.now(), right.now(), "they are dated rightly");
+  put(60_000);
+  t.equal(access.refusalOf("a1.secret"), undefined);
+  await right.advance(60_000);
+  t.match(access.refusalOf("a1.secret"), /has expired/);
 });
 
 t.test("nor does it let a machine join with one", async (t) => {
@@ -61,7 +82,7 @@ t.test("nor does it let a machine join with one", async (t) => {
   const admit = admitter({
     state: store.state,
     submit: () => Promise.reject(new Error("it was not refused")),
-    now: () => time.now(),
+    now: (tokenId) => time.now(tokenId),
   });
   put(60_000, "node");
   await right.advance(61_000);
@@ -80,7 +101,8 @@ t.test("time goes on in whole milliseconds, as tokens have it", async (t) => {
     monotonic: () => monotonicMs,
     sleep: () => Promise.reject(new Error("nobody sleeps here")),
   };
-  using time = new TokenTime({ store: { state: new Cell({}), latestMs: 1_000 }, clock });
+  using time = new TokenTime({ store: new ClusterStore(), clock });
+  time.compared(-3_000);
   monotonicMs = 7.9;
   t.equal(time.now(), 1_007);
 });
@@ -89,7 +111,8 @@ t.test("where clocks agree, each goes by its own", async (t) => {
   const { right, time, put } = startNode(t);
   put(1);
   await right.advance(5_000);
-  t.equal(time.now(), right.now());
+  time.compared(-500);
+  t.equal(time.now("a1"), right.now());
 });
 
 t.test("what a token has opened ends with the token, and not before", async (t) => {
