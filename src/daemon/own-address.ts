@@ -51,7 +51,8 @@ export async function ownAddress(
     const host = await sourceTowards(other);
     if (host !== undefined) return formatAddress({ host, port });
   }
-  return formatAddress({ host: present[0] ?? "127.0.0.1", port });
+  // Between two leases it has none, which is nothing to tell the others.
+  return formatAddress({ host: present[0] ?? knownHost ?? "127.0.0.1", port });
 }
 
 /** One is enough, unless there is no way to it at the moment. */

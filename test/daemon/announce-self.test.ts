@@ -81,6 +81,7 @@ t.test("a machine whose address changes while it runs says so at once", async (t
   t.strictSame(told, [], "nothing has changed");
   machine.addresses = [];
   await clock.advance(2_000);
+  t.strictSame(told, [], "to have none for a moment is no new address");
   machine.addresses = ["10.0.0.9"];
   await clock.advance(2_000);
   await addressIs("10.0.0.9:7946");
