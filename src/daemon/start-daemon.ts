@@ -187,6 +187,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     gossip,
     eventsHead: events.journal.head,
     portProblems: routes.problems,
+    proxy,
     trust,
     tokenTime,
     starting,

@@ -4,6 +4,7 @@ import type { Gossip } from "../gossip/index.ts";
 import type { ReadableCell, ServiceKey, TaskId } from "../kernel/index.ts";
 import { systemClock as clock } from "../kernel/io/system.ts";
 import type { Libp2pNetwork } from "../network/io/libp2p-network.ts";
+import type { ProxyClient } from "../proxy/io/proxy-client.ts";
 import { type RaftRunner, raftTimings } from "../raft/index.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
 import type { Base } from "./base.ts";
@@ -34,6 +35,7 @@ export async function startReporting(
     readonly gossip: Gossip;
     readonly eventsHead: ReadableCell<number>;
     readonly portProblems: ReadableCell<readonly PortProblem[]>;
+    readonly proxy: ProxyClient;
     readonly trust: Trust;
     readonly tokenTime: TokenTime;
     readonly starting: AsyncDisposableStack;
@@ -71,6 +73,7 @@ export async function startReporting(
   const warnings = () => [
     ...gossip.warnings(),
     ...trust.warnings(),
+    ...parts.proxy.warnings(),
     ...clockWarnings(others.clockAheadMs.get() ?? 0),
     ...diskWarnings(raft.status.get(), {
       timing: raftTimings[settings.timing],

@@ -11,6 +11,9 @@ import type { RouteTable } from "./route-table.ts";
 /** Counts up when a change makes old and new unable to talk; the daemon then replaces the proxy. */
 export const controlProtocolVersion = 1;
 
+/** Counts up with each release that changes what a proxy does: one that runs outlives an upgrade. */
+export const proxyRevision = 2;
+
 /** A table of some 100,000 endpoints. */
 export const controlFrameMaxBytes = 32 * 1024 * 1024;
 
@@ -100,6 +103,8 @@ export type PortProblem = z.infer<typeof problemSchema>;
 const helloAnswerSchema = z.object({
   kind: z.literal("hello"),
   protocol: z.number(),
+  /** Absent: the first. */
+  revision: z.number().optional(),
   pid: z.number(),
   /** 0 when it has no table yet. */
   tableVersion: z.number(),

@@ -64,6 +64,8 @@ const given = files
 function idleProgram(): Command {
   const program = makeProgram("0");
   addDaemonCommand(program, { version: "0", mainPath: "" });
+  // `main.mjs` reads this one itself.
+  program.command("proxy").requiredOption("--socket <PATH>").option("--stop");
   const quieten = (command: Command): void => {
     command
       .exitOverride()

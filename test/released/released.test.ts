@@ -8,7 +8,13 @@ import { DemoNode, request } from "../../scripts/demo/cluster.ts";
 import { endDemo } from "../../scripts/demo/end.ts";
 import { makeDirectories } from "../../scripts/demo/image.ts";
 import { root } from "../../scripts/run.ts";
-import type { NodeView, RevisionView, ServiceView, TaskView } from "../../src/api/index.ts";
+import type {
+  NodeView,
+  RevisionView,
+  ServiceView,
+  StatusView,
+  TaskView,
+} from "../../src/api/index.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 
 /** What users of a release have, with this state: its data, and its daemons beside newer ones. */
@@ -136,4 +142,17 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
     // By the newest, then by the next that is still old.
     await update(nodes[index === 1 ? 2 : index] ?? next, index + 1);
   }
+
+  const [first = one] = nodes;
+  const remedies = async () => {
+    const status = await first.get<StatusView>("/v1/status");
+    return (status?.warnings ?? []).flatMap((text) => /skein (proxy .*)/.exec(text)?.[1] ?? []);
+  };
+  const [remedy = "", ...more] = await remedies();
+  t.equal(more.length, 2, "the proxies of the release still run, which is said");
+  t.equal((await first.skein(...remedy.split(" "))).status, 0);
+  await until("a new proxy serves", async () =>
+    /^version/.test(await request({ host: first.address, port }).catch(() => "")),
+  );
+  t.strictSame(await remedies(), more);
 });

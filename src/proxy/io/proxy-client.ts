@@ -6,7 +6,7 @@ import {
   type TaskId,
   whenCell,
 } from "../../kernel/index.ts";
-import { controlProtocolVersion } from "../control-protocol.ts";
+import { controlProtocolVersion, proxyRevision } from "../control-protocol.ts";
 import { ProxyError } from "../errors.ts";
 import type {
   PortProblem,
@@ -48,6 +48,8 @@ type Session = {
   readonly problems: readonly PortProblem[];
   /** What it went by when it was attached to. */
   readonly table: RouteTable | undefined;
+  /** Whether it was started before an upgrade. */
+  readonly isOlder: boolean;
 };
 
 /** A table that was sent, by its place in the order of `setTable` calls. */
@@ -101,6 +103,14 @@ export class ProxyClient implements AsyncDisposable {
   /** The routes of the process that was found running, if there was one that had any. */
   get found(): RouteTable | undefined {
     return this.#found;
+  }
+
+  /** What a person has to look at: when connections may be cut is not for a daemon to choose. */
+  warnings(): readonly string[] {
+    if (this.#session.get()?.isOlder !== true) return [];
+    return [
+      `the proxy of this machine runs since before the upgrade, and lacks what that has mended. To have it replaced, which cuts its open connections, run there: skein proxy --stop --socket ${this.#options.socketPath}`,
+    ];
   }
 
   /** Whether the process answers at the moment. */
@@ -285,7 +295,8 @@ export class ProxyClient implements AsyncDisposable {
       if (problems.length > 0) logger.warn({ problems }, "some ports cannot be served");
       const table = hello.tableVersion > 0 ? await readTable(connection, signal) : undefined;
       logger.info({ pid: hello.pid, tableVersion: hello.tableVersion }, "proxy attached");
-      return { connection, version: hello.tableVersion, problems, table };
+      const isOlder = (hello.revision ?? 1) < proxyRevision;
+      return { connection, version: hello.tableVersion, problems, table, isOlder };
     } catch (error) {
       connection[Symbol.dispose]();
       throw error;

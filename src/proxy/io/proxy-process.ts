@@ -7,6 +7,7 @@ import {
   type ControlAnswer,
   type ControlRequest,
   controlProtocolVersion,
+  proxyRevision,
 } from "../control-protocol.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { type InheritedPort, inheritPorts } from "./inherited-ports.ts";
@@ -101,6 +102,7 @@ async function answer(
       return {
         kind: "hello",
         protocol: controlProtocolVersion,
+        revision: proxyRevision,
         pid: process.pid,
         tableVersion: engine.tableVersion,
       };
