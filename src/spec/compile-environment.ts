@@ -2,6 +2,7 @@ import type { Diagnostics } from "./diagnostics.ts";
 import { readEnvFile } from "./env-file.ts";
 import { type FileContext, readNamedFile } from "./named-file.ts";
 import { Section } from "./section.ts";
+import { holdsSwarmTemplate } from "./swarm-templates.ts";
 import { shortened, withoutValue } from "./tree.ts";
 
 export type EnvironmentContext = FileContext & {
@@ -22,11 +23,14 @@ export function compileEnvironment(
     if (value === undefined) values.delete(key);
     else values.set(key, value);
   }
+  const written = service.pairs("environment");
+  for (const [key, value] of values) {
+    if (!holdsSwarmTemplate(value)) continue;
+    const what = `\`${key}\` holds a template of Swarm, which is not filled in: the container gets it as it stands`;
+    context.diagnostics.notice(written.get(key)?.position ?? service.positionOf("env_file"), what);
+  }
   return toRecord(values);
 }
-
-/** `{{.Node.Hostname}}`, `{{.Task.Slot}}`. */
-const swarmTemplate = /\{\{-?\s*\.(?:Node|Service|Task)\.[A-Z]/;
 
 /** What `environment` says; `undefined` for what should come from outside, and is not set there. */
 function ownVariables(
@@ -45,10 +49,6 @@ function ownVariables(
     }
     if (value === undefined) {
       const what = `the variable \`${key}\` is not set where the file is read, so the container does not get it`;
-      diagnostics.notice(position, what);
-    }
-    if (value !== undefined && swarmTemplate.test(value)) {
-      const what = `\`${key}\` holds a template of Swarm, which is not filled in: the container gets it as it stands`;
       diagnostics.notice(position, what);
     }
     own.set(key, value);

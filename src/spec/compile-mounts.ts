@@ -3,6 +3,7 @@ import { readExternal } from "./external.ts";
 import { type Placed, Section } from "./section.ts";
 import { mountKinds, propagations, selinuxRemedy } from "./service-keys.ts";
 import type { MountSpec, Position } from "./service-spec.ts";
+import { holdsSwarmTemplate } from "./swarm-templates.ts";
 import { shortened } from "./tree.ts";
 import { readBytes } from "./values.ts";
 
@@ -206,6 +207,12 @@ function mountOptions(
 
 function withSource(mount: MountSpec, source: Placed, context: Context): MountSpec | undefined {
   const { text, position } = source;
+  const volume = context.volumes.get(text);
+  if ([volume?.name ?? text, mount.target].some(holdsSwarmTemplate)) {
+    const what = "a template of Swarm in a mount is not supported yet";
+    const hint = "write one service for each volume or directory";
+    context.diagnostics.neverIgnored(position, what, hint);
+  }
   if (mount.kind === "bind") {
     if (text.startsWith("/")) return { ...mount, source: text };
     context.diagnostics.problem(
@@ -215,7 +222,6 @@ function withSource(mount: MountSpec, source: Placed, context: Context): MountSp
     );
     return undefined;
   }
-  const volume = context.volumes.get(text);
   if (volume !== undefined) return { ...mount, source: volume.name };
   const where = position.file === context.file ? "" : ` in ${context.file}`;
   context.diagnostics.problem(

@@ -62,8 +62,9 @@ function compileNetworkMode(section: Section): Placed | undefined {
   if (name !== undefined) return { text: name, position };
   const what = `\`network_mode: ${shortened(text)}\` is not supported yet`;
   const hint = "`network_mode: service:NAME` is";
-  if (text === "none") section.diagnostics.neverIgnored(position, what, hint);
-  else section.diagnostics.notYet(position, what, hint);
+  // Each of the others keeps a container in: without a network, or behind another's VPN.
+  if (text === "host") section.diagnostics.notYet(position, what, hint);
+  else section.diagnostics.neverIgnored(position, what, hint);
   return undefined;
 }
 

@@ -65,6 +65,8 @@ t.test("Templates of Swarm are named, because nobody fills them in", async (t) =
     "4:19: `A` holds a template of Swarm, which is not filled in: the container gets it as it stands",
     "4:44: `B` holds a template of Swarm, which is not filled in: the container gets it as it stands",
   ]);
+  const readFile = () => 'A={{index .Service.Labels "a"}}';
+  t.match(valid(webFile("env_file: a.env"), { readFile }).notices[0], /4:15: `A` holds a template/);
 });
 
 t.test(
