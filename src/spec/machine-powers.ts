@@ -9,18 +9,22 @@ const engineSocket = /(?:docker|containerd|podman|crio)\.sock$/;
 /** Directories by whose content a machine, its engine or its daemon is ruled. */
 const rulingDirectories = [
   ...["/etc", "/root", "/home", "/boot", "/dev", "/proc", "/sys", "/usr", "/bin", "/sbin", "/lib"],
-  ...["/run", "/var/run", "/var", "/var/lib", "/var/lib/docker", "/var/lib/containerd"],
+  ...["/usr/bin", "/usr/sbin", "/usr/local", "/usr/local/bin", "/usr/local/sbin"],
+  ...["/run", "/var/run", "/var", "/var/lib"],
   ...["/var/lib/skein", "/run/skein", "/var/run/skein"],
 ];
 /** In which there are keys and sockets, so that to read them is enough. */
 const secretDirectories = [
   ...["/", "/etc", "/root", "/home", "/run", "/var/run", "/var", "/var/lib"],
-  ...["/var/lib/docker", "/var/lib/containerd", "/var/lib/skein", "/run/skein", "/var/run/skein"],
+  ...["/var/lib/skein", "/run/skein", "/var/run/skein"],
 ];
 /** Files and directories inside of those that are as good as the whole. */
 const rulingPath =
-  /^\/(?:etc\/(?:passwd|shadow|sudoers|ssh|cron|systemd|docker)|proc\/1|var\/lib\/docker\/volumes)|\/\.ssh(?:\/|$)/;
-const secretPath = /^\/(?:etc\/(?:shadow|ssh)|proc\/1|var\/lib\/docker\/volumes)|\/\.ssh(?:\/|$)/;
+  /^\/(?:etc\/(?:passwd|shadow|sudoers|ssh|cron|systemd|docker)|proc\/1)|\/\.ssh(?:\/|$)/;
+const secretPath = /^\/(?:etc\/(?:shadow|ssh)|proc\/1)|\/\.ssh(?:\/|$)/;
+/** The engine's sockets, what it keeps of all containers, and logins to registries. */
+const enginePath =
+  /^\/(?:(?:var\/)?run|var\/lib)\/(?:docker|containerd|podman)(?:\/|$)|\/\.docker(?:\/config\.json)?$/;
 /** Whole disks and the memory. */
 const rulingDevice = /^\/dev\/(?:[shv]d|xvd|nvme|mmcblk|dm-|mapper|loop|md|mem$|kmem$|port$)/;
 
@@ -70,7 +74,8 @@ function isRuling({ kind, source = "", readOnly }: MountSpec): boolean {
   if (kind !== "bind") return false;
   // `/srv/../etc/` is `/etc`, and nothing is above the root.
   const path = joinPath("/", source.replace(/^(?:\/|\.\.(?=\/))+/, ""));
-  if (engineSocket.test(path) || path === "/" || isOfSkein(path)) return true;
+  if (engineSocket.test(path) || path === "/" || isOfSkein(path) || enginePath.test(path))
+    return true;
   return readOnly
     ? secretDirectories.includes(path) || secretPath.test(path)
     : rulingDirectories.includes(path) || rulingPath.test(path);

@@ -38,10 +38,12 @@ export function noticeServiceNames(members: readonly Member[], pods: readonly Po
     for (const { label, hosts, position } of said(compiled)) {
       for (const host of hosts) {
         const target = known.get(host);
-        if (target === undefined || target === member || own.has(host)) continue;
+        // Under `tasks.` a service looks for its other replicas.
+        const isItself = target === member && !host.startsWith("tasks.");
+        if (target === undefined || isItself || own.has(host)) continue;
         const entry = found.get(label) ?? { names: new Set(), position };
         entry.names.add(host);
-        isWithinPod &&= pod.includes(target.name);
+        isWithinPod &&= target !== member && pod.includes(target.name);
         found.set(label, entry);
       }
     }
@@ -61,11 +63,16 @@ export function noticeServiceNames(members: readonly Member[], pods: readonly Po
   }
 }
 
-/** By which Compose would let others find a service. */
-function namesOf({ name, compiled: { section } }: Member): readonly string[] {
+/** By which Compose or Swarm would let others find a service. */
+function namesOf({ name, compiled: { section, spec } }: Member): readonly string[] {
   const aliases = section.references("networks").flatMap((on) => on.section.texts("aliases"));
   const others = [section.text("container_name"), section.text("hostname")];
-  return [name, ...others.filter((each) => each !== undefined), ...aliases.map(({ text }) => text)];
+  const own = [name, `${spec.namespace}_${name}`].flatMap((each) => [each, `tasks.${each}`]);
+  return [
+    ...own,
+    ...others.filter((each) => each !== undefined),
+    ...aliases.map(({ text }) => text),
+  ];
 }
 
 type Said = {

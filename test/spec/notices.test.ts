@@ -34,6 +34,8 @@ t.test("Whoever relies on the name of another service is told that it leads nowh
     ["command: ['sh', '-c', 'until nc -z db 5432; do sleep 1; done']", "4:14 `command` names `db`"],
     ["entrypoint: [redis-server, --replicaof, redis, '6379']", "4:17 `entrypoint` names `redis`"],
     ["healthcheck: {test: 'curl http://db:80/'}", "4:18 `healthcheck` names `db`"],
+    ["environment: {A: 'tasks.db:5432'}", "4:19 `A` names `tasks.db`"],
+    ["environment: {PEERS: tasks.web}", "4:19 `PEERS` names `tasks.web`"],
     // The same words, and no host.
     ["environment: {DB_USER: db, DB_CONNECTION: db, MODE: web, IMAGE: 'db:16'}", ""],
     ["environment: {A: 'postgres://db:secret@10.0.0.5/db'}", ""],
@@ -102,6 +104,10 @@ t.test("Power over the machine is told of in one line", async (t) => {
     ["volumes: ['/srv/skein.sock:/a']", "`/srv/skein.sock`"],
     ["volumes: ['/srv/../etc:/a']", "`/srv/../etc`"],
     ["volumes: ['/home/a/.ssh:/a:ro']", "`/home/a/.ssh` (to read)"],
+    ["volumes: ['/run/containerd:/a']", "`/run/containerd`"],
+    ["volumes: ['/var/lib/docker/containers:/a:ro']", "`/var/lib/docker/containers` (to read)"],
+    ["volumes: ['/root/.docker/config.json:/a:ro']", "`/root/.docker/config.json` (to read)"],
+    ["volumes: ['/usr/local/bin:/a']", "`/usr/local/bin`"],
     ["volumes: ['/etc/cron.d:/a']", "`/etc/cron.d`"],
     ["privileged: true\npid: host\nvolumes: ['/:/h']", "`privileged`, `pid: host`, and `/`"],
   ];
