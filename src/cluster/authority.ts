@@ -21,7 +21,7 @@ export function tokenIdOf(author: string): string | undefined {
 
 /** Why whoever had a good token for clients may do nothing with it now; undefined while he may. */
 export function endOfAccess(token: Token | undefined, nowMs: number): string | undefined {
-  const remedy = "Set SKEIN_TOKEN to one made with: skein token create --role admin";
+  const remedy = "Set SKEIN_TOKEN to one made on a member with: skein token create --role admin";
   if (token === undefined) return `The token was revoked. ${remedy}`;
   if (token.role !== "admin") return `This token only lets machines join. ${remedy}`;
   return token.expiresAtMs > nowMs ? undefined : `The token has expired. ${remedy}`;

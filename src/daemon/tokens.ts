@@ -49,7 +49,7 @@ export function joinRefusal(
   return "The join token's secret is wrong. Make a new token with: skein token create";
 }
 
-const adminRemedy = "Set SKEIN_TOKEN to one made with: skein token create --role admin";
+const adminRemedy = "Set SKEIN_TOKEN to one made on a member with: skein token create --role admin";
 
 /**
  * Why a client with the bearer token `ID.SECRET`, or `ID.PROOF` for the node that is asked, may

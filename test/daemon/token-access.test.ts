@@ -1,4 +1,5 @@
 import t, { type Test } from "tap";
+import { typedHere } from "../../src/cli/typed-here.ts";
 import { ClusterStore, encodeCommand, type Token } from "../../src/cluster/index.ts";
 import { admitter } from "../../src/daemon/admit.ts";
 import { TokenAccess } from "../../src/daemon/token-access.ts";
@@ -144,4 +145,13 @@ t.test("a token that went while its request was read opens nothing for long", as
   access.watch("gone", (reason) => reasons.push(reason));
   await right.advance(10);
   t.equal(reasons.length, 1);
+});
+
+t.test("nobody is told to ask for a new token with the one that was refused", async (t) => {
+  const { access, put } = startNode(t);
+  put(0);
+  for (const bearer of [undefined, "a1.wrong", "a1.secret"]) {
+    const shown = typedHere(access.refusalOf(bearer) ?? "", { host: "n1" });
+    t.match(shown, /on a member with: skein token create/);
+  }
 });
