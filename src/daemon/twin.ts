@@ -32,7 +32,8 @@ export function noteAddress(
 /**
  * Two daemons with one identity would both run the node's tasks, and vote twice. The later one
  * does nothing of the kind: it has not opened the log yet, nor looked at a container.
- * @throws CodedError `conflict`
+ * @throws CodedError `forbidden`, for which systemd does not start it again: a copy would run at
+ *   the next restart of the original, with an outdated log.
  */
 export async function refuseTwin(
   dataDirectory: string,
@@ -59,7 +60,7 @@ export async function refuseTwinAt(
   const where = `${dataDirectory} on ${hostname()}`;
   if (!(await meetsTwin(identity, { address, where, signal }))) return;
   throw new CodedError(
-    "conflict",
+    "forbidden",
     `The daemon of this node runs already, at ${address}: ${dataDirectory} is in use there, or was copied. To add this machine to the cluster, start it with another --data-dir, --join and a new token. To move the node here, stop the other daemon first.`,
   );
 }

@@ -1,5 +1,6 @@
 import { hostname } from "node:os";
 import t from "tap";
+import { refuseTwinAt } from "../../src/daemon/twin.ts";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import { createCluster } from "../../src/network/io/credentials.ts";
@@ -37,6 +38,9 @@ t.test("a copy of a node finds the one that runs, which is told where the copy i
   const stranger = await newIdentity(t);
   t.equal(await meetsTwin(stranger, { address, where: "a lie", signal }), false);
   t.strictSame(met, [where], "another node is no copy");
+  await t.rejects(refuseTwinAt(address, { dataDirectory: "/copy", identity, signal }), {
+    code: "forbidden",
+  });
   await network[Symbol.asyncDispose]();
   t.equal(await meetsTwin(identity, { address, where, signal }), false, "it may take its place");
 });
