@@ -31,7 +31,9 @@ class CountedNetwork extends MemoryNetwork {
     return {
       ...inner,
       send: (to, messages) => {
-        count(encodeFrame(messages.map(encodeMessage)).byteLength);
+        // Heartbeats go by time: a busy machine sends more of them for each write.
+        const caused = messages.filter(({ kind }) => kind !== "heartbeat");
+        if (caused.length > 0) count(encodeFrame(caused.map(encodeMessage)).byteLength);
         inner.send(to, messages);
       },
       onStream: (handler) =>
@@ -106,7 +108,7 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
       `the leader sends ${messages.toFixed(1)} messages, ${Math.round(cost.bytes / writes)} bytes ` +
         `for a write of ${valueBytes} bytes`,
     );
-    // Four voters get the entry and its commit; heartbeats make up the rest.
+    // Four voters get the entry and its commit; repeated appends make up the rest.
     t.ok(messages < 16, `${messages} messages a write`);
   });
 
