@@ -28,13 +28,7 @@ export async function hunt(
   const verdicts = new Map<Mutant, Verdict>(mutants.map((mutant) => [mutant, "unreached"]));
 
   async function judge(group: readonly Mutant[], by: readonly Reach[]): Promise<void> {
-    const outcome = await runTrial(
-      by.map(({ file }) => file),
-      {
-        env: { ...compileCache, SKEIN_MUTANTS: JSON.stringify(group) },
-        limitMs: by.reduce((sum, { tookMs }) => sum + 2 * tookMs, 5_000),
-      },
-    );
+    const outcome = await tryOn(group, by);
     if (outcome === "passed" || group.length === 1) {
       for (const mutant of group) verdicts.set(mutant, outcome);
       return;
@@ -44,6 +38,9 @@ export async function hunt(
   }
 
   const quick = tests.filter(({ tookMs }) => tookMs <= slowMs);
+  if ((await tryOn([], quick)) !== "passed") {
+    throw new Error("The quick files do not pass in one process: every mutant would seem found.");
+  }
   onProgress(`${mutants.length} mutants, ${quick.length} quick files`);
   await inParallel(mutants, async (mutant) => {
     const isItsOwn = ({ file }: Reach): number =>
@@ -59,6 +56,16 @@ export async function hunt(
     await inParallel(groups, (group) => judge(group, [test]));
   }
   return verdicts;
+}
+
+async function tryOn(group: readonly Mutant[], by: readonly Reach[]): Promise<Outcome> {
+  return await runTrial(
+    by.map(({ file }) => file),
+    {
+      env: { ...compileCache, SKEIN_MUTANTS: JSON.stringify(group) },
+      limitMs: by.reduce((sum, { tookMs }) => sum + 2 * tookMs, 5_000),
+    },
+  );
 }
 
 export function isFound(verdict: Verdict | undefined): boolean {
