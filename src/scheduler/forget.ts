@@ -110,6 +110,7 @@ function isRememberedFailure(draft: Draft, service: Service, task: Task): boolea
   const isClean = draft
     .runningOf(task.service)
     .filter((other) => (isGlobal ? other.nodeId === task.nodeId : other.slot === task.slot))
+    .filter((other) => isUpToDate(service, other.revision))
     .some((other) => facts.now - (facts.settledSinceMs(other) ?? facts.now) >= cleanAfterMs);
   if (isClean) return false;
   const last = rememberedFailures(draft, place, service.revision).slice(-maxRememberedFailures);
