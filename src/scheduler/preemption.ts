@@ -44,7 +44,7 @@ export function makeRoom(
   draft.usages.add(
     {
       ...place,
-      id: taskId(`place-of-${place.service}.${slot}`),
+      id: taskId(`place-of-${place.service}.${slot}-on-${id}`),
       revision: service.revision,
       nodeId: id,
       desired: "running",

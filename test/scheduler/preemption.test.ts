@@ -314,3 +314,17 @@ function missedIn(world: World): readonly string[] {
     });
   });
 }
+
+t.test("the room that a global service is promised is kept on each of its nodes", async (t) => {
+  const world = new World(["n1", "n2"], { capacity });
+  world.put(of("batch", { replicas: 2, cpuMillis: 600 }));
+  world.run(3_000);
+  world.put({ ...of("web", { priority: 10, cpuMillis: 1_000 }), mode: { kind: "global" } });
+  world.put(of("other", { cpuMillis: 400 }));
+  world.run(10_000);
+  t.equal(world.running().length, 2);
+  t.strictSame(
+    world.commands.flatMap(({ create }) => create).filter(({ service }) => service === other),
+    [],
+  );
+});
