@@ -2,6 +2,7 @@ import {
   apply,
   type ClusterState,
   type Command,
+  imagesAhead,
   type NodeReport,
   type Observations,
   type Outcome,
@@ -10,7 +11,7 @@ import {
 } from "../cluster/index.ts";
 import { type NodeId, nodeId, type ServiceKey, taskId } from "../kernel/index.ts";
 import type { Explanations } from "./explain.ts";
-import type { SchedulerSettings } from "./facts.ts";
+import { isUpToDate, type SchedulerSettings } from "./facts.ts";
 import { plan } from "./plan.ts";
 
 /** What is to be supposed. */
@@ -43,7 +44,7 @@ export type WhatIfInput = {
 };
 
 const maxRounds = 500;
-/** Long enough for every pause of a roll-out and every back-off to be over. */
+/** Long enough for every back-off to be over; an update may pause for longer. */
 const roundMs = 120_000;
 /** Since when a node is away that is supposed to be: nothing has to be waited for any more. */
 const sinceEverMs = Number.NEGATIVE_INFINITY;
@@ -85,11 +86,22 @@ export function whatIf(input: WhatIfInput, supposition: Supposition): WhatIf {
       const applied = apply(state, state.index + 1, step.command);
       if (applied.outcome.kind === "rejected") break;
       state = applied.state;
-    } else if (step.nextWakeMs === undefined || round > 0) {
+    } else if (step.nextWakeMs !== undefined && (round === 0 || isUpdating(state))) {
+      now = Math.max(now, step.nextWakeMs);
+    } else {
       return { kind: "planned", state: withoutLost(state, gone), explanations, isComplete: true };
     }
   }
   return { kind: "planned", state: withoutLost(state, gone), explanations, isComplete: false };
+}
+
+function isUpdating({ tasks, services }: ClusterState): boolean {
+  return tasks.values().some((task) => {
+    const service = services.get(task.service);
+    if (service === undefined || service.rollout === "paused" || task.run !== undefined)
+      return false;
+    return task.desired === "running" && !isUpToDate(service, task.revision);
+  });
 }
 
 /** A task that has nowhere else to go stays agreed on its node, in case that this comes back. */
@@ -147,10 +159,14 @@ function supposed(
     const report = reports.get(id);
     if (report === undefined) continue;
     const statuses = new Map(report.tasks.map((each) => [each.taskId, each]));
-    const tasks = (byNode.get(id) ?? [])
+    const own = byNode.get(id) ?? [];
+    const tasks = own
       .filter(({ desired }) => desired === "running")
       .map((task) => statusOf(task, statuses.get(task.id), now));
-    nextReports.set(id, { ...report, appliedIndex: state.index, tasks });
+    const images = [...new Set(own.flatMap((task) => imagesAhead(state, task, undefined)))].map(
+      (image) => ({ image, isThere: true, failures: 0 }),
+    );
+    nextReports.set(id, { ...report, appliedIndex: state.index, tasks, images });
   }
   return { members: nextMembers, reports: nextReports };
 }

@@ -216,3 +216,21 @@ t.test(
     t.equal(task?.createdAtIndex, 3);
   },
 );
+
+for (const how of [{ order: "stop-first" }, { delayMs: 600_000 }] as const) {
+  t.test(`an update that waits is played to its end: ${JSON.stringify(how)}`, async (t) => {
+    const world = new World(["n1", "n2"]);
+    const first = { mode: replicas(4), update: { ...serviceSpec().update, ...how } };
+    world.put(first);
+    world.run(3_000);
+    const specs = [serviceSpec({ ...first, template: template({ image: "web:2" }) })];
+    const { state, isComplete } = suppose(world, {
+      commands: [{ kind: "put_services", specs, nowMs: world.now }],
+    });
+    t.ok(isComplete);
+    t.strictSame(
+      [...state.tasks.values()].map(({ revision }) => revision),
+      [2, 2, 2, 2],
+    );
+  });
+}
