@@ -3,6 +3,7 @@ import type { ServiceKey } from "../kernel/index.ts";
 import type { StrategySpec, TaskTemplate } from "../spec/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
+import { countPlaces } from "./places.ts";
 
 type Canary = Extract<StrategySpec, { readonly kind: "canary" }>;
 
@@ -15,7 +16,7 @@ export function canaryQuota(draft: Draft, key: ServiceKey, service: Service): nu
   if (canary === undefined || service.promotedRevision === service.revision) return undefined;
   // The first revision of a service has nothing to be compared with.
   const isUpdate = draft.tasksOf(key).some((task) => !isUpToDate(service, task.revision));
-  return isUpdate ? quotaOf(canary, placesOf(draft, service)) : undefined;
+  return isUpdate ? quotaOf(canary, countPlaces(draft.facts, service)) : undefined;
 }
 
 /** Whether a canary is judged that has all of its tasks: the other places stay as they are. */
@@ -81,8 +82,4 @@ function canaryOf(service: Service): Canary | undefined {
 function quotaOf({ share }: Canary, places: number): number {
   const wanted = share.kind === "count" ? share.count : Math.ceil((places * share.percent) / 100);
   return Math.min(Math.max(1, wanted), places);
-}
-
-function placesOf(draft: Draft, { spec: { mode } }: Service): number {
-  return mode.kind === "replicated" ? mode.replicas : draft.facts.nodes.size;
 }

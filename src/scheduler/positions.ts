@@ -4,6 +4,7 @@ import { holdsOthers } from "./canary.ts";
 import { restartsSince } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { type Facts, isUpToDate } from "./facts.ts";
+import { eligibleNodes } from "./places.ts";
 
 /** Why a task has to make room for another one. `lost` ones run nowhere that we know of. */
 export type LeavingCause = "lost" | "drain" | "constraint" | "revision" | "dependency";
@@ -60,16 +61,13 @@ export function globalPositions(
   const running = draft.runningOf(key);
   const sinceIndex = restartsSince(draft, service);
   const isHeld = holdsOthers(draft, key, service);
-  return draft.facts.nodesInOrder
-    .filter((each) => each.node.eligibility === "active")
-    .filter((each) => unmetConstraint(service.spec, each) === undefined)
-    .map(({ node }) => {
-      const place = { service: key, slot: 1, only: node.id, nodeName: node.name };
-      const tasks = running.filter((task) => task.nodeId === node.id);
-      const mayUpdate = !isHeld || hasNewest(service, tasks);
-      const causeOf = (task: Task) => revisionCause(service, { task, mayUpdate, sinceIndex });
-      return { ...place, ...sortOut(tasks, causeOf) };
-    });
+  return eligibleNodes(draft.facts, service).map(({ node }) => {
+    const place = { service: key, slot: 1, only: node.id, nodeName: node.name };
+    const tasks = running.filter((task) => task.nodeId === node.id);
+    const mayUpdate = !isHeld || hasNewest(service, tasks);
+    const causeOf = (task: Task) => revisionCause(service, { task, mayUpdate, sinceIndex });
+    return { ...place, ...sortOut(tasks, causeOf) };
+  });
 }
 
 function sortOut(

@@ -13,6 +13,7 @@ import { isFailing, isPassedOver, rememberedFailures, restartsSoFar } from "./fa
 import { mayReturn } from "./fencing.ts";
 import { fillPosition, replacePosition } from "./fill.ts";
 import { hasHopelessImage } from "./images.ts";
+import { countPlaces } from "./places.ts";
 import type { Position } from "./positions.ts";
 import { wasStoppedFirst } from "./reasons.ts";
 import { stopsFirst } from "./stops-first.ts";
@@ -51,9 +52,7 @@ export function judgeRollout(draft: Draft, key: ServiceKey, service: Service): b
   );
   const isGlobal = service.spec.mode.kind === "global";
   const places = new Set(failing.map((task) => (isGlobal ? task.nodeId : task.slot)));
-  const { mode } = service.spec;
-  const all = mode.kind === "replicated" ? mode.replicas : draft.facts.nodes.size;
-  const total = canaryQuota(draft, key, service) ?? all;
+  const total = canaryQuota(draft, key, service) ?? countPlaces(draft.facts, service);
   if (places.size === 0 || places.size / Math.max(1, total) <= maxFailureRatio) return false;
   // Going back once is help; going back from there would be going round in circles.
   const canGoBack = failureAction === "rollback" && service.rollout === "normal";

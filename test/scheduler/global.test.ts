@@ -1,6 +1,7 @@
 import t from "tap";
 import { explainService } from "../../src/scheduler/why.ts";
-import { template } from "../builders.ts";
+import type { ServiceSpec } from "../../src/spec/index.ts";
+import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { all, World, web } from "./world.ts";
 
@@ -105,4 +106,34 @@ t.test("[D5] a node without room for the next revision does not keep others from
   world.run(60_000);
   const revisions = world.running().map(({ nodeId, revision }) => `${nodeId} ${revision}`);
   t.strictSame(revisions.sort(), ["n1 1", "n2 2", "n3 2"]);
+});
+
+t.test("shares of a global service are of the nodes that run it", async (t) => {
+  const updated = (image: string, how: Partial<ServiceSpec["update"]>) => {
+    const world = new World(["n1", "n2", "n3", "n4"], {
+      behaviourOf: (each) => (each === "bad" ? "fails" : "serves"),
+    });
+    world.drain("n3");
+    world.drain("n4");
+    const first = {
+      mode: { kind: "global" },
+      update: { ...serviceSpec().update, ...how },
+    } as const;
+    world.put(first);
+    world.run(3_000);
+    world.put({ ...first, template: template({ image }) });
+    world.run(30_000);
+    return world;
+  };
+  const share = { kind: "percent", percent: 50 } as const;
+  const tried = updated("web:2", { strategy: { kind: "canary", share, bakeMs: 0, pauses: true } });
+  t.strictSame(
+    tried
+      .running()
+      .map(({ revision }) => revision)
+      .sort(),
+    [1, 2],
+  );
+  const failed = updated("bad", { parallelism: 0, maxFailureRatio: 0.5, failureAction: "pause" });
+  t.equal(failed.state.services.get(web)?.rollout, "paused");
 });
