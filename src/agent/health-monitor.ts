@@ -99,8 +99,9 @@ export class HealthMonitor implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     const watches = [...this.#watches.values()];
+    const ports = this.#ports[Symbol.asyncDispose]();
     this.watch([]);
-    await Promise.all([...watches.map(({ done }) => done), this.#ports[Symbol.asyncDispose]()]);
+    await Promise.all([...watches.map(({ done }) => done), ports]);
   }
 
   #begin(target: ProbeTarget): Watch {
