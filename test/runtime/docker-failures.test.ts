@@ -1,6 +1,7 @@
 import t from "tap";
 import { taskId } from "../../src/kernel/index.ts";
 import { explainRunFailure } from "../../src/runtime/io/docker-failures.ts";
+import { notFound } from "../../src/runtime/io/docker-images.ts";
 import { template } from "../builders.ts";
 
 const request = { taskId: taskId("t1"), name: "shop-web-1", template: template(), labels: {} };
@@ -24,4 +25,10 @@ t.test("what an engine says of itself is told from what it says of the request",
   for (const [reason, code] of cases) {
     t.match(explainRunFailure(request, answer(500, reason)), { code }, reason);
   }
+});
+
+t.test("who needs an image of a private registry is told how it gets here", async (t) => {
+  const said = (reason: string) => notFound("r.test/a:1", reason, undefined).message;
+  t.match(said("no basic auth credentials"), /each machine: docker pull r\.test\/a:1$/);
+  t.notMatch(said("connection refused"), /docker pull/);
 });

@@ -130,9 +130,12 @@ function errorOfProgress(line: string): string | undefined {
 }
 
 export function notFound(image: string, reason: string, cause: unknown): RuntimeError {
+  const remedy = /denied|unauthorized|credentials/i.test(reason)
+    ? ` Skein sends no credentials to registries. If it is private, run on each machine: docker pull ${image}`
+    : "";
   return new RuntimeError(
     "image_not_found",
-    `The image ${image} is not on this machine and cannot be pulled: ${reason}.`,
+    `The image ${image} is not on this machine and cannot be pulled: ${reason}.${remedy}`,
     { cause },
   );
 }
