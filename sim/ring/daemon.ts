@@ -11,18 +11,18 @@ import {
   knownRules,
   type Observations,
 } from "../../src/cluster/index.ts";
-import { watchDigests } from "../../src/daemon/digest-watch.ts";
-import { startDrainWatch } from "../../src/daemon/drain-watch.ts";
-import { watchFactsKnown } from "../../src/daemon/facts-known.ts";
+import { watchDigests } from "../../src/daemon/agreement/digest-watch.ts";
+import { followLeader } from "../../src/daemon/agreement/leadership.ts";
+import { startRulesLoop } from "../../src/daemon/agreement/rules-loop.ts";
+import { watchSettled } from "../../src/daemon/agreement/settled.ts";
+import { submitter } from "../../src/daemon/agreement/submit.ts";
+import { startVoterLoop } from "../../src/daemon/agreement/voter-loop.ts";
 import { startFenceWatch } from "../../src/daemon/fence-watch.ts";
-import { followLeader } from "../../src/daemon/leadership.ts";
-import { observe } from "../../src/daemon/observe.ts";
-import { startReportLoop } from "../../src/daemon/report-loop.ts";
-import { startRouteLoop } from "../../src/daemon/route-loop.ts";
-import { startRulesLoop } from "../../src/daemon/rules-loop.ts";
-import { watchSettled } from "../../src/daemon/settled.ts";
-import { submitter } from "../../src/daemon/submit.ts";
-import { startVoterLoop } from "../../src/daemon/voter-loop.ts";
+import { observe } from "../../src/daemon/report/observe.ts";
+import { startReportLoop } from "../../src/daemon/report/report-loop.ts";
+import { startDrainWatch } from "../../src/daemon/traffic/drain-watch.ts";
+import { watchFactsKnown } from "../../src/daemon/traffic/facts-known.ts";
+import { startRouteLoop } from "../../src/daemon/traffic/route-loop.ts";
 import { type Gossip, startGossip } from "../../src/gossip/index.ts";
 import {
   type ChangeOutcome,

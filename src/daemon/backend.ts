@@ -6,12 +6,12 @@ import { encodeToken } from "../network/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import type { Explanations } from "../scheduler/index.ts";
 import type { Submit } from "./base.ts";
-import type { ClusterEvents } from "./cluster-events.ts";
 import { onChange } from "./coalesce.ts";
-import { eventsBackend, lately } from "./events-backend.ts";
+import type { ClusterEvents } from "./history/cluster-events.ts";
+import { eventsBackend, lately } from "./history/events-backend.ts";
 import { whatIfView, whyView } from "./planning.ts";
-import type { TaskLogs } from "./task-logs.ts";
-import { newSecret } from "./tokens.ts";
+import type { TaskLogs } from "./streams/task-logs.ts";
+import { newSecret } from "./trust/tokens.ts";
 
 /** Watchers see a burst of changes as one. */
 const coalesceMs = 50;

@@ -3,12 +3,12 @@ import { Cell, type Logger, type NodeId } from "../kernel/index.ts";
 import { systemClock as clock, systemRandom as random } from "../kernel/io/system.ts";
 import { type Credentials, loadCredentials } from "../network/io/credentials.ts";
 import { type Identity, loadOrCreateIdentity } from "../network/io/identity.ts";
-import { type Entered, enterCluster } from "./enter-cluster.ts";
-import { ownDirectory } from "./own-directory.ts";
+import { type Entered, enterCluster } from "./identity/enter-cluster.ts";
+import { ownDirectory } from "./identity/own-directory.ts";
+import { refuseRemoved } from "./identity/removal.ts";
+import { refuseTwin } from "./identity/twin.ts";
 import { type Paths, pathsOf } from "./paths.ts";
-import { refuseRemoved } from "./removal.ts";
 import { type Settings, SettingsError } from "./settings.ts";
-import { refuseTwin } from "./twin.ts";
 
 export type DaemonOptions = {
   readonly settings: Settings;

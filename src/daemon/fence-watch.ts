@@ -10,7 +10,7 @@ import {
   Wakeup,
 } from "../kernel/index.ts";
 import { fenceMarginMs, leaseMs, stopTimeMs } from "../spec/index.ts";
-import { graceMs as settlingMs } from "./settled.ts";
+import { graceMs as settlingMs } from "./agreement/settled.ts";
 
 type FenceWatchOptions = {
   readonly self: NodeId;

@@ -8,9 +8,9 @@ import type { RaftRunner } from "../raft/index.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
 import { chooseRuntime } from "../runtime/io/choose-runtime.ts";
 import type { Base } from "./base.ts";
-import { startDrainWatch } from "./drain-watch.ts";
 import { startFenceWatch } from "./fence-watch.ts";
 import { everyAddress } from "./settings.ts";
+import { startDrainWatch } from "./traffic/drain-watch.ts";
 
 export async function startRuntime(
   { settings, self, credentials, paths, logger, signal }: Base,

@@ -8,18 +8,18 @@ import { caFingerprint, validityOf } from "../network/io/credentials.ts";
 import type { Libp2pNetwork } from "../network/io/libp2p-network.ts";
 import type { RaftRunner } from "../raft/index.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
+import { Recovery } from "./agreement/recovery.ts";
 import { makeBackend } from "./backend.ts";
 import type { Base, Submit } from "./base.ts";
-import { ClusterEvents } from "./cluster-events.ts";
-import { Consoles } from "./consoles.ts";
-import { Doctor } from "./doctor.ts";
-import type { EventRecorder } from "./event-recorder.ts";
-import { Recovery } from "./recovery.ts";
+import { Doctor } from "./doctor/doctor.ts";
+import { ClusterEvents } from "./history/cluster-events.ts";
+import type { EventRecorder } from "./history/event-recorder.ts";
 import { startIntents } from "./start-intents.ts";
-import type { Trust } from "./start-trust.ts";
-import { TaskLogs } from "./task-logs.ts";
-import { TokenAccess } from "./token-access.ts";
-import type { TokenTime } from "./token-time.ts";
+import { Consoles } from "./streams/consoles.ts";
+import { TaskLogs } from "./streams/task-logs.ts";
+import type { Trust } from "./trust/start-trust.ts";
+import { TokenAccess } from "./trust/token-access.ts";
+import type { TokenTime } from "./trust/token-time.ts";
 
 /** Answers people and tools: over the local socket, and over the one port to whoever has a token. */
 export async function startApi(

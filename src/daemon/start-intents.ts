@@ -14,8 +14,8 @@ import { openIntentQueue } from "../intents/io/intent-file.ts";
 import { systemClock as clock, systemRandom as random } from "../kernel/io/system.ts";
 import type { RaftRunner } from "../raft/index.ts";
 import type { Base, Submit } from "./base.ts";
-import type { EventRecorder } from "./event-recorder.ts";
-import { IntentWatch, type ToldIntent } from "./intent-events.ts";
+import type { EventRecorder } from "./history/event-recorder.ts";
+import { IntentWatch, type ToldIntent } from "./history/intent-events.ts";
 
 /** Keeps the changes for which there is no quorum, and has them agreed when there is one. */
 export function startIntents(

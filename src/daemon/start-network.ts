@@ -2,7 +2,7 @@ import { Cell, type NodeId, nodeId } from "../kernel/index.ts";
 import { systemClock as clock, systemRandom as random } from "../kernel/io/system.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../network/io/libp2p-network.ts";
 import type { Base } from "./base.ts";
-import { addressBook } from "./enter-cluster.ts";
+import { addressBook } from "./identity/enter-cluster.ts";
 
 export async function startNetwork({
   identity,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t from "tap";
 import { tlsTransport } from "../../src/api/io/http-transport.ts";
 import { isProved } from "../../src/api/io/token-proof.ts";
-import { newSecret } from "../../src/daemon/tokens.ts";
+import { newSecret } from "../../src/daemon/trust/tokens.ts";
 import { credentialsOf, self, startEdge } from "./edge.ts";
 
 const { signal } = new AbortController();

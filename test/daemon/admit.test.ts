@@ -1,7 +1,7 @@
 import t from "tap";
 import { apply } from "../../src/cluster/index.ts";
-import { admitter } from "../../src/daemon/admit.ts";
-import { hashSecret } from "../../src/daemon/tokens.ts";
+import { admitter } from "../../src/daemon/trust/admit.ts";
+import { hashSecret } from "../../src/daemon/trust/tokens.ts";
 import { Cell, nodeId } from "../../src/kernel/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../builders.ts";

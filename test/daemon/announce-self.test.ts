@@ -1,6 +1,6 @@
 import t from "tap";
 import { apply, type ClusterState, type Command } from "../../src/cluster/index.ts";
-import { announceSelf } from "../../src/daemon/announce-self.ts";
+import { announceSelf } from "../../src/daemon/identity/announce-self.ts";
 import { readSettings } from "../../src/daemon/settings.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
 import { createCluster } from "../../src/network/io/credentials.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
 import type { ClusterState, Observations, TaskStatus } from "../../src/cluster/index.ts";
 import { maxAwaitedTasks } from "../../src/cluster/index.ts";
-import { awaitedTasks, isAwaitedHere } from "../../src/daemon/awaited-tasks.ts";
+import { awaitedTasks, isAwaitedHere } from "../../src/daemon/traffic/awaited-tasks.ts";
 import { nodeId, type TaskId, taskId } from "../../src/kernel/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
 

@@ -2,7 +2,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { ClusterState, MemberStatus, Observations } from "../../src/cluster/index.ts";
-import { ClusterEvents, type EventsFound } from "../../src/daemon/cluster-events.ts";
+import { ClusterEvents, type EventsFound } from "../../src/daemon/history/cluster-events.ts";
 import { agreedEvents, type EventSelection } from "../../src/events/index.ts";
 import { type EventJournal, openEventJournal } from "../../src/events/io/event-journal.ts";
 import { Cell, type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
 import { ConsoleLink, consoleChunks } from "../../src/api/console.ts";
 import type { ClusterState } from "../../src/cluster/index.ts";
-import { Consoles } from "../../src/daemon/consoles.ts";
+import { Consoles } from "../../src/daemon/streams/consoles.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
 import { systemClock as clock } from "../../src/kernel/io/system.ts";
 import type { Libp2pNetwork } from "../../src/network/io/libp2p-network.ts";

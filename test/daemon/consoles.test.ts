@@ -7,7 +7,7 @@ import {
   type ConsoleStream,
 } from "../../src/api/console.ts";
 import type { ClusterState } from "../../src/cluster/index.ts";
-import { Consoles } from "../../src/daemon/consoles.ts";
+import { Consoles } from "../../src/daemon/streams/consoles.ts";
 import { Cell, nodeId, silentLogger } from "../../src/kernel/index.ts";
 import { systemClock as clock } from "../../src/kernel/io/system.ts";
 import { createMemoryNetwork } from "../../src/network/index.ts";

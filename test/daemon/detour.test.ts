@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
-import { startDetours } from "../../src/daemon/detour.ts";
+import { startDetours } from "../../src/daemon/traffic/detour.ts";
 import { nodeId, silentLogger } from "../../src/kernel/index.ts";
 import { createMemoryNetwork } from "../../src/network/index.ts";
 

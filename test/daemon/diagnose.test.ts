@@ -1,5 +1,5 @@
 import t from "tap";
-import { diagnose, type Examination, type ExaminedNode } from "../../src/daemon/diagnose.ts";
+import { diagnose, type Examination, type ExaminedNode } from "../../src/daemon/doctor/diagnose.ts";
 import { nodeId } from "../../src/kernel/index.ts";
 import { clusterNode } from "../builders.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
 import { emptyClusterState, type Observations } from "../../src/cluster/index.ts";
-import { watchDigests } from "../../src/daemon/digest-watch.ts";
+import { watchDigests } from "../../src/daemon/agreement/digest-watch.ts";
 import { Cell, nodeId, silentLogger } from "../../src/kernel/index.ts";
 import { clusterNode } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";

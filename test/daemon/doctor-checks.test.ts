@@ -1,5 +1,5 @@
 import t from "tap";
-import { tryDataPath } from "../../src/daemon/doctor-checks.ts";
+import { tryDataPath } from "../../src/daemon/doctor/doctor-checks.ts";
 import { nodeId } from "../../src/kernel/index.ts";
 import { tlsIdentity } from "../../src/proxy/io/data-path.ts";
 import { makeAuthority } from "../proxy/fixtures/certificates.ts";

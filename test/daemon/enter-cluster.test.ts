@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
-import { enterCluster } from "../../src/daemon/enter-cluster.ts";
+import { enterCluster } from "../../src/daemon/identity/enter-cluster.ts";
 import { formatAddress, readSettings } from "../../src/daemon/settings.ts";
 import { seededRandom, silentLogger } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";

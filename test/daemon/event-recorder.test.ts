@@ -8,7 +8,7 @@ import {
   type LogStatus,
   type TaskStatus,
 } from "../../src/cluster/index.ts";
-import { EventRecorder } from "../../src/daemon/event-recorder.ts";
+import { EventRecorder } from "../../src/daemon/history/event-recorder.ts";
 import type { MemberBelief } from "../../src/events/index.ts";
 import { openEventJournal } from "../../src/events/io/event-journal.ts";
 import { Cell, type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";

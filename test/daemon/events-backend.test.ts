@@ -1,6 +1,6 @@
 import t from "tap";
 import type { Facts } from "../../src/api/server.ts";
-import { eventsBackend } from "../../src/daemon/events-backend.ts";
+import { eventsBackend } from "../../src/daemon/history/events-backend.ts";
 import { type ClusterEvent, type EventSelection, isSelected } from "../../src/events/index.ts";
 import { applyAll, clusterOf, serviceSpec } from "../builders.ts";
 

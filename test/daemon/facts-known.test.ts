@@ -1,6 +1,6 @@
 import t from "tap";
 import { type NodeReport, noObservations, type Observations } from "../../src/cluster/index.ts";
-import { watchFactsKnown } from "../../src/daemon/facts-known.ts";
+import { watchFactsKnown } from "../../src/daemon/traffic/facts-known.ts";
 import { Cell, nodeId } from "../../src/kernel/index.ts";
 import { clusterOf } from "../builders.ts";
 

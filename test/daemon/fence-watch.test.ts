@@ -1,7 +1,7 @@
 import t from "tap";
 import type { ClusterState } from "../../src/cluster/index.ts";
+import { graceMs as settlingMs, watchSettled } from "../../src/daemon/agreement/settled.ts";
 import { startFenceWatch } from "../../src/daemon/fence-watch.ts";
-import { graceMs as settlingMs, watchSettled } from "../../src/daemon/settled.ts";
 import { Cell, nodeId, silentLogger, taskId } from "../../src/kernel/index.ts";
 import { fenceMarginMs, leaseMs } from "../../src/spec/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";

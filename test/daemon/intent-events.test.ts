@@ -1,5 +1,5 @@
 import t from "tap";
-import { IntentWatch, type ToldIntent } from "../../src/daemon/intent-events.ts";
+import { IntentWatch, type ToldIntent } from "../../src/daemon/history/intent-events.ts";
 import { Cell, serviceKey } from "../../src/kernel/index.ts";
 
 const intent = (number: number, refusal?: string): ToldIntent => ({

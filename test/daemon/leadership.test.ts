@@ -1,5 +1,5 @@
 import t from "tap";
-import { followLeader } from "../../src/daemon/leadership.ts";
+import { followLeader } from "../../src/daemon/agreement/leadership.ts";
 import { Cell, nodeId } from "../../src/kernel/index.ts";
 import type { RaftStatus } from "../../src/raft/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { noteLogHeld, refuseLostLog } from "../../src/daemon/log-presence.ts";
+import { noteLogHeld, refuseLostLog } from "../../src/daemon/agreement/log-presence.ts";
 import { Cell } from "../../src/kernel/index.ts";
 import { MemoryLogStorage } from "../../src/raft/index.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { MachineUsage } from "../../src/cluster/index.ts";
-import { machineMeter, watchUsage } from "../../src/daemon/machine-usage.ts";
+import { machineMeter, watchUsage } from "../../src/daemon/report/machine-usage.ts";
 import { silentLogger } from "../../src/kernel/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 

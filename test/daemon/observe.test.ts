@@ -1,6 +1,6 @@
 import t from "tap";
 import type { Member, NodeReport, TaskStatus } from "../../src/cluster/index.ts";
-import { observe } from "../../src/daemon/observe.ts";
+import { observe } from "../../src/daemon/report/observe.ts";
 import { Cell, type NodeId, nodeId, taskId } from "../../src/kernel/index.ts";
 
 type Records = ReadonlyMap<NodeId, { readonly body: Uint8Array }>;

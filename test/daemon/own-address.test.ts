@@ -1,5 +1,5 @@
 import t from "tap";
-import { machineAddresses, ownAddress } from "../../src/daemon/own-address.ts";
+import { machineAddresses, ownAddress } from "../../src/daemon/identity/own-address.ts";
 import { readSettings } from "../../src/daemon/settings.ts";
 
 const settingsOf = (flags: Readonly<Record<string, string>> = {}) =>

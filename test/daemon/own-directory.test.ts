@@ -11,7 +11,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { ownDirectory } from "../../src/daemon/own-directory.ts";
+import { ownDirectory } from "../../src/daemon/identity/own-directory.ts";
 import { listenPrivately } from "../../src/kernel/io/private-socket.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "skein-own-"));

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import t, { type Test } from "tap";
 import type { ClusterState } from "../../src/cluster/index.ts";
-import { watchReachability } from "../../src/daemon/reachability.ts";
+import { watchReachability } from "../../src/daemon/report/reachability.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import { createMemoryNetwork } from "../../src/network/index.ts";

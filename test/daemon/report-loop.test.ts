@@ -5,7 +5,7 @@ import {
   type PortProblem,
   type TaskStatus,
 } from "../../src/cluster/index.ts";
-import { startReportLoop } from "../../src/daemon/report-loop.ts";
+import { startReportLoop } from "../../src/daemon/report/report-loop.ts";
 import { Cell, nodeId, taskId } from "../../src/kernel/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { matchWhole } from "../match-whole.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
 import { apply, type ClusterState, noObservations } from "../../src/cluster/index.ts";
-import { startRouteLoop } from "../../src/daemon/route-loop.ts";
+import { startRouteLoop } from "../../src/daemon/traffic/route-loop.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
 import { systemClock as clock } from "../../src/kernel/io/system.ts";
 import { clusterOf } from "../builders.ts";

@@ -7,7 +7,7 @@ import {
   type Observations,
   rulesOf,
 } from "../../src/cluster/index.ts";
-import { startRulesLoop } from "../../src/daemon/rules-loop.ts";
+import { startRulesLoop } from "../../src/daemon/agreement/rules-loop.ts";
 import { Cell, silentLogger } from "../../src/kernel/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { clusterOf } from "../builders.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
 import type { LogEntry } from "../../src/api/index.ts";
 import type { ClusterState, Task } from "../../src/cluster/index.ts";
-import { TaskLogs } from "../../src/daemon/task-logs.ts";
+import { TaskLogs } from "../../src/daemon/streams/task-logs.ts";
 import { Cell, nodeId, silentLogger, type TaskId, taskId } from "../../src/kernel/index.ts";
 import { systemClock as clock } from "../../src/kernel/io/system.ts";
 import { createMemoryNetwork } from "../../src/network/index.ts";

@@ -1,10 +1,10 @@
 import t, { type Test } from "tap";
 import { typedHere } from "../../src/cli/typed-here.ts";
 import { ClusterStore, encodeCommand, type Token } from "../../src/cluster/index.ts";
-import { admitter } from "../../src/daemon/admit.ts";
-import { TokenAccess } from "../../src/daemon/token-access.ts";
-import { TokenTime } from "../../src/daemon/token-time.ts";
-import { hashSecret } from "../../src/daemon/tokens.ts";
+import { admitter } from "../../src/daemon/trust/admit.ts";
+import { TokenAccess } from "../../src/daemon/trust/token-access.ts";
+import { TokenTime } from "../../src/daemon/trust/token-time.ts";
+import { hashSecret } from "../../src/daemon/trust/tokens.ts";
 import { type Clock, nodeId } from "../../src/kernel/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 

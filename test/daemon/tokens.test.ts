@@ -1,7 +1,7 @@
 import t from "tap";
 import { prove } from "../../src/api/io/token-proof.ts";
 import { emptyClusterState, type Token } from "../../src/cluster/index.ts";
-import { apiRefusal, hashSecret, newSecret } from "../../src/daemon/tokens.ts";
+import { apiRefusal, hashSecret, newSecret } from "../../src/daemon/trust/tokens.ts";
 import { type NodeId, nodeId } from "../../src/kernel/index.ts";
 
 const admin: Token = {

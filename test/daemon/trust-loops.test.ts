@@ -1,6 +1,6 @@
 import t from "tap";
-import { startCertificateLoop } from "../../src/daemon/certificate-loop.ts";
-import { startClusterKeyLoop } from "../../src/daemon/cluster-key-loop.ts";
+import { startCertificateLoop } from "../../src/daemon/trust/certificate-loop.ts";
+import { startClusterKeyLoop } from "../../src/daemon/trust/cluster-key-loop.ts";
 import { Cell, CodedError, type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";
 import type { ClusterKey } from "../../src/network/io/cluster-key.ts";
 import {

@@ -1,5 +1,5 @@
 import t from "tap";
-import { TwinWatch } from "../../src/daemon/twin.ts";
+import { TwinWatch } from "../../src/daemon/identity/twin.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 t.test("a copy that was started is told of until nobody starts it any more", async (t) => {

@@ -1,6 +1,6 @@
 import t, { type Test } from "tap";
 import { emptyClusterState, type Member, noObservations } from "../../src/cluster/index.ts";
-import { startVoterLoop } from "../../src/daemon/voter-loop.ts";
+import { startVoterLoop } from "../../src/daemon/agreement/voter-loop.ts";
 import { Cell, type Clock, type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import { clusterNode } from "../builders.ts";

@@ -4,7 +4,7 @@ import {
   noObservations,
   type Outcome,
 } from "../../src/cluster/index.ts";
-import { submitter } from "../../src/daemon/submit.ts";
+import { submitter } from "../../src/daemon/agreement/submit.ts";
 import { decodeIntents, IntentDesk, IntentQueue, noIntents } from "../../src/intents/index.ts";
 import { Cell, type NodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
 import { systemClock, systemRandom } from "../../src/kernel/io/system.ts";

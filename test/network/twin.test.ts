@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import t from "tap";
-import { refuseTwinAt } from "../../src/daemon/twin.ts";
+import { refuseTwinAt } from "../../src/daemon/identity/twin.ts";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import { createCluster } from "../../src/network/io/credentials.ts";

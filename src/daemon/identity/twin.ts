@@ -1,0 +1,88 @@
+import { existsSync, readFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import type { ClusterState } from "../../cluster/index.ts";
+import { type Clock, CodedError, type NodeId, type ReadableCell } from "../../kernel/index.ts";
+import type { Identity } from "../../network/io/identity.ts";
+import { writeSecretFile } from "../../network/io/secret-file.ts";
+import { meetsTwin } from "../../network/io/twin.ts";
+
+/** Where others reach this node, as was agreed last: known before the log is read. */
+const fileName = "address";
+
+/** A supervisor starts a copy again and again; after so long without one nobody does any more. */
+const toldMs = 600_000;
+
+/** Keeps the agreed address on disk. Returns the undo. */
+export function noteAddress(
+  dataDirectory: string,
+  { self, state }: { readonly self: NodeId; readonly state: ReadableCell<ClusterState> },
+): () => void {
+  let noted: string | undefined;
+  const look = () => {
+    const address = state.get().nodes.get(self)?.address;
+    if (address === undefined || address === noted) return;
+    noted = address;
+    writeSecretFile(join(dataDirectory, fileName), address);
+  };
+  look();
+  return state.subscribe(look);
+}
+
+/**
+ * Two daemons with one identity would both run the node's tasks, and vote twice. The later one
+ * does nothing of the kind: it has not opened the log yet, nor looked at a container.
+ * @throws CodedError `forbidden`, for which systemd does not start it again: a copy would run at
+ *   the next restart of the original, with an outdated log.
+ */
+export async function refuseTwin(
+  dataDirectory: string,
+  options: { readonly identity: Identity; readonly signal: AbortSignal },
+): Promise<void> {
+  const file = join(dataDirectory, fileName);
+  if (!existsSync(file)) return;
+  await refuseTwinAt(readFileSync(file, "utf8"), { ...options, dataDirectory });
+}
+
+/** The same for a daemon that runs: the one at the agreed address is the node. */
+export async function refuseTwinAt(
+  address: string,
+  {
+    dataDirectory,
+    identity,
+    signal,
+  }: {
+    readonly dataDirectory: string;
+    readonly identity: Identity;
+    readonly signal: AbortSignal;
+  },
+): Promise<void> {
+  const where = `${dataDirectory} on ${hostname()}`;
+  if (!(await meetsTwin(identity, { address, where, signal }))) return;
+  throw new CodedError(
+    "forbidden",
+    `The daemon of this node runs already, at ${address}: ${dataDirectory} is in use there, or was copied. To add this machine to the cluster, start it with another --data-dir, --join and a new token. To move the node here, stop the other daemon first.`,
+  );
+}
+
+/** Remembers for a while that a copy of this node was started. */
+export class TwinWatch {
+  readonly #clock: Clock;
+  #last: { readonly where: string; readonly atMs: number } | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  readonly met = (where: string): void => {
+    this.#last = { where, atMs: this.#clock.monotonic() };
+  };
+
+  /** What a person has to look at. */
+  warnings(): readonly string[] {
+    if (this.#last === undefined || this.#clock.monotonic() - this.#last.atMs > toldMs) return [];
+    return [
+      `a copy of this node's data directory was started: ${this.#last.where}. It refused to run. Delete the copy; that machine can join with a directory of its own`,
+    ];
+  }
+}

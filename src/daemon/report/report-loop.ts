@@ -1,0 +1,239 @@
+import {
+  type ClusterState,
+  encodeReport,
+  type ImageAhead,
+  maxImagesAhead,
+  maxPendingReasons,
+  maxPendingServices,
+  maxPortProblems,
+  maxReasonLength,
+  maxWarnings,
+  type NodeReport,
+  type PendingService,
+  type PortProblem,
+  sameValue,
+  type TaskStatus,
+} from "../../cluster/index.ts";
+import type { Clock, NodeId, ReadableCell, ServiceKey, TaskId } from "../../kernel/index.ts";
+import { onChange } from "../coalesce.ts";
+import { isAwaitedHere } from "../traffic/awaited-tasks.ts";
+
+/** Changes within this time travel as one report. */
+const coalesceMs = 20;
+/** What nobody decides by: how far a start is, and that there are new events to ask for. */
+const progressDelayMs = 500;
+/** Progress of the log alone is not worth a message to everybody each time. */
+const quietIntervalMs = 5_000;
+
+type ReportOptions = {
+  readonly self: NodeId;
+  readonly fixed: Pick<
+    NodeReport,
+    "skeinVersion" | "rules" | "runtime" | "runtimeVersion" | "platform" | "capacity" | "httpPort"
+  >;
+  readonly state: ReadableCell<ClusterState>;
+  readonly statuses: ReadableCell<readonly TaskStatus[]>;
+  /**
+   * Whether this node has seen its containers. Until then it says nothing, and what it said
+   * before holds: a report without tasks would tell that they have ended, unless it says too
+   * that the engine is silent.
+   */
+  readonly hasLooked: ReadableCell<boolean>;
+  readonly routesIndex: ReadableCell<number>;
+  /** What a roll-out waits for and this node does not know to serve yet. */
+  readonly awaited: ReadableCell<readonly TaskId[]>;
+  readonly log: ReadableCell<{
+    readonly appliedIndex: number;
+    readonly feeder?: NodeId | undefined;
+  }>;
+  /** Travels with the next report that is due anyway. */
+  readonly usage: ReadableCell<NodeReport["usage"]>;
+  readonly isDialOutOnly: ReadableCell<boolean>;
+  /** Whether the container engine has not answered for long. */
+  readonly isEngineSilent: ReadableCell<boolean>;
+  /** What updates wait for here. */
+  readonly images: ReadableCell<readonly ImageAhead[]>;
+  readonly digest: () => NodeReport["digest"];
+  readonly portProblems: ReadableCell<readonly PortProblem[]>;
+  /** What a person has to look at on this machine. */
+  readonly warnings: () => readonly string[];
+  readonly eventsHead: ReadableCell<number>;
+  /** Empty on others than the leader. */
+  readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
+  readonly publish: (body: Uint8Array) => void;
+  readonly clock: Clock;
+};
+
+/**
+ * Publishes this node's report: at once when a task runs, ends or fails, or when somebody waits
+ * for this proxy's confirmation of new routes; a little later when a start has come further; else
+ * now and then.
+ */
+export function startReportLoop(options: ReportOptions): Disposable {
+  const {
+    self,
+    fixed,
+    state,
+    statuses,
+    hasLooked,
+    routesIndex,
+    awaited,
+    log,
+    usage,
+    images,
+    digest,
+    pending,
+    isDialOutOnly,
+    isEngineSilent,
+    portProblems,
+    warnings,
+    eventsHead,
+    publish,
+    clock,
+  } = options;
+  let last: NodeReport | undefined;
+  let isProgressDue = false;
+  const stopping = new AbortController();
+
+  function current(): NodeReport {
+    const digested = digest();
+    const used = usage.get();
+    const { appliedIndex, feeder } = log.get();
+    return {
+      nodeId: self,
+      ...fixed,
+      routesIndex: routesIndex.get(),
+      ...optional("awaited", awaited.get()),
+      appliedIndex: state.get().index,
+      logIndex: appliedIndex,
+      ...(isDialOutOnly.get() ? { isDialOutOnly: true } : {}),
+      ...(isEngineSilent.get() ? { isEngineSilent: true } : {}),
+      ...(feeder === undefined ? {} : { feeder }),
+      ...(used === undefined ? {} : { usage: used }),
+      ...(digested === undefined ? {} : { digest: digested }),
+      ...optional("portProblems", portProblems.get().slice(0, maxPortProblems).map(shortProblem)),
+      ...optional("warnings", warnings().slice(0, maxWarnings).map(shortText)),
+      ...optional("images", images.get().slice(0, maxImagesAhead).map(shortImage)),
+      tasks: statuses.get(),
+      eventsHead: eventsHead.get(),
+      pending: shortened(pending.get()),
+    };
+  }
+
+  function send(report: NodeReport): void {
+    last = report;
+    publish(encodeReport(report));
+  }
+
+  function look(): void {
+    if (!hasLooked.get() && !isEngineSilent.get()) return;
+    const report = current();
+    if (
+      last === undefined ||
+      isDecisive(report.tasks, last.tasks) ||
+      !sameValue(report.pending, last.pending) ||
+      !sameValue(report.awaited, last.awaited) ||
+      !sameValue(report.images, last.images) ||
+      report.isDialOutOnly !== last.isDialOutOnly ||
+      report.isEngineSilent !== last.isEngineSilent ||
+      !sameValue(report.portProblems, last.portProblems) ||
+      isAwaited(state.get(), last) ||
+      isAwaitedHere(state.get(), last.routesIndex)
+    ) {
+      send(report);
+    } else if (hasProgressed(report, last) && !isProgressDue) {
+      isProgressDue = true;
+      clock.sleep(progressDelayMs, { signal: stopping.signal }).then(sendProgress, () => undefined);
+    }
+  }
+
+  function sendProgress(): void {
+    isProgressDue = false;
+    const report = current();
+    if (last === undefined || hasProgressed(report, last)) send(report);
+  }
+
+  const changing = [
+    state,
+    statuses,
+    hasLooked,
+    routesIndex,
+    awaited,
+    images,
+    pending,
+    isDialOutOnly,
+    eventsHead,
+    isEngineSilent,
+    portProblems,
+  ];
+  const stop = onChange(changing, look, {
+    delayMs: coalesceMs,
+    clock,
+  });
+  const sendNowAndThen = () => {
+    if (hasLooked.get()) {
+      const report = current();
+      if (!sameValue(report, last)) send(report);
+    }
+    // Rejects only by the end of the loop.
+    clock
+      .sleep(quietIntervalMs, { slackMs: quietIntervalMs / 10, signal: stopping.signal })
+      .then(sendNowAndThen, () => undefined);
+  };
+  sendNowAndThen();
+  return {
+    [Symbol.dispose]: () => {
+      stop();
+      stopping.abort();
+    },
+  };
+}
+
+/** Most nodes have none to tell of, and every report goes to everybody. */
+function optional<K extends string, T>(key: K, list: readonly T[]) {
+  return list.length === 0 ? {} : ({ [key]: list } as { readonly [key in K]?: readonly T[] });
+}
+
+function shortText(text: string): string {
+  return text.slice(0, maxReasonLength);
+}
+
+function shortImage({ message, ...image }: ImageAhead): ImageAhead {
+  return message === undefined ? image : { ...image, message: shortText(message) };
+}
+
+function shortProblem({ port, message }: PortProblem): PortProblem {
+  return { port, message: shortText(message) };
+}
+
+function shortened(pending: ReadonlyMap<ServiceKey, readonly string[]>): readonly PendingService[] {
+  return [...pending].slice(0, maxPendingServices).map(([service, reasons]) => ({
+    service,
+    reasons: reasons.slice(0, maxPendingReasons).map(shortText),
+  }));
+}
+
+/**
+ * Whether tasks are placed, or requests sent, by what has changed. How far a start has come is not
+ * decisive; that a task is gone is, however far it had come.
+ */
+function isDecisive(tasks: readonly TaskStatus[], last: readonly TaskStatus[]): boolean {
+  const ids = new Set(tasks.map(({ taskId }) => taskId));
+  return last.some(({ taskId }) => !ids.has(taskId)) || !sameValue(begun(tasks), begun(last));
+}
+
+function begun(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
+  return tasks.filter(({ phase }) => phase !== "preparing" && phase !== "starting");
+}
+
+function hasProgressed(report: NodeReport, last: NodeReport): boolean {
+  return report.eventsHead !== last.eventsHead || !sameValue(report.tasks, last.tasks);
+}
+
+/** Whether a task is waiting to be stopped until this node's proxy has confirmed its absence. */
+function isAwaited(state: ClusterState, last: NodeReport): boolean {
+  for (const { stoppedAtIndex } of state.tasks.values()) {
+    if (stoppedAtIndex !== undefined && stoppedAtIndex > last.routesIndex) return true;
+  }
+  return false;
+}

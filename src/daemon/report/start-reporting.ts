@@ -1,0 +1,130 @@
+import { startImagesAhead } from "../../agent/index.ts";
+import { knownRules, type PortProblem } from "../../cluster/index.ts";
+import type { Gossip } from "../../gossip/index.ts";
+import type { ReadableCell, ServiceKey, TaskId } from "../../kernel/index.ts";
+import { systemClock as clock } from "../../kernel/io/system.ts";
+import type { Libp2pNetwork } from "../../network/io/libp2p-network.ts";
+import type { ProxyClient } from "../../proxy/io/proxy-client.ts";
+import { type RaftRunner, raftTimings } from "../../raft/index.ts";
+import type { ContainerRuntime } from "../../runtime/index.ts";
+import type { Base } from "../base.ts";
+import { clockWarnings } from "../doctor/clock-warning.ts";
+import type { startNodeAgent, startRuntime } from "../start-agent.ts";
+import type { Trust } from "../trust/start-trust.ts";
+import type { TokenTime } from "../trust/token-time.ts";
+import { diskWarnings } from "./disk-warning.ts";
+import { machineMeter, watchUsage } from "./machine-usage.ts";
+import { watchReachability } from "./reachability.ts";
+import { startReportLoop } from "./report-loop.ts";
+
+/**
+ * Measures this machine, and publishes this node's report whenever something of it changed.
+ * Gives what a person has to look at here, which everybody is told.
+ */
+export async function startReporting(
+  { self, store, paths, settings, version, logger, signal }: Base,
+  parts: {
+    readonly runtime: ContainerRuntime;
+    readonly kind: Awaited<ReturnType<typeof startRuntime>>["kind"];
+    readonly agent: Awaited<ReturnType<typeof startNodeAgent>>;
+    readonly routesIndex: ReadableCell<number>;
+    readonly awaited: ReadableCell<readonly TaskId[]>;
+    readonly raft: RaftRunner;
+    readonly network: Libp2pNetwork;
+    readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
+    readonly gossip: Gossip;
+    readonly eventsHead: ReadableCell<number>;
+    readonly portProblems: ReadableCell<readonly PortProblem[]>;
+    readonly proxy: ProxyClient;
+    readonly trust: Trust;
+    readonly tokenTime: TokenTime;
+    readonly starting: AsyncDisposableStack;
+  },
+): Promise<() => readonly string[]> {
+  const {
+    runtime,
+    kind,
+    agent,
+    routesIndex,
+    awaited,
+    raft,
+    network,
+    pending,
+    gossip,
+    eventsHead,
+    portProblems,
+    trust,
+    starting,
+  } = parts;
+  const info = await runtime.info({ signal });
+  const measuring = new AbortController();
+  starting.defer(() => measuring.abort());
+  const others = watchReachability({
+    self,
+    network,
+    state: store.state,
+    clock,
+    logger,
+    signal: measuring.signal,
+  });
+  starting.defer(
+    others.clockAheadMs.subscribe(() => parts.tokenTime.compared(others.clockAheadMs.get())),
+  );
+  const warnings = () => [
+    ...gossip.warnings(),
+    ...trust.warnings(),
+    ...parts.proxy.warnings(),
+    ...clockWarnings(others.clockAheadMs.get() ?? 0),
+    ...diskWarnings(raft.status.get(), {
+      timing: raftTimings[settings.timing],
+      directory: paths.log,
+    }),
+  ];
+  starting.use(
+    startReportLoop({
+      self,
+      fixed: {
+        skeinVersion: version,
+        rules: knownRules,
+        runtime: kind,
+        runtimeVersion: info.version,
+        platform: { os: info.os, arch: info.arch },
+        capacity: { cpuMillis: info.cpuMillis, memoryBytes: info.memoryBytes },
+        httpPort: settings.httpPort,
+      },
+      state: store.state,
+      statuses: agent.statuses,
+      hasLooked: agent.hasLooked,
+      isEngineSilent: agent.isEngineSilent,
+      eventsHead,
+      routesIndex,
+      awaited,
+      log: raft.status,
+      isDialOutOnly: others.isDialOutOnly,
+      portProblems,
+      warnings,
+      usage: watchUsage({
+        meter: machineMeter(paths.data),
+        capacity: info,
+        clock,
+        logger,
+        signal: measuring.signal,
+      }),
+      images: starting.use(
+        startImagesAhead({
+          self,
+          state: store.state,
+          statuses: agent.statuses,
+          runtime,
+          clock,
+          logger,
+        }),
+      ).images,
+      digest: () => store.digest,
+      pending,
+      publish: (body) => gossip.publish(body),
+      clock,
+    }),
+  );
+  return warnings;
+}

@@ -1,0 +1,64 @@
+import { systemClock as clock } from "../../kernel/io/system.ts";
+import type { Credentials } from "../../network/io/credentials.ts";
+import type { Libp2pNetwork } from "../../network/io/libp2p-network.ts";
+import { trustAnchor } from "../../network/io/trust-anchor.ts";
+import type { ProxyConfiguration } from "../../proxy/index.ts";
+import { ProxyClient } from "../../proxy/io/proxy-client.ts";
+import type { Base } from "../base.ts";
+import { everyAddress, type Settings } from "../settings.ts";
+
+export async function startProxy(base: Base, network: Libp2pNetwork): Promise<ProxyClient> {
+  const { mainPath, paths, credentials, logger } = base;
+  return await ProxyClient.start({
+    socketPath: paths.proxySocket,
+    command: [
+      ...[process.execPath, "--disable-sigusr1", mainPath],
+      ...["proxy", "--socket", paths.proxySocket],
+    ],
+    logPath: paths.proxyLog,
+    configuration: proxyConfiguration(base, network, credentials),
+    logger: logger.child({ part: "proxy" }),
+    clock,
+  });
+}
+
+export function proxyConfiguration(
+  { settings, paths, self }: Base,
+  network: Libp2pNetwork,
+  credentials: Credentials,
+): ProxyConfiguration {
+  const isEverywhere = settings.listen.host === everyAddress;
+  return {
+    nodeId: self,
+    // A proxy that is older than the choice goes on with IPv4.
+    listenAddress: isEverywhere ? "0.0.0.0" : settings.listen.host,
+    isEverywhere,
+    edgePort: settings.listen.port,
+    httpPort: settings.httpPort,
+    tls: tlsFiles(credentials),
+    libp2p: { host: "127.0.0.1", port: network.listenPort },
+    apiSocketPath: paths.remoteApiSocket,
+    detourSocketPath: paths.detourSocket,
+  };
+}
+
+/** What this node's proxy shows to others, and what it measures them by. */
+export function tlsFiles({ tlsKeyPem, tlsCertificatePem, caPem }: Credentials) {
+  return {
+    key: tlsKeyPem,
+    // The CA goes with it, so that clients who pin it by fingerprint can see it.
+    cert: `${tlsCertificatePem}\n${caPem}`,
+    ca: trustAnchor(caPem),
+  };
+}
+
+const loopbackOf: ReadonlyMap<string, string> = new Map([
+  [everyAddress, "127.0.0.1"],
+  ["0.0.0.0", "127.0.0.1"],
+  ["::", "::1"],
+]);
+
+/** Where this node's own one port is reached from here. */
+export function ownEdge({ listen }: Settings): { readonly host: string; readonly port: number } {
+  return { host: loopbackOf.get(listen.host) ?? listen.host, port: listen.port };
+}
