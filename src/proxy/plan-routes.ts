@@ -79,7 +79,11 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
 function candidatesByService(facts: RoutingFacts): ReadonlyMap<ServiceKey, readonly Candidate[]> {
   const byService = new Map<ServiceKey, Candidate[]>();
   const found = foundEndpoints(facts);
-  for (const task of tasksById(facts.state.tasks)) {
+  const isRouted = ({ service }: Task): boolean => {
+    const spec = facts.state.services.get(service)?.spec;
+    return spec !== undefined && spec.ports.length + spec.ingress.length > 0;
+  };
+  for (const task of tasksById(facts.state.tasks, isRouted)) {
     const candidates = candidatesOf(task, facts, found);
     const others = byService.get(task.service);
     if (others === undefined) byService.set(task.service, [...candidates]);
@@ -170,8 +174,7 @@ function standingOf(member: Member | undefined): Standing | undefined {
 function localEndpoints({ state, observations, self, found }: RoutingFacts): RoutePlan["local"] {
   if (found !== undefined && !observations.reports.has(self)) return found.local;
   const local: RoutePlan["local"][number][] = [];
-  for (const task of tasksById(state.tasks)) {
-    if (task.nodeId !== self) continue;
+  for (const task of tasksById(state.tasks, ({ nodeId }) => nodeId === self)) {
     const status = statusOf(observations, task);
     if (status?.phase !== "running" && status?.phase !== "stopping") continue;
     for (const { target, address, port } of status.endpoints) {
@@ -217,8 +220,11 @@ function removals({
   };
 }
 
-function tasksById(tasks: ReadonlyMap<TaskId, Task>): readonly Task[] {
-  return [...tasks.values()].sort((a, b) => compareText(a.id, b.id));
+function tasksById(
+  tasks: ReadonlyMap<TaskId, Task>,
+  isWanted: (task: Task) => boolean,
+): readonly Task[] {
+  return [...tasks.values()].filter(isWanted).sort((a, b) => compareText(a.id, b.id));
 }
 
 /** `host:port`, an IPv6 host in brackets; undefined when it is neither. */
