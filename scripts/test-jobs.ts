@@ -7,6 +7,8 @@ export interface TestJob {
   readonly name: string;
   readonly argv: readonly string[];
   readonly timeoutSeconds: number;
+  /** It takes only what others leave of the processors. */
+  readonly isModest?: boolean;
 }
 
 /** How long a file took, ms. */
@@ -58,7 +60,7 @@ export async function runJobs(
 }
 
 async function runJob(
-  { argv, timeoutSeconds }: TestJob,
+  { argv, timeoutSeconds, isModest = false }: TestJob,
   { env, signal }: { readonly env: Readonly<Record<string, string>>; readonly signal: AbortSignal },
 ): Promise<{
   readonly lines: readonly string[];
@@ -66,7 +68,7 @@ async function runJob(
   readonly tookMs: number;
 }> {
   const from = performance.now();
-  const child = spawn(process.execPath, argv, {
+  const child = spawn("nice", ["-n", isModest ? "19" : "0", process.execPath, ...argv], {
     cwd: root,
     stdio: ["ignore", "pipe", "inherit"],
     env: { ...process.env, ...env, TAP_TIMEOUT: String(timeoutSeconds) },

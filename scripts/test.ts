@@ -9,8 +9,8 @@ import { ensureTestTools } from "./test-tools.ts";
  * `npm test`: installs what is missing, then every test. What cannot run here is skipped
  * with its reason, listed at the end and counted, after the files that took longest.
  * Every file gets a line, every failure its diagnostics; the whole TAP is in `.tap/`.
- * `npm test -- test/raft` runs only the files below a path; `--long` lets those that look for
- * what happens by chance do so for minutes, as before a release.
+ * `npm test -- test/raft` runs only the files below a path; `--long` adds what takes minutes, as
+ * before a release.
  */
 const asked = process.argv.slice(2).filter((each) => each !== "--long");
 const isLong = asked.length < process.argv.length - 2;
@@ -27,7 +27,9 @@ const together = [
 ].map((name) => `test/${name}`);
 
 /** They hold the product to what it may use and to short times: nothing may run beside them. */
-const timed = ["hostile", "idle", "main-job"].map((name) => `test/e2e/${name}.test.ts`);
+const timed = ["hostile", "main-job", ...(isLong ? ["idle"] : [])].map(
+  (name) => `test/e2e/${name}.test.ts`,
+);
 
 /** They take more than a minute and begin first, so that none is left alone at the end. */
 const lengthy = ["demo", "jobs", "nodes", "trust", "updates"].map(
@@ -57,23 +59,12 @@ function jobsOf(files: readonly string[], timeoutSeconds: number): readonly Test
 
 const files = (asked.length === 0 ? ["test"] : asked).flatMap(filesBelow);
 const isEndToEnd = (file: string): boolean => /^test\/(e2e|released)\//.test(file);
-const unit = files.filter((file) => !isEndToEnd(file));
+const simulated = files.filter((file) => file.startsWith("test/sim/"));
+const unit = files.filter((file) => !isEndToEnd(file) && !simulated.includes(file));
 const others = files
   .filter((file) => isEndToEnd(file) && !timed.includes(file))
   .sort((a, b) => Number(lengthy.includes(b)) - Number(lengthy.includes(a)));
-const rounds = [
-  { name: "unit", jobs: jobsOf(unit, 300), atOnce: 2 },
-  // They wait for half of their time.
-  { name: "e2e", jobs: jobsOf(others, 600), atOnce: 3 },
-  {
-    name: "e2e-timed",
-    jobs: jobsOf(
-      files.filter((f) => timed.includes(f)),
-      900,
-    ),
-    atOnce: 1,
-  },
-];
+const alone = files.filter((file) => timed.includes(file));
 
 const stopping = new AbortController();
 const stopTools = await ensureTestTools();
@@ -92,8 +83,9 @@ let passed = 0;
 let failed = 0;
 const skips: string[] = [];
 const times: FileTime[] = [];
-for (const { name, jobs, atOnce } of rounds) {
-  if (jobs.length === 0) continue;
+
+async function runRound(name: string, jobs: readonly TestJob[], atOnce: number): Promise<void> {
+  if (jobs.length === 0) return;
   const report = createWriteStream(join(reports, `${name}.tap`));
   const lines = new TapLines((line) => console.log(line));
   const result = await runJobs(jobs, {
@@ -112,6 +104,15 @@ for (const { name, jobs, atOnce } of rounds) {
   failed += lines.totals.failed;
   skips.push(...lines.totals.skips);
 }
+
+// Their time is virtual, so they can run whenever the others wait.
+const modest = jobsOf(simulated, 2_400).map((job) => ({ ...job, isModest: true }));
+const simulating = runRound("sim", modest, 1);
+await runRound("unit", jobsOf(unit, 300), 2);
+// These wait for half of their time.
+await runRound("e2e", jobsOf(others, 600), 3);
+await simulating;
+await runRound("e2e-timed", jobsOf(alone, 900), 1);
 await stopTools();
 console.log("slowest files:");
 for (const [file, ms] of times.toSorted(([, a], [, b]) => b - a).slice(0, slowestShown)) {

@@ -7,8 +7,8 @@ import { checkRegister, type Operation } from "../../sim/raft/linearizability.ts
 import { ApiClient } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
 import { type Random, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
-import { isLong } from "./long.ts";
 import { Machines, machinesUnavailable } from "./machines.ts";
 import { Watch } from "./watch.ts";
 

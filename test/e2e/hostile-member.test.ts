@@ -17,8 +17,8 @@ import { loadOrCreateIdentity } from "../../src/network/io/identity.ts";
 import { joinCluster } from "../../src/network/io/join.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/network/io/libp2p-network.ts";
 import { nodeSigner } from "../../src/network/io/node-signer.ts";
+import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
-import { isLong } from "./long.ts";
 
 /** A member with a certificate that lies about another member, to a real daemon. */
 

@@ -13,8 +13,8 @@ import { ask } from "../../src/network/io/exchange.ts";
 import { createHost } from "../../src/network/io/host.ts";
 import { loadOrCreateIdentity } from "../../src/network/io/identity.ts";
 import { peerAddress } from "../../src/network/io/peer-address.ts";
+import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
-import { isLong } from "./long.ts";
 
 /** What a stranger can send to the one port of real daemons, and what becomes of them. */
 

@@ -5,11 +5,15 @@ import { cpuSeconds, residentMib } from "../../scripts/bench/processes.ts";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { buildPackage } from "../../scripts/package.ts";
 import type { NodeView } from "../../src/api/index.ts";
+import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 import { whyNoNode } from "./one-node.ts";
 
-/** What a daemon may take of a machine that has other work to do. */
-const limit = { percentOfCore: 1, residentMib: 120 };
+/**
+ * What a daemon may take of a machine that has other work to do. Without `--long` other tests run
+ * beside it and its code is still being compiled: then only a loop that spins can be told.
+ */
+const limit = { percentOfCore: isLong ? 1 : 3, residentMib: 120 };
 
 /** What a start of Node takes where the limit was set, ms of a core: a slower machine may take more. */
 const usualStartMs = 70;

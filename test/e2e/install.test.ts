@@ -5,8 +5,8 @@ import t, { type Test } from "tap";
 import { DemoNode, request } from "../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../scripts/demo/image.ts";
 import { root } from "../../scripts/run.ts";
+import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
-import { isLong } from "./long.ts";
 
 /** Skein as its users install it: bundled, with the pinned Node and nothing else. */
 

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { type Random, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 import { EngineWatch, type RunningContainer } from "./engine-watch.ts";
-import { isLong } from "./long.ts";
 import { Machines, machinesUnavailable } from "./machines.ts";
 import { Watch } from "./watch.ts";
 

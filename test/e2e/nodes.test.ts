@@ -4,10 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { ApiClient, type DoctorView, type TaskView } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { isLong } from "../long.ts";
 import { matchWhole } from "../match-whole.ts";
 import { shortDirectory } from "./directory.ts";
 import { denyAllBut, firewallUnavailable } from "./firewall.ts";
-import { isLong } from "./long.ts";
 import { Machines, machinesUnavailable } from "./machines.ts";
 import { allowedMs, Watch } from "./watch.ts";
 

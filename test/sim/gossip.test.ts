@@ -12,9 +12,6 @@ const freshSeeds = 15;
 /** A bug that takes more is looked for by `npm run sim -- gossip --planted` only. */
 const maxSeedsHere = 30;
 
-// Seconds of both cores; much more where others use them as well.
-t.setTimeout(300_000);
-
 t.test("gossip keeps its promises in simulated runs, and all of them heal", async (t) => {
   const asked = Number(process.env["SIM_FROM"]);
   const fresh = asked > 0 ? asked : randomInt(1, 2 ** 31);

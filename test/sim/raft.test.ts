@@ -5,6 +5,7 @@ import { defaultThreads } from "../../sim/pool.ts";
 import { harmlessVariants, plantedBugs } from "../../sim/raft/planted-bugs.ts";
 import { runRaftWorld } from "../../sim/raft/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
+import { isLong } from "../long.ts";
 
 /** Seeds that found something once: 537 a segment whose name was not durable. */
 const regressionSeeds = [537];
@@ -12,10 +13,7 @@ const knownSeeds = 150;
 const freshSeeds = 850;
 const variantSeeds = 50;
 /** A bug that takes more is looked for by `npm run sim -- --planted` only. */
-const maxSeedsHere = 1_500;
-
-// Half a minute of both cores; much more where others use them as well.
-t.setTimeout(180_000);
+const maxSeedsHere = isLong ? 1_500 : 500;
 
 t.test("[A7] nothing unsafe happens in simulated runs, and all of them recover", async (t) => {
   const asked = Number(process.env["SIM_FROM"]);

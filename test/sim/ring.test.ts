@@ -20,9 +20,6 @@ const usualSeeds = 20;
 /** A bug that takes more is looked for by `npm run sim -- ring --planted` only. */
 const maxSeedsHere = 20;
 
-// Half a minute of both cores; much more where others use them as well.
-t.setTimeout(400_000);
-
 t.test("the whole ring keeps its promises in simulated runs, and all of them heal", async (t) => {
   for (const [first, count] of [
     ...regressionSeeds.map((seed) => [seed, 1] as const),

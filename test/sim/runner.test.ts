@@ -11,9 +11,6 @@ const freshSeeds = 100;
 /** A bug that takes more is looked for by `npm run sim -- runner --planted` only. */
 const maxSeedsHere = 30;
 
-// Twenty seconds of both cores; much more where others use them as well.
-t.setTimeout(300_000);
-
 t.test("the log keeps its promises as the daemon drives it, and every run heals", async (t) => {
   const asked = Number(process.env["SIM_FROM"]);
   const fresh = asked > 0 ? asked : randomInt(1, 2 ** 31);

@@ -1,0 +1,2 @@
+/** Whether tests run that take minutes: `npm test -- --long`. */
+export const isLong: boolean = process.env["SKEIN_LONG"] === "1";
