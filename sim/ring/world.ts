@@ -1,6 +1,7 @@
 import { type Command, knownRules } from "../../src/cluster/index.ts";
 import type { ChangeOutcome } from "../../src/intents/index.ts";
-import { seededRandom } from "../../src/kernel/index.ts";
+import { assert, seededRandom } from "../../src/kernel/index.ts";
+import type { ServiceSpec } from "../../src/spec/index.ts";
 import { Trace } from "../raft/trace.ts";
 import { Checker } from "./checker.ts";
 import { countOutdated, whatIsWrong } from "./end.ts";
@@ -83,7 +84,8 @@ export async function runRingWorld({
 
   // Minutes begin at different times, so that schedules are due in most runs.
   await ring.passUntil(Math.round(random.next() * 60_000));
-  await begin(ring, users);
+  await formCluster(ring);
+  await deploy(ring, users.firstSpecs());
   const [host] = ring.hosts;
   if (guest.isThere && host !== undefined) {
     await submitted(ring, host, { kind: "put_token", token: guestToken });
@@ -108,8 +110,8 @@ export async function runRingWorld({
   };
 }
 
-/** The first node makes a cluster, lets the others in, and gets its first services. */
-async function begin(ring: Ring, users: Users): Promise<void> {
+/** The first node makes a cluster and lets the others in. */
+export async function formCluster(ring: Ring): Promise<void> {
   const [first, ...others] = ring.hosts;
   if (first === undefined) return;
   first.start({ isFirst: true, seeds: [] });
@@ -133,11 +135,18 @@ async function begin(ring: Ring, users: Users): Promise<void> {
     });
     host.start({ isFirst: false, seeds: [first.id] });
   }
-  const specs = users.firstSpecs();
+}
+
+/** Resolves with how long it took until they run and all nodes know it, ms. */
+export async function deploy(ring: Ring, specs: readonly ServiceSpec[]): Promise<number> {
+  const [first] = ring.hosts;
+  assert(first !== undefined, "a ring has a machine");
+  const fromMs = ring.queue.now;
   const nowMs = first.machine.clock.now();
   await submitted(ring, first, { kind: "put_services", specs, nowMs });
   const tookMs = await ring.until(startMs, () => whatIsWrong(ring) === undefined, 500);
   if (tookMs === undefined) throw new Error(`after the start ${whatIsWrong(ring)}`);
+  return ring.queue.now - fromMs;
 }
 
 function nodeOf({ id, machine }: Host) {

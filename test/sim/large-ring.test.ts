@@ -1,0 +1,36 @@
+import t from "tap";
+import { Ring } from "../../sim/ring/ring.ts";
+import { drawSwarm } from "../../sim/ring/swarm.ts";
+import { deploy, formCluster } from "../../sim/ring/world.ts";
+import { seededRandom } from "../../src/kernel/index.ts";
+import { serviceSpec, template } from "../builders.ts";
+import { isLong } from "../long.ts";
+
+const skip = isLong ? false : "one thread plays a hundred daemons, for minutes: see --long";
+
+t.test("[A9] 100 daemons run 2,000 tasks and agree on them within 30 s", { skip }, async (t) => {
+  const random = seededRandom(1);
+  const swarm = { ...drawSwarm(random), nodes: 100 };
+  const ignore = () => undefined;
+  const ring: Ring = new Ring({
+    swarm,
+    random,
+    note: ignore,
+    onDaemon: (_, { store: { state } }) => {
+      state.subscribe(() => {
+        if (state.get().index > ring.agreed.index) ring.agreed = state.get();
+      });
+    },
+    onAsk: ignore,
+    onAnswer: ignore,
+  });
+  await formCluster(ring);
+  const environment = {
+    BEHAVIOUR: JSON.stringify({ warmMs: 0, endsAfterMs: 0, failRate: 0, stopMs: 0 }),
+  };
+  const mode = { kind: "replicated", replicas: 2_000 } as const;
+  const tookMs = await deploy(ring, [serviceSpec({ mode, template: template({ environment }) })]);
+  t.ok(tookMs < 30_000, `${tookMs} ms`);
+  t.equal(ring.agreed.tasks.size, 2_000);
+  t.equal(ring.hosts.flatMap(({ engine }) => engine.memory.containers).length, 2_000);
+});
