@@ -4,7 +4,11 @@ import type { Context } from "./context.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 
-const maxFeedBytes = 400;
+/**
+ * Little while faults last, so that they meet followers half-way. Afterwards more: a real feeder
+ * sends on unasked, and these ask only once in an election timeout.
+ */
+const maxFeedBytes = { faulty: 400, healed: 16_000 };
 
 /**
  * Log followers: nodes that no leader sends the log, be it that they are in no configuration or
@@ -54,7 +58,8 @@ export class Followers {
     if (process === undefined) return;
     const { raft } = process;
     const { term, leaderHint: leader, commitIndex } = raft;
-    const read = raft.readCommitted({ after, maxBytes: maxFeedBytes });
+    const maxBytes = this.#context.isFaulty ? maxFeedBytes.faulty : maxFeedBytes.healed;
+    const read = raft.readCommitted({ after, maxBytes });
     switch (read.kind) {
       case "diverged":
         throw new Violation(`${feeder.id} and ${to.id} committed different entries ${after.index}`);

@@ -7,8 +7,11 @@ import { runRaftWorld } from "../../sim/raft/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { isLong } from "../long.ts";
 
-/** Seeds that found something once: 537 a segment whose name was not durable. */
-const regressionSeeds = [537];
+/**
+ * Seeds that found something once: 537 a segment whose name was not durable, 2066517058 a simulated
+ * follower that was fed too slowly to catch up with large entries.
+ */
+const regressionSeeds = [537, 2_066_517_058];
 const knownSeeds = 150;
 const freshSeeds = 850;
 const variantSeeds = 50;
