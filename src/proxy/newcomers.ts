@@ -15,6 +15,11 @@ export class Newcomers {
     return this.#count;
   }
 
+  /** How many hosts hold a place. */
+  get sources(): number {
+    return this.#bySource.size;
+  }
+
   /** Takes a place and gives the function that frees it, once; undefined when there is none. */
   enter(address: string | undefined): (() => void) | undefined {
     const source = sourceOf(address);

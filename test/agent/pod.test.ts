@@ -1,4 +1,5 @@
 import t from "tap";
+import { nextContainer } from "../../src/agent/pod.ts";
 import { type Container, containerLabels, type MemoryProcess } from "../../src/runtime/index.ts";
 import type { HealthCheckSpec, PodContainer, TaskTemplate } from "../../src/spec/index.ts";
 import { task, template } from "../builders.ts";
@@ -327,3 +328,11 @@ t.test("a daemon that starts anew", async (t) => {
     t.strictSame(restartsOf(rig), [0, 0]);
   });
 });
+
+t.test(
+  "of what is missing before a container that is there, an init is not run again",
+  async (t) => {
+    const whole = template(pod(other("setup", { role: "init" }), other("side")));
+    t.equal(nextContainer(whole, new Map([["side", {} as Container]]))?.name, "web");
+  },
+);

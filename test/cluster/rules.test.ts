@@ -1,3 +1,4 @@
+import { unpack } from "msgpackr";
 import t from "tap";
 import {
   apply,
@@ -102,3 +103,20 @@ t.test("what is new is found in any container of a pod", async (t) => {
   const facts = { state: clusterOf("n1"), observations: noObservations };
   t.match(upgradeNeeded({ kind: "put_services", specs, nowMs: 1 }, facts), /^The host name/);
 });
+
+t.test(
+  "a snapshot has no key for what was never set: older members digest these bytes",
+  async (t) => {
+    t.strictSame(Object.keys(unpack(encodeState(applyAll([bootstrap])))), [
+      "formatVersion",
+      "index",
+      "clusterId",
+      "nodes",
+      "services",
+      "tasks",
+      "tokens",
+      "removedNodes",
+      "volumeHomes",
+    ]);
+  },
+);

@@ -37,3 +37,12 @@ t.test("a source is an IPv4 address or an IPv6 network", async (t) => {
   ];
   for (const [address, source] of sources) t.equal(sourceOf(address), source, String(address));
 });
+
+t.test("a source is forgotten with its last connection", async (t) => {
+  const newcomers = new Newcomers({ max: 5, maxPerSource: 2 });
+  const [first, second] = [newcomers.enter("10.0.0.1"), newcomers.enter("10.0.0.1")];
+  first?.();
+  t.equal(newcomers.sources, 1);
+  second?.();
+  t.equal(newcomers.sources, 0);
+});

@@ -1,0 +1,36 @@
+import t from "tap";
+import { taskId } from "../../src/kernel/index.ts";
+import { withVolumesLeft } from "../../src/scheduler/reasons.ts";
+import { stopsFirst } from "../../src/scheduler/stops-first.ts";
+import { failedAgo, gone, lost, Scene, stepsOf } from "./scene.ts";
+
+t.test("no more slots that failed are filled again than replicas are wanted", async (t) => {
+  const failed = { a: failedAgo(30_000), b: { ...failedAgo(30_000), slot: 2 } };
+  t.strictSame(stepsOf({}, failed), ["start web.1 r1 on n2"]);
+});
+
+t.test("where volumes lie is forgotten of a slot that is wanted no more", async (t) => {
+  const b = { ...gone, slot: 2, stopReason: withVolumesLeft("Scaled.") };
+  t.strictSame(stepsOf({}, { a: {}, b }), ["forget b"]);
+});
+
+t.test("one leaving task with volumes is enough for its place to stop first", async (t) => {
+  const scene = new Scene({ revision: 2 }, { a: {}, b: { status: { holdsVolumes: true } } });
+  const withLeaving = (...ids: string[]) =>
+    stopsFirst(
+      scene.draft(),
+      scene.service,
+      ids.map((id) => ({ task: scene.task(id), cause: "revision" })),
+    );
+  t.notOk(withLeaving("a"));
+  t.ok(withLeaving("a", "b"));
+});
+
+t.test("a stand-in that is lost as well goes, and the original may still come back", async (t) => {
+  const failover = { reconnect: "keep-original", afterMs: 1_000 } as const;
+  const tasks = { a: {}, b: { on: "n2", createdAtMs: 5, replaces: taskId("a") } };
+  t.strictSame(stepsOf({ failover }, tasks, { n1: lost, n2: lost, n3: {} }), [
+    "stop b",
+    "start web.1 r1 on n3",
+  ]);
+});
