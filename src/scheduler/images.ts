@@ -33,6 +33,13 @@ export function hasHopelessImage(facts: Facts, task: Task): boolean {
   return missingImages(facts, task).some(({ failures }) => failures >= hopelessFailures);
 }
 
+/** Whether the node of a place is still at fetching what is to follow there. */
+export function isFetching(facts: Facts, { leaving }: Position): boolean {
+  return leaving.some(({ task }) =>
+    missingImages(facts, task).some(({ failures }) => failures < hopelessFailures),
+  );
+}
+
 function missingImages(facts: Facts, task: Task) {
   const report = facts.nodes.get(task.nodeId)?.report;
   // An older daemon fetches nothing ahead, and a report may have no room for all.

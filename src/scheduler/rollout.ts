@@ -12,7 +12,7 @@ import { isUpToDate } from "./facts.ts";
 import { isFailing, isPassedOver, rememberedFailures, restartsSoFar } from "./failures.ts";
 import { mayReturn } from "./fencing.ts";
 import { fillPosition, replacePosition } from "./fill.ts";
-import { hasHopelessImage } from "./images.ts";
+import { hasHopelessImage, isFetching } from "./images.ts";
 import { countPlaces } from "./places.ts";
 import type { Position } from "./positions.ts";
 import { wasStoppedFirst } from "./reasons.ts";
@@ -261,6 +261,8 @@ function rollForward(
   for (const position of order.slice(0, budget + maxPassedOver)) {
     if (draft.isFull || left === 0) return;
     if (replacePosition(draft, service, position, positions)) left -= 1;
+    // It is as good as empty, and comes next: none that serves goes in its stead.
+    else if (!isServing(draft, position) && isFetching(draft.facts, position)) left -= 1;
   }
 }
 

@@ -2,7 +2,7 @@ import t from "tap";
 import { taskId } from "../../src/kernel/index.ts";
 import { withVolumesLeft } from "../../src/scheduler/reasons.ts";
 import { stopsFirst } from "../../src/scheduler/stops-first.ts";
-import { failedAgo, gone, lost, Scene, stepsOf } from "./scene.ts";
+import { failedAgo, gone, lost, Scene, sick, stepsOf, stopFirst } from "./scene.ts";
 
 t.test("no more slots that failed are filled again than replicas are wanted", async (t) => {
   const failed = { a: failedAgo(30_000), b: { ...failedAgo(30_000), slot: 2 } };
@@ -33,4 +33,12 @@ t.test("a stand-in that is lost as well goes, and the original may still come ba
     "stop b",
     "start web.1 r1 on n3",
   ]);
+});
+
+t.test("a place that is down and waits for its image counts as one that is updated", async (t) => {
+  const web = { ...stopFirst, replicas: 2, revision: 2 };
+  const b = { on: "n2", slot: 2 };
+  const nodes = { n1: { report: { images: [] } } };
+  t.strictSame(stepsOf(web, { a: sick, b }, nodes), []);
+  t.strictSame(stepsOf(web, { a: {}, b }, nodes), ["stop b"]);
 });
