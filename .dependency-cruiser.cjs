@@ -10,9 +10,10 @@ const mayImport = {
   scheduler: ["kernel", "spec", "cluster"],
   runtime: ["kernel", "spec"],
   agent: ["kernel", "spec", "cluster", "runtime"],
-  proxy: ["kernel", "spec", "cluster"],
+  names: ["kernel", "spec", "cluster"],
+  proxy: ["kernel", "spec", "cluster", "names"],
   events: ["kernel", "spec", "cluster"],
-  api: ["kernel", "spec", "cluster"],
+  api: ["kernel", "spec", "cluster", "names"],
   cli: ["kernel", "network", "spec", "cluster", "api"],
   daemon: [
     "kernel",
@@ -25,6 +26,7 @@ const mayImport = {
     "scheduler",
     "runtime",
     "agent",
+    "names",
     "proxy",
     "events",
     "api",
@@ -34,8 +36,9 @@ const mayImport = {
 // Ways into a folder beside its index.ts. A command that starts, asks and ends loads only what it
 // needs: the API's own half, and of other folders these files, which import next to nothing.
 const leaves =
-  "api/quota|cluster/names|cluster/voter-counts|network/token|spec/limits|spec/service-name|spec/service-spec|spec/values";
-const doors = `([^/]+/index|api/(console|server)|${leaves})\\.ts$`;
+  "api/quota|cluster/names|cluster/voter-counts|network/token|spec/limits|spec/network-spec|spec/service-name|spec/service-spec|spec/values";
+// The proxy process is where the adapters of names run: it plugs them in, and carries their calls.
+const doors = `([^/]+/index|names/io/(carrier|switchboard)|api/(console|server)|${leaves})\\.ts$`;
 
 const layers = Object.entries(mayImport).map(([folder, allowed]) => ({
   name: `layer-${folder}`,

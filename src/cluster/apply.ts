@@ -1,5 +1,6 @@
 import { assertNever } from "../kernel/index.ts";
 import { type Applied, accepted, rejected } from "./applied.ts";
+import { withAddresses } from "./apply-addresses.ts";
 import { suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { removeNamespace } from "./apply-namespaces.ts";
 import {
@@ -30,7 +31,10 @@ import { rulesOf } from "./rules.ts";
  * input. A rejected command changes nothing but the index.
  */
 export function apply(before: ClusterState, index: number, command: Command): Applied {
-  const state: ClusterState = { ...before, index };
+  return withAddresses(before, command, applyCommand({ ...before, index }, command));
+}
+
+function applyCommand(state: ClusterState, command: Command): Applied {
   switch (command.kind) {
     case "bootstrap":
       return bootstrap(state, command);

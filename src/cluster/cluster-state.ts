@@ -5,6 +5,7 @@ import {
   type TaskTemplate,
   usualRollback,
 } from "../spec/index.ts";
+import type { AddressBook } from "./address-book.ts";
 import type { JobRun } from "./job-run.ts";
 import type { Task } from "./task.ts";
 import type { VolumeHomes } from "./volume-homes.ts";
@@ -130,6 +131,8 @@ export type ClusterState = {
   readonly quotas: ReadonlyMap<string, Quota>;
   /** By which rules commands are applied: see `rulesOf`. Absent: the first ones. */
   readonly rules?: number;
+  /** Absent under rules that know none. */
+  readonly addresses?: AddressBook;
 };
 
 export const defaultMaxVoters = 5;

@@ -2,6 +2,7 @@ import { Packr } from "msgpackr";
 import { z } from "zod";
 import { nodeId, type ServiceKey, taskId } from "../kernel/index.ts";
 import { serviceSpecSchema } from "../spec/service-spec.ts";
+import { rangeProblem } from "./address-range.ts";
 import type { Authority } from "./authority.ts";
 import type { Command } from "./command.ts";
 import { namespaceProblem, serviceNameProblem } from "./names.ts";
@@ -94,6 +95,7 @@ const namespaceSchema = z.string().min(1).max(128);
 const expectedSchema = z.record(z.string().max(256), z.array(z.number()).max(1_000)).optional();
 
 const rulesSchema = z.int().positive();
+const rangeSchema = z.string().refine((text) => rangeProblem(text) === undefined);
 
 /** Unknown fields of a newer version are dropped, not refused: nodes are upgraded one by one. */
 const commandSchema = z.discriminatedUnion("kind", [
@@ -103,8 +105,13 @@ const commandSchema = z.discriminatedUnion("kind", [
     node: nodeSchema,
     maxVoters: z.literal(voterCounts).optional(),
     rules: rulesSchema.optional(),
+    addressRange: rangeSchema.optional(),
   }),
-  z.object({ kind: z.literal("raise_rules"), rules: rulesSchema }),
+  z.object({
+    kind: z.literal("raise_rules"),
+    rules: rulesSchema,
+    addressRange: rangeSchema.optional(),
+  }),
   z.object({ kind: z.literal("set_max_voters"), maxVoters: z.literal(voterCounts) }),
   z.object({
     kind: z.literal("admit_node"),

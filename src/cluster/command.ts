@@ -16,9 +16,16 @@ export type Command =
       readonly maxVoters?: number;
       /** By which the cluster goes from its beginning; absent: the first ones. */
       readonly rules?: number;
+      /** From which services get their addresses; absent: the usual one. */
+      readonly addressRange?: string;
     }
   /** All members know these rules: they hold from here on. */
-  | { readonly kind: "raise_rules"; readonly rules: number }
+  | {
+      readonly kind: "raise_rules";
+      readonly rules: number;
+      /** Counts where these are the first rules with addresses. */
+      readonly addressRange?: string;
+    }
   | { readonly kind: "set_max_voters"; readonly maxVoters: number }
   /** A new machine, or one that returned with another address, name or labels. */
   | {

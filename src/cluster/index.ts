@@ -1,5 +1,16 @@
 /** The facts: what the cluster agreed on, how commands change it, and what nodes report. */
 
+export { placeOf, type ServiceAddresses, serviceAddress, taskAddress } from "./address-book.ts";
+export {
+  type AddressRange,
+  addressNumber,
+  addressText,
+  defaultAddressRange,
+  isInRange,
+  rangeOf,
+  rangeProblem,
+  reservedAddresses,
+} from "./address-range.ts";
 export { isAlike } from "./alike.ts";
 export { apply } from "./apply.ts";
 export { servicesIn } from "./apply-namespaces.ts";
@@ -50,6 +61,7 @@ export {
 } from "./job-run.ts";
 export { type NeededVolume, neededVolumesOn } from "./needed-volumes.ts";
 export { attributeOf, describeUnmet, unmetConstraint } from "./node-attributes.ts";
+export { type Standing, splitAddress, standingOf, standings, wayToNode } from "./node-ways.ts";
 export {
   type ImageAhead,
   type MachineUsage,
@@ -82,10 +94,12 @@ export {
   type Held,
   isFinal,
   isServing,
+  maxListeningPorts,
   phaseOrder,
   type Task,
   type TaskEndpoint,
   type TaskHealth,
+  type TaskNetwork,
   type TaskPhase,
   type TaskStatus,
 } from "./task.ts";

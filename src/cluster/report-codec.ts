@@ -11,6 +11,7 @@ import {
   maxWarnings,
   type NodeReport,
 } from "./observations.ts";
+import { maxListeningPorts } from "./task.ts";
 
 const packr = new Packr({ useRecords: false });
 
@@ -39,16 +40,32 @@ const containerSchema = z.object({
   exitCode: z.number().int().optional(),
 });
 
+const protocol = z.enum(["tcp", "udp"]);
+const endpointSchema = z.object({ target: port, address: z.string().max(64), port });
+const listening = z.array(port.min(1)).max(maxListeningPorts);
+
+const networkSchema = z.object({
+  address: z.string().max(64).optional(),
+  pid: z.int().positive().optional(),
+  tcp: listening,
+  udp: listening,
+  sockets: z
+    .array(endpointSchema.extend({ protocol }))
+    .max(2 * maxListeningPorts)
+    .optional(),
+  hostname: z.string().max(64).optional(),
+  hasNames: z.literal(true).optional(),
+});
+
 const statusSchema = z.object({
   taskId: z.string().max(64).transform(taskId),
   phase: z.enum(["preparing", "starting", "running", "stopping", "completed", "failed"]),
   health,
   restarts: z.number().int().nonnegative(),
   containerId: z.string().max(128).optional(),
-  endpoints: z.array(z.object({ target: port, address: z.string().max(64), port })).max(maxPorts),
-  hostPorts: z
-    .array(z.object({ target: port, hostPort: port, protocol: z.enum(["tcp", "udp"]) }))
-    .max(maxPorts),
+  endpoints: z.array(endpointSchema).max(maxPorts),
+  network: networkSchema.optional(),
+  hostPorts: z.array(z.object({ target: port, hostPort: port, protocol })).max(maxPorts),
   exitCode: z.number().int().optional(),
   containers: z.array(containerSchema).max(maxContainers).optional(),
   message: z.string().max(2_000),

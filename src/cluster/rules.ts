@@ -7,9 +7,12 @@ import type { Observations } from "./observations.ts";
  * the log, and machines are upgraded one by one: so the cluster goes by the old rules until all of
  * them say that they know the new ones, and the moment of the change is agreed like all else.
  *
- * 1: version 0.1. 2: version 0.2.
+ * 1: version 0.1. 2: tokens that are keys, and what tasks of removed services hold. 3: addresses
+ * and networks; version 0.2.
  */
-export const knownRules = 2;
+export const knownRules = 3;
+/** From these on services have addresses. */
+export const namesRules = 3;
 const firstRules = 1;
 
 /** The rules by which the next command is applied, everywhere. */

@@ -1,5 +1,6 @@
 import { Packr } from "msgpackr";
 import type { NodeId, ServiceKey } from "../kernel/index.ts";
+import type { AddressBook } from "./address-book.ts";
 import type { ClusterState, Service } from "./cluster-state.ts";
 import { knownRules, rulesOf } from "./rules.ts";
 import type { StoredDigest } from "./state-digest.ts";
@@ -33,6 +34,9 @@ type Stored = {
   readonly volumeHomes?: Entries<ClusterState["volumeHomes"]>;
   /** Absent where no namespace has one. */
   readonly quotas?: Entries<ClusterState["quotas"]>;
+  readonly addresses?: Omit<AddressBook, "services"> & {
+    readonly services: Entries<AddressBook["services"]>;
+  };
   /** Absent in what is digested itself, and in snapshots from before there were digests. */
   readonly digest?: StoredDigest;
 };
@@ -54,6 +58,9 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.maxVoters === undefined ? {} : { maxVoters: state.maxVoters }),
     volumeHomes: [...state.volumeHomes],
     ...(state.quotas.size === 0 ? {} : { quotas: [...state.quotas] }),
+    ...(state.addresses && {
+      addresses: { ...state.addresses, services: [...state.addresses.services] },
+    }),
     ...(digest === undefined ? {} : { digest }),
   };
   return packr.pack(stored);
@@ -92,6 +99,9 @@ export function decodeState(bytes: Uint8Array): {
     volumeHomes: new Map(stored.volumeHomes ?? []),
     quotas: new Map(stored.quotas ?? []),
     ...(rules === rulesOf({}) ? {} : { rules }),
+    ...(stored.addresses && {
+      addresses: { ...stored.addresses, services: new Map(stored.addresses.services) },
+    }),
   };
   return { state, digest: stored.digest };
 }

@@ -65,6 +65,26 @@ export type BoundHostPort = {
   readonly protocol: "tcp" | "udp";
 };
 
+/** Where a task is on its machine, and the ports on which it really listens. */
+export type TaskNetwork = {
+  /** On the engine's bridge; absent: it has the network of the machine itself. */
+  readonly address?: string;
+  /** A process that lives as long as the address is the task's; absent where none can be seen. */
+  readonly pid?: number;
+  /** As callers name them, in order. */
+  readonly tcp: readonly number[];
+  readonly udp: readonly number[];
+  /** Of one without an address: where each of these ports is on the machine. */
+  readonly sockets?: readonly (TaskEndpoint & { readonly protocol: "tcp" | "udp" })[];
+  /** The host name that its engine has made up for it. */
+  readonly hostname?: string;
+  /** It asks the cluster's resolver; one that was made before there was any does not. */
+  readonly hasNames?: true;
+};
+
+/** Of each protocol. */
+export const maxListeningPorts = 256;
+
 /** One container of a pod, as its node sees it. */
 export type ContainerStatus = {
   readonly name: string;
@@ -91,6 +111,8 @@ export type TaskStatus = {
   readonly containerId?: string;
   readonly endpoints: readonly TaskEndpoint[];
   readonly hostPorts: readonly BoundHostPort[];
+  /** While any container of it runs, and has a network. */
+  readonly network?: TaskNetwork;
   readonly exitCode?: number;
   /** Of a pod, in the order in which they start; absent where the task has one container. */
   readonly containers?: readonly ContainerStatus[];

@@ -25,6 +25,14 @@ export function addDaemonCommand(
     .option("--http-port <PORT>", "where host names are served (default: 80)")
     .option("--runtime <KIND>", "docker, process or auto (default: auto)")
     .option("--docker-network <NAME>", "the engine's network for tasks (default: its bridge)")
+    .option(
+      "--names <WAY>",
+      "nftables, iptables, route or off: the first way that is tried to connect services (default: nftables)",
+    )
+    .option(
+      "--address-range <CIDR>",
+      "of a new cluster: where services get their addresses (default: 198.18.0.0/15)",
+    )
     .option("--label <K=V>", "a label for placement; may be given several times", collect)
     .option("--timing <PRESET>", "local, lan or wan: how fast failures are noticed (default: lan)")
     .option(

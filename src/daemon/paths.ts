@@ -19,6 +19,8 @@ export type Paths = {
   readonly intents: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
+  /** The address at which this node's containers ask for names. */
+  readonly resolver: string;
 };
 
 /** The kernel's limit for the path of a unix socket, the final zero included. */
@@ -45,5 +47,6 @@ export function pathsOf(dataDirectory: string): Paths {
     detourSocket: join(run, "detour.sock"),
     proxySocket: join(run, "proxy.sock"),
     proxyLog: join(dataDirectory, "proxy.log"),
+    resolver: join(dataDirectory, "resolver"),
   };
 }

@@ -2,8 +2,9 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
 import { validationText } from "../api/server.ts";
-import { voterCounts } from "../cluster/index.ts";
+import { rangeProblem, voterCounts } from "../cluster/index.ts";
 import { CodedError } from "../kernel/index.ts";
+import { nameWays } from "../names/index.ts";
 
 /** A setting that cannot be used; the message names it and the remedy. */
 export class SettingsError extends CodedError<"usage"> {}
@@ -31,6 +32,10 @@ const settingsSchema = z.strictObject({
   runtime: z.enum(["docker", "process", "auto"]),
   /** Engine network that tasks attach to; the engine's default bridge when absent. */
   dockerNetwork: z.string().optional(),
+  /** The best way to names that is tried; those after it are, where it is not to be had. */
+  names: z.enum(nameWays),
+  /** From which services get their addresses, in a cluster that has none yet. */
+  addressRange: z.string().optional(),
   labels: z.record(z.string(), z.string()),
   timing: z.enum(["local", "lan", "wan"]),
   /** How many nodes of a cluster that this node creates may vote. */
@@ -56,6 +61,8 @@ export type DaemonFlags = {
   readonly httpPort?: string;
   readonly runtime?: string;
   readonly dockerNetwork?: string;
+  readonly names?: string;
+  readonly addressRange?: string;
   readonly label?: readonly string[];
   readonly timing?: string;
   readonly voters?: string;
@@ -92,6 +99,8 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
     httpPort: Number(from(flags.httpPort, "SKEIN_HTTP_PORT", "80")),
     runtime: from(flags.runtime, "SKEIN_RUNTIME", "auto"),
     ...(dockerNetwork === undefined ? {} : { dockerNetwork }),
+    names: from(flags.names, "SKEIN_NAMES", "nftables"),
+    ...rangeSetting(flags.addressRange ?? environment["SKEIN_ADDRESS_RANGE"]),
     labels: parseLabels(flags.label ?? splitList(environment["SKEIN_LABELS"])),
     timing: from(flags.timing, "SKEIN_TIMING", "lan"),
     ...(voters === undefined ? {} : { maxVoters: Number(voters) }),
@@ -102,6 +111,13 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
   });
   if (parsed.success) return parsed.data;
   throw new SettingsError("usage", validationText(parsed.error));
+}
+
+function rangeSetting(addressRange: string | undefined): Pick<Settings, "addressRange"> {
+  if (addressRange === undefined) return {};
+  const problem = rangeProblem(addressRange);
+  if (problem !== undefined) throw new SettingsError("usage", `--address-range: ${problem}`);
+  return { addressRange };
 }
 
 const unitMs: Readonly<Record<string, number>> = {

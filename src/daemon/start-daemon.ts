@@ -102,6 +102,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   );
   starting.use(
     startRulesLoop({
+      addressRange: options.settings.addressRange,
       isLeader,
       state: base.store.state,
       observations,

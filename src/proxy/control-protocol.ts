@@ -1,6 +1,7 @@
 import { Packr } from "msgpackr";
 import { z } from "zod";
 import { nodeId, serviceKey, taskId } from "../kernel/index.ts";
+import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "../names/index.ts";
 import type { RouteTable } from "./route-table.ts";
 
 /**
@@ -12,7 +13,7 @@ import type { RouteTable } from "./route-table.ts";
 export const controlProtocolVersion = 1;
 
 /** Counts up with each release that changes what a proxy does: one that runs outlives an upgrade. */
-export const proxyRevision = 2;
+export const proxyRevision = 3;
 
 /** A table of some 100,000 endpoints. */
 export const controlFrameMaxBytes = 32 * 1024 * 1024;
@@ -44,6 +45,8 @@ const configurationSchema = z.object({
   apiSocketPath: text,
   /** The unix socket on which the daemon carries connections to nodes that cannot be dialled. */
   detourSocketPath: text.optional(),
+  /** The best way to names that may be tried, and the file that keeps the resolver's address. */
+  names: z.object({ way: z.enum(nameWays), seatPath: text }).optional(),
 });
 
 /** What the proxy must know besides routes. */
@@ -80,6 +83,7 @@ const tableSchema = z.object({
     .array(z.object({ nodeId: node, host: text, port }))
     .readonly()
     .optional(),
+  names: nameTableSchema.optional(),
 }) satisfies z.ZodType<RouteTable>;
 
 export const controlRequestSchema = z.discriminatedUnion("kind", [
@@ -90,6 +94,8 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("routes") }),
   z.object({ kind: z.literal("inUse"), taskIds: z.array(task).readonly() }),
   z.object({ kind: z.literal("stats") }),
+  /** How names are, and what was refused since the last such question. */
+  z.object({ kind: z.literal("names") }),
   z.object({ kind: z.literal("stop") }),
 ]);
 
@@ -113,6 +119,7 @@ const helloAnswerSchema = z.object({
 const tableAckSchema = z.object({
   kind: z.literal("table"),
   version: z.number(),
+  names: namesStatusSchema.optional(),
   problems: z.array(problemSchema).readonly(),
 });
 
@@ -137,6 +144,11 @@ export const controlAnswerSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("routes"), table: tableSchema.optional() }),
   z.object({ kind: z.literal("inUse"), counts: z.record(z.string(), z.number()) }),
   statsSchema,
+  z.object({
+    kind: z.literal("names"),
+    status: namesStatusSchema.optional(),
+    refusals: refusalsSchema,
+  }),
   z.object({ kind: z.literal("stop") }),
   z.object({ kind: z.literal("refused"), message: z.string() }),
 ]);

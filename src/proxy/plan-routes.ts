@@ -3,12 +3,17 @@ import {
   compareText,
   getsTraffic,
   isServing,
-  type Member,
   type Observations,
+  type Standing,
+  splitAddress,
+  standingOf,
+  standings,
   statusOf,
   type Task,
+  wayToNode,
 } from "../cluster/index.ts";
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
+import { planNames } from "../names/index.ts";
 import type { Backend, Endpoint, HostRoute, PublishedPort, RoutePlan } from "./route-table.ts";
 
 export type RoutingFacts = {
@@ -22,14 +27,6 @@ export type RoutingFacts = {
    */
   readonly found?: RoutePlan | undefined;
 };
-
-/**
- * How far a node can be counted on, the best first. `ended`: only its daemon does not run, as while
- * it is upgraded; its containers go on, and its proxy passes on what comes for them. So it may be
- * with one that has not been heard since this daemon started.
- */
-const standings = ["alive", "suspect", "ended"] as const;
-type Standing = (typeof standings)[number];
 
 /** A serving replica with the standing of its node. */
 type Candidate = {
@@ -64,6 +61,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
       if (!hostRoutes.has(key)) hostRoutes.set(key, { host, path, backend: backendOf(port) });
     }
   }
+  const names = planNames({ ...facts, found: facts.found?.names });
   return {
     stateIndex: facts.state.index,
     publishedPorts: [...publishedPorts.values()].sort((a, b) => a.port - b.port),
@@ -73,6 +71,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
     local: localEndpoints(facts),
     silentNodes: silentNodes(facts),
     ...removals(facts),
+    ...(names && { names }),
   };
 }
 
@@ -135,15 +134,9 @@ function candidatesOf(
   }
   const standing = standingOf(observations.members.get(task.nodeId));
   if (standing === undefined) return [];
-  const address = splitAddress(state.nodes.get(task.nodeId)?.address ?? "");
-  if (address === undefined) return [];
-  const isDetour = observations.reports.get(task.nodeId)?.isDialOutOnly === true;
-  const via = {
-    kind: "node",
-    nodeId: task.nodeId,
-    ...address,
-    ...(isDetour ? { isDetour } : {}),
-  } as const;
+  const way = wayToNode({ state, observations }, task.nodeId);
+  if (way === undefined) return [];
+  const via = { kind: "node", ...way } as const;
   return status.endpoints.map(({ target }) => ({
     endpoint: { taskId: task.id, target, via },
     standing,
@@ -161,14 +154,6 @@ function preferred(candidates: readonly Candidate[], target: number): readonly E
     if (best.length > 0) return best.map(({ endpoint }) => endpoint);
   }
   return [];
-}
-
-/** Undefined for a node that is lost, or was never heard of. */
-function standingOf(member: Member | undefined): Standing | undefined {
-  if (member === undefined) return undefined;
-  const { status, isGone = false } = member;
-  if (status === "alive" || status === "suspect") return status;
-  return status === "left" || isGone ? "ended" : undefined;
 }
 
 function localEndpoints({ state, observations, self, found }: RoutingFacts): RoutePlan["local"] {
@@ -225,14 +210,4 @@ function tasksById(
   isWanted: (task: Task) => boolean,
 ): readonly Task[] {
   return [...tasks.values()].filter(isWanted).sort((a, b) => compareText(a.id, b.id));
-}
-
-/** `host:port`, an IPv6 host in brackets; undefined when it is neither. */
-export function splitAddress(
-  address: string,
-): { readonly host: string; readonly port: number } | undefined {
-  const match = /^(?:\[([0-9a-fA-F:.%a-z]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(address);
-  const host = match?.[1] ?? match?.[2];
-  const port = Number(match?.[3]);
-  return host === undefined || !(port >= 1 && port <= 65_535) ? undefined : { host, port };
 }

@@ -1,4 +1,5 @@
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
+import type { NameTable } from "../names/index.ts";
 
 /** One replica that traffic may go to. */
 export type Endpoint = {
@@ -66,6 +67,8 @@ export type RouteTable = {
   readonly unattendedNodes?:
     | readonly { readonly nodeId: NodeId; readonly host: string; readonly port: number }[]
     | undefined;
+  /** Absent until all machines are upgraded. */
+  readonly names?: NameTable | undefined;
 };
 
 /** A table before the proxy's client has numbered it. */

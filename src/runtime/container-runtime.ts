@@ -28,6 +28,15 @@ export type ContainerRequest = {
    * the next container with the same owner finds them again. Absent: they go with the container.
    */
   readonly volumeOwner?: string;
+  /** Absent where this machine has no resolver of the cluster. */
+  readonly names?: {
+    /** The only name server that it is to ask. */
+    readonly resolver: string;
+    /** Its first search domain, if it has the network of the machine: it says who asks. */
+    readonly askerDomain: string;
+    /** The fixed address of its task, for `SKEIN_TASK_ADDRESS`. */
+    readonly address?: string | undefined;
+  };
 };
 
 /** A container as the engine sees it now. */

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { maxPodContainers, maxPriority } from "./limits.ts";
+import { networkSpec } from "./network-spec.ts";
 
 /**
  * The one internal form of a service. Compose files, the API and the command line all
@@ -212,6 +213,8 @@ export const taskTemplateSchema = z.strictObject({
     .optional(),
   /** The container is started once a client is attached to it, and not without one. */
   startsAttached: optionalTrue,
+  /** The network of its machine, or none at all; absent: one of its own. */
+  networkMode: z.enum(["host", "none"]).optional(),
 });
 
 const rolloutSpec = z.strictObject({
@@ -315,6 +318,8 @@ export const serviceSpecSchema = z.strictObject({
   /** Published on every node by the proxy. */
   ports: z.array(portSpec),
   ingress: z.array(ingressRuleSpec),
+  /** Absent when nothing of it is set. */
+  network: networkSpec.optional(),
   update: updateSpec,
   /** How an older revision is brought back; absent: like an update that is not undone. */
   rollback: rolloutSpec.optional(),

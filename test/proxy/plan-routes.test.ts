@@ -8,9 +8,9 @@ import type {
   Task,
   TaskStatus,
 } from "../../src/cluster/index.ts";
+import { splitAddress } from "../../src/cluster/node-ways.ts";
 import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
-import { splitAddress } from "../../src/proxy/plan-routes.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
 import { clusterNode, clusterOf, serviceSpec, task } from "../builders.ts";
 

@@ -24,6 +24,8 @@ type RulesLoopOptions = {
     command: Command,
     options: { readonly signal: AbortSignal },
   ) => Promise<Outcome>;
+  /** For a cluster that has had no addresses so far. */
+  readonly addressRange?: string | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -36,7 +38,7 @@ const resyncMs = 2_000;
  * them. Ends by itself once it does, as nearly always.
  */
 export function startRulesLoop(options: RulesLoopOptions): AsyncDisposable {
-  const { isLeader, state, observations, submit, clock, logger } = options;
+  const { isLeader, state, observations, submit, addressRange, clock, logger } = options;
   const stopping = new AbortController();
   const stop = state.subscribe(endWhenDone);
 
@@ -47,7 +49,8 @@ export function startRulesLoop(options: RulesLoopOptions): AsyncDisposable {
   async function look({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     const facts = { state: state.get(), observations: observations.get() };
     if (!isLeader.get() || membersWithout(knownRules, facts).length > 0) return;
-    const outcome = await submit({ kind: "raise_rules", rules: knownRules }, { signal });
+    const range = addressRange === undefined ? {} : { addressRange };
+    const outcome = await submit({ kind: "raise_rules", rules: knownRules, ...range }, { signal });
     logger.info({ rules: knownRules, outcome: outcome.kind }, "all machines are upgraded");
   }
 

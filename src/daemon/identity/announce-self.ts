@@ -53,7 +53,7 @@ const lookMs = 1_000;
  */
 export async function announceSelf(options: AnnounceOptions): Promise<void> {
   const { entered, state, self, logger, signal, clock } = options;
-  const { maxVoters } = options.settings;
+  const { maxVoters, addressRange } = options.settings;
   // Also at a later start, where the first one ended before this was agreed.
   if (entered.isFounder && state.get().clusterId === "") {
     await untilDone(options, async () => ({
@@ -62,6 +62,7 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
       node: await nodeOf(options, undefined),
       ...(maxVoters === undefined ? {} : { maxVoters }),
       rules: knownRules,
+      ...(addressRange === undefined ? {} : { addressRange }),
     }));
     await printJoinCommand(options);
   } else {

@@ -129,10 +129,10 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
 
 /** All that routes follow from, as it is held: none of it changes in place. */
 function routedFacts({
-  state: { services, tasks, nodes, removedNodes },
+  state: { services, tasks, nodes, removedNodes, addresses },
   observations: { members, reports },
 }: Pick<RoutingFacts, "state" | "observations">): readonly unknown[] {
-  const facts: unknown[] = [services, tasks, nodes, removedNodes, members];
+  const facts: unknown[] = [services, tasks, nodes, removedNodes, addresses, members];
   for (const [node, report] of reports) facts.push(node, report.tasks, report.isDialOutOnly);
   return facts;
 }

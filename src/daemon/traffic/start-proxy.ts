@@ -39,6 +39,7 @@ export function proxyConfiguration(
     libp2p: { host: "127.0.0.1", port: network.listenPort },
     apiSocketPath: paths.remoteApiSocket,
     detourSocketPath: paths.detourSocket,
+    names: { way: settings.names, seatPath: paths.resolver },
   };
 }
 

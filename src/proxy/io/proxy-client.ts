@@ -1,11 +1,14 @@
+import { sameValue } from "../../cluster/index.ts";
 import {
   Cell,
   type Clock,
   type Logger,
   messageOf,
+  type ReadableCell,
   type TaskId,
   whenCell,
 } from "../../kernel/index.ts";
+import type { NamesStatus, Refusal } from "../../names/index.ts";
 import { controlProtocolVersion, proxyRevision } from "../control-protocol.ts";
 import { ProxyError } from "../errors.ts";
 import type {
@@ -65,6 +68,7 @@ export class ProxyClient implements AsyncDisposable {
   readonly #stopping = new AbortController();
   readonly #session = new Cell<Session | undefined>(undefined);
   readonly #acknowledged = new Cell<Acknowledged | undefined>(undefined);
+  readonly #names = new Cell<NamesStatus | undefined>(undefined);
   #configuration: ProxyConfiguration;
   #wanted: { readonly sequence: number; readonly plan: RoutePlan } | undefined;
   #isSending = false;
@@ -165,6 +169,24 @@ export class ProxyClient implements AsyncDisposable {
   /** Ports that cannot be served at the moment; the proxy tries them again by itself. */
   async problems(options: { readonly signal: AbortSignal }): Promise<readonly PortProblem[]> {
     return (await this.stats(options)).problems ?? [];
+  }
+
+  /** Undefined until it has a table with names; for ever, where it is older than they are. */
+  get names(): ReadableCell<NamesStatus | undefined> {
+    return this.#names;
+  }
+
+  /** Calls between services that were refused since this was last asked. Renews {@link names}. */
+  async takeRefusals(options: { readonly signal: AbortSignal }): Promise<readonly Refusal[]> {
+    if (this.#names.get() === undefined) return [];
+    const { connection } = this.#attached();
+    const { status, refusals } = await connection.request({ kind: "names" }, options);
+    this.#noteNames(status);
+    return refusals;
+  }
+
+  #noteNames(status: NamesStatus | undefined): void {
+    if (status !== undefined && !sameValue(status, this.#names.get())) this.#names.set(status);
   }
 
   /** Lets go of the proxy, which goes on with what it knows. */
@@ -327,11 +349,12 @@ export class ProxyClient implements AsyncDisposable {
       while (this.#wanted !== undefined && this.#wanted.sequence !== sent) {
         const { sequence, plan } = this.#wanted;
         const table = { ...plan, version: session.version + 1 };
-        const { version, problems } = await session.connection.request(
+        const { version, problems, names } = await session.connection.request(
           { kind: "table", table },
           { signal: this.#stopping.signal },
         );
         session.version = version;
+        this.#noteNames(names);
         sent = sequence;
         this.#acknowledged.set({ sequence, ack: { version, problems } });
       }

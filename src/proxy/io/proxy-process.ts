@@ -126,6 +126,8 @@ async function answer(
       };
     case "stats":
       return { kind: "stats", ...engine.stats() };
+    case "names":
+      return { kind: "names", refusals: [] };
     case "stop":
       // After the answer is on its way.
       setImmediate(requestStop);

@@ -1,0 +1,23 @@
+/** Who is called what, at which fixed address, and who may reach whom. */
+export type { Call, Caller, CallFailure, Destination, Way } from "./call.ts";
+export { Directory, takers } from "./directory.ts";
+export { lookUp } from "./look-up.ts";
+export {
+  type NamedService,
+  type NameTable,
+  type NodeRoute,
+  nameTableSchema,
+  type Protocol,
+} from "./name-table.ts";
+export { describeServices } from "./named-services.ts";
+export {
+  type NamesStatus,
+  type NameWay,
+  namesStatusSchema,
+  nameWays,
+  type Refusal,
+  refusalsSchema,
+} from "./names-status.ts";
+export { planNames } from "./plan-names.ts";
+export { barrierBetween, commonNetworks } from "./reach.ts";
+export { askerDomain, serviceZone } from "./resolution.ts";

@@ -1,0 +1,86 @@
+import type { ClusterState } from "../cluster/index.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../kernel/index.ts";
+import type { NetworkSpec, ServiceSpec } from "../spec/index.ts";
+import type { NamedService } from "./name-table.ts";
+
+/** What is agreed of a service's names and networks. */
+export type Described = Omit<NamedService, "address" | "places" | "tasks">;
+
+const usualNetworks: NonNullable<NetworkSpec["attachments"]> = [{ key: "default" }];
+
+/** All services that have an address, those that were just removed among them. */
+export function describeServices(state: ClusterState): readonly Described[] {
+  const all = [...(state.addresses?.services ?? [])].map(([key, { left }]) => {
+    const spec = state.services.get(key)?.spec;
+    const network = spec?.network ?? left ?? {};
+    return { key, spec, network, attachments: attachmentsOf(key, network, spec) };
+  });
+  // Who joins a network that another file describes does not say again that it is internal.
+  const internal = new Set(
+    all.flatMap(({ attachments }) => attachments.flatMap((on) => (on.isInternal ? on.name : []))),
+  );
+  return all.map(
+    ({ key, spec, network: { aliases = [], allow, links, externals }, attachments }) => {
+      const everywhere = [...aliases, ...namesOfContainers(spec)];
+      const isClosed = ({ name, isInternal, isExternal }: (typeof attachments)[number]) =>
+        isInternal === true || (isExternal === true && internal.has(name));
+      return {
+        key,
+        networks: attachments.map(({ name, aliases: there = [] }) => ({
+          name,
+          aliases: [...new Set([...there, ...everywhere].map(plainName))],
+        })),
+        ...(attachments.every(isClosed) && { isInternal: true }),
+        ...(allow && { allow: allow.map((name) => keyBeside(key, name)) }),
+        ...(links && { links: plainNames(links) }),
+        ...(externals && { externals: plainNames(externals) }),
+        ...(spec === undefined ? { isRemoved: true } : ofSpec(spec)),
+      };
+    },
+  );
+}
+
+/** As names are compared: neither the case of letters nor a dot at the end counts. */
+export function plainName(name: string): string {
+  return name.toLowerCase().replace(/\.$/, "");
+}
+
+function plainNames(names: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(names).map((pair) => pair.map(plainName)));
+}
+
+function attachmentsOf(key: ServiceKey, network: NetworkSpec, spec: ServiceSpec | undefined) {
+  if (spec?.template.networkMode === "none") return [];
+  const { namespace } = splitServiceKey(key);
+  return (network.attachments ?? usualNetworks).map((attachment) => ({
+    ...attachment,
+    name: attachment.name ?? `${namespace}_${attachment.key}`,
+  }));
+}
+
+/** Its host name, and the services of its file that were folded into its pod. */
+function namesOfContainers(spec: ServiceSpec | undefined): readonly string[] {
+  if (spec === undefined) return [];
+  const { hostname, engine, pod } = spec.template;
+  const companions = pod?.others.filter(({ role }) => role === "companion") ?? [];
+  const full = hostname && engine?.domainName && `${hostname}.${engine.domainName}`;
+  return [hostname, full, ...companions.map(({ name }) => name)].flatMap((name) => name || []);
+}
+
+function keyBeside(own: ServiceKey, name: string): ServiceKey {
+  const [first = "", second] = name.split("/");
+  return second === undefined
+    ? serviceKey(splitServiceKey(own).namespace, first)
+    : serviceKey(first, second);
+}
+
+function ofSpec({ template, ports }: ServiceSpec): Pick<Described, "dnsServers" | "published"> {
+  const dnsServers = template.engine?.dnsServers ?? [];
+  const published = ports.flatMap(({ mode, protocol, published: port, target }) =>
+    mode === "ingress" && protocol === "udp" && port !== undefined ? { port, target } : [],
+  );
+  return {
+    ...(dnsServers.length > 0 && { dnsServers }),
+    ...(published.length > 0 && { published }),
+  };
+}
