@@ -1,0 +1,179 @@
+/**
+ * Messages as lists of records that stay bytes. What another server has said is passed on as it
+ * is: decoded and encoded again it would lose its compression, and half as much would fit.
+ */
+
+export const recordTypes = { a: 1, cname: 5, ptr: 12, opt: 41, ixfr: 251, axfr: 252, any: 255 };
+export const internetClass = 1;
+
+export const codes = { noError: 0, formErr: 1, servFail: 2, nxDomain: 3, notImp: 4 };
+
+/** Of the header's second word. */
+export const bits = {
+  response: 0x8000,
+  opcode: 0x7800,
+  authoritative: 0x0400,
+  truncated: 0x0200,
+  recursionDesired: 0x0100,
+  recursionAvailable: 0x0080,
+  authentic: 0x0020,
+  checkingDisabled: 0x0010,
+  code: 0x000f,
+};
+
+export const headerBytes = 12;
+export const messageMaxBytes = 0xffff;
+/** What is not broken into fragments on any usual path. */
+export const datagramMaxBytes = 1232;
+
+const nameMaxBytes = 255;
+const labelMaxBytes = 63;
+const pointerMark = 0xc0;
+/** Type, class, time to live and length, between the name of a record and its data. */
+export const recordFieldsBytes = 10;
+
+export type Question = {
+  /** Without the last dot. */
+  readonly name: string;
+  readonly type: number;
+  readonly class: number;
+  readonly bytes: Buffer;
+};
+
+/** RFC 6891. It is between two neighbours, so options are not passed on. */
+type Edns = {
+  readonly maxBytes: number;
+  readonly upperCode: number;
+  readonly version: number;
+  readonly wantsSignatures: boolean;
+};
+
+export type Message = {
+  readonly id: number;
+  readonly flags: number;
+  readonly question?: Question | undefined;
+  /** Answers, authorities, additions. Records point to names before them: only the last may go. */
+  readonly sections?: readonly (readonly Buffer[])[] | undefined;
+  readonly edns?: Edns | undefined;
+};
+
+/** Undefined for what is malformed. Of one that says it is cut off, the records that are whole. */
+export function readMessage(bytes: Buffer): Message | undefined {
+  if (bytes.length < headerBytes) return undefined;
+  const [id, flags] = [bytes.readUInt16BE(0), bytes.readUInt16BE(2)];
+  const questions = bytes.readUInt16BE(4);
+  if (questions === 0) return { id, flags };
+  const question = questions === 1 ? readQuestion(bytes) : undefined;
+  if (question === undefined) return undefined;
+  const { isWhole, ...records } = readRecords(bytes, headerBytes + question.bytes.length);
+  return isWhole || flags & bits.truncated ? { id, flags, question, ...records } : undefined;
+}
+
+function readQuestion(bytes: Buffer): Question | undefined {
+  const labels: string[] = [];
+  let at = headerBytes;
+  for (let length = bytes[at]; length !== 0; length = bytes[at]) {
+    if (length === undefined || length > labelMaxBytes) return undefined;
+    labels.push(bytes.toString("latin1", at + 1, at + 1 + length).replaceAll(".", "\\046"));
+    at += 1 + length;
+    if (at - headerBytes >= nameMaxBytes) return undefined;
+  }
+  if (at + 5 > bytes.length) return undefined;
+  return {
+    name: labels.join("."),
+    type: bytes.readUInt16BE(at + 1),
+    class: bytes.readUInt16BE(at + 3),
+    bytes: bytes.subarray(headerBytes, at + 5),
+  };
+}
+
+function readRecords(bytes: Buffer, start: number) {
+  const sections: Buffer[][] = [[], [], []];
+  let edns: Edns | undefined;
+  let at = start;
+  for (const [index, section] of sections.entries()) {
+    for (let left = bytes.readUInt16BE(6 + 2 * index); left > 0; left--) {
+      const fields = endOfName(bytes, at);
+      const end = endOfRecord(bytes, fields);
+      if (end > bytes.length) return { sections, edns, isWhole: false };
+      if (bytes.readUInt16BE(fields) === recordTypes.opt) edns = readEdns(bytes, fields);
+      // Additions behind it would move, and nobody depends on additions.
+      else if (edns === undefined) section.push(bytes.subarray(at, end));
+      at = end;
+    }
+  }
+  return { sections, edns, isWhole: true };
+}
+
+/** Beyond the last byte where it has none. */
+function endOfName(bytes: Buffer, start: number): number {
+  let at = start;
+  for (let length = bytes[at]; length; length = bytes[at]) {
+    if (length > labelMaxBytes) return length >= pointerMark ? at + 2 : Number.POSITIVE_INFINITY;
+    at += 1 + length;
+  }
+  return at + 1;
+}
+
+function endOfRecord(bytes: Buffer, fields: number): number {
+  const data = fields + recordFieldsBytes;
+  return data > bytes.length ? data : data + bytes.readUInt16BE(data - 2);
+}
+
+function readEdns(bytes: Buffer, fields: number): Edns {
+  return {
+    maxBytes: bytes.readUInt16BE(fields + 2),
+    upperCode: bytes.readUInt8(fields + 4),
+    version: bytes.readUInt8(fields + 5),
+    wantsSignatures: bytes.readUInt8(fields + 6) >= 0x80,
+  };
+}
+
+function writeEdns({ maxBytes, upperCode, version, wantsSignatures }: Edns): Buffer {
+  const fields = [maxBytes, (upperCode << 8) | version, wantsSignatures ? 0x8000 : 0];
+  return Buffer.concat([Buffer.of(0), words(recordTypes.opt, ...fields, 0)]);
+}
+
+/** With as many records as fit: musl before 1.2.4 does not ask again by TCP, and lives on those. */
+export function writeMessage(message: Message, maxBytes = messageMaxBytes): Buffer {
+  const [answers = [], authorities = [], additions = []] = message.sections ?? [];
+  const first = message.question === undefined ? [] : [message.question.bytes];
+  const last = message.edns === undefined ? [] : [writeEdns(message.edns)];
+  let room = maxBytes - headerBytes - (first[0]?.length ?? 0) - (last[0]?.length ?? 0);
+  const fits = ({ length }: Buffer) => {
+    room -= length;
+    return room >= 0;
+  };
+  const needed = [first, answers.filter(fits), authorities.filter(fits)];
+  const flags = message.flags | (room < 0 ? bits.truncated : 0);
+  const parts = [...needed, additions.every(fits) ? [...additions, ...last] : last];
+  const header = words(message.id, flags, ...parts.map(({ length }) => length));
+  return Buffer.concat([header, ...parts.flat()]);
+}
+
+/** Stands for the name that begins at an offset of the message; undefined where that is too far. */
+export function pointerTo(offset: number): Buffer | undefined {
+  return offset < 0x4000 ? words((pointerMark << 8) | offset) : undefined;
+}
+
+/** As a message travels by TCP. */
+export function framed(message: Buffer): Buffer {
+  return Buffer.concat([words(message.length), message]);
+}
+
+/** The messages of a TCP connection. It reads no further than it is asked. */
+export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let rest = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    rest = Buffer.concat([rest, chunk]);
+    while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE(0)) {
+      const end = 2 + rest.readUInt16BE(0);
+      yield rest.subarray(2, end);
+      rest = rest.subarray(end);
+    }
+  }
+}
+
+function words(...values: readonly number[]): Buffer {
+  return Buffer.from(values.flatMap((value) => [value >> 8, value & 0xff]));
+}

@@ -1,0 +1,45 @@
+import packet, { type Answer } from "dns-packet";
+import {
+  headerBytes,
+  type Message,
+  pointerTo,
+  type Question,
+  readMessage,
+  recordFieldsBytes,
+  writeMessage,
+} from "./dns-message.ts";
+
+/** The same question of another name. Throws where that is none. */
+export function renamed(question: Question, name: string): Question {
+  const bytes = packet.encode({ questions: [{ name, type: "A" }] });
+  question.bytes.subarray(-4).copy(bytes, bytes.length - 4);
+  const other = readMessage(bytes)?.question;
+  if (other === undefined) throw new Error(`"${name}" cannot be written as a name of the DNS`);
+  return other;
+}
+
+/** The answers of a message, free of their place in it. Throws where their data is malformed. */
+export function readAnswers(message: Message): readonly Answer[] {
+  const sections = message.sections?.slice(0, 1);
+  return packet.decode(writeMessage({ ...message, sections })).answers ?? [];
+}
+
+/** Answers that follow a question. Each points to its name, there or in the alias that led to it. */
+export function writeAnswers(question: Question, answers: readonly Answer[]): readonly Buffer[] {
+  const pointers = new Map([[question.name.toLowerCase(), pointerTo(headerBytes)]]);
+  let at = headerBytes + question.bytes.length;
+  return answers.map((answer) => {
+    const nameless = encoded({ ...answer, name: "." }).subarray(1);
+    const pointer = pointers.get(answer.name.toLowerCase());
+    const record = pointer === undefined ? encoded(answer) : Buffer.concat([pointer, nameless]);
+    at += record.length;
+    if (answer.type === "CNAME") {
+      pointers.set(answer.data.toLowerCase(), pointerTo(at - nameless.length + recordFieldsBytes));
+    }
+    return record;
+  });
+}
+
+function encoded(answer: Answer): Buffer {
+  return packet.encode({ answers: [answer] }).subarray(headerBytes);
+}
