@@ -1,0 +1,124 @@
+import {
+  type Chains,
+  chainName,
+  ownerOf,
+  type Ruleset,
+  sharedChain,
+  type Table,
+  tables,
+} from "./iptables-rules.ts";
+
+/** What `iptables-save` says, and what to tell `iptables-restore --noflush`. */
+
+/** The kernel's chains whose first rule leads to the shared one. */
+const hooks = { mangle: ["FORWARD"], nat: ["PREROUTING", "OUTPUT"], filter: ["INPUT"] } as const;
+const toShared = `-j ${sharedChain}`;
+
+export function readSaved(saved: string): Ruleset {
+  const sections = saved.split(/^\*/m);
+  const read = (table: Table) => {
+    const text = sections.find((section) => section.startsWith(`${table}\n`)) ?? "";
+    const chains = new Map(
+      text.match(/(?<=^:)\S+/gm)?.map((name): [string, string[]] => [name, []]),
+    );
+    for (const [, name = "", rule = ""] of text.matchAll(/^-A (\S+) (.*)$/gm)) {
+      chains.get(name)?.push(rule.trim());
+    }
+    return chains;
+  };
+  return { mangle: read("mangle"), nat: read("nat"), filter: read("filter") };
+}
+
+export function resolversIn(found: Ruleset): readonly string[] {
+  const chains = tables.flatMap((table) => [...found[table].keys()]);
+  return [...new Set(chains.flatMap((chain) => ownerOf(chain) ?? []))];
+}
+
+/** Rules come back in other words than they were given, so they are counted. */
+export function isInForce(resolver: string, wanted: Ruleset, found: Ruleset): boolean {
+  return tables.every((table) => {
+    const chains = found[table];
+    return (
+      hooks[table].every((hook) => chains.get(hook)?.[0] === toShared) &&
+      linksOf(resolver).every((link) => chains.get(sharedChain)?.includes(link)) &&
+      wanted[table].entries().every(([name, { length }]) => chains.get(name)?.length === length)
+    );
+  });
+}
+
+/** Puts the rules of a resolver in the place of whatever it has, and before those of other programs. */
+export function writing(resolver: string, wanted: Ruleset, found: Ruleset): string {
+  const [first, last] = linksOf(resolver);
+  return script((table) => {
+    const chains = found[table];
+    const stale = ownChains(resolver, chains).filter((name) => !wanted[table].has(name));
+    return [
+      // Declaring it would empty it, should another daemon have made it meanwhile. This fails then.
+      ...(chains.has(sharedChain) ? [] : [`-N ${sharedChain}`]),
+      ...deleting(chains, sharedChain, [first, last]),
+      ...replacing([...wanted[table]], stale),
+      `-I ${sharedChain} ${first}`,
+      `-A ${sharedChain} ${last}`,
+      ...hooks[table]
+        .filter((hook) => chains.get(hook)?.[0] !== toShared)
+        .flatMap((hook) => [...deleting(chains, hook, [toShared]), `-I ${hook} ${toShared}`]),
+    ];
+  });
+}
+
+/** Only the chains that differ; empty where none does. */
+export function changing(written: Ruleset, wanted: Ruleset): string {
+  return script((table) =>
+    replacing(
+      [...wanted[table]].filter(
+        ([name, rules]) => written[table].get(name)?.join("\n") !== rules.join("\n"),
+      ),
+      [...written[table].keys()].filter((name) => !wanted[table].has(name)),
+    ),
+  );
+}
+
+/** The last to go takes the shared chain along. */
+export function removing(resolver: string, found: Ruleset): string {
+  return script((table) => {
+    const chains = found[table];
+    const unlinking = deleting(chains, sharedChain, linksOf(resolver));
+    const own = [...unlinking, ...replacing([], ownChains(resolver, chains))];
+    if (chains.get(sharedChain)?.length !== unlinking.length) return own;
+    const unhooking = hooks[table].flatMap((hook) => deleting(chains, hook, [toShared]));
+    return [...own, ...unhooking, `-X ${sharedChain}`];
+  });
+}
+
+function linksOf(resolver: string): readonly [string, string] {
+  return [`-j ${chainName(resolver, "FIRST")}`, `-j ${chainName(resolver, "LAST")}`];
+}
+
+function ownChains(resolver: string, chains: Chains): readonly string[] {
+  return [...chains.keys()].filter((name) => ownerOf(name) === resolver);
+}
+
+function deleting(chains: Chains, chain: string, rules: readonly string[]): readonly string[] {
+  const present = chains.get(chain)?.filter((rule) => rules.includes(rule)) ?? [];
+  return present.map((rule) => `-D ${chain} ${rule}`);
+}
+
+/** To declare a chain makes it, or empties it. */
+function replacing(
+  chains: readonly (readonly [string, readonly string[]])[],
+  stale: readonly string[],
+): readonly string[] {
+  return [
+    ...[...chains.map(([name]) => name), ...stale].map((name) => `:${name} - [0:0]`),
+    ...chains.flatMap(([name, rules]) => rules.map((rule) => `-A ${name} ${rule}`)),
+    ...stale.map((name) => `-X ${name}`),
+  ];
+}
+
+function script(linesOf: (table: Table) => readonly string[]): string {
+  const parts = tables.map((table) => {
+    const lines = linesOf(table);
+    return lines.length === 0 ? "" : `*${table}\n${lines.join("\n")}\nCOMMIT\n`;
+  });
+  return parts.join("");
+}
