@@ -3,7 +3,7 @@ import { longestTimerMs } from "../../kernel/io/system.ts";
 import { ReplicaSocket } from "./replica-socket.ts";
 
 /** After this much silence the kernel begins to ask whether the other side is still there. */
-const keepAliveDelayMs = 10_000;
+export const keepAliveDelayMs = 10_000;
 
 function ignore(): void {
   // A socket's errors are followed by its close event, which is what its users act on.
@@ -19,15 +19,17 @@ export function connectTcp({
   host,
   port,
   timeoutMs,
+  source,
 }: {
   readonly host: string;
   readonly port: number;
   readonly timeoutMs: number;
+  readonly source?: { readonly localAddress: string; readonly localPort: number } | undefined;
 }): Promise<Socket> {
   const { promise, resolve, reject } = Promise.withResolvers<Socket>();
   const options = { keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs, noDelay: true };
   const socket = new ReplicaSocket({ ...options, allowHalfOpen: true });
-  socket.connect({ host, port });
+  socket.connect({ host, port, ...source });
   const timer = setTimeout(
     () => {
       socket.destroy(new Error(`No connection to ${host}:${port} within ${timeoutMs} ms.`));

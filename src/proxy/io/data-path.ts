@@ -15,6 +15,8 @@ import { tunnelTimeoutMs } from "./limits.ts";
 export const dataProtocols: readonly string[] = ["skein-data/2", "skein-data/1"];
 /** What proxies speak that do not know services: of a preamble they read the task alone. */
 const taskOnlyProtocol = "skein-data/1";
+/** The connection that calls between services share. */
+export const callsProtocol = "skein-calls/1";
 
 /** What this node shows to others, and what it measures them by. */
 export type TlsIdentity = {

@@ -1,8 +1,15 @@
 import type { Socket } from "node:net";
 import type { NodeId, ServiceKey } from "../../kernel/index.ts";
+import type { NodeRoute } from "../../names/index.ts";
 import type { Endpoint } from "../index.ts";
 import { connectDetour, connectTcp } from "./connect-tcp.ts";
-import { openTunnel, type TlsIdentity } from "./data-path.ts";
+import {
+  callsProtocol,
+  connectNode,
+  type NodeAddress,
+  openTunnel,
+  type TlsIdentity,
+} from "./data-path.ts";
 import { connectTimeoutMs } from "./limits.ts";
 import { tellRemovals } from "./removal-notice.ts";
 
@@ -43,12 +50,25 @@ export class Dialer {
     if (this.#identity === undefined) {
       return Promise.reject(new Error("The proxy has no node certificate yet."));
     }
-    const { nodeId, host, port, isDetour } = via;
+    return openTunnel(this.#addressOf(via), { taskId, target, service }, this.#identity);
+  }
+
+  /** A connection for the calls to a node. Rejects when there is no way to it. */
+  async dialCalls(node: NodeRoute): Promise<Socket> {
+    if (this.#identity === undefined) throw new Error("The proxy has no node certificate yet.");
+    return await connectNode(this.#addressOf(node), this.#identity, {
+      protocols: [callsProtocol],
+      // A proxy that does not know the protocol has ended the handshake.
+      greet: (socket) => Promise.resolve(socket),
+    });
+  }
+
+  #addressOf({ nodeId, host, port, isDetour }: NodeRoute): NodeAddress {
     const path = this.#detourSocketPath;
     const connect =
       isDetour === true && path !== undefined
         ? () => connectDetour(path, nodeId)
         : () => connectTcp({ host, port, timeoutMs: connectTimeoutMs });
-    return openTunnel({ nodeId, host, port, connect }, { taskId, target, service }, this.#identity);
+    return { nodeId, host, port, connect };
   }
 }

@@ -10,7 +10,7 @@ import { Newcomers } from "../newcomers.ts";
 import { nodesNamed } from "../node-name.ts";
 import { answerText } from "./answers.ts";
 import { absorbErrors, connectTcp, connectUnix } from "./connect-tcp.ts";
-import { dataProtocols, isDataProtocol } from "./data-path.ts";
+import { callsProtocol, dataProtocols, isDataProtocol } from "./data-path.ts";
 import { endWhenSilent } from "./end-when-silent.ts";
 import {
   apiConnectionsMax,
@@ -43,6 +43,8 @@ type EdgeOptions = {
     removedNodes: readonly NodeId[],
     tellers: readonly NodeId[],
   ) => Promise<void>;
+  /** Takes the connection on which a node's calls come; `nodes` are those of its certificate. */
+  readonly serveCalls?: (socket: TLSSocket, nodes: readonly NodeId[]) => void;
 };
 
 /**
@@ -73,13 +75,14 @@ export class Edge {
   constructor(configuration: ProxyConfiguration, options: EdgeOptions) {
     this.#configuration = configuration;
     this.#options = options;
+    const calls = options.serveCalls === undefined ? [] : [callsProtocol];
     this.#tls = createTlsServer({
       ...configuration.tls,
       minVersion: "TLSv1.3",
       requestCert: true,
       // Clients of the API have no certificate; the data path looks at it itself.
       rejectUnauthorized: false,
-      ALPNProtocols: [...dataProtocols, noticeProtocol, "http/1.1"],
+      ALPNProtocols: [...dataProtocols, ...calls, noticeProtocol, "http/1.1"],
       handshakeTimeout: handshakeTimeoutMs,
     });
     this.#tls.on("secureConnection", (socket) => this.#onSecure(socket));
@@ -173,8 +176,9 @@ export class Edge {
   #onSecure(socket: TLSSocket): void {
     absorbErrors(socket);
     this.#classified(socket);
-    if (socket.alpnProtocol === noticeProtocol) void this.#hearRemovals(socket);
-    else if (!isDataProtocol(socket.alpnProtocol)) this.#passToApi(socket);
+    const protocol = socket.alpnProtocol;
+    if (protocol === noticeProtocol) void this.#hearRemovals(socket);
+    else if (!isDataProtocol(protocol) && protocol !== callsProtocol) this.#passToApi(socket);
     else if (socket.authorized) this.#serveNode(socket);
     else socket.destroy();
   }
@@ -199,7 +203,8 @@ export class Edge {
     }
     this.#tunnels.set(socket, nodes);
     socket.once("close", () => this.#tunnels.delete(socket));
-    void serveTunnel(socket, this.#options.targets);
+    if (socket.alpnProtocol === callsProtocol) this.#options.serveCalls?.(socket, nodes);
+    else void serveTunnel(socket, this.#options.targets);
   }
 
   #passToApi(socket: TLSSocket): void {

@@ -72,3 +72,24 @@ export const refusalMs = 1_000;
  * tried again.
  */
 export const sweepIntervalMs = 1_000;
+
+/** Calls at a time on one link, the connection that a node's calls to another share. */
+export const streamsPerLinkMax = 10_000;
+/** What the windows of all streams may grow by. */
+export const windowBudgetBytes = 64 * 1_048_576;
+/** With more than this waiting to leave on a link, streams take turns and datagrams are dropped. */
+export const linkBacklogBytes = 524_288;
+/** Frames behind that: more than all streams have to say, so the other side asks and never reads. */
+export const linkBacklogFramesMax = 8 * streamsPerLinkMax;
+/** Datagrams of one flow that wait for room in the kernel. */
+export const queuedDatagramsMax = 64;
+/** A call without an answer for so long: is it the task that is slow, or the node that is gone? */
+export const slowAnswerMs = 200;
+/** A link's silence before it is asked for a word, and before it is given up. */
+export const linkPingMs = 5_000;
+export const linkSilenceMaxMs = 60_000;
+/** A node that nobody calls for so long is neither probed nor kept connected. */
+export const peerIdleMs = 60_000;
+/** Pauses between the probes of a node that does not answer, and how many may be under way. */
+export const probePauseMs = { first: 25, max: 250 } as const;
+export const probesMax = 5;

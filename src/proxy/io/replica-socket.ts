@@ -10,6 +10,11 @@ type Written = (error?: Error | null) => void;
 export class ReplicaSocket extends Socket {
   #hasFailed = false;
 
+  /** Then the end that reading finds may be a reset, of which the kernel tells only once. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
   override _write(chunk: unknown, encoding: BufferEncoding, written: Written): void {
     super._write(chunk, encoding, (error) => this.#onWritten(error, written));
   }

@@ -1,0 +1,186 @@
+import type { Socket } from "node:net";
+import {
+  type Frame,
+  type FrameKind,
+  FrameReader,
+  frameKinds,
+  headerBytes,
+  streamIdMax,
+  writeHeader,
+} from "../../call-frames.ts";
+import {
+  linkBacklogBytes,
+  linkBacklogFramesMax,
+  linkPingMs,
+  linkSilenceMaxMs,
+  singleWriteMaxBytes,
+  streamsPerLinkMax,
+} from "../limits.ts";
+
+/** This side's end of a call on a link. */
+export interface Stream {
+  /** False when the frame breaks the protocol. */
+  onFrame(frame: Frame): boolean;
+  /** The other side has reset it, or the link is gone. It is off the link already. */
+  onReset(): void;
+}
+
+type LinkEvents = {
+  /** Absent on the side that has dialled. False when the frame breaks the protocol. */
+  readonly onOpen?: (frame: Frame) => boolean;
+  readonly onPong?: () => void;
+  readonly onClose: () => void;
+};
+
+const nothing = new Uint8Array();
+
+/** The connection that one node's calls to another share. It is always read: streams wait, it never. */
+export class Link {
+  readonly #socket: Socket;
+  readonly #events: LinkEvents;
+  readonly #streams = new Map<number, Stream>();
+  #lastId = 0;
+  #reads = 0;
+  #heard: { readonly reads: number; readonly atMs: number } | undefined;
+  #isPinging = false;
+  #isClosed = false;
+  #backlogFrames = 0;
+
+  constructor(socket: Socket, events: LinkEvents) {
+    this.#socket = socket;
+    this.#events = events;
+    const reader = new FrameReader((frame) => !this.#isClosed && this.#onFrame(frame));
+    socket.on("data", (chunk: Buffer) => {
+      this.#reads += 1;
+      if (!reader.read(chunk)) this.cut();
+    });
+    for (const event of ["end", "close"]) socket.once(event, () => this.cut());
+  }
+
+  /** Goes up whenever something arrives. */
+  get reads(): number {
+    return this.#reads;
+  }
+
+  get lastId(): number {
+    return this.#lastId;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** It is not ending, and has numbers left. */
+  get takesCalls(): boolean {
+    return this.#socket.writable && this.#lastId < streamIdMax;
+  }
+
+  get isEmpty(): boolean {
+    return this.#streams.size === 0;
+  }
+
+  get isFull(): boolean {
+    return this.#streams.size >= streamsPerLinkMax;
+  }
+
+  get isCongested(): boolean {
+    return this.#socket.writableLength > linkBacklogBytes;
+  }
+
+  has(id: number): boolean {
+    return this.#streams.has(id);
+  }
+
+  /** From now on it gets the frames of this number. */
+  attach(id: number, stream: Stream): void {
+    this.#lastId = Math.max(this.#lastId, id);
+    this.#streams.set(id, stream);
+  }
+
+  /** Takes a stream off the link; the other side is told so if it was still on it. */
+  detach(id: number, lastWord?: FrameKind): void {
+    if (this.#streams.delete(id) && lastWord !== undefined) this.send(lastWord, id);
+  }
+
+  /** False when the link is congested: then `onSent` is called when the frame has left. */
+  send(kind: FrameKind, id: number, payload: Uint8Array = nothing, onSent?: () => void): boolean {
+    const socket = this.#socket;
+    if (!socket.writable) return true;
+    const written = this.isCongested ? this.#joinBacklog(onSent) : undefined;
+    const isSmall = payload.length <= singleWriteMaxBytes;
+    const first = Buffer.allocUnsafe(headerBytes + (isSmall ? payload.length : 0));
+    writeHeader(first, kind, id, payload.length);
+    if (isSmall) {
+      first.set(payload, headerBytes);
+      socket.write(first, written);
+    } else {
+      socket.cork();
+      socket.write(first);
+      socket.write(payload, written);
+      socket.uncork();
+    }
+    return written === undefined;
+  }
+
+  ping(): void {
+    if (this.#isPinging) return;
+    this.#isPinging = true;
+    this.send(frameKinds.ping, 0);
+  }
+
+  sweep(nowMs: number): void {
+    if (this.#heard?.reads !== this.#reads) this.#heard = { reads: this.#reads, atMs: nowMs };
+    const silenceMs = nowMs - this.#heard.atMs;
+    if (silenceMs >= linkSilenceMaxMs && this.#isPinging) this.cut();
+    else if (silenceMs >= linkPingMs) this.ping();
+  }
+
+  /** Closes it when the other side has got all that was sent. */
+  end(): void {
+    this.#socket.end();
+  }
+
+  /** Closes it now, and resets its streams. */
+  cut(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#socket.destroy();
+    this.#events.onClose();
+    for (const id of this.#streams.keys()) this.#reset(id);
+  }
+
+  #joinBacklog(onSent: (() => void) | undefined): () => void {
+    this.#backlogFrames += 1;
+    if (this.#backlogFrames > linkBacklogFramesMax) this.#socket.destroy();
+    return () => {
+      this.#backlogFrames -= 1;
+      onSent?.();
+    };
+  }
+
+  #reset(id: number): void {
+    const stream = this.#streams.get(id);
+    this.#streams.delete(id);
+    stream?.onReset();
+  }
+
+  #onFrame(frame: Frame): boolean {
+    switch (frame.kind) {
+      case frameKinds.open:
+        return frame.stream > this.#lastId && this.#events.onOpen?.(frame) === true;
+      case frameKinds.reset:
+        this.#reset(frame.stream);
+        return true;
+      case frameKinds.ping:
+        this.send(frameKinds.pong, 0);
+        return true;
+      case frameKinds.pong:
+        this.#isPinging = false;
+        this.#events.onPong?.();
+        return true;
+      default:
+        // What was under way when its stream ended is dropped.
+        return this.#streams.get(frame.stream)?.onFrame(frame) ?? frame.stream <= this.#lastId;
+    }
+  }
+}
