@@ -1,4 +1,4 @@
-import type { ClusterState, Task, TaskStatus } from "../cluster/index.ts";
+import type { ClusterState, Observations, Task, TaskStatus } from "../cluster/index.ts";
 import { sameValue, templateOf } from "../cluster/index.ts";
 import {
   Cell,
@@ -14,12 +14,15 @@ import {
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
 import type { TaskTemplate } from "../spec/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
+import { expectationOf } from "./expectation.ts";
 import type { Probes } from "./health.ts";
 import { HealthMonitor, type HealthTarget } from "./health-monitor.ts";
 import { LastOutput } from "./last-output.ts";
+import { NetworkWatch } from "./network-watch.ts";
 import { type NodePlan, planNode } from "./plan-node.ts";
 import { type Access, healthTargetsOf } from "./pod.ts";
 import { reportTasks } from "./report.ts";
+import type { SocketLook } from "./sockets.ts";
 import { newTaskRecord, recordEnd, recordRunning, type TaskRecord } from "./task-record.ts";
 
 /** Events tell of what changes; to list many containers for nothing is what an idle agent costs. */
@@ -37,6 +40,10 @@ export type AgentOptions = {
   readonly saveState: () => Promise<unknown>;
   readonly runtime: ContainerRuntime;
   readonly probes: Probes;
+  /** Absent: tasks are taken to listen on the ports that they declare. */
+  readonly lookAtSockets?: () => SocketLook;
+  /** Tells on which ports the tasks listen whose place one of this node takes. */
+  readonly observations?: Pick<ReadableCell<Observations>, "get">;
   /** Until it is true containers are adopted and reported, but nothing is started or stopped. */
   readonly isSettled: ReadableCell<boolean>;
   /** Whether no request can reach the task any more, and those under way have ended. */
@@ -81,6 +88,7 @@ class RunningAgent implements Agent {
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
   readonly #health: HealthMonitor;
+  readonly #networks: NetworkWatch;
   readonly #lastOutput: LastOutput;
   readonly #actions: ActionRunner;
   #records: ReadonlyMap<TaskId, TaskRecord> = new Map();
@@ -102,7 +110,15 @@ class RunningAgent implements Agent {
       this.#publish();
       this.#wakeup.wake();
     };
-    this.#health = new HealthMonitor({ runtime, probes, clock, onChange });
+    this.#networks = new NetworkWatch({
+      lookAtSockets: options.lookAtSockets,
+      expectationOf: (each) =>
+        expectationOf(each, options.state.get(), options.observations?.get()),
+      clock,
+      onChange: () => this.#publish(),
+    });
+    const beforeServing = (containerId: string) => this.#networks.refresh(containerId);
+    this.#health = new HealthMonitor({ runtime, probes, clock, beforeServing, onChange });
     this.#lastOutput = new LastOutput({ runtime, clock });
     this.#actions = new ActionRunner({
       runtime,
@@ -170,6 +186,7 @@ class RunningAgent implements Agent {
     await this.#running;
     await this.#actions.finished();
     await this.#health[Symbol.asyncDispose]();
+    await this.#networks[Symbol.asyncDispose]();
   }
 
   /** One pass: look, plan, report, act. Actions go on after the pass; each wakes the next. */
@@ -180,6 +197,7 @@ class RunningAgent implements Agent {
     const changing = this.#actions.busy();
     const containers = await this.#list(signal);
     await this.#lastOutput.read(containers, signal);
+    await this.#networks.watch(containers);
     this.#seen = { containers, changing };
     this.#tasks = this.#ownTasks();
     this.#templates = this.#templatesOf(this.#tasks);
@@ -236,7 +254,8 @@ class RunningAgent implements Agent {
       isChanging: (taskId) => this.#seen.changing.has(taskId),
       records: this.#records,
       activityOf: (taskId) => this.#actions.activityOf(taskId),
-      healthOf: (containerId) => this.#health.of(containerId),
+      healthOf: (id) => this.#health.of(id) ?? this.#networks.healthOf(id),
+      networkOf: (taskId) => this.#networks.of(taskId),
       templateOf: (task) => this.#templateOf(task),
       previous: this.#statuses.get(),
       now: this.#options.clock.now(),

@@ -1,4 +1,4 @@
-import { type Clock, codeOf, messageOf } from "../kernel/index.ts";
+import { codeOf, messageOf } from "../kernel/index.ts";
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
 import type { HealthCheckSpec } from "../spec/index.ts";
 import {
@@ -10,7 +10,7 @@ import {
   probePauseMs,
   startingHealth,
 } from "./health.ts";
-import { type PortTarget, PortWatch } from "./port-watch.ts";
+import { type PortTarget, PortWatch, type PortWatchOptions } from "./port-watch.ts";
 import { withTimeout } from "./with-timeout.ts";
 
 const maxMessageLength = 500;
@@ -41,11 +41,9 @@ type Watch = {
   health: ContainerHealth;
 };
 
-export type HealthMonitorOptions = {
+export type HealthMonitorOptions = PortWatchOptions & {
   readonly runtime: Pick<ContainerRuntime, "exec">;
   readonly probes: Probes;
-  readonly clock: Clock;
-  readonly onChange: () => void;
 };
 
 /**
@@ -117,11 +115,14 @@ export class HealthMonitor implements AsyncDisposable {
 
   async #run(watch: Watch): Promise<void> {
     const { stopping } = watch;
-    const { clock, onChange } = this.#options;
+    const { clock, beforeServing, onChange } = this.#options;
     const { signal } = stopping;
     while (!signal.aborted) {
       const { target } = watch;
       const result = await this.#probe(target, signal);
+      if (result?.kind === "passed" && watch.health.health !== "healthy") {
+        await beforeServing?.(target.containerId);
+      }
       if (signal.aborted) return;
       const before = watch.health;
       const times = { now: clock.now(), startedAtMs: target.startedAtMs };

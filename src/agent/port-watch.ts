@@ -27,6 +27,8 @@ type Watch = {
 export type PortWatchOptions = {
   readonly probes: Pick<Probes, "tcp">;
   readonly clock: Clock;
+  /** Is awaited before a container counts as serving: who hears of that may call it at once. */
+  readonly beforeServing?: (containerId: string) => Promise<void>;
   readonly onChange: () => void;
 };
 
@@ -83,8 +85,9 @@ export class PortWatch implements AsyncDisposable {
     return watch;
   }
 
-  async #run(watch: Watch, { ports, hasUdp, startedAtMs }: PortTarget): Promise<void> {
-    const { clock, onChange } = this.#options;
+  async #run(watch: Watch, target: PortTarget): Promise<void> {
+    const { containerId, ports, hasUdp, startedAtMs } = target;
+    const { clock, beforeServing, onChange } = this.#options;
     const { signal } = watch.stopping;
     // What has run for long, as under the daemon before this one, has had its time for the others.
     const patienceMs = clock.now() - startedAtMs >= othersWithinMs ? 0 : othersWithinMs;
@@ -102,6 +105,7 @@ export class PortWatch implements AsyncDisposable {
       if (!isKnown) onChange();
       await clock.sleep(pauseMs, { signal });
     }
+    await beforeServing?.(containerId);
     watch.health = { ...startingHealth, health: "none", healthySinceMs: clock.now() };
     onChange();
   }

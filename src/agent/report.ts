@@ -3,6 +3,7 @@ import {
   isFinal,
   phaseOrder,
   type Task,
+  type TaskNetwork,
   type TaskPhase,
   type TaskResult,
   type TaskStatus,
@@ -25,6 +26,7 @@ export type ReportInput = {
   readonly records: ReadonlyMap<TaskId, TaskRecord>;
   readonly activityOf: (taskId: TaskId) => Activity | undefined;
   readonly healthOf: (containerId: string) => ContainerHealth | undefined;
+  readonly networkOf: (taskId: TaskId) => TaskNetwork | undefined;
   readonly templateOf: (task: Task) => TaskTemplate | undefined;
   /** What was reported last. */
   readonly previous: readonly TaskStatus[];
@@ -58,7 +60,9 @@ export function reportTasks(input: ReportInput): readonly TaskStatus[] {
     const status = statusOfRunning(input, running, isStopping ? "stopping" : "running", "none");
     statuses.push(inOrder(status, previous.get(taskId)));
   }
-  return statuses.sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
+  return statuses
+    .map((status) => withNetwork(input, status))
+    .sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
 }
 
 function statusOfTask(
@@ -138,6 +142,11 @@ function statusOfRunning(
         ? upSinceMs(input, container, state)
         : input.now,
   };
+}
+
+function withNetwork({ networkOf }: ReportInput, status: TaskStatus): TaskStatus {
+  const network = networkOf(status.taskId);
+  return network === undefined ? status : { ...status, network };
 }
 
 /** A task has its volumes also while it is down, and between two of its containers. */

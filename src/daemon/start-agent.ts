@@ -1,5 +1,6 @@
 import { startAgent } from "../agent/index.ts";
 import { networkProbes } from "../agent/io/probes.ts";
+import { ProcSocketLook } from "../agent/io/socket-look.ts";
 import type { Observations } from "../cluster/index.ts";
 import type { ReadableCell } from "../kernel/index.ts";
 import { systemClock as clock } from "../kernel/io/system.ts";
@@ -75,6 +76,8 @@ export async function startNodeAgent(
       saveState: () => log.saveApplied(),
       runtime,
       probes: networkProbes,
+      lookAtSockets: () => new ProcSocketLook(),
+      observations,
       isSettled,
       drained: (task) => draining.drained.get().has(task.id),
       drainChanged: draining.drained,

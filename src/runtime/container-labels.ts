@@ -18,6 +18,8 @@ export const containerLabels = {
   home: "skein.home",
   /** Written by the runtimes themselves: it has volumes that its successor finds again. */
   holdsVolumes: "skein.volumes",
+  /** Written by the runtimes themselves: it asks the cluster's resolver. */
+  hasNames: "skein.names",
 } as const;
 
 export function makeContainerLabels(of: {

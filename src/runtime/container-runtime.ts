@@ -80,6 +80,19 @@ export type Container = {
     readonly hostPort: number;
     readonly protocol: "tcp" | "udp";
   }[];
+  /** Its first process, while it runs and this daemon's /proc shows it. */
+  readonly pid?: number;
+  /** While it runs, unless it has none, or that of another container. */
+  readonly network?: {
+    /** Absent: it has the network of the machine itself. */
+    readonly address?: string;
+    /** The host name that its engine has made up for it. */
+    readonly hostname?: string;
+    /** It asks the cluster's resolver. */
+    readonly hasNames?: true;
+    /** The ports that its template or image names; in both lists where no protocol is said. */
+    readonly declared: { readonly tcp: readonly number[]; readonly udp: readonly number[] };
+  };
   /** It has volumes that nobody named: a successor has them only once this one has ended. */
   readonly holdsVolumes?: true;
 };

@@ -38,6 +38,7 @@ export type MemoryMachineOptions = {
 
 export type MemoryContainer = {
   readonly id: string;
+  readonly address: string;
   request: ContainerRequest;
   readonly lines: LogLine[];
   /** Counts lines that were dropped from the front. */
@@ -159,6 +160,7 @@ export class MemoryMachine {
     this.#created += 1;
     const container: MemoryContainer = {
       id: `memory-${this.#created.toString().padStart(6, "0")}`,
+      address: `172.17.${(this.#created >> 8) & 255}.${this.#created & 255}`,
       request,
       lines: [],
       droppedLines: 0,

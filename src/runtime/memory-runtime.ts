@@ -221,5 +221,21 @@ function asContainer(container: MemoryContainer): Container {
   const { volumeOwner, template } = request;
   const isUnnamed = template.mounts.some((each) => each.kind === "volume" && !each.source);
   const volumes = volumeOwner !== undefined && isUnnamed ? ({ holdsVolumes: true } as const) : {};
-  return { id, taskId, labels, state, ...health, endpoints, hostPorts, ...volumes };
+  const network = networkOf(container);
+  return { id, taskId, labels, state, ...health, endpoints, hostPorts, ...network, ...volumes };
+}
+
+function networkOf({ request, state, address }: MemoryContainer): Pick<Container, "network"> {
+  const { networkMode, exposedPorts, hostPorts } = request.template;
+  if (state.kind !== "running" || request.networkOf !== undefined || networkMode === "none") {
+    return {};
+  }
+  const udp = hostPorts.filter(({ protocol }) => protocol === "udp").map(({ target }) => target);
+  return {
+    network: {
+      ...(networkMode !== "host" && { address }),
+      ...(request.names !== undefined && { hasNames: true }),
+      declared: { tcp: exposedPorts, udp },
+    },
+  };
 }

@@ -37,6 +37,7 @@ function reportOf(
   { known, ...input }: Partial<ReportInput> & { readonly known?: TaskRecord } = {},
 ) {
   return reportTasks({
+    networkOf: () => undefined,
     tasks: [task()],
     containers,
     isChanging: () => false,

@@ -222,8 +222,12 @@ function isDecisive(tasks: readonly TaskStatus[], last: readonly TaskStatus[]): 
   return last.some(({ taskId }) => !ids.has(taskId)) || !sameValue(begun(tasks), begun(last));
 }
 
+/** The first container of a pod asks for names, and gets no answer until its address is known. */
 function begun(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
-  return tasks.filter(({ phase }) => phase !== "preparing" && phase !== "starting");
+  return tasks.filter(
+    ({ phase, network }) =>
+      network !== undefined || (phase !== "preparing" && phase !== "starting"),
+  );
 }
 
 function hasProgressed(report: NodeReport, last: NodeReport): boolean {

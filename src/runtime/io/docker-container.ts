@@ -12,6 +12,7 @@ const inspectionSchema = z.object({
   Name: z.string().default(""),
   State: z.object({
     Status: z.string(),
+    Pid: z.number().int().default(0),
     ExitCode: z.number().int().default(0),
     OOMKilled: z.boolean().default(false),
     Error: z.string().default(""),
@@ -21,13 +22,15 @@ const inspectionSchema = z.object({
   }),
   Config: z.object({
     Labels: z.record(z.string(), z.string()).nullish(),
+    Hostname: z.string().default(""),
+    ExposedPorts: z.record(z.string(), z.unknown()).nullish(),
     StopSignal: z.string().optional(),
     Tty: z.boolean().default(false),
   }),
   Mounts: z
     .array(z.object({ Type: z.string(), Name: z.string().default(""), Destination: z.string() }))
     .nullish(),
-  HostConfig: z.object({ NetworkMode: z.string().default("") }),
+  HostConfig: z.object({ NetworkMode: z.string().default(""), Runtime: z.string().default("") }),
   NetworkSettings: z.object({
     Networks: z.record(z.string(), z.object({ IPAddress: z.string().optional() })).nullish(),
     Ports: z.record(z.string(), z.array(z.object({ HostPort: z.string() })).nullish()).nullish(),
@@ -42,6 +45,8 @@ export type InspectedContainer = {
   readonly name: string;
   /** Somebody removes it, or has tried to. */
   readonly isDoomed: boolean;
+  /** Its first process as the engine numbers it, where this kernel has its sockets. */
+  readonly enginePid: number | undefined;
   readonly stopSignal: string | undefined;
   readonly tty: boolean;
   readonly mounts: readonly ContainerMount[];
@@ -67,6 +72,7 @@ export function containerOfInspection(inspected: unknown): InspectedContainer | 
   const state = stateOf(inspection.State);
   const isRunning = state.kind === "running";
   const imageHealth = isRunning ? imageHealthOf(inspection.State) : undefined;
+  const network = isRunning ? networkOf(inspection, labels) : undefined;
   const container = {
     id: inspection.Id,
     taskId: taskId(task),
@@ -75,11 +81,14 @@ export function containerOfInspection(inspected: unknown): InspectedContainer | 
     ...(imageHealth !== undefined && { imageHealth }),
     endpoints: isRunning ? endpointsOf(inspection, labels) : [],
     hostPorts: isRunning ? hostPortsOf(inspection) : [],
+    ...(network !== undefined && { network }),
     ...(holdsVolumes && { holdsVolumes }),
   };
   const { StopSignal: stopSignal, Tty: tty } = inspection.Config;
   const isDoomed = ["removing", "dead"].includes(inspection.State.Status);
-  return { container, name, isDoomed, stopSignal, tty, mounts };
+  const hasOwnKernel = /runsc|gvisor|kata/.test(inspection.HostConfig.Runtime);
+  const enginePid = isRunning && !hasOwnKernel ? inspection.State.Pid : undefined;
+  return { container, name, isDoomed, enginePid, stopSignal, tty, mounts };
 }
 
 /** Engines name a volume by 64 digits when nobody else does. */
@@ -155,8 +164,28 @@ function endpointsOf(
 ): Container["endpoints"] {
   const address = addressOf(inspection);
   if (address === undefined) return [];
-  const ports = (labels[containerLabels.exposedPorts] ?? "").split(",").filter(Boolean).map(Number);
-  return ports.map((port) => ({ target: port, address, port }));
+  return exposedPortsOf(labels).map((port) => ({ target: port, address, port }));
+}
+
+function exposedPortsOf(labels: Container["labels"]): readonly number[] {
+  return (labels[containerLabels.exposedPorts] ?? "").split(",").filter(Boolean).map(Number);
+}
+
+function networkOf(inspection: Inspection, labels: Container["labels"]): Container["network"] {
+  const { Id, Config, HostConfig } = inspection;
+  const address = addressOf(inspection);
+  if (address === undefined) return undefined;
+  const declared = (protocol: string) => {
+    const keys = Object.keys(Config.ExposedPorts ?? {}).filter((key) => key.endsWith(protocol));
+    const ports = [...exposedPortsOf(labels), ...keys.map((key) => Number.parseInt(key, 10))];
+    return [...new Set(ports)].filter((port) => port >= 1 && port <= 65_535);
+  };
+  return {
+    ...(HostConfig.NetworkMode !== "host" && { address }),
+    ...(Config.Hostname === Id.slice(0, 12) && { hostname: Config.Hostname }),
+    ...(labels[containerLabels.hasNames] !== undefined && { hasNames: true }),
+    declared: { tcp: declared("tcp"), udp: declared("udp") },
+  };
 }
 
 function addressOf({ HostConfig, NetworkSettings }: Inspection): string | undefined {

@@ -3,8 +3,10 @@ import type { NodeId } from "../../kernel/index.ts";
 import type { TaskTemplate } from "../../spec/index.ts";
 import { containerLabels, mergeContainerLabels } from "../container-labels.ts";
 import type { ContainerRequest } from "../container-runtime.ts";
+import { namesEnvironment } from "../name-settings.ts";
 import { configOf, hostConfigOf } from "./docker-engine-options.ts";
 import { type LogLimits, withLogLimits } from "./docker-log-limits.ts";
+import { dnsSettingsOf } from "./docker-names.ts";
 import { type KeptVolume, mountSettings } from "./docker-volumes.ts";
 
 export type DockerPlacement = {
@@ -20,7 +22,7 @@ export type DockerPlacement = {
 
 /** What the engine is asked for; everything is explicit in the template already. */
 export function createOptionsOf(
-  { template, labels, networkOf, volumesFrom = [] }: ContainerRequest,
+  request: ContainerRequest,
   placement: DockerPlacement,
   {
     keptVolumes = [],
@@ -31,6 +33,10 @@ export function createOptionsOf(
     readonly logLimits?: LogLimits;
   } = {},
 ): ContainerCreateOptions {
+  const { template, labels, networkOf, volumesFrom = [] } = request;
+  const network = template.networkMode ?? placement.network;
+  const dns = dnsSettingsOf(request, network);
+  const environment = { ...template.environment, ...namesEnvironment(request) };
   const { entrypoint, command, workingDirectory, user, hostname, stopSignal } = template;
   return {
     Image: template.image,
@@ -50,7 +56,7 @@ export function createOptionsOf(
     }),
     // The input of one client: it ends with that client.
     ...(template.startsAttached && template.engine?.openStdin && { StdinOnce: true }),
-    Env: Object.entries(template.environment).map(([name, value]) => `${name}=${value}`),
+    Env: Object.entries(environment).map(([name, value]) => `${name}=${value}`),
     StopTimeout: Math.ceil(template.stopGracePeriodMs / 1000),
     // The engine refuses ports where the network is another container's.
     ...(networkOf === undefined && { ExposedPorts: portsOf(template) }),
@@ -60,13 +66,15 @@ export function createOptionsOf(
       [containerLabels.clusterId]: placement.clusterId,
       ...(placement.home !== undefined && { [containerLabels.home]: placement.home }),
       [containerLabels.exposedPorts]: template.exposedPorts.join(","),
+      ...(dns !== undefined && { [containerLabels.hasNames]: "cluster" }),
       ...(keptVolumes.length > 0 && { [containerLabels.holdsVolumes]: "kept" }),
     },
     HostConfig: {
-      NetworkMode: networkOf === undefined ? placement.network : `container:${networkOf}`,
-      ...(networkOf === undefined && {
-        PortBindings: portBindingsOf(template, placement.hostAddress),
-      }),
+      NetworkMode: networkOf === undefined ? network : `container:${networkOf}`,
+      ...(networkOf === undefined &&
+        template.networkMode === undefined && {
+          PortBindings: portBindingsOf(template, placement.hostAddress),
+        }),
       Mounts: mountSettings(template.mounts, keptVolumes),
       ...(volumesFrom.length > 0 && {
         VolumesFrom: volumesFrom.map(
@@ -82,6 +90,7 @@ export function createOptionsOf(
       RestartPolicy: { Name: "no" },
       ...amountsOf(template),
       ...hostConfigOf(template.engine),
+      ...dns,
       ...withLogLimits(template.engine?.logging, logLimits),
     },
   };

@@ -27,6 +27,7 @@ import { DockerLeftovers, nameOf } from "./docker-leftovers.ts";
 import { OwnDockerContainers } from "./docker-lifecycle.ts";
 import { openLogStream, readFrames, readLogLines } from "./docker-logs.ts";
 import { isMadeOfImage, pinDockerImage } from "./docker-pins.ts";
+import { withProcess } from "./docker-process.ts";
 import { DockerStarts } from "./docker-start.ts";
 import { LeftVolumes } from "./docker-volumes.ts";
 import { EngineLife } from "./engine-life.ts";
@@ -332,8 +333,9 @@ class DockerRuntime implements ContainerRuntime {
     const heardBefore = this.#inspections.heard;
     const inspected = await this.#containers.inspect(summary.Id, { signal });
     if (inspected === undefined) return undefined; // Removed in between.
-    this.#inspections.remember(summary, inspected.container, { heardBefore });
-    return inspected.container;
+    const container = await withProcess(inspected);
+    this.#inspections.remember(summary, container, { heardBefore });
+    return container;
   }
 
   /** Around whatever changes containers: a list from before it began, or ended, holds no longer. */

@@ -55,6 +55,11 @@ export class ProcessMonitor {
     this.#record = record;
   }
 
+  /** Of its program, once that was seen to run. */
+  get processId(): number | undefined {
+    return this.#program?.processId;
+  }
+
   get isEnded(): boolean {
     return this.#ending.signal.aborted;
   }

@@ -52,6 +52,7 @@ export async function prepareContainer(
     environment,
     workingDirectory: await workingDirectoryOf(request, imageFolder ?? ownFolder, ownFolder),
     ...(template.stopSignal !== undefined && { stopSignal: template.stopSignal }),
+    ...(isGuest && { isGuest }),
     endpoints: isGuest ? [] : [...assigned.endpoints],
     hostPorts: isGuest ? [] : [...assigned.hostPorts],
   };

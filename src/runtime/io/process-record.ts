@@ -1,7 +1,7 @@
 import { readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { codeOf } from "../../kernel/index.ts";
+import { codeOf, taskId } from "../../kernel/index.ts";
 import type { Container } from "../container-runtime.ts";
 import { isAlive, readIdentity, readIfPresent } from "./process-supervisor.ts";
 
@@ -21,6 +21,8 @@ const recordSchema = z.object({
   environment: z.record(z.string(), z.string()),
   workingDirectory: z.string(),
   stopSignal: z.string().optional(),
+  /** It shares the ports of another. */
+  isGuest: z.literal(true).optional(),
   endpoints: z.array(z.object({ target: z.number(), address: z.string(), port: z.number() })),
   hostPorts: z.array(
     z.object({ target: z.number(), hostPort: z.number(), protocol: z.enum(["tcp", "udp"]) }),
@@ -29,6 +31,24 @@ const recordSchema = z.object({
 
 /** What a container of the process runtime was made of; written once, before it starts. */
 export type ProcessRecord = z.infer<typeof recordSchema>;
+
+export function containerOf(
+  state: Container["state"],
+  { record, processId }: { readonly record: ProcessRecord; readonly processId: number | undefined },
+): Container {
+  const { id, labels, endpoints, hostPorts, isGuest } = record;
+  const known = { id, taskId: taskId(record.taskId), labels, state };
+  if (state.kind !== "running") return { ...known, endpoints: [], hostPorts: [] };
+  const ports = endpoints.map(({ target }) => target);
+  const declared = { tcp: ports, udp: ports };
+  return {
+    ...known,
+    endpoints,
+    hostPorts,
+    ...(processId !== undefined && { pid: processId }),
+    ...(!isGuest && { network: { declared } }),
+  };
+}
 
 export async function writeRecord(folder: string, record: ProcessRecord): Promise<void> {
   const temporary = join(folder, `${recordFile}.new`);

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { mkdir, readFile, rm } from "node:fs/promises";
 import { availableParallelism, release, totalmem } from "node:os";
 import { join, resolve } from "node:path";
-import { type Clock, type Logger, type NodeId, taskId, Wakeup } from "../../kernel/index.ts";
+import { type Clock, type Logger, type NodeId, Wakeup } from "../../kernel/index.ts";
 import type { ContainerConsole, ExecRequest } from "../container-console.ts";
 import { containerLabels } from "../container-labels.ts";
 import type {
@@ -31,6 +31,7 @@ import type { ProcessMonitor } from "./process-monitor.ts";
 import { type AssignedPorts, PortBook } from "./process-ports.ts";
 import { prepareContainer } from "./process-prepare.ts";
 import {
+  containerOf,
   listContainerIds,
   noteNotStarted,
   type ProcessRecord,
@@ -155,7 +156,7 @@ class ProcessRuntime implements ContainerRuntime {
     await this.#containers.refresh();
     const { monitors } = this.#containers;
     const containers = await Promise.all(
-      monitors.map(async (monitor) => containerOf(monitor.record, await monitor.check())),
+      monitors.map(async (monitor) => containerOf(await monitor.check(), monitor)),
     );
     return containers.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   }
@@ -366,18 +367,6 @@ class ProcessRuntime implements ContainerRuntime {
     if (monitor !== undefined) return monitor;
     throw new RuntimeError("not_found", `There is no container ${containerId} on this node.`);
   }
-}
-
-function containerOf(record: ProcessRecord, state: Container["state"]): Container {
-  const isRunning = state.kind === "running";
-  return {
-    id: record.id,
-    taskId: taskId(record.taskId),
-    labels: record.labels,
-    state,
-    endpoints: isRunning ? record.endpoints : [],
-    hostPorts: isRunning ? record.hostPorts : [],
-  };
 }
 
 /** Compose allows `TERM` for `SIGTERM`. */

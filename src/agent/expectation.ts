@@ -1,0 +1,39 @@
+import { type ClusterState, type Observations, type Task, templateOf } from "../cluster/index.ts";
+import type { Container } from "../runtime/index.ts";
+import { containersByName } from "./pod.ts";
+import { containerNameOf } from "./task-record.ts";
+
+/** What is to be expected of a container's network. */
+export type Expectation = {
+  /** It runs before the others of its pod, and serves nobody. */
+  readonly isInit: boolean;
+  /** The TCP ports of the tasks whose place it takes. */
+  readonly ports: readonly number[];
+};
+
+export function expectationOf(
+  container: Container,
+  state: ClusterState,
+  observations: Observations | undefined,
+): Expectation {
+  const task = state.tasks.get(container.taskId);
+  const template = task && templateOf(state, task);
+  if (task === undefined || template === undefined) return { isInit: false, ports: [] };
+  const before = state.tasks.values().filter((other) => isSuccessor(task, other));
+  const ports = before.flatMap(({ id, nodeId }) => {
+    const status = observations?.reports.get(nodeId)?.tasks.find(({ taskId }) => taskId === id);
+    return status?.network?.tcp ?? [];
+  });
+  return {
+    isInit: containersByName(template).get(containerNameOf(container))?.role === "init",
+    ports: [...new Set(ports)].sort((a, b) => a - b),
+  };
+}
+
+/** Other slots count too: where an update stops first, they are all that is left to go by. */
+function isSuccessor(task: Task, other: Task): boolean {
+  if (other.service !== task.service || other.id === task.id || task.run !== undefined)
+    return false;
+  const isOlder = (other.createdAtIndex ?? 0) < (task.createdAtIndex ?? 0);
+  return isOlder && (other.slot === task.slot || other.revision !== task.revision);
+}

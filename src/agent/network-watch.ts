@@ -1,0 +1,137 @@
+import type { TaskNetwork } from "../cluster/index.ts";
+import { type Clock, type TaskId, Wakeup } from "../kernel/index.ts";
+import type { Container } from "../runtime/index.ts";
+import type { Expectation } from "./expectation.ts";
+import type { ContainerHealth } from "./health.ts";
+import type { SocketLook } from "./sockets.ts";
+import { holderOf } from "./task-network.ts";
+import { maxPauseMs, type NumberedLook, WatchedNetwork } from "./watched-network.ts";
+
+/** Of networks that are no longer young, in one round: the sign of a busy one always differs. */
+const maxReads = 16;
+
+type NetworkWatchOptions = {
+  readonly lookAtSockets: (() => SocketLook) | undefined;
+  readonly expectationOf: (container: Container) => Expectation;
+  readonly clock: Clock;
+  readonly onChange: () => void;
+};
+
+/**
+ * Knows where this node's tasks are, and on which ports they listen. The kernel tells nobody of a
+ * new listener, so it is asked: for all tasks in one round, and first only for a sign of change.
+ */
+export class NetworkWatch implements AsyncDisposable {
+  readonly #options: NetworkWatchOptions;
+  readonly #wakeup = new Wakeup();
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+  #watched: ReadonlyMap<TaskId, WatchedNetwork> = new Map();
+  #byContainer: ReadonlyMap<string, WatchedNetwork> = new Map();
+  #looks = 0;
+  #sweptAtMs = 0;
+
+  constructor(options: NetworkWatchOptions) {
+    this.#options = options;
+    this.#running = this.#run();
+  }
+
+  of(taskId: TaskId): TaskNetwork | undefined {
+    return this.#watched.get(taskId)?.network;
+  }
+
+  /** Whether it listens where its predecessor does; undefined where there is none. */
+  healthOf(containerId: string): ContainerHealth | undefined {
+    const watched = this.#byContainer.get(containerId);
+    return watched?.containerId === containerId ? watched.health : undefined;
+  }
+
+  /** From now on exactly these are watched. Resolves when the ports of all are known. */
+  async watch(containers: readonly Container[]): Promise<void> {
+    const { expectationOf, clock } = this.#options;
+    const watched = new Map<TaskId, WatchedNetwork>();
+    const byContainer = new Map<string, WatchedNetwork>();
+    const look = this.#look();
+    let isAnyRead = false;
+    for (const [taskId, own] of Map.groupBy(containers, (each) => each.taskId)) {
+      const holder = holderOf(own);
+      if (holder === undefined) continue;
+      const known = this.#watched.get(taskId);
+      const network = known?.isOf(holder)
+        ? known
+        : new WatchedNetwork(holder, expectationOf(holder), clock);
+      watched.set(taskId, network);
+      for (const { id } of own) byContainer.set(id, network);
+      if (!network.update(own)) continue;
+      await network.read(look);
+      isAnyRead = true;
+    }
+    this.#watched = watched;
+    this.#byContainer = byContainer;
+    if (isAnyRead) this.#wakeup.wake();
+  }
+
+  /** Reads the ports of a container's task anew. */
+  async refresh(containerId: string): Promise<void> {
+    await this.#byContainer.get(containerId)?.read(this.#look());
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopping.abort();
+    this.#wakeup.wake();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { clock } = this.#options;
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      const atMostMs = Math.min(...this.#visible().map(({ pauseMs }) => pauseMs));
+      if (atMostMs === Number.POSITIVE_INFINITY) await this.#wakeup.next();
+      else await this.#wakeup.wait(clock, { atMostMs, slackMs: atMostMs / 5, signal });
+      this.#wakeup.reset();
+      if (!signal.aborted) await this.#round();
+    }
+  }
+
+  async #round(): Promise<void> {
+    const { clock, onChange } = this.#options;
+    const look = this.#look();
+    const isSweep = clock.monotonic() - this.#sweptAtMs >= 0.75 * maxPauseMs;
+    if (isSweep) this.#sweptAtMs = clock.monotonic();
+    const changed = new Set<WatchedNetwork>();
+    const costly: WatchedNetwork[] = [];
+    for (const each of this.#visible()) {
+      const isYoung = each.pauseMs < maxPauseMs;
+      if (!(isYoung ? each.isDue : isSweep) || !(await each.mayHaveChanged(look))) continue;
+      if (isYoung || each.owner?.kind === "processes") changed.add(each);
+      else costly.push(each);
+    }
+    costly.sort((a, b) => a.readAtMs - b.readAtMs);
+    for (const each of costly.slice(0, maxReads)) changed.add(each);
+    const stalest = isSweep ? this.#stalest() : undefined;
+    if (stalest !== undefined) changed.add(stalest);
+    let hasNews = false;
+    for (const each of changed) if (await each.read(look)) hasNews = true;
+    if (hasNews) onChange();
+  }
+
+  /** The one whose turn it is to be read whatever its sign says, which may miss a change. */
+  #stalest(): WatchedNetwork | undefined {
+    let stalest: WatchedNetwork | undefined;
+    for (const each of this.#watched.values()) {
+      if (each.owner?.kind !== "network") continue;
+      if (stalest === undefined || each.staleness > stalest.staleness) stalest = each;
+    }
+    return stalest;
+  }
+
+  #visible(): readonly WatchedNetwork[] {
+    return [...this.#watched.values()].filter(({ owner }) => owner !== undefined);
+  }
+
+  #look(): NumberedLook {
+    this.#looks += 1;
+    return { number: this.#looks, sockets: this.#options.lookAtSockets?.() };
+  }
+}
