@@ -1,3 +1,4 @@
+import type { ServiceSpec } from "../spec/index.ts";
 import type { ClusterNode, ClusterState } from "./cluster-state.ts";
 import type { Command } from "./command.ts";
 import type { Observations } from "./observations.ts";
@@ -34,13 +35,32 @@ const novelties: readonly {
   {
     rules: 2,
     name: "The host name that a health check asks for",
-    isIn: (command) =>
-      command.kind === "put_services" &&
-      command.specs
-        .flatMap(({ template }) => [template, ...(template.pod?.others ?? [])])
-        .some(({ healthCheck: { test } = {} }) => test?.kind === "http" && test.host !== undefined),
+    isIn: inSomeService(({ template }) =>
+      [template, ...(template.pod?.others ?? [])].some(
+        ({ healthCheck: { test } = {} }) => test?.kind === "http" && test.host !== undefined,
+      ),
+    ),
+  },
+  {
+    rules: namesRules,
+    name: "A `network_mode` of `host` or `none`",
+    isIn: inSomeService(({ template }) => template.networkMode !== undefined),
+  },
+  {
+    rules: namesRules,
+    name: "A UDP port that is published on every node",
+    isIn: inSomeService(({ ports }) => ports.some(({ protocol }) => protocol === "udp")),
+  },
+  {
+    rules: namesRules,
+    name: "What `networks`, `x-network`, `x-external` and other names of services mean",
+    isIn: inSomeService(({ network }) => network !== undefined),
   },
 ];
+
+function inSomeService(has: (spec: ServiceSpec) => boolean): (command: Command) => boolean {
+  return (command) => command.kind === "put_services" && command.specs.some(has);
+}
 
 type Facts = { readonly state: ClusterState; readonly observations: Observations };
 

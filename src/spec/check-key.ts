@@ -45,7 +45,7 @@ export function checkKey(
       diagnostics.notYet(position, `${name} is not supported yet`, hint);
     } else if (rule.status === "never-ignored") {
       diagnostics.neverIgnored(position, `${name} is not supported yet`, hint);
-    } else if (!toldByWhatHoldsThem.has(section)) {
+    } else if (!toldElsewhere.has(section)) {
       diagnostics.notice(position, `${name} has no effect`, hint);
     }
   } else if (rule === undefined && key.startsWith("x-")) {
@@ -64,13 +64,13 @@ export function checkKey(
   }
 }
 
-/** The keys that name these have no effect, which is said there. */
-const toldByWhatHoldsThem: ReadonlySet<SectionName> = new Set([
+/** What has no effect in these is said by the key that names them, or by `checkNetworkKeys`. */
+const toldElsewhere: ReadonlySet<SectionName> = new Set([
   ...(["network", "attachment", "config", "secret"] as const),
 ]);
 
 /** Whether leaving the key out would be the same. */
-function asksForNothing(value: Tree, defaults: readonly (string | boolean)[]): boolean {
+export function asksForNothing(value: Tree, defaults: readonly (string | boolean)[]): boolean {
   if (value.kind === "list") return value.items.length === 0;
   if (value.kind === "map") return value.entries.size === 0;
   return value.type === "null" || defaults.some((each) => String(each) === value.text);

@@ -1,3 +1,4 @@
+import { networkName, usualAttachment } from "./network-spec.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
 /**
@@ -27,7 +28,7 @@ function canonical(value: unknown): string {
  * history, has them in a log or on a screen.
  */
 const privateFacts =
-  /^(?:service label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|health check test|engine logging options|engine storage options))(?: |$)/;
+  /^(?:service label|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|health check test|engine logging options|engine storage options))(?: |$)/;
 const maxShownLength = 60;
 /** Of longer values: so much before the first difference, and at least so much from there on. */
 const shownBefore = 20;
@@ -141,6 +142,7 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
     "ingress",
     spec.ingress.map((rule) => [`${rule.host}${rule.path}`, String(rule.port)]),
   );
+  networkFacts(facts, spec);
   set("update", spec.update);
   set("rollback", spec.rollback);
   set("failover", spec.failover);
@@ -169,6 +171,21 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
     Object.entries(spec.extensions ?? {}).map(([key, value]) => [key, JSON.stringify(value)]),
   );
   return facts;
+}
+
+function networkFacts(facts: Map<string, string>, { namespace, network = {} }: ServiceSpec): void {
+  const { attachments = [usualAttachment], aliases, allow, links = {}, externals = {} } = network;
+  for (const on of attachments) {
+    const name = `network ${on.key}`;
+    const kinds = `${on.isExternal ? " (external)" : ""}${on.isInternal ? " (internal)" : ""}`;
+    facts.set(name, networkName(namespace, on) + kinds);
+    flatten(facts, `${name} aliases`, on.aliases?.join(", "));
+    each(facts, `${name} label`, Object.entries(on.labels ?? {}));
+  }
+  flatten(facts, "other names", aliases?.join(", "));
+  flatten(facts, "allowed callers", allow && (allow.join(", ") || "(none)"));
+  each(facts, "link", Object.entries(links));
+  each(facts, "external name", Object.entries(externals));
 }
 
 /** What one container says beside its image and its ports. */

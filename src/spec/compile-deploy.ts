@@ -35,7 +35,13 @@ export function compileMode(
 ): ServiceSpec["mode"] {
   const replicas = deploy?.integer("replicas");
   const scale = service.integer("scale");
-  deploy?.choice("endpoint_mode", endpointModes);
+  if (deploy?.choice("endpoint_mode", endpointModes) === "dnsrr") {
+    diagnostics.notice(
+      deploy.positionOf("endpoint_mode"),
+      "`deploy.endpoint_mode: dnsrr` is read as `vip`: the name gives one address for all tasks",
+      "ask for `tasks.NAME` to get the address of each",
+    );
+  }
   if (replicas !== undefined && scale !== undefined && replicas !== scale) {
     diagnostics.problem(
       service.positionOf("scale"),

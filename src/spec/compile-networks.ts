@@ -1,71 +1,154 @@
-import type { Relations } from "./compile-relations.ts";
+import { compileLabels } from "./compile-environment.ts";
 import type { Diagnostics } from "./diagnostics.ts";
+import { readExternal } from "./external.ts";
+import { didYouMean } from "./nearest.ts";
+import { type Attachment, networkName, usualAttachment } from "./network-spec.ts";
+import type { PodGroup, Related } from "./pod-groups.ts";
 import type { Section } from "./section.ts";
+import type { TaskTemplate } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
 
-type Attached = {
-  readonly name: string;
-  readonly section: Section;
-  readonly relations: Relations;
-  readonly diagnostics: Diagnostics;
-};
+type Member = Related & { readonly section: Section };
+type Mode = TaskTemplate["networkMode"];
 
-/**
- * Networks are not made: containers of one machine reach each other by address, whatever a file
- * says. So it may name networks as long as it does not rely on them to keep anything apart.
- */
-export function checkNetworks(
+/** The top-level `networks`, by key. */
+export type Networks = ReadonlyMap<
+  string,
+  { readonly network: Attachment; readonly section: Section }
+>;
+
+/** Where a service is. Without attachments: on the usual network, or on none by its mode. */
+export type Membership = { readonly mode: Mode; readonly attachments: readonly Attachment[] };
+
+/** One that no service is on has to be written well, and may ask for anything. */
+export function compileNetworks(
   top: Section,
-  services: readonly Attached[],
-  context: { readonly diagnostics: Diagnostics; readonly leftOut: Diagnostics },
-): void {
-  const attached = services.flatMap((service) => {
-    const { section, relations } = service;
-    const entries = section.references("networks");
-    if (relations.networkOf !== undefined || section.has("network_mode")) return [];
-    return [{ ...service, entries, networks: new Set(namesOf(entries)) }];
-  });
-  const used = new Set(attached.flatMap(({ networks }) => [...networks]));
-  const declared = new Set(["default"]);
-  const where = (name: string) => `in network \`${name}\``;
-  const diagnosticsFor = (_tree: unknown, name: string) =>
-    used.has(name) ? context.diagnostics : context.leftOut;
-  for (const { name } of top.named("networks", where, diagnosticsFor)) declared.add(name);
-  for (const { entries, diagnostics } of attached) {
-    for (const { name, position } of entries) {
-      if (declared.has(name)) continue;
-      const what = `the network \`${shortened(name)}\` is not declared`;
-      const hint = `add \`${shortened(name)}:\` under the top-level \`networks:\``;
-      diagnostics.problem(position, what, hint);
-    }
-  }
-  reportSeparation(attached);
-}
-
-function namesOf(entries: readonly { readonly name: string }[]): readonly string[] {
-  return entries.length === 0 ? ["default"] : entries.map(({ name }) => name);
-}
-
-type Member = Attached & { readonly networks: ReadonlySet<string> };
-
-/** Names the first two services that have no network in common. */
-function reportSeparation(services: readonly Member[]): void {
-  // Many services are on the same networks, and one of them stands for all.
-  const kinds = new Map(
-    services.toReversed().map((each) => [[...each.networks].sort().join(" "), each]),
+  services: readonly Member[],
+  { namespace, leftOut }: { readonly namespace: string; readonly leftOut: Diagnostics },
+): Networks {
+  const used = new Set(
+    services.flatMap(({ section }) => {
+      const keys = section.references("networks").map(({ name }) => name);
+      return keys.length > 0 || section.has("network_mode") ? keys : usualAttachment.key;
+    }),
   );
-  const different = [...kinds.values()].toReversed();
-  for (const [index, one] of different.entries()) {
-    const isApart = ({ networks }: Member) =>
-      [...networks].every((name) => !one.networks.has(name));
-    const other = different.slice(0, index).find(isApart);
-    if (other === undefined) continue;
-    const [at, from] = one.section.has("networks") ? [one, other] : [other, one];
-    at.diagnostics.neverIgnored(
-      at.section.positionOf("networks"),
-      `\`networks\` keeps \`${at.name}\` apart from \`${from.name}\`, which is not supported yet`,
-      "if they may reach each other, put both on one network, or leave `networks` out",
+  const declared = top.named(
+    "networks",
+    (key) => `in network \`${key}\``,
+    (_tree, key) => (used.has(key) ? top.diagnostics : leftOut),
+  );
+  return new Map(
+    declared.map(({ name: key, section }) => {
+      const { isExternal, name = isExternal ? key : undefined } = readExternal(section);
+      const labels = compileLabels(section, section.diagnostics);
+      const network: Attachment = {
+        key,
+        ...(name !== undefined && name !== networkName(namespace, { key }) && { name }),
+        ...(section.boolean("internal") && { isInternal: true }),
+        ...(isExternal && { isExternal }),
+        ...(Object.keys(labels).length > 0 && { labels }),
+      };
+      return [key, { network, section }];
+    }),
+  );
+}
+
+/** By the file's names. A pod is on all networks that its containers name. */
+export function compileMemberships(
+  groups: readonly PodGroup[],
+  services: readonly Member[],
+  networks: Networks,
+): ReadonlyMap<string, Membership> {
+  const byName = new Map(services.map((each) => [each.name, each]));
+  return new Map(
+    groups.flatMap(({ members }) => {
+      const containers = members.flatMap((name) => byName.get(name) ?? []);
+      const membership = membershipOf(containers, networks);
+      return members.map((name) => [name, membership] as const);
+    }),
+  );
+}
+
+function membershipOf(containers: readonly Member[], networks: Networks): Membership {
+  const usual = networks.get(usualAttachment.key)?.network ?? usualAttachment;
+  const said = containers.flatMap((member) => {
+    const attachments = attachmentsOf(member, networks);
+    const { networkOf } = member.relations;
+    if (networkOf === undefined) {
+      return { member, attachments, mode: modeOf(member, attachments, usual) };
+    }
+    if (attachments.length > 0) {
+      const what = `\`networks\` has no effect here, because the network is that of \`${networkOf.text}\``;
+      member.diagnostics.notice(member.section.positionOf("networks"), what, "set it there");
+    }
+    return [];
+  });
+  const [first] = said;
+  const mode = first?.mode;
+  for (const { member } of said.filter((each) => each.mode !== mode)) {
+    member.diagnostics.problem(
+      member.section.positionOf("network_mode"),
+      `\`${member.name}\` is in one pod with \`${first?.member.name}\`, and has another \`network_mode\``,
+      "write the same at both",
     );
-    return;
   }
+  // On its machine's network a service knows the names of `default`, and always has a way out.
+  if (mode === "none" || (mode === "host" && (usual.isInternal || modeBehind(usual)))) {
+    return { mode, attachments: [] };
+  }
+  const named = mode === undefined ? joined(said.flatMap(({ attachments }) => attachments)) : [];
+  const attachments = named.length > 0 ? named : [usual];
+  return { mode, attachments: attachments.every(isUsual) ? [] : attachments };
+}
+
+function attachmentsOf({ section, diagnostics }: Member, networks: Networks): Attachment[] {
+  return section.references("networks").map(({ name: key, position, section: entry }) => {
+    if (key !== usualAttachment.key && !networks.has(key)) {
+      const hint = () =>
+        didYouMean(key, networks.keys()) ??
+        `add \`${shortened(key)}:\` under the top-level \`networks:\``;
+      diagnostics.problem(position, `the network \`${shortened(key)}\` is not declared`, hint);
+    }
+    const aliases = entry.texts("aliases").flatMap(({ text }) => text || []);
+    return { key, ...networks.get(key)?.network, aliases };
+  });
+}
+
+function modeOf(member: Member, attachments: readonly Attachment[], usual: Attachment): Mode {
+  const { section, relations, diagnostics } = member;
+  const { networkMode } = relations;
+  if (attachments.length === 0) {
+    return section.has("network_mode") ? networkMode : modeBehind(usual);
+  }
+  const position = section.positionOf("networks");
+  if (networkMode !== undefined) {
+    const what = `a service with \`network_mode: ${networkMode}\` cannot be on \`networks\``;
+    diagnostics.problem(position, what, "remove one of the two keys");
+    return networkMode;
+  }
+  const mode = attachments.map(modeBehind).find((each) => each !== undefined);
+  if (mode !== undefined && attachments.length > 1) {
+    const what = `a service on the network \`${mode}\` cannot be on others as well`;
+    diagnostics.problem(position, what, "keep that one, or the others");
+  }
+  return mode;
+}
+
+/** Swarm has no `network_mode`: its files name the networks that every engine has. */
+function modeBehind({ name, isExternal }: Attachment): Mode {
+  return isExternal && (name === "host" || name === "none") ? name : undefined;
+}
+
+/** Each network once, and all sorted: another order makes no other service. */
+function joined(attachments: readonly Attachment[]): readonly Attachment[] {
+  const byKey = new Map<string, Attachment>();
+  for (const { aliases: own = [], ...network } of attachments) {
+    const aliases = [...new Set([...own, ...(byKey.get(network.key)?.aliases ?? [])])].sort();
+    byKey.set(network.key, { ...network, ...(aliases.length > 0 && { aliases }) });
+  }
+  return [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+}
+
+function isUsual({ key, ...rest }: Attachment): boolean {
+  return key === usualAttachment.key && Object.keys(rest).length === 0;
 }

@@ -152,7 +152,7 @@ function containerOf(
   },
 ): PodContainer {
   const { name, compiled, relations } = member;
-  const { pod: _pod, ...template } = compiled.spec.template;
+  const { pod: _pod, networkMode: _mode, ...template } = compiled.spec.template;
   const healthy = relations.dependsOn
     .filter((each) => each.condition === "healthy" && of.byName.has(each.name))
     .map((each) => each.name);

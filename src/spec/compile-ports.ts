@@ -133,14 +133,6 @@ function pairUp(
   diagnostics: Diagnostics,
 ): readonly PortSpec[] {
   const { targets, published, ...rest } = ports;
-  if (published !== undefined && rest.protocol === "udp" && rest.mode === "ingress") {
-    diagnostics.notYet(
-      at.position,
-      `the UDP port ${published.first} cannot be routed from every node yet`,
-      "write `mode: host` to have it on the node that runs the task",
-    );
-    return [];
-  }
   const count = targets.last - targets.first + 1;
   if (count > maxPorts) {
     const what = `the range ${targets.first}-${targets.last} names ${count} ports; at most ${maxPorts} are allowed`;

@@ -1,6 +1,7 @@
+import { didYouMean } from "./nearest.ts";
 import type { Placed, Section } from "./section.ts";
 import { dependencyConditions } from "./service-keys.ts";
-import type { DependencySpec, Position } from "./service-spec.ts";
+import type { DependencySpec, Position, TaskTemplate } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
 
 /** An entry of `depends_on`. */
@@ -21,7 +22,8 @@ export type MountSource = {
 export type Relations = {
   readonly dependsOn: readonly Dependency[];
   /** The service on whose network it is. */
-  readonly networkOf: Placed | undefined;
+  readonly networkOf?: Placed;
+  readonly networkMode?: TaskTemplate["networkMode"];
   /** The pod that it belongs to. */
   readonly pod: Placed | undefined;
   readonly volumesFrom: readonly MountSource[];
@@ -44,7 +46,7 @@ export function compileRelations(section: Section): Relations {
       isRequired: entry.boolean("required") ?? true,
       restart: entry.boolean("restart") ?? false,
     })),
-    networkOf: compileNetworkMode(section),
+    ...compileNetworkMode(section),
     pod: compilePodName(section),
     volumesFrom: section.texts("volumes_from").flatMap((item) => {
       const source = mountSourceOf(item, section);
@@ -53,19 +55,22 @@ export function compileRelations(section: Section): Relations {
   };
 }
 
-function compileNetworkMode(section: Section): Placed | undefined {
+function compileNetworkMode(section: Section): Pick<Relations, "networkOf" | "networkMode"> {
   const text = section.text("network_mode");
   // The engine's own network is what a container has anyway.
-  if (text === undefined || text === "bridge" || text === "default") return undefined;
+  if (text === undefined || text === "bridge" || text === "default") return {};
+  if (text === "host" || text === "none") return { networkMode: text };
   const position = section.positionOf("network_mode");
   const name = /^service:(.+)$/.exec(text)?.[1];
-  if (name !== undefined) return { text: name, position };
-  const what = `\`network_mode: ${shortened(text)}\` is not supported yet`;
-  const hint = "`network_mode: service:NAME` is";
-  // Each of the others keeps a container in: without a network, or behind another's VPN.
-  if (text === "host") section.diagnostics.notYet(position, what, hint);
-  else section.diagnostics.neverIgnored(position, what, hint);
-  return undefined;
+  if (name !== undefined) return { networkOf: { text: name, position } };
+  // It may be what keeps a container behind another's VPN.
+  section.diagnostics.neverIgnored(
+    position,
+    `\`network_mode: ${shortened(text)}\` is not supported yet`,
+    didYouMean(text, ["host", "none", "bridge"]) ??
+      "write `service:NAME`, `host` or `none`, or use `networks`",
+  );
+  return {};
 }
 
 function compilePodName(section: Section): Placed | undefined {

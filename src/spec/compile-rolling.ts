@@ -31,6 +31,10 @@ export function compileRolling(
   }
   const strategy = compileStrategy(section, { update: rolling, kind, diagnostics });
   const rollback = compileRollback(deploy, rolling);
+  if (template.networkMode === "host" && [rolling.order, rollback?.order].includes("start-first")) {
+    const what = "on the network of its machine a new task cannot have the ports of the old one";
+    diagnostics.problem(deploy?.position ?? position, what, "write `order: stop-first`");
+  }
   return {
     update: { ...rolling, ...(strategy && { strategy }) },
     ...(rollback && { rollback }),

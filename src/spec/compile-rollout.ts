@@ -83,7 +83,7 @@ export function compileStrategy(
     diagnostics.problem(
       section.positionOf("strategy"),
       "`blue-green` runs the old and the new tasks beside each other, and this service stops the old ones first",
-      "take `order: stop-first`, named volumes and fixed ports in mode `host` away, or the strategy",
+      "take `order: stop-first`, named volumes, `network_mode: host` and fixed ports in mode `host` away, or the strategy",
     );
   }
   return { kind: "blue-green", keepMs: section.durationMs("keep") ?? 300_000 };

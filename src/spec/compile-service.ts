@@ -1,3 +1,4 @@
+import { compileAccess } from "./compile-access.ts";
 import {
   compileMode,
   compileModeKind,
@@ -12,11 +13,11 @@ import {
   type EnvironmentContext,
 } from "./compile-environment.ts";
 import { compileHealthCheck } from "./compile-health.ts";
-import { compileIngress, type PlacedRule } from "./compile-ingress.ts";
+import type { PlacedRule } from "./compile-ingress.ts";
 import { compileJobRestart, compileSchedule } from "./compile-job.ts";
 import { compileMounts, noticeExternalVolumes, type Volumes } from "./compile-mounts.ts";
 import { compileMachines, compilePlatform } from "./compile-nodes.ts";
-import { compileExpose, compilePorts, type PlacedPort } from "./compile-ports.ts";
+import type { PlacedPort } from "./compile-ports.ts";
 import { compileResources } from "./compile-resources.ts";
 import { compileRolling } from "./compile-rolling.ts";
 import type { Diagnostics } from "./diagnostics.ts";
@@ -36,6 +37,8 @@ export type ServiceContext = EnvironmentContext & {
   readonly volumes: Volumes;
   /** Whether other services wait for this one to complete. */
   readonly isAwaited: boolean;
+  /** That of its whole pod. */
+  readonly networkMode: TaskTemplate["networkMode"];
 };
 
 /** A service with the places of what must be unique in the manifest. */
@@ -53,16 +56,11 @@ export function compileService(
   context: ServiceContext,
 ): CompiledService {
   const { name, section } = service;
-  const { diagnostics } = context;
+  const { diagnostics, networkMode } = context;
   checkName(name, service.position, diagnostics);
 
   const deploy = section.child("deploy");
-  const ports = compilePorts(section, diagnostics);
-  const ownPorts = [
-    ...ports.map(({ port }) => port.target),
-    ...compileExpose(section, diagnostics),
-  ];
-  const rules = compileIngress(section, { ports: ownPorts, diagnostics });
+  const { ports, ownPorts, rules } = compileAccess(section, networkMode);
   const rulePorts = rules.map(({ rule }) => rule.port);
   const container = compileContainer(service, context);
   const checkedPort = checkPort(container);
@@ -86,6 +84,7 @@ export function compileService(
     ...compileResources(section, deploy, diagnostics),
     restart,
     ...(engine && { engine }),
+    ...(networkMode && { networkMode }),
   };
   if ((engine?.memorySwapBytes ?? 0) > 0 && template.limits.memoryBytes === undefined) {
     section.reject("memswap_limit", "together with a limit of memory", "add `mem_limit`");

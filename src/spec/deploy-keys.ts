@@ -20,7 +20,7 @@ export const minMemoryLimitBytes = 6 * 2 ** 20;
 
 export const modes = ["replicated", "global", "replicated-job", "global-job"] as const;
 export const overlapPolicies = ["forbid", "allow", "replace"] as const;
-export const endpointModes = ["vip"] as const;
+export const endpointModes = ["vip", "dnsrr"] as const;
 export const updateOrders = ["start-first", "stop-first"] as const;
 export const failureActions = ["pause", "continue", "rollback"] as const;
 export const placementStrategies = ["spread", "pack"] as const;
@@ -34,9 +34,9 @@ export const deployKeys: SectionRules = {
   ),
   replicas: supported(integer(0, maxReplicas), "3", "How many tasks run. Default 1."),
   endpoint_mode: supported(
-    choice(endpointModes, ["dnsrr"]),
+    choice(endpointModes),
     "vip",
-    "`vip` (the default): one stable address for the service.",
+    "`vip` (the default): one stable address for the service. `dnsrr` is read as that, with a notice: `tasks.NAME` gives the addresses of all tasks.",
   ),
   labels: supported(
     pairs,

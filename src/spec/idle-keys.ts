@@ -1,14 +1,4 @@
-import {
-  type KeyRule,
-  neverIgnored,
-  noEffect,
-  notYet,
-  optionalText,
-  type SectionRules,
-} from "./key-rule.ts";
-
-export const networksNote =
-  "Separate networks. Containers of one machine reach each other by address, so a file that keeps services apart is refused.";
+import { type KeyRule, neverIgnored, noEffect, notYet, type SectionRules } from "./key-rule.ts";
 
 /** Without these a service does what it should. */
 const withoutLoss: Readonly<Record<string, string>> = {
@@ -17,14 +7,12 @@ const withoutLoss: Readonly<Record<string, string>> = {
   cpu_count: "The number of usable CPUs on Windows. Use `cpus`.",
   cpu_percent: "A share of the usable CPUs on Windows. Use `cpus`.",
   develop: "Watching files while developing.",
-  links: "Links to other services. Containers do not find each other by name yet.",
 };
 
 /** Without these it is another service. */
 const notYetKeys: Readonly<Record<string, string>> = {
   build: "Building an image. Build and push it first, and name it in `image`.",
   credential_spec: "Credentials of managed accounts.",
-  external_links: "Links to containers elsewhere. Name their addresses with `extra_hosts`.",
   gpus: "GPUs.",
   mac_address: "A fixed MAC address.",
   models: "AI models.",
@@ -45,7 +33,6 @@ const protectiveKeys: Readonly<Record<string, string>> = {
   pre_stop: "Commands to run before the stop. Let the program do it when it gets `stop_signal`.",
   secrets: "Secrets as files. Use a bind mount of a file of the nodes.",
   "x-caddy": "Settings that uncloud hands to Caddy.",
-  "x-network": "Who may reach the service.",
 };
 
 function rulesOf(notes: Readonly<Record<string, string>>, make: (note: string) => KeyRule) {
@@ -55,10 +42,6 @@ function rulesOf(notes: Readonly<Record<string, string>>, make: (note: string) =
 /** The keys of a service that Compose acts on and Skein does not, by what is lost without them. */
 export const idleServiceKeys: SectionRules = {
   ...rulesOf(withoutLoss, noEffect),
-  container_name: noEffect("A fixed container name. Containers are named by Skein.", {
-    type: optionalText,
-  }),
-  networks: noEffect(networksNote, { type: { kind: "references", section: "attachment" } }),
   ...rulesOf(notYetKeys, notYet),
   isolation: neverIgnored("Another technology to isolate the container.", {
     defaults: ["default"],

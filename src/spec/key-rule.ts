@@ -39,6 +39,7 @@ export type SectionName =
   | "x-failover"
   | "x-schedule"
   | "x-job"
+  | "x-network"
   | "network"
   | "attachment"
   | "external"

@@ -20,20 +20,20 @@ import {
   xScheduleKeys,
 } from "./deploy-keys.ts";
 import { xFailoverKeys } from "./failover-keys.ts";
-import { networksNote } from "./idle-keys.ts";
 import {
   neverIgnored,
   noEffect,
   notYet,
+  pairs,
   path,
   protectiveChoice,
   type SectionName,
   type SectionRules,
   supported,
   text,
-  texts,
   type ValueType,
 } from "./key-rule.ts";
+import { attachmentKeys, networkKeys, xNetworkKeys } from "./network-keys.ts";
 import { rollbackKeys, xUpdateKeys } from "./rollout-keys.ts";
 import {
   bindKeys,
@@ -81,38 +81,20 @@ const topKeys: SectionRules = {
     type: { kind: "named", section: "config" },
   }),
   models: notYet("AI models."),
-  networks: noEffect(networksNote, { type: { kind: "named", section: "network" } }),
+  networks: supported(
+    { kind: "named", section: "network" },
+    "{default: {internal: true}}",
+    "Which services reach each other. `default` need not be declared.",
+  ),
   secrets: noEffect("Secrets. They are not brought to containers yet.", {
     type: { kind: "named", section: "secret" },
   }),
   "x-context": neverIgnored("The cluster that the manifest is for."),
-  "x-external": notYet("Names of services outside of the cluster."),
-};
-
-const networkKeys: SectionRules = {
-  name: noEffect("Its own name."),
-  external: noEffect("Whether it is somebody else's."),
-  attachable: noEffect("Whether other containers may join."),
-  labels: noEffect("Labels."),
-  enable_ipv4: noEffect("Addresses of that kind."),
-  enable_ipv6: noEffect("Addresses of that kind."),
-  ipam: noEffect("The addresses that it has."),
-  internal: neverIgnored("Whether it has no way out.", { defaults: [false] }),
-  driver: neverIgnored("Another kind of network.", { defaults: ["default", "bridge", "overlay"] }),
-  driver_opts: neverIgnored("Options of the driver."),
-};
-
-/** What a service says of a network that it is on. */
-const attachmentKeys: SectionRules = {
-  aliases: noEffect("Other names of the service.", { type: texts }),
-  priority: noEffect("Which network comes first."),
-  gw_priority: noEffect("Which network leads out."),
-  interface_name: notYet("The name of the interface."),
-  ipv4_address: notYet("A fixed address."),
-  ipv6_address: notYet("A fixed address."),
-  link_local_ips: notYet("More addresses."),
-  mac_address: notYet("A fixed MAC address."),
-  driver_opts: neverIgnored("Options of the driver."),
+  "x-external": supported(
+    pairs,
+    "{db: db.example.com}",
+    "Names by which the services of the namespace call what is outside of the cluster: a host name or an IPv4 address each.",
+  ),
 };
 
 const externally: ValueType = { kind: "short", section: "external", shape: "true or false" };
@@ -235,6 +217,7 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   "x-failover": xFailoverKeys,
   "x-schedule": xScheduleKeys,
   "x-job": xJobKeys,
+  "x-network": xNetworkKeys,
   network: networkKeys,
   attachment: attachmentKeys,
   external: externalKeys,

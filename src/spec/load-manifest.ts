@@ -6,7 +6,7 @@ import { type FileContext, readNamedFile } from "./named-file.ts";
 import { directoryOf, joinPath, rebasePaths } from "./paths.ts";
 import { Section } from "./section.ts";
 import type { Position } from "./service-spec.ts";
-import type { MapEntry, MapTree, Tree } from "./tree.ts";
+import { type MapEntry, type MapTree, pairsOf, type Tree } from "./tree.ts";
 import { type ManifestFile, maxValues, TooLarge, tooManyValues } from "./tree-builder.ts";
 import { readYaml } from "./yaml-tree.ts";
 
@@ -187,12 +187,12 @@ class Loader {
   }
 
   #takeIn(entries: Map<string, MapEntry>, included: MapTree, position: Position): void {
-    for (const group of ["services", "networks", "volumes", "configs", "secrets"]) {
-      const theirs = included.entries.get(group);
-      if (theirs?.value.kind !== "map") continue;
+    for (const group of ["services", "networks", "volumes", "configs", "secrets", "x-external"]) {
+      const theirs = namesOf(group, included.entries.get(group)?.value);
+      if (theirs === undefined) continue;
       const ours = entries.get(group);
-      const merged = new Map(ours?.value.kind === "map" ? ours.value.entries : []);
-      for (const [name, entry] of theirs.value.entries) {
+      const merged = new Map(namesOf(group, ours?.value)?.entries);
+      for (const [name, entry] of theirs.entries) {
         const own = merged.get(name);
         if (own !== undefined && !isSame(own.value, entry.value)) {
           this.#context.diagnostics.problem(
@@ -213,6 +213,12 @@ class Loader {
 }
 
 const top = { kind: "section", section: "top" } as const;
+
+/** What a top-level key holds by name; `x-external` may be written as a list. */
+function namesOf(group: string, tree: Tree | undefined): MapTree | undefined {
+  if (tree === undefined || tree.kind === "map") return tree;
+  return group === "x-external" ? pairsOf(tree) : undefined;
+}
 
 function isSame(left: Tree, right: Tree): boolean {
   return JSON.stringify(plainOf(left)) === JSON.stringify(plainOf(right));

@@ -1,9 +1,11 @@
+import { checkNetworkKeys } from "./check-network-keys.ts";
 import { compileFiles } from "./compile-files.ts";
 import { compileVolumes } from "./compile-mounts.ts";
-import { checkNetworks } from "./compile-networks.ts";
+import { compileMemberships, compileNetworks } from "./compile-networks.ts";
 import { compileRelations } from "./compile-relations.ts";
 import { type CompiledService, compileService } from "./compile-service.ts";
 import { awaitedServices, composeServices } from "./compose-services.ts";
+import { connectServices } from "./connect-services.ts";
 import { Diagnostics } from "./diagnostics.ts";
 import { interpolate } from "./interpolate.ts";
 import { loadManifest } from "./load-manifest.ts";
@@ -12,7 +14,6 @@ import type { ReadFile } from "./named-file.ts";
 import { groupPods } from "./pod-groups.ts";
 import { noticeRoutingLabels } from "./routing-labels.ts";
 import { openSection, type Section } from "./section.ts";
-import { noticeServiceNames } from "./service-names.ts";
 import type { Manifest, ParsedManifest, Position } from "./service-spec.ts";
 import { shortened, type Tree } from "./tree.ts";
 import type { ManifestFile } from "./tree-builder.ts";
@@ -94,13 +95,15 @@ export function compileManifest(
     return { ...service, relations, diagnostics: service.section.diagnostics };
   });
   const wanted = related.filter((service) => service.diagnostics !== leftOut);
-  checkNetworks(top, wanted, { diagnostics, leftOut });
   const groups = groupPods(wanted);
+  const networks = compileNetworks(top, wanted, { namespace, leftOut });
+  const memberships = compileMemberships(groups, wanted, networks);
   const awaited = awaitedServices(groups, wanted);
   const compiled = related.map((service) => {
     const isAwaited = awaited.has(service.name);
     const context = {
       ...{ namespace, volumes, isAwaited, readFile, projectPath },
+      networkMode: memberships.get(service.name)?.mode,
       diagnostics: service.diagnostics,
       environment: loaded.environments.get(service.name) ?? environment,
     };
@@ -111,11 +114,16 @@ export function compileManifest(
     noticePowers(compiled, own);
     noticeRoutingLabels(compiled, own);
   }
-  noticeServiceNames(members, groups);
+  checkNetworkKeys(
+    networks,
+    members.map((each) => each.compiled),
+  );
   const leftOutNames = new Set(
     related.flatMap(({ name, diagnostics: own }) => (own === leftOut ? [name] : [])),
   );
-  const services = composeServices(groups, members, { leftOut: leftOutNames, diagnostics });
+  const composed = composeServices(groups, members, { leftOut: leftOutNames, diagnostics });
+  const sections = new Map(named.map(({ name, section }) => [name, section]));
+  const services = connectServices(composed, { top, namespace, groups, sections, memberships });
   for (const { position, message, hint } of leftOut.problems()) {
     diagnostics.problem(position, message, hint);
   }

@@ -12,12 +12,14 @@ export type TaskContainer = {
 
 /** The containers of a task in the order in which they start; in most services there is one. */
 export function containersOf(template: TaskTemplate): readonly TaskContainer[] {
-  const { pod } = template;
+  const { pod, networkMode } = template;
   const main = { name: pod?.main ?? "", role: "main", template, startsAfterHealthy: [] } as const;
   if (pod === undefined) return [main];
   const others = pod.others.map((each): TaskContainer => {
     const { name, role, startsAfterHealthy = [], ...own } = each;
-    return { name, role, template: own, startsAfterHealthy };
+    // A companion is on the main container's network; what runs first has one of the same kind.
+    const network = role === "init" && networkMode !== undefined && { networkMode };
+    return { name, role, template: { ...own, ...network }, startsAfterHealthy };
   });
   return [
     ...others.filter(({ role }) => role === "init"),

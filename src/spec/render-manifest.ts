@@ -1,5 +1,6 @@
 import { Document, visit } from "yaml";
 import { mountsOf } from "./pod.ts";
+import { RenderedNetworks } from "./render-networks.ts";
 import { renderServices } from "./render-pod.ts";
 import type { Json, Manifest, ServiceSpec } from "./service-spec.ts";
 
@@ -14,6 +15,7 @@ export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
 export function renderManifest(manifest: RenderedManifest): Readonly<Record<string, Json>> {
   const { namespace, services, extensions = {} } = manifest;
   const volumes = volumeKeys(manifest);
+  const networks = new RenderedNetworks(namespace, services);
   const declared = [...volumes].map(([name, key]): readonly [string, Json] => [
     key,
     name === `${namespace}_${key}` ? {} : { name: escaped(name) },
@@ -23,9 +25,10 @@ export function renderManifest(manifest: RenderedManifest): Readonly<Record<stri
     ...escapedAll(extensions),
     services: Object.fromEntries(
       services
-        .flatMap((spec) => renderServices(spec, services, { volumes }))
+        .flatMap((spec) => renderServices(spec, services, { volumes, networks }))
         .map(([name, keys]) => [name, escapedAll(keys)]),
     ),
+    ...escapedAll(networks.topLevel()),
     ...(declared.length > 0 && { volumes: Object.fromEntries(declared) }),
   };
 }

@@ -1,5 +1,6 @@
 import { isJobMode } from "./compile-job.ts";
 import { stopsFirst } from "./exclusive.ts";
+import type { RenderedNetworks } from "./render-networks.ts";
 import { type RenderContext, renderService } from "./render-service.ts";
 import { present } from "./render-values.ts";
 import type { DependencySpec, Json, PodContainer, ServiceSpec } from "./service-spec.ts";
@@ -19,15 +20,16 @@ const conditions: Readonly<Record<DependencySpec["condition"], string>> = {
 export function renderServices(
   spec: ServiceSpec,
   all: readonly ServiceSpec[],
-  context: RenderContext,
+  context: RenderContext & { readonly networks: RenderedNetworks },
 ): readonly Entry[] {
   const outer = (spec.dependsOn ?? []).flatMap(({ service, ...rest }): Dependency[] => {
     const name = nameInFile(all, service, rest.condition);
     return name === undefined ? [] : [{ name, ...rest }];
   });
   const { pod, ...template } = spec.template;
+  const own = { ...renderService({ ...spec, template }, context), ...context.networks.of(spec) };
   if (pod === undefined) {
-    return [[spec.name, { ...renderService(spec, context), ...renderDependsOn(outer) }]];
+    return [[spec.name, { ...own, ...renderDependsOn(outer) }]];
   }
   const setups = pod.others.filter(({ role }) => role === "init");
   const companions = pod.others.filter(({ role }) => role === "companion");
@@ -36,7 +38,7 @@ export function renderServices(
   const main: Entry = [
     pod.main,
     {
-      ...renderService({ ...spec, template }, context),
+      ...own,
       ...(isNamed && { "x-pod": spec.name }),
       ...renderDependsOn([...outer, ...(last === undefined ? [] : [after(last, "completed")])]),
     },
@@ -102,7 +104,16 @@ function renderContainer(spec: ServiceSpec, container: PodContainer, context: Re
     context,
   );
   const runsForEver = role === "companion" && template.restart.condition === "any";
-  return { ...keys, ...(runsForEver && isJobMode(spec.mode) && { restart: "always" }) };
+  // The names are the whole pod's, whichever container says them; the main one says the first.
+  const place = spec.template.pod?.others.indexOf(container) ?? 0;
+  return {
+    ...keys,
+    ...present({
+      container_name: spec.network?.aliases?.[place + 1],
+      network_mode: spec.template.networkMode,
+    }),
+    ...(runsForEver && isJobMode(spec.mode) && { restart: "always" }),
+  };
 }
 
 /** The name of a service in the file: that of the container of its pod which is waited for. */

@@ -67,6 +67,11 @@ export class Section {
     for (const [key, entry] of tree.entries) checkKey(key, entry, options);
   }
 
+  /** All its keys, also those that are not acted on. */
+  get entries(): MapTree["entries"] {
+    return this.#tree.entries;
+  }
+
   has(key: string): boolean {
     return this.tree(key) !== undefined;
   }

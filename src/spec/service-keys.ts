@@ -22,6 +22,7 @@ import {
   texts,
 } from "./key-rule.ts";
 import { maxPriority } from "./limits.ts";
+import { serviceNetworkKeys } from "./network-keys.ts";
 
 export const protocols = ["tcp", "udp"] as const;
 export const portModes = ["ingress", "host"] as const;
@@ -53,7 +54,11 @@ const supportedServiceKeys: SectionRules = {
   ),
   working_dir: supported(optionalText, "/srv", "The directory in which the command runs."),
   user: supported(optionalText, '"1000:1000"', "The user, or `user:group`, that runs the command."),
-  hostname: supported(optionalText, "web-host", "The container's own host name."),
+  hostname: supported(
+    optionalText,
+    "web-host",
+    "The container's own host name, and one more name of the service.",
+  ),
   extends: supported(
     { kind: "short", section: "extends", shape: "SERVICE" },
     "{service: base, file: ./base.yaml}",
@@ -129,11 +134,7 @@ const supportedServiceKeys: SectionRules = {
     "[api]",
     "Services that come first: a new revision of this one is not started before they run, or are as far as `condition` says. Later restarts wait for nothing. In a pod: containers that start first.",
   ),
-  network_mode: supported(
-    text,
-    "service:api",
-    "Only `service:NAME`: the container becomes part of the pod of that service, on its network.",
-  ),
+  ...serviceNetworkKeys,
   volumes_from: supported(
     texts,
     "[api:ro]",
@@ -252,7 +253,7 @@ export const portKeys: SectionRules = {
     '"8081"',
     "The port that answers; 0 means a free one. Default: a free port of the task's node.",
   ),
-  protocol: supported(choice(protocols), "udp", "Default `tcp`. `udp` only in mode `host`."),
+  protocol: supported(choice(protocols), "udp", "Default `tcp`."),
   mode: supported(
     choice(portModes),
     "host",

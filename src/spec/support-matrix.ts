@@ -37,9 +37,10 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["x-failover", "`x-failover`"],
   ["x-schedule", "`x-schedule`"],
   ["x-job", "`x-job`"],
+  ["x-network", "`x-network`"],
   ["network", "Networks: `networks.NAME`"],
   ["attachment", "Entries of `networks` of a service"],
-  ["external", "`external` of a volume, config or secret"],
+  ["external", "`external` of a network, volume, config or secret"],
   ["volume", "Volumes: `volumes.NAME`"],
   ["config", "Configs: `configs.NAME` (read, but a service that names one is refused)"],
   ["secret", "Secrets: `secrets.NAME` (read, but a service that names one is refused)"],
@@ -54,7 +55,7 @@ This page is generated from the table by which the parser reads a manifest.
 - **Keys and values of the specification that Skein does not act on yet are errors** too: a manifest
   that is accepted is obeyed. \`--allow-ignored\` lists them and goes on without them.
 - **What protects data or access is never ignored**, whatever is asked for: a port of one address, a
-  volume on a file server, a network without a way out.
+  volume on a file server.
 - Keys without which a service does what it should are accepted, with a notice.
 - Keys that start with \`x-\` are accepted everywhere. Those that this page does not name have no effect.
   \`skein config\` and \`skein export\` give back those of the top level, of a service, and of its

@@ -33,20 +33,11 @@ t.test("What protects data or access is refused, also where all may be ignored",
     ["a file of settings", "configs: [a]", "configs: {a: {file: ./a}}"],
     ["a file with a secret", "secrets: [a]", "secrets: {a: {file: ./a}}"],
     ["a profile of system calls", "security_opt: ['seccomp=./strict.json']"],
-    ["no network at all", "network_mode: none"],
     ["the network of a VPN's container", "network_mode: container:vpn"],
     ["a volume for each replica", "volumes: ['data:/a']", volume("{name: 'a-{{.Task.Slot}}'}")],
     ["a directory for each replica", "volumes: ['/srv/{{.Task.Slot}}:/a']"],
     ["another isolation", "isolation: hyperv"],
     ["what is done before the stop", "pre_stop: [{command: ./flush.sh}]"],
-    ["who may reach it", "x-network: {from: [api]}"],
-    ["a network without a way out", "networks: [default]", "networks: {default: {internal: true}}"],
-    [
-      "a network that binds ports to an address",
-      "networks: [a, default]",
-      "networks: {a: {driver_opts: {b: c}}}",
-    ],
-    ["networks that keep services apart", "networks: [front]", "networks: {front: {}}"],
   ];
   for (const [why, lines, rest] of cases) {
     t.test(why, async (t) => {
@@ -63,8 +54,8 @@ t.test("What protects data or access is refused, also where all may be ignored",
 
   t.test("but not in a service that is left out", async (t) => {
     const text = file(
-      "profiles: [debug]\nnetwork_mode: none\nsecrets: [a]\nnetworks: [front]",
-      "networks: {front: {internal: true}}",
+      "profiles: [debug]\nnetwork_mode: container:vpn\nsecrets: [a]\nnetworks: [front]",
+      "networks: {front: {driver: macvlan}}",
     );
     t.strictSame(problemsOf(text), []);
   });
@@ -72,8 +63,6 @@ t.test("What protects data or access is refused, also where all may be ignored",
 
 t.test("What nobody misses is accepted, with a notice and without an option", async (t) => {
   const cases: readonly (readonly [lines: string, notice: string, rest?: string])[] = [
-    ["container_name: shop-web", "`container_name` has no effect; containers are named by Skein"],
-    ["links: [db]", "`links` has no effect; containers do not find each other by name yet"],
     ["develop: {watch: [a]}", "`develop` has no effect"],
     ["annotations: {a: b}", "`annotations` has no effect"],
     [
@@ -104,16 +93,6 @@ t.test("What nobody misses is accepted, with a notice and without an option", as
     });
   }
 
-  t.test("networks that all services are on", async (t) => {
-    const rest =
-      "networks: {proxy: {external: true, name: traefik}, default: {driver: bridge, internal: false}}";
-    const { notices } = valid(
-      file("networks: {proxy: , default: {aliases: [shop], priority: 1}}", rest),
-    );
-    t.equal(notices.length, 2);
-    for (const notice of notices) t.match(notice, /^c\.yaml:\d+:\d+: `networks` has no effect; ./);
-  });
-
   t.test("and nothing is said of what asks for nothing", async (t) => {
     const lines =
       "ports: ['0.0.0.0:80:80', '${NONE:-}:81:81']\ntmpfs: '/a:rw,noexec,nosuid'\nnetwork_mode: bridge\nsecrets: []\nisolation: default";
@@ -127,11 +106,8 @@ t.test("Without these a service is another one: refused, unless somebody asks", 
     ["gpus: all", "`gpus`"],
     ["pull_policy: always", "`pull_policy: always`"],
     ["pull_policy: every_12h", "`pull_policy: every_12h`"],
-    ["deploy: {endpoint_mode: dnsrr}", "`deploy.endpoint_mode: dnsrr`"],
     ['tmpfs: "/a:uid=7"', "the option `uid=7` of `tmpfs`"],
     ["pid: service:db", "`pid: service:db`"],
-    ["network_mode: host", "`network_mode: host`"],
-    ["networks: {default: {ipv4_address: 10.0.0.5}}", "`networks.default.ipv4_address`"],
   ];
   for (const [lines, what] of cases) {
     t.test(lines, async (t) => {
@@ -141,10 +117,7 @@ t.test("Without these a service is another one: refused, unless somebody asks", 
       t.strictSame(others, []);
       const { notices } = valid(file(lines), lenient);
       const notice = problem.replace("not supported yet", "not supported yet, and is ignored");
-      t.strictSame(
-        notices.filter((each) => !each.includes("`networks` has no effect")),
-        [notice],
-      );
+      t.strictSame(notices, [notice]);
     });
   }
 });

@@ -36,13 +36,7 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
     },
   }),
   env_file: (values) => service({ env_file: [{ path: "./base.env", ...values }] }),
-  port: (values) =>
-    service({
-      // Of UDP only a port of mode `host` does anything.
-      ports: [
-        { target: 80, published: 8080, ...("protocol" in values && { mode: "host" }), ...values },
-      ],
-    }),
+  port: (values) => service({ ports: [{ target: 80, published: 8080, ...values }] }),
   mount: (values) => {
     const options = ["volume", "tmpfs"].find((key) => key in values);
     const type = values["type"] ?? options ?? "bind";
@@ -90,6 +84,7 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   "x-schedule": (values) => service({ "x-schedule": { cron: "0 3 * * *", ...values } }),
   "x-job": (values) =>
     service({ deploy: { mode: "replicated-job", replicas: 5 }, "x-job": values }),
+  "x-network": (values) => service({ "x-network": values }),
   network: (values) => ({
     ...service({ networks: ["default", "front"] }),
     networks: { front: values },
@@ -142,8 +137,6 @@ const envFiles: Readonly<Record<string, string>> = {
 const toldBy: Partial<Record<SectionName, readonly string[]>> = {
   config: ["configs"],
   secret: ["secrets"],
-  network: ["networks", "networks"],
-  attachment: ["networks"],
 };
 
 function parsed(section: SectionName, values: Values, allowIgnored = false): ParsedManifest {
@@ -165,9 +158,9 @@ function problemsOf(manifest: ParsedManifest): readonly string[] {
 
 /** Any that is well formed: what stands behind some keys is read although they are not acted on. */
 function anyValueOf(section: SectionName, key: string): unknown {
-  if (section === "service" && key === "networks") return ["default"];
+  if (section === "network" && key === "driver_opts") return { mtu: 1400 };
   if (section !== "top") return "x";
-  return key === "networks" ? { front: {} } : key === "version" ? "3" : { one: { external: true } };
+  return key === "version" ? "3" : { one: { external: true } };
 }
 
 const canonical = (manifest: ParsedManifest) => JSON.stringify(manifest);

@@ -1,64 +1,10 @@
 import t from "tap";
 import { valid, webFile } from "./parse.ts";
 
-function noticesOf(lines: string, others = ""): readonly string[] {
-  const { notices } = valid(`${webFile(lines)}${others}`);
+function noticesOf(lines: string): readonly string[] {
+  const { notices } = valid(webFile(lines));
   return notices.map((notice) => notice.replace(/^c\.yaml:/, ""));
 }
-
-t.test("Whoever relies on the name of another service is told that it leads nowhere", async (t) => {
-  const others =
-    "  db: {image: 'db:1', hostname: main-db}\n  cache.1: {image: 'cache:1', networks: {default: {aliases: [redis]}}}\n";
-  const named = (lines: string) => {
-    const notices = noticesOf(lines, others).filter((each) => !each.includes("`networks` has"));
-    t.ok(notices.length <= 1, "one line for a service");
-    const [, place, list] =
-      /^(\S+): containers do not find other services by name yet, but (.*); put/.exec(
-        notices[0] ?? "",
-      ) ?? [];
-    return list === undefined ? "" : `${place} ${list}`;
-  };
-  const cases: readonly (readonly [lines: string, expected: string])[] = [
-    ["environment: {DB_HOST: db}", "4:19 `DB_HOST` names `db`"],
-    ["environment: [PGHOST=main-db]", "4:19 `PGHOST` names `main-db`"],
-    ["environment: {A: 'postgres://db:secret@db:5432/db'}", "4:19 `A` names `db`"],
-    ["environment: {A: 'http://redis/'}", "4:19 `A` names `redis`"],
-    [
-      "environment: {A: 'root:1234@tcp(db:3306)/x', B: 'cache.1:6379'}",
-      "4:19 `A` names `db`, `B` names `cache.1`",
-    ],
-    ["environment: {SEED_HOSTS: 'db,redis'}", "4:19 `SEED_HOSTS` names `db` and `redis`"],
-    ["environment: {A: 'Server=db;Database=x'}", "4:19 `A` names `db`"],
-    ["command: wait-for-it db:5432 -- run", "4:14 `command` names `db`"],
-    ["command: [psql, -h, db]", "4:14 `command` names `db`"],
-    ["command: ['sh', '-c', 'until nc -z db 5432; do sleep 1; done']", "4:14 `command` names `db`"],
-    ["entrypoint: [redis-server, --replicaof, redis, '6379']", "4:17 `entrypoint` names `redis`"],
-    ["healthcheck: {test: 'curl http://db:80/'}", "4:18 `healthcheck` names `db`"],
-    ["environment: {A: 'tasks.db:5432'}", "4:19 `A` names `tasks.db`"],
-    ["environment: {PEERS: tasks.web}", "4:19 `PEERS` names `tasks.web`"],
-    // The same words, and no host.
-    ["environment: {DB_USER: db, DB_CONNECTION: db, MODE: web, IMAGE: 'db:16'}", ""],
-    ["environment: {A: 'postgres://db:secret@10.0.0.5/db'}", ""],
-    ["environment: {SELF_URL: 'http://web:80/'}", ""],
-    ["command: [run, db]", ""],
-    ["environment: {DB_HOST: db}\nextra_hosts: ['db=10.0.0.5']", ""],
-  ];
-  for (const [lines, expected] of cases) t.equal(named(lines), expected, lines);
-  t.notMatch(noticesOf("environment: {A: 'postgres://u:secret@db'}", others).join(), /secret/);
-});
-
-t.test("Containers of one pod are told to write localhost", async (t) => {
-  const others = "  db: {image: 'db:1', network_mode: 'service:web'}\n";
-  t.strictSame(noticesOf("environment: {DB_HOST: db}", others), [
-    "4:19: containers do not find other services by name yet, but `DB_HOST` names `db`; these are in one pod: write `localhost`",
-  ]);
-});
-
-t.test("Many variables are not all listed", async (t) => {
-  const lines = Array.from({ length: 9 }, (_, n) => `  HOST_${n}: db`).join("\n");
-  const [notice] = noticesOf(`environment:\n${lines}`, "  db: {image: 'db:1'}\n");
-  t.match(notice, /`HOST_4` names `db`, 4 more do so; put/);
-});
 
 t.test("Templates of Swarm are named, because nobody fills them in", async (t) => {
   const lines =

@@ -85,7 +85,7 @@ const cases: readonly {
     lines:
       "x-update: {strategy: blue-green, canary: 2}\nports: [{target: 80, published: 80, mode: host}]",
     expected: [
-      "c.yaml:4:26: `blue-green` runs the old and the new tasks beside each other, and this service stops the old ones first; take `order: stop-first`, named volumes and fixed ports in mode `host` away, or the strategy",
+      "c.yaml:4:26: `blue-green` runs the old and the new tasks beside each other, and this service stops the old ones first; take `order: stop-first`, named volumes, `network_mode: host` and fixed ports in mode `host` away, or the strategy",
       "c.yaml:4:46: `x-update.canary` means nothing with `strategy: blue-green`; remove `canary`",
     ],
   },
@@ -216,7 +216,6 @@ const cases: readonly {
     lines: 'ports: ["8000-8001:80-82", "53:53/udp"]',
     expected: [
       "c.yaml:4:13: the range 8000-8001 is not as long as that of the container's ports; both sides of a port range must be equally long",
-      "c.yaml:4:32: the UDP port 53 cannot be routed from every node yet; write `mode: host` to have it on the node that runs the task",
     ],
   },
   {

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 8:19
+# verdict: accepted
 services:
   homeassistant:
     container_name: homeassistant

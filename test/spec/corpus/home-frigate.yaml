@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 8:39
+# verdict: accepted
 services:
   frigate:
     image: ghcr.io/blakeblackshear/frigate:0.14.0

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 6:19
+# verdict: accepted
 services:
   jellyfin:
     image: jellyfin/jellyfin:10.9.9

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 5:26
+# verdict: accepted
 services:
   pihole:
     image: pihole/pihole:2024.07.0

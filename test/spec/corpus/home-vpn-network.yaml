@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 7:39
+# verdict: accepted
 services:
   vpn:
     image: example/vpn:3

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 7:13
+# verdict: accepted
 services:
   wireguard:
     image: lscr.io/linuxserver/wireguard:1.0

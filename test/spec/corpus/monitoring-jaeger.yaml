@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 5:54
+# verdict: accepted
 services:
   jaeger:
     image: jaegertracing/all-in-one:1.60

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 4:19
+# verdict: accepted
 services:
   node-exporter:
     image: prom/node-exporter:v1.8.2

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 11:15
+# verdict: accepted
 services:
   postgresql:
     image: postgres:16

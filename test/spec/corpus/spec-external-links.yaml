@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 4:5 external_links
+# verdict: accepted
 services:
   app:
     image: example/app:1

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 4:19
+# verdict: accepted
 services:
   a:
     image: example/app:1

@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 10:9 ipv4_address
+# verdict: accepted
 services:
   some-service:
     image: example/app:1

@@ -1,5 +1,5 @@
 # verdict: refused
-# values: 10:9, 11:9, 12:9
+# values: 10:9, 11:9
 services:
   app:
     image: example/app:1

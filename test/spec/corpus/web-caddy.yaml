@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 9:9
+# verdict: accepted
 services:
   caddy:
     image: caddy:2.8

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 10:22
+# verdict: accepted
 services:
   app:
     image: example/phoenix:0.7
