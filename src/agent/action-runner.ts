@@ -50,6 +50,7 @@ export type ActionOutcome =
 
 export type ActionRunnerOptions = {
   readonly runtime: ContainerRuntime;
+  readonly run?: ContainerRuntime["run"] | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly self: NodeId;
@@ -151,7 +152,7 @@ export class ActionRunner {
   }
 
   async #start(action: StartAction, flight: Flight, signal: AbortSignal): Promise<ActionOutcome> {
-    const { runtime, clock, logger, onProgress } = this.#options;
+    const { runtime, run = runtime.run.bind(runtime), clock, logger, onProgress } = this.#options;
     const { taskId, task, container, restarts, remains } = action;
     await Promise.all(action.images.map((image) => this.#ensureImage(image, signal)));
     using _slot = await this.#starts.take({ signal });
@@ -163,7 +164,7 @@ export class ActionRunner {
     for (const id of remains) await runtime.remove(id, how);
     const request = this.#requestOf(action);
     const containerId = await withTimeout(clock, { timeoutMs: startTimeoutMs, signal }, (limited) =>
-      runtime.run(request, { signal: limited }),
+      run(request, { signal: limited }),
     );
     this.#troubledSinceMs.delete(taskId);
     logger.info(

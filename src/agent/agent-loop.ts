@@ -39,6 +39,8 @@ export type AgentOptions = {
   /** Resolves once the state as it is now will be known after a restart of this node. */
   readonly saveState: () => Promise<unknown>;
   readonly runtime: ContainerRuntime;
+  /** Where more has to be seen to around the start of a container than the runtime does. */
+  readonly run?: ContainerRuntime["run"];
   readonly probes: Probes;
   /** Absent: tasks are taken to listen on the ports that they declare. */
   readonly lookAtSockets?: () => SocketLook;
@@ -122,6 +124,7 @@ class RunningAgent implements Agent {
     this.#lastOutput = new LastOutput({ runtime, clock });
     this.#actions = new ActionRunner({
       runtime,
+      run: options.run,
       clock,
       logger,
       self,

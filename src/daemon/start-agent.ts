@@ -10,6 +10,7 @@ import type { ContainerRuntime } from "../runtime/index.ts";
 import { chooseRuntime } from "../runtime/io/choose-runtime.ts";
 import type { Base } from "./base.ts";
 import { startFenceWatch } from "./fence-watch.ts";
+import type { StartGate } from "./names/start-gate.ts";
 import { everyAddress } from "./settings.ts";
 import { startDrainWatch } from "./traffic/drain-watch.ts";
 
@@ -41,6 +42,7 @@ export async function startNodeAgent(
     readonly log: Pick<RaftRunner, "barrier" | "saveApplied">;
     readonly observations: ReadableCell<Observations>;
     readonly proxy: ProxyClient;
+    readonly gate: StartGate;
     readonly runtime: ContainerRuntime;
     readonly starting: AsyncDisposableStack;
   },
@@ -75,6 +77,7 @@ export async function startNodeAgent(
       state: store.state,
       saveState: () => log.saveApplied(),
       runtime,
+      run: (request, wanted) => parts.gate.run(runtime, request, wanted),
       probes: networkProbes,
       lookAtSockets: () => new ProcSocketLook(),
       observations,

@@ -20,6 +20,7 @@ import { announceSelf } from "./identity/announce-self.ts";
 import { machineAddresses } from "./identity/own-address.ts";
 import { markRemoved, onOwnRemoval, removeContainers, removedError } from "./identity/removal.ts";
 import { noteAddress, refuseTwinAt } from "./identity/twin.ts";
+import { StartGate } from "./names/start-gate.ts";
 import { followHead, startObserving } from "./report/start-observing.ts";
 import { startReporting } from "./report/start-reporting.ts";
 import { startNodeAgent, startRuntime } from "./start-agent.ts";
@@ -144,8 +145,16 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
       signal: options.signal,
     }),
   );
+  const gate = new StartGate({
+    state: base.store.state,
+    observations,
+    status: proxy.names,
+    clock,
+    signal: ending.signal,
+  });
   const routes = starting.use(
     startRouteLoop({
+      gate,
       self: base.self,
       state: base.store.state,
       observations,
@@ -158,6 +167,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const agent = await startNodeAgent(base, {
     isSettled,
     sinceMs,
+    gate,
     log: raft,
     observations,
     proxy,

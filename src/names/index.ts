@@ -1,6 +1,7 @@
 /** Who is called what, at which fixed address, and who may reach whom. */
 export type { Call, Caller, CallFailure, Destination, Way } from "./call.ts";
 export { Directory, takers } from "./directory.ts";
+export { expectationOf } from "./expectation.ts";
 export { lookUp } from "./look-up.ts";
 export {
   type NamedService,
@@ -19,5 +20,6 @@ export {
   refusalsSchema,
 } from "./names-status.ts";
 export { planNames } from "./plan-names.ts";
+export { withoutTasks } from "./plan-wiring.ts";
 export { barrierBetween, commonNetworks } from "./reach.ts";
 export { askerDomain, serviceZone } from "./resolution.ts";

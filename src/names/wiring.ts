@@ -30,10 +30,11 @@ export type Wiring = {
   readonly bridges: readonly string[];
   /** With the port at which the proxy listens for each. All TCP doors of one port have the same. */
   readonly doors: readonly (Door & { readonly listener: number })[];
-  /** This node's containers: the address on the bridge, and the fixed one. */
+  /** This node's containers: the address on the bridge, and the fixed ones of place and service. */
   readonly containers: readonly {
     readonly address: string;
     readonly fixed: string;
+    readonly service: string;
     readonly isInternal: boolean;
   }[];
   /** Each container is a member of one. */

@@ -1,5 +1,5 @@
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
-import type { NameTable } from "../names/index.ts";
+import { type NameTable, withoutTasks } from "../names/index.ts";
 
 /** One replica that traffic may go to. */
 export type Endpoint = {
@@ -113,5 +113,8 @@ export function withoutNodes(table: RouteTable, nodes: readonly NodeId[]): Route
     publishedPorts: table.publishedPorts.map(rid),
     hostRoutes: table.hostRoutes.map(rid),
     removedNodes: [...new Set([...(table.removedNodes ?? []), ...nodes])],
+    ...(table.names && {
+      names: withoutTasks(table.names, ({ nodeId }) => nodes.includes(nodeId)),
+    }),
   };
 }

@@ -11,7 +11,9 @@ import {
   type TaskId,
   Wakeup,
 } from "../../kernel/index.ts";
+import { expectationOf } from "../../names/index.ts";
 import { planRoutes, type RoutePlan, type RoutingFacts } from "../../proxy/index.ts";
+import type { StartGate } from "../names/start-gate.ts";
 import { awaitedTasks } from "./awaited-tasks.ts";
 
 /** The daemon's end of the proxy process. */
@@ -33,6 +35,8 @@ type RouteLoopOptions = {
   readonly proxy: RouteSink;
   /** Until it is true the proxy keeps the table that it has. */
   readonly isReady: ReadableCell<boolean>;
+  /** Told when the proxy expects the containers that are about to start. */
+  readonly gate?: Pick<StartGate, "starting" | "confirmed">;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -50,11 +54,14 @@ export type RouteLoop = AsyncDisposable & {
 
 /** Keeps the proxy's route table as the facts say. */
 export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
-  const { self, state, observations, proxy, isReady, clock, logger } = options;
+  const { self, state, observations, proxy, isReady, gate, clock, logger } = options;
   const routesIndex = new Cell(0);
   const awaited = new Cell<readonly TaskId[]>([]);
   const wakeup = new Wakeup();
-  const stops = [state, observations, isReady].map((cell) => cell.subscribe(() => wakeup.wake()));
+  const starting = gate?.starting ?? new Cell(new Set<TaskId>());
+  const stops = [state, observations, isReady, starting].map((cell) =>
+    cell.subscribe(() => wakeup.wake()),
+  );
   const stopping = new AbortController();
   let confirmed: Omit<RoutePlan, "stateIndex"> | undefined;
   const problems = new Cell<readonly PortProblem[]>([]);
@@ -79,14 +86,15 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
         if (!isReady.get()) return;
         const { found } = proxy;
         const facts = { state: state.get(), observations: observations.get(), self, found };
-        const from = routedFacts(facts);
+        const coming = starting.get();
+        const from = [coming, ...routedFacts(facts)];
         // Most changes are of no route: with many nodes, planning for each would cost the most.
         const isSame = confirmed !== undefined && areIdentical(from, confirmedFrom);
         if (isSame && problems.get().length === 0) {
           routesIndex.set(facts.state.index);
           return;
         }
-        const table = planRoutes(facts);
+        const table = expecting(planRoutes(facts), coming);
         const { stateIndex, ...routes } = table;
         if (!sameValue(routes, confirmed)) {
           const answer = await proxy.setTable(table, { signal });
@@ -103,6 +111,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
         const unknown = awaitedTasks(facts.state, facts.observations);
         if (!sameValue(unknown, awaited.get())) awaited.set(unknown);
         routesIndex.set(stateIndex);
+        gate?.confirmed.set(coming);
         confirmedFrom = from;
       },
       onError: (error, retryInMs) => {
@@ -125,6 +134,12 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       await done;
     },
   };
+}
+
+function expecting(plan: RoutePlan, starting: ReadonlySet<TaskId>): RoutePlan {
+  const { names } = plan;
+  const expects = names && expectationOf(names, starting);
+  return expects ? { ...plan, names: { ...names, expects } } : plan;
 }
 
 /** All that routes follow from, as it is held: none of it changes in place. */

@@ -1,4 +1,11 @@
-import { type NodeId, type Random, randomBelow, type TaskId } from "../../kernel/index.ts";
+import {
+  type Logger,
+  type NodeId,
+  type Random,
+  randomBelow,
+  silentLogger,
+  type TaskId,
+} from "../../kernel/index.ts";
 import { Balancer } from "../balancer.ts";
 import type { PortProblem, ProxyConfiguration, ProxyStats } from "../control-protocol.ts";
 import { HostRouter } from "../host-router.ts";
@@ -23,6 +30,7 @@ import { ListenerSet, type WantedListener } from "./listener-set.ts";
 import { LocalUsage } from "./local-usage.ts";
 import { serveHttp, UndecidedConnection } from "./published-port.ts";
 import { RemovalTeller } from "./removal-teller.ts";
+import { ServiceCalls } from "./service-calls.ts";
 import { ConnectionLimit, type ServeSocket } from "./tcp-listener.ts";
 import { RelayedConnection } from "./tcp-relay.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
@@ -34,6 +42,7 @@ export type ProxyEngineOptions = {
   readonly random: Random;
   /** Whether a daemon is there to take connections to it. */
   readonly isDaemonAttached: () => boolean;
+  readonly logger?: Logger;
   /** Ports that are open already. */
   readonly inherited?: Map<number, InheritedPort>;
 };
@@ -43,6 +52,7 @@ export type ProxyEngineOptions = {
  * tables, and changes its ports and routes in place: connections that are open stay open.
  */
 export class ProxyEngine implements AsyncDisposable {
+  readonly calls: ServiceCalls;
   readonly #options: ProxyEngineOptions;
   readonly #counters: Counters = { requests: 0, retries: 0, refusals: 0 };
   readonly #usage = new LocalUsage();
@@ -76,6 +86,7 @@ export class ProxyEngine implements AsyncDisposable {
       usage: this.#usage,
       counters: this.#counters,
     };
+    this.calls = new ServiceCalls({ logger: silentLogger, ...options, ...this.#context });
     this.#timer = setInterval(() => this.#sweep(), sweepIntervalMs);
   }
 
@@ -89,7 +100,7 @@ export class ProxyEngine implements AsyncDisposable {
   }
 
   get problems(): readonly PortProblem[] {
-    return this.#listeners.problems;
+    return [...this.#listeners.problems, ...this.calls.switchboard.problems];
   }
 
   async configure(configuration: ProxyConfiguration): Promise<void> {
@@ -104,6 +115,7 @@ export class ProxyEngine implements AsyncDisposable {
           usage: this.#usage,
         },
         isDaemonAttached: this.#options.isDaemonAttached,
+        serveCalls: (socket, nodes) => this.calls.carrier.serve(socket, nodes),
         onRemovals: (removedNodes, tellers) => this.#hearOfRemovals(removedNodes, tellers),
       });
       this.#edge.refuse(this.#table.removedNodes ?? []);
@@ -155,7 +167,10 @@ export class ProxyEngine implements AsyncDisposable {
     );
     this.#retireMissing(before);
     this.#edge?.refuse(table.removedNodes ?? []);
-    await this.#listeners.apply(this.#wantedListeners());
+    await Promise.all([
+      this.#listeners.apply(this.#wantedListeners()),
+      this.calls.goBy(table, this.#configuration),
+    ]);
   }
 
   inUse(task: TaskId): number {
@@ -168,12 +183,14 @@ export class ProxyEngine implements AsyncDisposable {
   }
 
   /** Lets go of all ports; `ended` resolves when what is under way has ended, in some seconds. */
-  close(): Promise<{ readonly ended: Promise<void> }> {
-    return this.#listeners.close();
+  async close(how = { isReplaced: false }): Promise<{ readonly ended: Promise<unknown> }> {
+    const closed = await Promise.all([this.#listeners.close(), this.calls.switchboard.close(how)]);
+    return { ended: Promise.all(closed.map(({ ended }) => ended)) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#timer);
+    await this.calls[Symbol.asyncDispose]();
     await this.#listeners[Symbol.asyncDispose]();
     for (const endpoint of this.#endpoints.values()) endpoint.retire();
   }
@@ -241,12 +258,17 @@ export class ProxyEngine implements AsyncDisposable {
     const host = isEverywhere === true ? everyAddress : listenAddress;
     const byHost: ServeSocket = (socket) =>
       serveHttp(socket, (name, target) => this.#hosts.find(name, target), this.#context);
-    const cluster = { host, port: edgePort, use: "the cluster", serve: edge.serve };
+    const cluster = {
+      host,
+      port: edgePort,
+      use: "the cluster",
+      serve: this.calls.before(edge.serve),
+    };
     // Who is refused tries another machine; who is told that nothing is there does not.
     if (this.table === undefined) return [cluster];
     return [
       cluster,
-      { host, port: httpPort, use: "the HTTP routes", serve: byHost },
+      { host, port: httpPort, use: "the HTTP routes", serve: this.calls.before(byHost) },
       ...this.#table.publishedPorts.map((published) => this.#publish(host, published)),
     ];
   }
@@ -254,7 +276,8 @@ export class ProxyEngine implements AsyncDisposable {
   #publish(host: string, { port, appProtocol, backend }: PublishedPort): WantedListener {
     const current = () => this.#backends.get(`${port}`);
     const use = `service ${backend.service} (${appProtocol})`;
-    return { host, port, use, serve: (socket) => this.#servePort(socket, appProtocol, current) };
+    const serve = this.calls.before((socket) => this.#servePort(socket, appProtocol, current));
+    return { host, port, use, serve };
   }
 
   #servePort(
@@ -279,6 +302,7 @@ export class ProxyEngine implements AsyncDisposable {
     for (const endpoint of this.#endpoints.values()) endpoint.closeIdleSince(nowMs);
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
     this.#teller.retry();
+    this.calls.sweep(nowMs);
     if (this.#listeners.problems.length > 0) void this.#listeners.retry();
   }
 }

@@ -56,16 +56,24 @@ export async function startProxyServer({
   logger,
   inherited,
 }: ProxyServerOptions): Promise<ProxyServer> {
-  const { promise: stopped, resolve: requestStop } = Promise.withResolvers<void>();
+  const { promise: stopped, resolve } = Promise.withResolvers<void>();
   let attached = 0;
+  let isReplaced = false;
+  // A daemon that is attached, and does not ask for the stop itself, starts another proxy.
+  const stopAskedBy = (connections: number) => () => {
+    isReplaced = attached > connections;
+    resolve();
+  };
+  const requestStop = stopAskedBy(0);
   const engine = new ProxyEngine({
     random: systemRandom,
+    logger,
     isDaemonAttached: () => attached > 0,
     inherited: inherited ?? new Map(),
   });
   const control = await ControlSocket.open({
     path: socketPath,
-    answer: (request) => answer(engine, request, { requestStop, logger }),
+    answer: (request) => answer(engine, request, { requestStop: stopAskedBy(1), logger }),
     onAttached: (count) => {
       if (count === 0) logger.info({}, "no daemon attached, going on alone");
       attached = count;
@@ -83,7 +91,7 @@ export async function startProxyServer({
     stopped,
     [Symbol.asyncDispose]: async () => {
       clearInterval(orphanCheck);
-      const { ended } = await engine.close();
+      const { ended } = await engine.close({ isReplaced });
       // From here on another proxy may take over.
       await control[Symbol.asyncDispose]();
       await ended;
@@ -97,6 +105,7 @@ async function answer(
   request: ControlRequest,
   { requestStop, logger }: { readonly requestStop: () => void; readonly logger: Logger },
 ): Promise<ControlAnswer> {
+  const { switchboard } = engine.calls;
   switch (request.kind) {
     case "hello":
       return {
@@ -116,7 +125,12 @@ async function answer(
       return { kind: "configure", problems: engine.problems };
     case "table":
       await engine.apply(request.table);
-      return { kind: "table", version: engine.tableVersion, problems: engine.problems };
+      return {
+        kind: "table",
+        version: engine.tableVersion,
+        problems: engine.problems,
+        ...(switchboard.status && { names: switchboard.status }),
+      };
     case "routes":
       return { kind: "routes", table: engine.table };
     case "inUse":
@@ -127,7 +141,11 @@ async function answer(
     case "stats":
       return { kind: "stats", ...engine.stats() };
     case "names":
-      return { kind: "names", refusals: [] };
+      return {
+        kind: "names",
+        refusals: await switchboard.takeRefusals(),
+        status: switchboard.status,
+      };
     case "stop":
       // After the answer is on its way.
       setImmediate(requestStop);

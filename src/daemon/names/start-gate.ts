@@ -1,0 +1,94 @@
+import {
+  type ClusterState,
+  type Observations,
+  statusOf,
+  taskAddress,
+} from "../../cluster/index.ts";
+import { Cell, type Clock, type ReadableCell, type TaskId, whenCell } from "../../kernel/index.ts";
+import { askerDomain, type NamesStatus } from "../../names/index.ts";
+import type { ContainerRequest, ContainerRuntime } from "../../runtime/index.ts";
+
+/** A container of which no address is reported so long after its start has ended again. */
+const reportedWithinMs = 5_000;
+
+type Starting = ReadonlySet<TaskId>;
+
+type StartGateOptions = {
+  readonly state: ReadableCell<ClusterState>;
+  readonly observations: ReadableCell<Observations>;
+  readonly status: ReadableCell<NamesStatus | undefined>;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+};
+
+/**
+ * Starts no container before the proxy is ready for it. Its address is known only once it runs: so
+ * the machine's rules have to expect it, or it would be under none for its first moments.
+ */
+export class StartGate {
+  /** Tasks that start a container, until its address is reported. */
+  readonly starting = new Cell<Starting>(new Set());
+  /** The same as the proxy has last confirmed it. */
+  readonly confirmed = new Cell<Starting>(new Set());
+  readonly #options: StartGateOptions;
+  /** The next container of a task may start before the last one is done with. */
+  readonly #requests = new Set<ContainerRequest>();
+
+  constructor(options: StartGateOptions) {
+    this.#options = options;
+  }
+
+  async run(
+    runtime: Pick<ContainerRuntime, "run">,
+    request: ContainerRequest,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<string> {
+    const { state, observations, status } = this.#options;
+    const task = state.get().tasks.get(request.taskId);
+    if (task === undefined || state.get().addresses === undefined)
+      return await runtime.run(request, { signal });
+    using leaving = new DisposableStack();
+    this.#change(() => this.#requests.add(request));
+    leaving.defer(() => this.#change(() => this.#requests.delete(request)));
+    await whenCell(this.confirmed, (tasks) => tasks.has(task.id), { signal });
+
+    const resolver = status.get()?.resolver;
+    if (resolver === undefined) return await runtime.run(request, { signal });
+    const names = {
+      resolver,
+      askerDomain: askerDomain(task.id),
+      address: taskAddress(state.get(), task),
+    };
+    const placeOf = (seen: Observations) => {
+      const network = statusOf(seen, task)?.network;
+      return network && `${network.address} ${network.pid}`;
+    };
+    const before = placeOf(observations.get());
+    const id = await runtime.run({ ...request, names }, { signal });
+    if (request.networkOf === undefined && request.template.networkMode === undefined) {
+      void this.#leaveWhen((seen) => (placeOf(seen) ?? before) !== before, leaving.move());
+    }
+    return id;
+  }
+
+  #change(change: () => unknown): void {
+    change();
+    this.starting.set(new Set(this.#requests.values().map(({ taskId }) => taskId)));
+  }
+
+  async #leaveWhen(
+    isReported: (seen: Observations) => boolean,
+    leaving: Disposable,
+  ): Promise<void> {
+    using _leaving = leaving;
+    const { observations, clock } = this.#options;
+    const over = new AbortController();
+    const signal = AbortSignal.any([over.signal, this.#options.signal]);
+    const waits = [
+      whenCell(observations, isReported, { signal }),
+      clock.sleep(reportedWithinMs, { signal }),
+    ];
+    await Promise.race(waits).catch(() => undefined);
+    over.abort();
+  }
+}

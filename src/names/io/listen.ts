@@ -1,0 +1,28 @@
+import { createSocket, type Socket as DatagramSocket } from "node:dgram";
+import { once } from "node:events";
+import { createServer, isIPv6, type Server } from "node:net";
+
+/** Errors that follow are of one connection or datagram, or of a moment without descriptors. */
+export function ignore(): void {
+  // The next one may succeed.
+}
+
+/** Rejects when the port cannot be had. Its connections come paused and half-open. */
+export async function listenTcp(host: string, port: number): Promise<Server> {
+  const server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true });
+  await once(server.listen({ host, port, backlog: 4096 }), "listening");
+  return server.on("error", ignore);
+}
+
+export async function listenUdp(address: string, port: number): Promise<DatagramSocket> {
+  const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
+  try {
+    const bound = once(socket, "listening");
+    socket.bind({ address, port });
+    await bound;
+  } catch (error) {
+    socket.close();
+    throw error;
+  }
+  return socket.on("error", ignore);
+}

@@ -1,0 +1,183 @@
+import { isInRange, rangeOf } from "../../cluster/index.ts";
+import { messageOf } from "../../kernel/index.ts";
+import type { Directory } from "../directory.ts";
+import { bridgesOf, clashWith, type MachineRoute } from "../machine-routes.ts";
+import type { NamesStatus, NameWay } from "../names-status.ts";
+import { keepsApart, planDoors, planWiring } from "../plan-wiring.ts";
+import type { Door } from "../wiring.ts";
+import { type Choice, chooseWay, removeOtherWays } from "./choose-way.ts";
+import { type DoorKeeper, Doors, type Opened } from "./doors.ts";
+import type { RefusedPackets } from "./firewall.ts";
+import { knock, machineRoutes, routeRange, unrouteRange } from "./local-range.ts";
+import { isSeatTaken, type Seat, takeSeat } from "./seat.ts";
+
+const problemsMax = 5;
+
+type PlumbingOptions = {
+  readonly range: string;
+  /** The best way that may be tried. */
+  readonly way: NameWay;
+  readonly seat: Parameters<typeof takeSeat>[1];
+  readonly keeper: DoorKeeper;
+};
+
+/**
+ * What brings calls to this proxy: the route, the rules of a firewall, and listeners. It is asked
+ * one thing at a time.
+ */
+export class Plumbing {
+  readonly #options: PlumbingOptions;
+  readonly #seat: Seat;
+  readonly #choice: Choice;
+  readonly #doors: Doors;
+  #bridges: readonly MachineRoute[] = [];
+  #problems: readonly string[] = [];
+  #refusesAny = false;
+
+  /** Rejects, with a part of a sentence, where there is no way at all. */
+  static async open(options: PlumbingOptions): Promise<Plumbing> {
+    const { range, way } = options;
+    const clash = clashWith(machineRoutes(), rangeOf(range));
+    if (clash !== undefined) {
+      throw new Error(
+        `the cluster's range ${range} overlaps ${clash}; a new cluster can be given another with --address-range`,
+      );
+    }
+    await routeRange(range);
+    const seat = await takeSeat(range, options.seat);
+    const plumbing = new Plumbing(options, seat, await chooseWay(way, seat.resolver));
+    await Promise.all([
+      removeOtherWays(plumbing.#choice.way, seat.resolver),
+      plumbing.#sweepOthers(),
+    ]);
+    return plumbing;
+  }
+
+  private constructor(options: PlumbingOptions, seat: Seat, choice: Choice) {
+    this.#options = options;
+    this.#seat = seat;
+    this.#choice = choice;
+    this.#doors = new Doors(options.keeper, { areMoved: choice.firewall !== undefined });
+  }
+
+  get resolver(): string {
+    return this.#seat.resolver;
+  }
+
+  get hasShortcuts(): boolean {
+    return this.#choice.firewall?.hasShortcuts === true;
+  }
+
+  get hasFirewall(): boolean {
+    return this.#choice.firewall !== undefined;
+  }
+
+  get status(): NamesStatus {
+    const { firewall, ...way } = this.#choice;
+    const problems = [...(firewall?.problems ?? []), ...this.#problems].slice(0, problemsMax);
+    return { ...way, resolver: this.resolver, problems };
+  }
+
+  /** Whether it may be that of a container. */
+  isOnBridge(address: string): boolean {
+    return this.#bridges.some((bridge) => isInRange(bridge, address));
+  }
+
+  isFor({ range, way }: Pick<PlumbingOptions, "range" | "way">): boolean {
+    return range === this.#options.range && way === this.#options.way;
+  }
+
+  /** Whether a better way than the one in use has come to be. */
+  async isOutdone(): Promise<boolean> {
+    const { way } = this.#choice;
+    if (way === this.#options.way) return false;
+    const now = await chooseWay(this.#options.way, this.resolver);
+    return now.way !== way && now.firewall !== undefined;
+  }
+
+  /**
+   * `ownPorts`: the proxy listens on these at every address anyway, and hands over what is a call.
+   * Rejects when not even the resolver can be had.
+   */
+  async apply(directory: Directory, ownPorts: ReadonlySet<number>): Promise<void> {
+    const { firewall } = this.#choice;
+    const { resolver } = this;
+    const isNeeded = ({ protocol, port }: Door) =>
+      firewall !== undefined || protocol === "udp" || !ownPorts.has(port);
+    const opened = await this.#doors.open(planDoors(directory, resolver).filter(isNeeded));
+    const fatal = opened.failures.find(({ door }) => door.address === resolver);
+    if (fatal !== undefined)
+      throw new Error(`the resolver cannot listen on port 53: ${fatal.reason}`);
+    this.#bridges = bridgesOf(machineRoutes(), [...directory.containers.keys()]);
+    const bridges = [...new Set(["docker0", ...this.#bridges.map(({ device }) => device)])];
+    const wiring = planWiring(directory, { resolver, bridges, doors: opened.doors });
+    this.#refusesAny = wiring.circles.some(
+      ({ addresses }) => addresses.length < directory.entries.size,
+    );
+    this.#problems = problemsOf(opened, directory);
+    try {
+      await firewall?.apply(wiring);
+      opened.closeOthers();
+    } catch (error) {
+      this.#problems = [
+        `The rules for calls between services are not up to date: ${messageOf(error)}.`,
+      ];
+    }
+  }
+
+  /** Whether all is as the last table wanted it. If not, the next one makes it anew. */
+  async isInPlace(): Promise<boolean> {
+    const { range } = this.#options;
+    const { firewall } = this.#choice;
+    if ((await knock(range, this.resolver)) && (await firewall?.isWhole()) !== false) {
+      return this.#problems.length === 0;
+    }
+    firewall?.forget();
+    await routeRange(range);
+    return false;
+  }
+
+  async takeRefused(): Promise<readonly RefusedPackets[]> {
+    return (this.#refusesAny && (await this.#choice.firewall?.takeRefused())) || [];
+  }
+
+  /** Lets go of the ports. The rules stay for the next proxy, and calls within the machine go on. */
+  close(): void {
+    this.#doors[Symbol.dispose]();
+    this.#seat[Symbol.dispose]();
+  }
+
+  /** Leaves the machine as it was, unless containers that run on would then reach more than they may. */
+  async dismantle(directory: Directory): Promise<void> {
+    const { firewall } = this.#choice;
+    // Without a firewall the route may be an administrator's.
+    if (firewall === undefined || keepsApart(directory)) return;
+    await firewall.remove(this.resolver);
+    const { range } = this.#options;
+    const others = await this.#sweepOthers();
+    if (!others.some((other) => isInRange(rangeOf(range), other))) await unrouteRange(range);
+  }
+
+  /**
+   * Removes the rules of proxies that are gone: they would take new containers for old ones.
+   * Resolves with the resolvers of those that run.
+   */
+  async #sweepOthers(): Promise<readonly string[]> {
+    const { firewall } = this.#choice;
+    const running: string[] = [];
+    for (const other of (await firewall?.resolvers().catch(() => [])) ?? []) {
+      if (other === this.resolver) continue;
+      if (await isSeatTaken(other)) running.push(other);
+      else await firewall?.remove(other).catch(() => undefined);
+    }
+    return running;
+  }
+}
+
+function problemsOf({ failures }: Opened, { entries }: Directory): readonly string[] {
+  const sentences = failures.map(
+    ({ door: { address, port, protocol }, reason }) =>
+      `Port ${port}/${protocol} of ${entries.get(address)?.service.key} cannot be called from this machine: ${reason}.`,
+  );
+  return [...new Set(sentences)];
+}

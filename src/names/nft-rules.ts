@@ -1,0 +1,247 @@
+import { addressText, defaultAddressRange, rangeOf } from "../cluster/index.ts";
+import type { NftChain, NftSet, NftTable } from "./nft-script.ts";
+import type { Circle, Shortcut, Wiring } from "./wiring.ts";
+
+const usualResolver = addressText(rangeOf(defaultAddressRange).first + 1);
+
+/** Daemons that share a machine have a resolver and a table each. */
+export function tableNameOf(resolver: string): string {
+  return resolver === usualResolver ? "skein" : `skein_${word(resolver)}`;
+}
+
+/** Undefined for somebody else's table. */
+export function resolverOfTable(name: string): string | undefined {
+  if (name === "skein") return usualResolver;
+  return /^skein_(\d+(?:_\d+){3})$/.exec(name)?.[1]?.replaceAll("_", ".");
+}
+
+/** Filled by the kernel: container and fixed address, with a count of packets. */
+export const refusedSet = "refused";
+
+type Part = {
+  readonly sets?: Readonly<Record<string, NftSet>>;
+  readonly chains?: Readonly<Record<string, NftChain>>;
+};
+
+/** Leads calls to the proxy or straight to a container, and refuses all others. */
+export function ipTable(wiring: Wiring): NftTable {
+  return tableOf(`ip ${tableNameOf(wiring.resolver)}`, [
+    doors(wiring),
+    callers(wiring),
+    ...wiring.circles.map(callsOfCircle),
+    shortcuts(wiring),
+    guard(wiring),
+    ...neighbours(wiring, "goto refuse"),
+    forwarding(wiring),
+  ]);
+}
+
+/** Frames between containers of one bridge need not pass the rules for IP. */
+export function bridgeTable(wiring: Wiring): NftTable {
+  // Connections are not followed here: of TCP only the first packet is judged, so that answers pass.
+  const rules = ["tcp flags & (syn | ack) != syn accept", "ip daddr @containers goto between"];
+  return tableOf(`bridge ${tableNameOf(wiring.resolver)}`, [
+    ...neighbours(wiring, "drop"),
+    { chains: { forwarding: { hook: "filter hook forward priority 10", rules } } },
+  ]);
+}
+
+function tableOf(name: string, parts: readonly Part[]): NftTable {
+  return {
+    name,
+    sets: new Map(parts.flatMap(({ sets = {} }) => Object.entries(sets))),
+    chains: new Map(parts.flatMap(({ chains = {} }) => Object.entries(chains))),
+  };
+}
+
+/** Only the port is moved: the proxy reads from the address who was called. */
+function doors({ doors: all }: Wiring): Part {
+  const mapOf = (protocol: string): NftSet => ({
+    type: "ipv4_addr . inet_service : inet_service",
+    elements: all
+      .filter((door) => door.protocol === protocol)
+      .map(({ address, port, listener }) => `${address} . ${port} : ${listener}`),
+  });
+  const rules = ["tcp", "udp"].map(
+    (protocol) =>
+      `meta l4proto ${protocol} dnat to :ip daddr . ${protocol} dport map @${protocol}_doors`,
+  );
+  return {
+    sets: { tcp_doors: mapOf("tcp"), udp_doors: mapOf("udp") },
+    chains: { doors: { rules } },
+  };
+}
+
+function callers({ range, resolver, circles }: Wiring): Part {
+  // The engine, at -100, takes the range for addresses of the machine and would serve its own
+  // published ports there. A translation to the same address ends the search before it.
+  const untouched = [`ip daddr ${range} dnat to ip daddr`];
+  return {
+    sets: {
+      callers: byMember(circles, "calls"),
+      [refusedSet]: { type: "ipv4_addr . ipv4_addr; flags dynamic; size 4096", elements: [] },
+    },
+    chains: {
+      from_containers: {
+        hook: "nat hook prerouting priority -110",
+        rules: [`ip daddr ${resolver} goto doors`, `ip daddr ${range} ip saddr vmap @callers`],
+      },
+      from_machine: {
+        hook: "nat hook output priority -110",
+        rules: [`ip daddr ${range} goto doors`],
+      },
+      rest_from_containers: { hook: "nat hook prerouting priority -105", rules: untouched },
+      rest_from_machine: { hook: "nat hook output priority -105", rules: untouched },
+    },
+  };
+}
+
+/** What may not pass stays as it is, for `guard`: a reset after a translation would not arrive. */
+function callsOfCircle(circle: Circle): Part {
+  const name = nameOf(circle, "calls");
+  const rules = [
+    `ip daddr @${name} goto allowed`,
+    `add @${refusedSet} { ip saddr . ip daddr counter }`,
+  ];
+  return { sets: { [name]: addresses(circle.addresses) }, chains: { [name]: { rules } } };
+}
+
+function shortcuts({ range, containers, shortcuts: all }: Wiring): Part {
+  const { single = [], shared = [] } = Object.groupBy(all, ({ of }) =>
+    of === 1 ? "single" : "shared",
+  );
+  const chainOf = ({ address, port }: Shortcut) => `share_${word(address)}_${port}`;
+  // A turn that names no container falls through to the proxy.
+  const turnsOf = ({ targets, of }: Shortcut): NftChain => ({
+    rules: [
+      `dnat to numgen inc mod ${of} map { ${targets.map((to, i) => `${i} : ${to}`).join(", ")} }`,
+    ],
+  });
+  return {
+    sets: {
+      itself: {
+        type: "ipv4_addr . ipv4_addr",
+        elements: containers.flatMap(({ address, fixed, service }) => [
+          `${address} . ${fixed}`,
+          `${address} . ${service}`,
+        ]),
+      },
+      single: {
+        type: "ipv4_addr . inet_service : ipv4_addr",
+        elements: single.map(
+          ({ address, port, targets }) => `${address} . ${port} : ${targets[0]}`,
+        ),
+      },
+      shared: {
+        type: "ipv4_addr . inet_service : verdict",
+        elements: shared.map((each) => `${each.address} . ${each.port} : jump ${chainOf(each)}`),
+      },
+      fixed: {
+        type: "ipv4_addr : ipv4_addr",
+        elements: containers.map(({ address, fixed }) => `${address} : ${fixed}`),
+      },
+    },
+    chains: {
+      ...Object.fromEntries(shared.map((each) => [chainOf(each), turnsOf(each)])),
+      allowed: {
+        rules: [
+          "ip saddr . ip daddr @itself goto doors",
+          "dnat to ip daddr . tcp dport map @single",
+          "ip daddr . tcp dport vmap @shared",
+          "goto doors",
+        ],
+      },
+      // The server sees who calls, and its answer comes back this way and not over the bridge.
+      as_fixed: {
+        hook: "nat hook postrouting priority 90",
+        rules: [`ct original ip daddr ${range} snat to ip saddr map @fixed`],
+      },
+    },
+  };
+}
+
+function guard({ range, bridges, doors: all }: Wiring): Part {
+  const listeners = all.flatMap(({ protocol, listener }) =>
+    protocol === "tcp" ? `${listener}` : [],
+  );
+  const unjudged = ["ct state != new accept", "ct status dnat accept", "meta l4proto icmp accept"];
+  return {
+    sets: {
+      bridges: { type: "ifname", elements: bridges.map((name) => `"${name}"`) },
+      listeners: { type: "inet_service", elements: listeners },
+    },
+    chains: {
+      refuse: { rules: ["meta l4proto tcp reject with tcp reset", "reject"] },
+      // The range is local: any neighbour who routes it here would be served.
+      outside: {
+        hook: "filter hook prerouting priority -150",
+        rules: [`ip daddr ${range} iifname != @bridges iif != lo drop`],
+      },
+      guard: {
+        hook: "filter hook input priority -10",
+        rules: [
+          ...unjudged,
+          "tcp dport @listeners goto refuse",
+          `ip daddr ${range} ip saddr @containers goto refuse`,
+          `ip daddr ${range} iif lo goto refuse`,
+        ],
+      },
+      // A container that has only just started is known by the time it tries again.
+      strangers: {
+        hook: "filter hook input priority -9",
+        rules: [`ip daddr != ${range} accept`, ...unjudged, "drop"],
+      },
+    },
+  };
+}
+
+/** The chain `between`, for what goes to a container's own address. */
+function neighbours({ containers, circles, expects }: Wiring, refusal: string): readonly Part[] {
+  const ofCircle = (circle: Circle): Part => {
+    const name = nameOf(circle, "neighbours");
+    const rules = [`ip daddr != @${name} ${refusal}`];
+    return { sets: { [name]: addresses(circle.neighbours) }, chains: { [name]: { rules } } };
+  };
+  const all: Part = {
+    sets: {
+      containers: addresses(containers.map(({ address }) => address)),
+      neighbours: byMember(circles, "neighbours"),
+    },
+    chains: { between: { rules: ["ip saddr vmap @neighbours", ...(expects ? ["drop"] : [])] } },
+  };
+  return [all, ...circles.map(ofCircle)];
+}
+
+function forwarding({ containers, expects }: Wiring): Part {
+  const internal = containers.filter(({ isInternal }) => isInternal).map(({ address }) => address);
+  const rules = [
+    "ct state established,related accept",
+    "iifname != @bridges accept",
+    "ip daddr @containers goto between",
+    "ip saddr @internal goto refuse",
+    ...(expects === "internal" ? ["ip saddr != @containers drop"] : []),
+  ];
+  return {
+    sets: { internal: addresses(internal) },
+    chains: { forwarding: { hook: "filter hook forward priority -10", rules } },
+  };
+}
+
+function byMember(circles: readonly Circle[], chain: string): NftSet {
+  const elements = circles.flatMap((circle) =>
+    circle.members.map((member) => `${member} : goto ${nameOf(circle, chain)}`),
+  );
+  return { type: "ipv4_addr : verdict", elements };
+}
+
+function addresses(elements: readonly string[]): NftSet {
+  return { type: "ipv4_addr", elements };
+}
+
+function nameOf({ members: [first = ""] }: Circle, prefix: string): string {
+  return `${prefix}_${word(first)}`;
+}
+
+function word(address: string): string {
+  return address.replaceAll(".", "_");
+}

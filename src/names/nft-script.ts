@@ -1,0 +1,74 @@
+/** A table of nftables as data, so that only what differs has to be written. */
+export type NftTable = {
+  /** Family and name, as in `ip skein`. */
+  readonly name: string;
+  readonly sets: ReadonlyMap<string, NftSet>;
+  readonly chains: ReadonlyMap<string, NftChain>;
+};
+
+/** A map, where its type and each of its elements have a value after ` : `. */
+export type NftSet = { readonly type: string; readonly elements: readonly string[] };
+export type NftChain = { readonly hook?: string; readonly rules: readonly string[] };
+
+const valueMark = " : ";
+
+/** Succeeds whether or not there is such a table. */
+export function removalOf(table: string): readonly string[] {
+  return [`add table ${table}`, `delete table ${table}`];
+}
+
+/**
+ * The lines of one transaction that makes `after` of `before`; without that, of whatever is there.
+ * Things are made before anything refers to them, and removed after.
+ */
+export function scriptOf(before: NftTable | undefined, after: NftTable): readonly string[] {
+  const table = after.name;
+  if (before === undefined) {
+    const empty = { name: table, sets: new Map(), chains: new Map() };
+    return [...removalOf(table), `add table ${table}`, ...scriptOf(empty, after)];
+  }
+  const goneChains = onlyIn(before.chains, after.chains);
+  return [
+    ...onlyIn(after.sets, before.sets).map(
+      ([name, set]) => `add ${kindOf(set)} ${table} ${name} { type ${set.type}; }`,
+    ),
+    ...onlyIn(after.chains, before.chains).map(
+      ([name, { hook }]) => `add chain ${table} ${name}${hook ? ` { type ${hook}; }` : ""}`,
+    ),
+    ...[...after.chains].flatMap(([name, { rules }]) =>
+      ruleChanges(`${table} ${name}`, before.chains.get(name)?.rules ?? [], rules),
+    ),
+    ...[...after.sets].flatMap(([name, { elements }]) =>
+      elementChanges(`${table} ${name}`, before.sets.get(name)?.elements ?? [], elements),
+    ),
+    ...goneChains.map(([name]) => `flush chain ${table} ${name}`),
+    ...goneChains.map(([name]) => `delete chain ${table} ${name}`),
+    ...onlyIn(before.sets, after.sets).map(
+      ([name, set]) => `delete ${kindOf(set)} ${table} ${name}`,
+    ),
+  ];
+}
+
+function kindOf({ type }: NftSet): string {
+  return type.includes(valueMark) ? "map" : "set";
+}
+
+function onlyIn<T>(one: ReadonlyMap<string, T>, other: ReadonlyMap<string, T>) {
+  return [...one].filter(([name]) => !other.has(name));
+}
+
+function ruleChanges(chain: string, before: readonly string[], after: readonly string[]) {
+  if (before.join("\n") === after.join("\n")) return [];
+  const added = after.map((rule) => `add rule ${chain} ${rule}`);
+  return before.length === 0 ? added : [`flush chain ${chain}`, ...added];
+}
+
+function elementChanges(set: string, before: readonly string[], after: readonly string[]) {
+  const [had, has] = [new Set(before), new Set(after)];
+  const gone = [...had.difference(has)].map((element) => element.split(valueMark)[0]);
+  const come = [...has.difference(had)];
+  return [
+    ...(gone.length === 0 ? [] : [`delete element ${set} { ${gone.join(", ")} }`]),
+    ...(come.length === 0 ? [] : [`add element ${set} { ${come.join(", ")} }`]),
+  ];
+}

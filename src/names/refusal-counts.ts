@@ -1,0 +1,22 @@
+import type { Refusal } from "./names-status.ts";
+
+/** Nobody takes them while the daemon is away. */
+const pairsMax = 256;
+
+/** Counts refusals by who, whom and why. */
+export class RefusalCounts {
+  readonly #counts = new Map<string, Refusal>();
+
+  add({ from, to, why }: Omit<Refusal, "count">, count = 1): void {
+    const key = `${from} ${to} ${why}`;
+    const before = this.#counts.get(key);
+    if (before === undefined && this.#counts.size >= pairsMax) return;
+    this.#counts.set(key, { from, to, why, count: count + (before?.count ?? 0) });
+  }
+
+  take(): readonly Refusal[] {
+    const all = [...this.#counts.values()];
+    this.#counts.clear();
+    return all;
+  }
+}

@@ -1,0 +1,63 @@
+import type { Socket } from "node:net";
+import { Switchboard } from "../../names/io/switchboard.ts";
+import type { ProxyConfiguration } from "../control-protocol.ts";
+import type { RouteTable } from "../route-table.ts";
+import { CallCarrier } from "./calls/call-carrier.ts";
+import type { Dialer } from "./dialer.ts";
+import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
+
+type ServiceCallsOptions = Omit<ConstructorParameters<typeof Switchboard>[0], "carrier"> & {
+  readonly dialer: Dialer;
+};
+
+/** Calls between services: the switchboard says where each goes, the carrier takes it there. */
+export class ServiceCalls implements AsyncDisposable {
+  readonly switchboard: Switchboard;
+  readonly carrier: CallCarrier;
+
+  constructor({ dialer, ...options }: ServiceCallsOptions) {
+    this.carrier = new CallCarrier({
+      dialer,
+      admit: (call, nodes) => this.switchboard.admit(call, nodes),
+    });
+    this.switchboard = new Switchboard({ ...options, carrier: this.carrier });
+  }
+
+  async goBy(table: RouteTable, configuration: ProxyConfiguration | undefined): Promise<void> {
+    this.carrier.noteNodes(table);
+    if (table.names === undefined || configuration?.names === undefined) return;
+    const { names, listenAddress, isEverywhere, edgePort, httpPort } = configuration;
+    const hasAll = isEverywhere === true || ["0.0.0.0", "::"].includes(listenAddress);
+    const ports = [edgePort, httpPort, ...table.publishedPorts.map(({ port }) => port)];
+    await this.switchboard.apply(table.names, {
+      ...names,
+      host: isEverywhere === true ? undefined : listenAddress,
+      ownPorts: new Set(hasAll ? ports : []),
+    });
+  }
+
+  /** Where no firewall moves them, calls to `web:80` arrive at the proxy's own port 80. */
+  before(serve: ServeSocket): ServeSocket {
+    return (socket) => (this.switchboard.take(socket) ? handedOver(socket) : serve(socket));
+  }
+
+  sweep(nowMs: number): void {
+    this.switchboard.sweep(nowMs);
+    this.carrier.sweep(nowMs);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.switchboard.close({ isReplaced: false });
+    this.carrier[Symbol.dispose]();
+  }
+}
+
+function handedOver(socket: Socket): ServedConnection {
+  const nothing = () => undefined;
+  return {
+    drain: nothing,
+    drainSoon: nothing,
+    checkDeadline: nothing,
+    destroy: () => socket.destroy(),
+  };
+}
