@@ -8,6 +8,7 @@ const cluster = () => import("./cluster-views.ts");
 const event = () => import("./event-views.ts");
 const intent = () => import("./intent-views.ts");
 const namespace = () => import("./namespace-views.ts");
+const network = () => import("./network-views.ts");
 const node = () => import("./node-views.ts");
 const planning = () => import("./planning-views.ts");
 const service = () => import("./service-views.ts");
@@ -48,6 +49,9 @@ export const answers = {
   triggerJob: async () => (await change()).triggeredSchema,
   suspendSchedule: decided,
   why: async () => (await planning()).whyViewSchema,
+  serviceNetwork: async () => (await network()).networkViewSchema,
+  reach: async () => (await network()).reachViewSchema,
+  nameless: async () => z.array(z.string()),
   whyThen: async () => (await event()).pastViewSchema,
   whatIf: async () => (await planning()).whatIfViewSchema,
   listTasks: async () => z.array((await task()).taskViewSchema),

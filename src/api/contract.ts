@@ -12,6 +12,7 @@ import {
   serviceParams,
 } from "./names.ts";
 import { namespaceRoutes } from "./namespace-routes.ts";
+import { networkRoutes } from "./network-routes.ts";
 import { nodeRoutes } from "./node-routes.ts";
 
 const namespaceQuery = z.object({ namespace: namespaceName.optional() });
@@ -40,6 +41,7 @@ export const routes = {
   ...eventRoutes,
   ...intentRoutes,
   ...namespaceRoutes,
+  ...networkRoutes,
   listServices: {
     params: nothing,
     query: namespaceQuery,

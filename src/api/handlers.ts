@@ -17,8 +17,10 @@ import { type EventsBackend, eventHandlers } from "./event-handlers.ts";
 import { historyView } from "./history-view.ts";
 import type { IntentView } from "./intent-views.ts";
 import { type LogsBackend, logHandlers } from "./log-handlers.ts";
+import { noticeLoneNetworks } from "./lone-networks.ts";
 import { type IsMadeOf, noticeMovedImages } from "./moved-images.ts";
 import { type Asked, type Asking, namespaceHandlers } from "./namespace-handlers.ts";
+import { type NamesBackend, networkHandlers } from "./network-handlers.ts";
 import { nodeHandlers } from "./node-handlers.ts";
 import type { DoctorView } from "./node-views.ts";
 import { ownPortConflict } from "./own-ports.ts";
@@ -29,7 +31,8 @@ import { promotedSpec } from "./promotion.ts";
 import { removableNode } from "./removable-node.ts";
 import { statusView } from "./status-view.ts";
 import { timeText } from "./time-text.ts";
-import { serviceView, serviceViews, taskViews, tokenView } from "./views-of-state.ts";
+import { tokenView } from "./token-view.ts";
+import { serviceView, serviceViews, taskViews } from "./views-of-state.ts";
 
 /** What the handlers need of the daemon around them. */
 export interface ApiBackend extends EventsBackend, LogsBackend {
@@ -64,6 +67,7 @@ export interface ApiBackend extends EventsBackend, LogsBackend {
   };
   /** Has every node test its links to the others, and itself. */
   doctor(options: { readonly signal: AbortSignal }): Promise<DoctorView>;
+  readonly names: NamesBackend;
   /** What this node's engine knows of the digest of an image. */
   readonly pinImage: PinImage;
   readonly isMadeOf: IsMadeOf;
@@ -137,6 +141,7 @@ export function makeHandlers(backend: ApiBackend): Handlers {
     },
     ...nodeHandlers(backend, submit),
     ...namespaceHandlers(backend, { submit, change }),
+    ...networkHandlers(backend),
     ...eventHandlers(backend),
     ...logHandlers(backend),
     listServices: async ({ query }) => serviceViews(backend.facts(), query.namespace),
@@ -149,10 +154,11 @@ export function makeHandlers(backend: ApiBackend): Handlers {
     applyServices: async (request) => {
       const { body, signal } = request;
       const specs = await pinned(body.services, signal);
-      const notices = await noticeMovedImages(body.services, specs, {
+      const moved = await noticeMovedImages(body.services, specs, {
         ...{ facts: backend.facts(), pin: backend.pinImage },
         ...{ isMadeOf: backend.isMadeOf, signal },
       });
+      const notices = [...moved, ...noticeLoneNetworks(specs, backend.facts().state)];
       const before = backend.facts().state.services;
       const changes = specs.map((spec) => changeOf(before.get(keyOf(spec)), spec));
       const conflict = ownPortConflict(backend.facts(), specs);

@@ -12,6 +12,8 @@ export type { Handlers, RouteName } from "./contract.ts";
 export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
 export type { IntentView } from "./intent-views.ts";
 export type { KeptVolume, NamespaceView, Removed } from "./namespace-views.ts";
+export type { Target } from "./network-routes.ts";
+export type { NetworkView, ReachView } from "./network-views.ts";
 export type {
   DoctorLink,
   DoctorNode,

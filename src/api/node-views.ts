@@ -77,6 +77,18 @@ export const doctorNodeSchema = z.object({
   diskCapacityBytes: z.number().nullable(),
   /** How far its clock is ahead of the asking node's. */
   clockAheadMs: z.number().nullable(),
+  /** How calls between services work there; absent where it does not say. */
+  names: z
+    .object({
+      /** `nftables`, `iptables`, `route` or `off`. */
+      way: z.string(),
+      /** Why not a better way, and the command that gives it; empty for the best. */
+      reason: z.string(),
+      remedy: z.string(),
+      /** Why it was not tried from a container; null when it was. */
+      untried: z.string().nullable(),
+    })
+    .optional(),
 });
 
 export const doctorLinkSchema = z.object({

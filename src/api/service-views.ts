@@ -59,6 +59,8 @@ export const serviceViewSchema = z.object({
   /** Of a paused roll-out: its failures, its canary, or a person. */
   pauseCause: z.enum(["failed", "canary", "asked"]).nullable().default(null),
   image: z.string(),
+  /** At which other services call it; absent until all machines are upgraded. */
+  address: z.string().optional(),
   /** Where it answers, e.g. `:8080` on every node, or a host name. */
   endpoints: z.array(z.string()),
   /** Why something is pending, in sentences. */

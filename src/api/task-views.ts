@@ -54,6 +54,12 @@ export const taskViewSchema = z.object({
   containerId: z.string().nullable(),
   /** Of a pod, in the order in which they start; empty where the task has one container. */
   containers: z.array(containerViewSchema).default([]),
+  /** The fixed one of its place; absent until all machines are upgraded. */
+  address: z.string().optional(),
+  /** While it runs: the ports on which it listens, such as `53/udp`, */
+  listens: z.array(z.string()).optional(),
+  /** and whether it finds other services by name. */
+  hasNames: z.boolean().optional(),
   ports: z.array(z.string()),
   exitCode: z.number().nullable(),
   message: z.string(),

@@ -10,10 +10,10 @@ import {
   nodeName,
   type Observations,
   type Service,
+  serviceAddress,
   statusOf,
   type Task,
   type TaskStatus,
-  type Token,
   taskName,
   tasksOf,
   templateOf,
@@ -21,9 +21,9 @@ import {
 } from "../cluster/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../kernel/index.ts";
 import { containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
-import type { TokenView } from "./cluster-views.ts";
 import { jobView } from "./job-view.ts";
 import type { ServiceView } from "./service-views.ts";
+import { taskNetworkView } from "./task-network.ts";
 import type { TaskView } from "./task-views.ts";
 import { timeText } from "./time-text.ts";
 
@@ -44,12 +44,6 @@ export type Facts = {
   readonly certificateExpiresAtMs?: number;
 };
 
-export function tokenView(token: Token, nowMs: number): TokenView {
-  const { id, role, expiresAtMs, usesLeft } = token;
-  const status = expiresAtMs <= nowMs ? "expired" : (usesLeft ?? 1) <= 0 ? "used_up" : "valid";
-  return { id, role, expiresAt: timeText(expiresAtMs), usesLeft: usesLeft ?? null, status };
-}
-
 export function serviceViews(facts: Facts, namespace?: string): ServiceView[] {
   return [...facts.state.services]
     .filter(([, { spec }]) => namespace === undefined || spec.namespace === namespace)
@@ -64,6 +58,7 @@ export function serviceView(facts: Facts, key: ServiceKey, service: Service): Se
   const wanted = tasks.filter(isWanted);
   const able = wanted.filter((task) => isServingNow(facts, task));
   const serving = able.filter((task) => getsTraffic(service, task.revision));
+  const address = serviceAddress(state, key);
   const isJob = isJobMode(spec.mode);
   const completed = wanted.filter(
     (task) => hasCompleted(facts, task) && isAlike(service, task.revision, service.revision),
@@ -85,6 +80,7 @@ export function serviceView(facts: Facts, key: ServiceKey, service: Service): Se
     rollout: service.rollout,
     pauseCause: service.rollout === "paused" ? (service.pauseCause ?? "failed") : null,
     image: spec.template.image,
+    ...(address && { address }),
     endpoints: endpointsOf(facts, service),
     pending: [...(facts.pending.get(key) ?? [])],
     createdAt: timeText(service.createdAtMs),
@@ -190,6 +186,7 @@ export function taskView(facts: Facts, task: Task): TaskView {
     image: templateOf(state, task)?.image ?? "",
     containerId: status?.containerId ?? null,
     containers: containerViews(templateOf(state, task), status),
+    ...taskNetworkView(state, task, isReachable ? status?.network : undefined),
     ports: (status?.hostPorts ?? []).map(
       ({ hostPort, target, protocol }) => `${hostPort}->${target}/${protocol}`,
     ),

@@ -40,6 +40,7 @@ type BackendOptions = {
   readonly catchUp: ApiBackend["catchUp"];
   readonly recovery: ApiBackend["recovery"];
   readonly doctor: ApiBackend["doctor"];
+  readonly names: ApiBackend["names"];
   readonly pinImage: ApiBackend["pinImage"];
   readonly isMadeOf: ApiBackend["isMadeOf"];
   readonly certificateExpiresAtMs: () => number;
@@ -72,6 +73,7 @@ export function makeBackend(options: BackendOptions): ApiBackend {
     catchUp: options.catchUp,
     recovery: options.recovery,
     doctor: options.doctor,
+    names: options.names,
     pinImage: options.pinImage,
     isMadeOf: options.isMadeOf,
     now: () => clock.now(),

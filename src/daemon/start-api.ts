@@ -6,6 +6,7 @@ import type { ReadableCell, ServiceKey } from "../kernel/index.ts";
 import { systemClock as clock } from "../kernel/io/system.ts";
 import { caFingerprint, validityOf } from "../network/io/credentials.ts";
 import type { Libp2pNetwork } from "../network/io/libp2p-network.ts";
+import type { ProxyClient } from "../proxy/io/proxy-client.ts";
 import type { RaftRunner } from "../raft/index.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
 import { Recovery } from "./agreement/recovery.ts";
@@ -14,6 +15,7 @@ import type { Base, Submit } from "./base.ts";
 import { Doctor } from "./doctor/doctor.ts";
 import { ClusterEvents } from "./history/cluster-events.ts";
 import type { EventRecorder } from "./history/event-recorder.ts";
+import { startInquiries } from "./names/start-inquiries.ts";
 import { startIntents } from "./start-intents.ts";
 import { Consoles } from "./streams/consoles.ts";
 import { TaskLogs } from "./streams/task-logs.ts";
@@ -29,6 +31,7 @@ export async function startApi(
     readonly raft: RaftRunner;
     readonly observations: ReadableCell<Observations>;
     readonly runtime: ContainerRuntime;
+    readonly proxy: ProxyClient;
     readonly trust: Trust;
     readonly tokenTime: TokenTime;
     readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
@@ -54,6 +57,7 @@ export async function startApi(
     clock,
     logger: logger.child({ part: "events" }),
   });
+  const names = startInquiries(base, parts);
   const doctor = new Doctor({
     self,
     version,
@@ -63,6 +67,7 @@ export async function startApi(
     dataDirectory: paths.data,
     portProblems: () => parts.portProblems.get().map(({ message }) => message),
     warnings: parts.troubles,
+    examineNames: names.examine,
     credentials: () => trust.credentials.get(),
     clock,
   });
@@ -97,6 +102,7 @@ export async function startApi(
     },
     recovery: new Recovery({ self, raft, state: store.state, clock }),
     doctor: (wanted) => doctor.view(wanted),
+    names,
     pinImage: async (image, wanted) => await runtime.pinImage?.(image, wanted),
     isMadeOf: async (containerId, image, wanted) =>
       (await runtime.isMadeOf?.(containerId, image, wanted)) ?? true,

@@ -208,6 +208,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     raft,
     observations,
     runtime,
+    proxy,
     trust,
     tokenTime,
     pending,

@@ -3,6 +3,7 @@ export { agreedEvents } from "./agreed-events.ts";
 export { placedEvent } from "./agreed-task-events.ts";
 export {
   type ClusterEvent,
+  clusterObject,
   type EventDraft,
   type EventObject,
   identityOf,

@@ -26,6 +26,9 @@ export const eventReasons = {
   TrafficMoved: normal("Tasks of other revisions have the traffic from now on."),
   RolledBack: warning("New tasks failed; the revision before was brought back."),
   RollbackRequested: normal("Somebody brought an earlier revision back."),
+  CallsRefused: warning(
+    "Networks or `x-network.allow` kept calls from a service; counted, and told by a machine once a minute for each pair at the most.",
+  ),
 
   Placed: normal("A task was created on a node, with the arithmetic of the choice."),
   Moved: normal("A task was created in place of one on another node."),

@@ -1,14 +1,16 @@
 /** Who is called what, at which fixed address, and who may reach whom. */
 export type { Call, Caller, CallFailure, Destination, Way } from "./call.ts";
-export { Directory, takers } from "./directory.ts";
+export { callable, Directory, type Entry, takers } from "./directory.ts";
 export { expectationOf } from "./expectation.ts";
 export { lookUp } from "./look-up.ts";
 export {
   type NamedService,
+  type NamedTask,
   type NameTable,
   type NodeRoute,
   nameTableSchema,
   type Protocol,
+  ranks,
 } from "./name-table.ts";
 export { describeServices } from "./named-services.ts";
 export {

@@ -127,6 +127,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
       view: () => Promise.reject(new Error("unexpected")),
       recover: () => Promise.reject(new Error("unexpected")),
     },
+    names: { reach: () => Promise.reject(new Error("unexpected")), nameless: async () => [] },
     doctor: () => Promise.reject(new Error("unexpected")),
     createToken: () => Promise.reject(new Error("unexpected")),
     events: async (query) => ({ ...someEvents, unreachable: [JSON.stringify(query)] }),

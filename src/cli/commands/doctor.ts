@@ -1,4 +1,4 @@
-import type { DoctorView } from "../../api/index.ts";
+import type { DoctorNode, DoctorView } from "../../api/index.ts";
 import { exitCode } from "../exit-code.ts";
 import { type Session, show } from "../session.ts";
 import { bytes, table } from "../table.ts";
@@ -24,7 +24,7 @@ function doctorText(view: DoctorView): string {
 
 function nodesText({ nodes }: DoctorView): string {
   return table(
-    ["NODE", "VERSION", "ENGINE", "DISK SYNC", "DISK FREE", "CLOCK"],
+    ["NODE", "VERSION", "ENGINE", "DISK SYNC", "DISK FREE", "CLOCK", "NAMES"],
     nodes.map((node) =>
       node.error === null
         ? [
@@ -34,10 +34,17 @@ function nodesText({ nodes }: DoctorView): string {
             node.diskSyncMs === null ? "fails" : milliseconds(node.diskSyncMs),
             node.diskFreeBytes === null ? "-" : bytes(node.diskFreeBytes),
             node.clockAheadMs === null ? "-" : signed(node.clockAheadMs),
+            namesText(node),
           ]
-        : [node.name, "no answer", "-", "-", "-", "-"],
+        : [node.name, "no answer", "-", "-", "-", "-", "-"],
     ),
   );
+}
+
+function namesText({ names }: DoctorNode): string {
+  if (names === undefined) return "-";
+  const { way, untried } = names;
+  return way === "off" || untried === null ? way : `${way} (not tried: ${untried})`;
 }
 
 /** One row a node: how long each other node takes to answer it. */

@@ -131,6 +131,7 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
     "REPLICAS",
     "UPDATED",
     "IMAGE",
+    "ADDRESS",
     "ENDPOINTS",
     "AGE",
   ];
@@ -143,6 +144,7 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
       replicasText(service),
       String(service.updated),
       shortImage(service.image),
+      service.address ?? "-",
       service.endpoints.join(","),
       age(service.createdAt, nowMs),
     ]),
@@ -150,7 +152,7 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
 }
 
 /** `3/3`, and of a job also what is done: `1/1 (3/5 completed)`. */
-function replicasText({ running, desired, completed, job, spec }: ServiceView): string {
+export function replicasText({ running, desired, completed, job, spec }: ServiceView): string {
   const now = `${running}/${desired}`;
   if (spec.isStopped === true) return `${now} (stopped)`;
   const run = job?.runs.at(-1);
@@ -190,6 +192,7 @@ function taskTable(
     "HEALTH",
     "RESTARTS",
     "NODE",
+    "ADDRESS",
     "PORTS",
     "AGE",
     "MESSAGE",
@@ -201,6 +204,7 @@ function taskTable(
     task.health === "none" ? "-" : task.health,
     String(task.restarts),
     task.node,
+    task.address ?? "-",
     task.ports.join(","),
     age(task.createdAt, nowMs),
     task.message,
@@ -222,11 +226,11 @@ function unplacedRows(service: ServiceView, tasks: readonly TaskView[]): readonl
   if (reason === undefined || placed >= desired) return [];
   const text = `${reason} (skein why ${namespace}/${name})`;
   return [
-    [`${name} (${desired - placed} more)`, "pending", "Pending", "-", "0", "-", "", "", text],
+    [`${name} (${desired - placed} more)`, "pending", "Pending", "-", "0", "-", "-", "", "", text],
   ];
 }
 
-function statusWord({ desired, status, run, isStandby }: TaskView): string {
+export function statusWord({ desired, status, run, isStandby }: TaskView): string {
   if (desired === "stopped" && status === "running") return "draining";
   if (isStandby && status === "running") return "standby";
   // What a job is there for; of others it only says that they ended.

@@ -1,4 +1,5 @@
 import type { ServiceView, StatusView } from "../../api/index.ts";
+import { codeOf } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { followRollout } from "../follow.ts";
 import { noteLeftOver } from "../left-over.ts";
@@ -29,6 +30,7 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
   if (options.dryRun || options.detach) {
     if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
+    if (!options.dryRun) await noteNameless(session, manifest.namespace);
     return;
   }
   const { namespace, services: submitted } = manifest;
@@ -36,6 +38,11 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
     namespace,
     isUpdate: true,
     changes: applied.changes,
+  }).catch(async (error: unknown) => {
+    // It may be why they fail.
+    if (["failed", "timed_out"].includes(codeOf(error) ?? ""))
+      await noteNameless(session, namespace);
+    throw error;
   });
   const status = await session.client.call("status", { signal: session.signal });
   if (isJson) session.print(`${JSON.stringify({ ...applied, services }, undefined, 2)}\n`);
@@ -47,6 +54,13 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
   for (const { node, service, message } of await refusedStarts(session, services, since)) {
     session.note(`warning: ${node} could not start ${service}, others run it: ${message}\n`);
   }
+  await noteNameless(session, namespace);
+}
+
+async function noteNameless({ client, signal, note }: Session, namespace: string): Promise<void> {
+  // An older daemon does not know the question, and what was submitted stands without the answer.
+  const notices = await client.call("nameless", { params: { namespace }, signal }).catch(() => []);
+  for (const notice of notices) note(`warning: ${notice}\n`);
 }
 
 type ClosedPort = StatusView["closedPorts"][number];
@@ -62,7 +76,11 @@ function closedFor(services: readonly ServiceView[], status: StatusView): readon
 /** Host names are served on one port of each node, which may be another one on each. */
 function isServedBy(endpoint: string, { port, isHttp }: ClosedPort): boolean {
   const published = publishedPort(endpoint);
-  return published === undefined ? isHttp : published === port;
+  return published === undefined ? isHttp : published === port && !isUdp(endpoint);
+}
+
+function isUdp(endpoint: string): boolean {
+  return endpoint.endsWith("/udp");
 }
 
 /** Of a published port; undefined for a host name. */
@@ -77,7 +95,10 @@ function describeAddresses(services: readonly ServiceView[], { closedPorts }: St
       const port = publishedPort(endpoint);
       const without = closedPorts.filter((closed) => isServedBy(endpoint, closed));
       const nodes = [...new Set(without.map(({ node }) => node))].join(", ");
-      const every = port === undefined ? endpoint : `port ${port} of every node`;
+      const every =
+        port === undefined
+          ? endpoint
+          : `${isUdp(endpoint) ? "UDP " : ""}port ${port} of every node`;
       const but = port === undefined ? ", not by way of" : " but";
       return `${name}: ${every}${nodes === "" ? "" : `${but} ${nodes}`}\n`;
     }),

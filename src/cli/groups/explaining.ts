@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { client } from "../client-command.ts";
 import { collect, files, noQueue } from "./arguments.ts";
 
@@ -6,6 +6,7 @@ const load = {
   past: () => import("../commands/past.ts"),
   plan: () => import("../commands/plan.ts"),
   planning: () => import("../commands/planning.ts"),
+  reach: () => import("../commands/reach.ts"),
 };
 
 const values = [
@@ -18,13 +19,21 @@ export function addExplaining(program: Command): void {
   client(
     program
       .command("why")
-      .description("why tasks are where they are, or wait")
+      .description("why tasks are where they are, or wait; whether they reach another service")
       .argument("<SERVICE[.SLOT]>")
-      .option("--at <TIME>", "as it was then: RFC 3339, 14:05, or -10m"),
-    async (session, [name], { at }) =>
-      at === undefined
+      .option("--at <TIME>", "as it was then: RFC 3339, 14:05, or -10m")
+      .addOption(
+        new Option(
+          "--to <NAME[:PORT]>",
+          "try a call from there, and say what stops it: db:5432, dns:53/udp",
+        ).conflicts("at"),
+      ),
+    async (session, [name], { at, to }) => {
+      if (to !== undefined) return (await load.reach()).whyTo(session, String(name), String(to));
+      return at === undefined
         ? (await load.planning()).why(session, String(name))
-        : (await load.past()).whyThen(session, String(name), String(at)),
+        : (await load.past()).whyThen(session, String(name), String(at));
+    },
   );
   client(
     files(

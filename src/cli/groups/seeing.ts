@@ -5,6 +5,7 @@ import { collect, text, texts } from "./arguments.ts";
 const load = {
   doctor: () => import("../commands/doctor.ts"),
   events: () => import("../commands/events.ts"),
+  inspect: () => import("../commands/inspect.ts"),
   logs: () => import("../commands/logs.ts"),
   see: () => import("../commands/see.ts"),
 };
@@ -23,6 +24,13 @@ export function addSeeing(program: Command): void {
   client(
     program.command("ps").description("list tasks").argument("[SERVICE]"),
     async (session, [service]) => (await load.see()).listTasks(session, text(service)),
+  );
+  client(
+    program
+      .command("inspect")
+      .description("a service or a task at a glance: address, names, networks, callers")
+      .argument("<SERVICE[.SLOT]>"),
+    async (session, [name]) => (await load.inspect()).inspect(session, String(name)),
   );
   client(
     program

@@ -1,7 +1,9 @@
 import type { DoctorLink, DoctorNode, DoctorView, Finding } from "../../api/index.ts";
 import type { ClusterNode } from "../../cluster/index.ts";
 import { counted, type NodeId } from "../../kernel/index.ts";
+import type { Sight } from "../names/on-site.ts";
 import { clockProblemMs, spanText } from "./clock-warning.ts";
+import { namesFindings, namesOfNode } from "./names-findings.ts";
 
 /** What one node found out about itself and its links. */
 export type Examination = {
@@ -18,6 +20,7 @@ export type Examination = {
   readonly warnings: readonly string[];
   /** Containers that a former identity of the machine has left running. */
   readonly leftovers: readonly string[];
+  readonly names?: Sight | undefined;
   readonly links: readonly {
     readonly to: NodeId;
     /** Null when no answer came. */
@@ -105,7 +108,8 @@ function nodeOf(each: Judged, clockAheadMs: number | undefined): DoctorNode {
   }
   const { version, engine, diskSyncMs, diskFreeBytes, diskCapacityBytes } = each.result;
   const disk = { diskSyncMs, diskFreeBytes, diskCapacityBytes };
-  return { name: each.name, error: null, version, engine, ...disk, clockAheadMs: clock };
+  const names = each.result.names && { names: namesOfNode(each.result.names) };
+  return { name: each.name, error: null, version, engine, ...disk, clockAheadMs: clock, ...names };
 }
 
 function nodesWithoutAnswer(
@@ -241,6 +245,7 @@ function findingsOf(name: string, result: Examination): Finding[] {
     findings.push(problem(what, "It is tried again every second and is served once it can be."));
   }
   for (const message of result.warnings) findings.push(problem(`${name}: ${message}`, ""));
+  if (result.names !== undefined) findings.push(...namesFindings(name, result.names));
   if (result.forwardsPackets === false && result.engine.startsWith("docker")) {
     findings.push({
       severity: "warning",

@@ -12,6 +12,7 @@ import { PeerCodec, type PeerNetwork } from "../../network/index.ts";
 import type { Credentials } from "../../network/io/credentials.ts";
 import { tlsIdentity } from "../../proxy/io/data-path.ts";
 import type { ContainerRuntime } from "../../runtime/index.ts";
+import { type Sight, sightSchema } from "../names/on-site.ts";
 import { tlsFiles } from "../traffic/start-proxy.ts";
 import { diagnose, type Examination, type ExaminedNode } from "./diagnose.ts";
 import { diskSpace, forwardsPackets, measureSync, tryDataPath, tryPort } from "./doctor-checks.ts";
@@ -49,6 +50,8 @@ const examinationSchema = z.object({
   /** Absent from a node of an earlier version. */
   warnings: z.array(z.string().max(maxTextLength)).max(maxWarnings).default([]),
   leftovers: z.array(z.string().max(256)).max(maxLeftovers).default([]),
+  /** Absent from a node of an earlier version. */
+  names: sightSchema.optional(),
   links: z
     .array(
       z.object({
@@ -76,6 +79,7 @@ type DoctorOptions = {
   readonly portProblems: () => readonly string[];
   /** What else a person has to look at on this node. */
   readonly warnings: () => readonly string[];
+  readonly examineNames: (signal: AbortSignal) => Promise<Sight>;
   /** What this node's proxy shows to the others'. */
   readonly credentials: () => Credentials;
   readonly clock: Clock;
@@ -127,12 +131,13 @@ export class Doctor {
       const others = [...state.get().nodes.values()]
         .filter(({ id }) => id !== self)
         .slice(0, maxLinks);
-      const [engine, leftovers, disk, diskSyncMs, forwards, links] = await Promise.all([
+      const [engine, leftovers, disk, diskSyncMs, forwards, names, links] = await Promise.all([
         this.#examineEngine(signal),
         this.#leftovers(signal),
         diskSpace(dataDirectory),
         measureSync(dataDirectory),
         forwardsPackets(),
+        this.#options.examineNames(signal),
         Promise.all(others.map((other) => this.#examineLink(other, signal))),
       ]);
       return {
@@ -149,6 +154,7 @@ export class Doctor {
         warnings: warnings()
           .slice(0, maxWarnings)
           .map((text) => text.slice(0, maxTextLength)),
+        names,
         links,
       };
     } finally {

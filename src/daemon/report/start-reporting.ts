@@ -9,6 +9,7 @@ import { type RaftRunner, raftTimings } from "../../raft/index.ts";
 import type { ContainerRuntime } from "../../runtime/index.ts";
 import type { Base } from "../base.ts";
 import { clockWarnings } from "../doctor/clock-warning.ts";
+import { namesWarnings, ownNames } from "../names/own-names.ts";
 import type { startNodeAgent, startRuntime } from "../start-agent.ts";
 import type { Trust } from "../trust/start-trust.ts";
 import type { TokenTime } from "../trust/token-time.ts";
@@ -22,7 +23,7 @@ import { startReportLoop } from "./report-loop.ts";
  * Gives what a person has to look at here, which everybody is told.
  */
 export async function startReporting(
-  { self, store, paths, settings, version, logger, signal }: Base,
+  base: Base,
   parts: {
     readonly runtime: ContainerRuntime;
     readonly kind: Awaited<ReturnType<typeof startRuntime>>["kind"];
@@ -41,6 +42,7 @@ export async function startReporting(
     readonly starting: AsyncDisposableStack;
   },
 ): Promise<() => readonly string[]> {
+  const { self, store, paths, settings, version, logger, signal } = base;
   const {
     runtime,
     kind,
@@ -74,6 +76,13 @@ export async function startReporting(
     ...gossip.warnings(),
     ...trust.warnings(),
     ...parts.proxy.warnings(),
+    ...namesWarnings({
+      self,
+      state: store.state.get(),
+      names: ownNames(base, parts.proxy),
+      runtime: kind,
+      askedRange: settings.addressRange,
+    }),
     ...clockWarnings(others.clockAheadMs.get() ?? 0),
     ...diskWarnings(raft.status.get(), {
       timing: raftTimings[settings.timing],

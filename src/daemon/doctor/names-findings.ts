@@ -1,0 +1,17 @@
+import type { DoctorNode, Finding } from "../../api/index.ts";
+import { blockedWords, type Sight } from "../names/on-site.ts";
+import { wayWords } from "../names/own-names.ts";
+
+export function namesOfNode({ names, untried }: Sight): DoctorNode["names"] {
+  const { way, reason = "", remedy = "" } = names;
+  return { way, reason, remedy, untried: untried ?? null };
+}
+
+/** A lesser way is no failure: a laptop without root runs all but calls between services. */
+export function namesFindings(node: string, { names, blocked }: Sight): readonly Finding[] {
+  const problems = names.problems.map((text) => ({ message: `${node}: ${text}`, remedy: "" }));
+  if (blocked !== undefined) problems.push(blockedWords(node, blocked));
+  const findings = problems.map((words): Finding => ({ severity: "problem", ...words }));
+  if (names.way === "nftables") return findings;
+  return [...findings, { severity: "warning", ...wayWords(node, names) }];
+}

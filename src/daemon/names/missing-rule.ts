@@ -1,0 +1,45 @@
+/** Calls that a machine has to let in: from the bridge of its containers to the fixed addresses. */
+type Opening = { readonly bridge: string; readonly subnet: string; readonly range: string };
+
+/** Runs a tool of the machine. Rejects where it is not there, or fails. */
+type Run = (tool: string, args: readonly string[]) => Promise<string>;
+
+/**
+ * The command that lets them in, for the firewall that this machine has. Every firewall has its
+ * own say on a packet, so that a rule in any other one would not help.
+ */
+export async function missingRule({ bridge, subnet, range }: Opening, run: Run): Promise<string> {
+  const ask = (tool: string, ...args: readonly string[]) => run(tool, args).catch(() => "");
+  const [ufw, defaultZone, bridgeZone, iptables, nft] = await Promise.all([
+    ask("ufw", "status"),
+    ask("firewall-cmd", "--get-default-zone"),
+    ask("firewall-cmd", `--get-zone-of-interface=${bridge}`),
+    ask("iptables", "-S", "INPUT"),
+    ask("nft", "--terse", "list", "ruleset"),
+  ]);
+  if (ufw.includes("Status: active")) return `ufw allow in on ${bridge} to ${range}`;
+  const zone = (bridgeZone || defaultZone).trim();
+  if (zone !== "") {
+    const rule = `rule family=ipv4 source address=${subnet} destination address=${range} accept`;
+    return `firewall-cmd --permanent --zone=${zone} --add-rich-rule='${rule}' && firewall-cmd --reload`;
+  }
+  const commands = denyingChains(nft).map(
+    (chain) => `nft insert rule ${chain} iifname ${bridge} ip daddr ${range} accept`,
+  );
+  if (commands.length === 0 || /\b(DROP|REJECT)\b/.test(iptables)) {
+    commands.push(`iptables -I INPUT -i ${bridge} -d ${range} -j ACCEPT`);
+  }
+  return commands.join(" && ");
+}
+
+/** As `FAMILY TABLE CHAIN`; neither our own, nor the one that iptables keeps. */
+function denyingChains(ruleset: string): readonly string[] {
+  const tables = ruleset.matchAll(/^table ((?:ip|inet) (?!skein)[\w.-]+) \{(.*?)^\}/gms);
+  return [...tables]
+    .flatMap(([, table, chains = ""]) =>
+      [...chains.matchAll(/^\tchain ([\w.-]+) \{(.*?)^\t\}/gms)]
+        .filter(([, , rules = ""]) => /hook input .*\b(drop|reject|jump|goto)\b/s.test(rules))
+        .map(([, chain]) => `${table} ${chain}`),
+    )
+    .filter((chain) => chain !== "ip filter INPUT");
+}

@@ -1,0 +1,73 @@
+import {
+  compareText,
+  isAlike,
+  memberStatus,
+  nodeName,
+  statusOf,
+  type Task,
+} from "../../cluster/index.ts";
+import { type ServiceKey, splitServiceKey } from "../../kernel/index.ts";
+import { barrierBetween, describeServices } from "../../names/index.ts";
+import { someOf, wayWords } from "./own-names.ts";
+import type { Inquiry } from "./reach-view.ts";
+
+/** Which containers of a namespace would call others by name in vain, why, and what mends it. */
+export async function namelessNotices(inquiry: Inquiry, namespace: string): Promise<string[]> {
+  const { state, visit, signal } = inquiry;
+  const byNode = Map.groupBy(namelessTasks(inquiry, namespace), ({ nodeId }) => nodeId);
+  const machines = await Promise.all(
+    [...byNode].map(async ([node, tasks]) => {
+      const answer = await visit(node, { kind: "names" }, signal);
+      return { node: nodeName(state, node), tasks, names: answer?.names };
+    }),
+  );
+  const off = machines.filter(({ names }) => names?.way === "off" && !names.isChosen);
+  const alike = Map.groupBy(off, ({ names }) => `${names?.reason} ${names?.remedy}`);
+  const notices = [...alike.values()].flatMap((group) => {
+    const names = group[0]?.names;
+    if (names === undefined) return [];
+    const { message, remedy } = wayWords(someOf(group.map(({ node }) => node).sort()), names);
+    const services = servicesOf(group);
+    const lines = [
+      `containers of ${someOf(services)} have no names yet. ${message}`,
+      remedy,
+      `Then replace them: skein restart ${services.join(" ")}`,
+    ];
+    return lines.filter((line) => line !== "").join("\n    ");
+  });
+  const old = servicesOf(machines.filter(({ names }) => names && names.way !== "off"));
+  if (old.length === 0) return notices;
+  return [
+    ...notices,
+    `containers of ${someOf(old)} have no names yet: they were made before their machine had any, and get them when next replaced. To do that now: skein restart ${old.join(" ")}`,
+  ];
+}
+
+function servicesOf(
+  machines: readonly { readonly tasks: readonly Task[] }[],
+): readonly ServiceKey[] {
+  const services = machines.flatMap(({ tasks }) => tasks.map(({ service }) => service));
+  return [...new Set(services)].sort(compareText);
+}
+
+/** Not those that a roll-out replaces anyway, nor those that have nobody to call. */
+function namelessTasks({ state, observations }: Inquiry, namespace: string): readonly Task[] {
+  const all = describeServices(state).filter(({ isRemoved }) => !isRemoved);
+  const callers = new Set(
+    all
+      .filter(({ key }) => splitServiceKey(key).namespace === namespace)
+      .filter(
+        (from) => from.externals || all.some((to) => to !== from && !barrierBetween(from, to)),
+      )
+      .map(({ key }) => key),
+  );
+  return [...state.tasks.values()].filter((task) => {
+    const service = state.services.get(task.service);
+    if (service === undefined || !callers.has(task.service) || task.run !== undefined) return false;
+    const network = statusOf(observations, task)?.network;
+    const stays = task.desired === "running" && isAlike(service, task.revision, service.revision);
+    return (
+      stays && network && !network.hasNames && memberStatus(observations, task.nodeId) === "alive"
+    );
+  });
+}

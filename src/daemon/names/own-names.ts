@@ -1,0 +1,88 @@
+import { z } from "zod";
+import { type ClusterState, compareText } from "../../cluster/index.ts";
+import type { NodeId } from "../../kernel/index.ts";
+import { type NamesStatus, namesStatusSchema } from "../../names/index.ts";
+import type { ProxyClient } from "../../proxy/io/proxy-client.ts";
+import type { Base } from "../base.ts";
+
+export const machineNamesSchema = namesStatusSchema.extend({
+  /** This way is the one that the daemon was told to take. */
+  isChosen: z.boolean(),
+});
+
+/** How names are on one machine. */
+export type MachineNames = z.infer<typeof machineNamesSchema>;
+
+/** What the proxy says, or why it says nothing. */
+export function ownNames({ settings, store, paths }: Base, proxy: ProxyClient): MachineNames {
+  const status = proxy.names.get();
+  if (status !== undefined) return { ...status, isChosen: status.way === settings.names };
+  const off = { way: "off", problems: [], isChosen: settings.names === "off" } as const;
+  if (store.state.get().addresses === undefined) {
+    return { ...off, reason: "not all machines of the cluster are upgraded" };
+  }
+  if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set them up yet" };
+  const remedy = `skein proxy --stop --socket ${paths.proxySocket}`;
+  return { ...off, reason: "its proxy runs since before the upgrade", remedy };
+}
+
+/** Which way a machine has and why, and how it gets the better one, in a sentence each. */
+export function wayWords(
+  node: string,
+  { way, reason, remedy }: NamesStatus,
+): { readonly message: string; readonly remedy: string } {
+  const how = way === "off" ? "are off" : `work by ${way === "route" ? "a route alone" : way}`;
+  return {
+    message: `Names ${how} on ${node}${reason === undefined ? "" : `: ${reason}`}.`,
+    remedy: remedy === undefined ? "" : `On ${node}: ${remedy}`,
+  };
+}
+
+type Machine = {
+  readonly self: NodeId;
+  readonly state: ClusterState;
+  readonly names: NamesStatus;
+  readonly runtime: string;
+  /** Of `--address-range`. */
+  readonly askedRange: string | undefined;
+};
+
+/** What a person has to know of names on this machine. That they are off is no news by itself. */
+export function namesWarnings(machine: Machine): readonly string[] {
+  const { state, names, askedRange } = machine;
+  const range = state.addresses?.range;
+  if (range === undefined) return [];
+  const warnings = [...names.problems, ...unenforced(machine)];
+  if (askedRange === undefined || askedRange === range) return warnings;
+  return [
+    ...warnings,
+    `--address-range ${askedRange} has no effect: the cluster has agreed on ${range}, and addresses never change. Leave it out.`,
+  ];
+}
+
+function unenforced({ self, state, names: { way }, runtime }: Machine): readonly string[] {
+  if (runtime !== "process" && way !== "off" && way !== "route") return [];
+  const apart = state.tasks.values().flatMap(({ nodeId, desired, result, service }) => {
+    if (nodeId !== self || desired !== "running" || result !== undefined) return [];
+    const { attachments = [], allow } = state.services.get(service)?.spec.network ?? {};
+    const hasOwn = attachments.some(({ key, isInternal }) => key !== "default" || isInternal);
+    return hasOwn || allow !== undefined ? [service] : [];
+  });
+  const services = [...new Set(apart)].sort(compareText);
+  if (services.length === 0) return [];
+  const why =
+    runtime === "process"
+      ? "tasks are plain processes, which share its network. Run them with Docker."
+      : `names ${way === "off" ? "are off" : "work without a firewall"}. See: skein doctor`;
+  return [
+    `the separation of ${someOf(services)} (networks, internal, allow) is not enforced on this machine: ${why}`,
+  ];
+}
+
+const maxListed = 5;
+
+/** As many of a list as a sentence bears. */
+export function someOf(all: readonly string[]): string {
+  const more = all.length - maxListed;
+  return `${all.slice(0, maxListed).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+}

@@ -1,0 +1,48 @@
+import type { NamesBackend } from "../../api/server.ts";
+import type { Observations } from "../../cluster/index.ts";
+import type { ReadableCell } from "../../kernel/index.ts";
+import { systemClock as clock } from "../../kernel/io/system.ts";
+import type { PeerNetwork } from "../../network/index.ts";
+import type { ProxyClient } from "../../proxy/io/proxy-client.ts";
+import type { Base } from "../base.ts";
+import type { EventRecorder } from "../history/event-recorder.ts";
+import { watchRefusals } from "../history/refusal-events.ts";
+import { namelessNotices } from "./nameless.ts";
+import { OnSite } from "./on-site.ts";
+import { ownNames } from "./own-names.ts";
+import { reachView } from "./reach-view.ts";
+import { serveVisits } from "./visits.ts";
+
+/** What people are told of names: the calls that were refused, and answers to their questions. */
+export function startInquiries(
+  base: Base,
+  parts: {
+    readonly network: PeerNetwork;
+    readonly observations: ReadableCell<Observations>;
+    readonly proxy: ProxyClient;
+    readonly events: EventRecorder;
+    readonly starting: AsyncDisposableStack;
+  },
+): NamesBackend & Pick<OnSite, "examine"> {
+  const { self, store, settings, logger } = base;
+  const { network, observations, proxy, events, starting } = parts;
+  starting.use(watchRefusals({ node: settings.name, proxy, events, clock, logger }));
+  const here = {
+    names: () => ownNames(base, proxy),
+    statuses: () => observations.get().reports.get(self)?.tasks ?? [],
+  };
+  const onSite = new OnSite({ ...here, range: () => store.state.get().addresses?.range });
+  const visit = serveVisits({ ...here, network, onSite });
+  const inquiry = (signal: AbortSignal) => ({
+    self,
+    state: store.state.get(),
+    observations: observations.get(),
+    visit,
+    signal,
+  });
+  return {
+    reach: (from, target, { signal }) => reachView(inquiry(signal), from, target),
+    nameless: (namespace, { signal }) => namelessNotices(inquiry(signal), namespace),
+    examine: (signal) => onSite.examine(signal),
+  };
+}

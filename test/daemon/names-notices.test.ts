@@ -1,0 +1,120 @@
+import t from "tap";
+import { noticeLoneNetworks } from "../../src/api/lone-networks.ts";
+import { namesFindings } from "../../src/daemon/doctor/names-findings.ts";
+import { watchRefusals } from "../../src/daemon/history/refusal-events.ts";
+import { missingRule } from "../../src/daemon/names/missing-rule.ts";
+import { namelessNotices } from "../../src/daemon/names/nameless.ts";
+import { type MachineNames, namesWarnings } from "../../src/daemon/names/own-names.ts";
+import type { EventDraft } from "../../src/events/index.ts";
+import { silentLogger as logger } from "../../src/kernel/index.ts";
+import type { Refusal } from "../../src/names/index.ts";
+import { VirtualClock } from "../agent/virtual-clock.ts";
+import { serviceSpec } from "../builders.ts";
+import { namedCluster, namesOff, namesOn, type Running, withoutNames } from "./named-cluster.ts";
+
+const { signal } = new AbortController();
+
+t.test("containers without names are told of where they would miss them", async (t) => {
+  const told = async (services: Record<string, Running>, names: MachineNames) => {
+    const inquiry = { ...namedCluster(services), visit: async () => ({ names }), signal };
+    return (await namelessNotices(inquiry, "shop")).join("|");
+  };
+  const both = { web: withoutNames, db: withoutNames };
+  t.match(await told({ ...both, db: {} }, namesOn), /next replaced.*skein restart shop\/web$/);
+  t.match(
+    await told(both, namesOff),
+    /off on n1, n2: ip is.*iproute2.*restart shop\/db shop\/web$/s,
+  );
+  t.equal(await told(both, { ...namesOff, isChosen: true }), "");
+  t.equal(await told({ web: withoutNames }, namesOn), "");
+});
+
+t.test("an external network on which nobody else is may be misspelt", async (t) => {
+  const on = (name: string) => ({
+    network: { attachments: [{ key: name, name, isExternal: true as const }] },
+  });
+  const { state } = namedCluster({
+    edge: { namespace: "infra", ...on("proxy") },
+    web: on("porxy"),
+  });
+  t.match(noticeLoneNetworks([serviceSpec(on("porxy"))], state).join(), /Did you mean "proxy"/);
+  t.strictSame(noticeLoneNetworks([serviceSpec(on("proxy"))], state), []);
+});
+
+t.test(
+  "a machine warns of separation that it does not enforce, and of a range in vain",
+  async (t) => {
+    const apart = { network: { allow: [] } };
+    const usual = { ...namedCluster({ web: apart }), names: namesOn, runtime: "docker" };
+    const warned = (machine: Partial<Parameters<typeof namesWarnings>[0]>) =>
+      namesWarnings({ ...usual, askedRange: "198.18.0.0/15", ...machine }).join("|");
+    t.equal(warned({}), "");
+    t.match(warned({ names: namesOff }), /shop\/web .* not enforced .* are off/);
+    t.match(
+      warned({ names: { way: "route", problems: ["taken"] } }),
+      /^taken\|.*without a firewall/,
+    );
+    t.match(warned({ runtime: "process" }), /plain processes/);
+    t.equal(warned({ ...namedCluster({ web: {}, db: apart }), names: namesOff }), "");
+    t.match(warned({ askedRange: "10.8.0.0/16" }), /10.8.0.0\/16 has no effect.*198.18.0.0\/15/);
+  },
+);
+
+t.test("to the doctor a lesser way is a hint, and a firewall in the way a problem", async (t) => {
+  const found = (sight: Parameters<typeof namesFindings>[1]) =>
+    namesFindings("n1", sight)
+      .map(({ severity, remedy }) => `${severity} ${remedy}`)
+      .join("|");
+  t.equal(found({ names: namesOn }), "");
+  t.equal(found({ names: namesOff }), "warning On n1: apt-get install iproute2");
+  t.equal(found({ names: namesOn, blocked: { rule: "ufw allow" } }), "problem On n1: ufw allow");
+});
+
+t.test("the missing rule is one of the firewall that the machine has", async (t) => {
+  const rule = (outputs: Record<string, string>) =>
+    missingRule(
+      { bridge: "br0", subnet: "S", range: "R" },
+      async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")),
+    );
+  const table = (name: string, chain: string) =>
+    `table ${name} {\n\tchain ${chain} {\n\t\ttype filter hook input priority 0; policy drop;\n\t}\n}\n`;
+  const iptables = { iptables: "-P INPUT DROP", nft: table("ip filter", "INPUT") };
+  t.equal(await rule({ ...iptables, ufw: "Status: active" }), "ufw allow in on br0 to R");
+  t.equal(
+    await rule({ ...iptables, ufw: "Status: inactive" }),
+    "iptables -I INPUT -i br0 -d R -j ACCEPT",
+  );
+  t.match(await rule({ "firewall-cmd": "public\n" }), /--zone=public .*address=R accept/);
+  t.equal(
+    await rule({ nft: table("ip skein", "guard") + table("inet wall", "in") }),
+    "nft insert rule inet wall in iifname br0 ip daddr R accept",
+  );
+});
+
+t.test(
+  "refused calls are all counted, in one event a minute for a pair, and few in all",
+  async (t) => {
+    const clock = new VirtualClock();
+    const told: EventDraft[] = [];
+    const refusal = { from: "shop/web", to: "shop/db", why: "not_allowed", count: 2 } as const;
+    let refusals: readonly Refusal[] | undefined;
+    const proxy = { takeRefusals: async () => refusals ?? Promise.reject(new Error("restarts")) };
+    using _ = watchRefusals({
+      node: "n1",
+      proxy,
+      events: { note: (draft) => told.push(draft) },
+      clock,
+      logger,
+    });
+    const countsAfter = async (ms: number, meanwhile: typeof refusals) => {
+      refusals = meanwhile;
+      await clock.advance(ms);
+      return told.splice(0).map(({ object, message }) => `${object.name} ${/\d+/.exec(message)}`);
+    };
+    t.strictSame(await countsAfter(10_000, undefined), []);
+    t.strictSame(await countsAfter(60_000, [refusal]), ["web 2"]);
+    t.strictSame(await countsAfter(180_000, []), ["web 10"]);
+    const many = Array.from({ length: 100 }, (_, n) => ({ ...refusal, to: `shop/db${n}` }));
+    t.strictSame(await countsAfter(10_000, many), [...Array(10).fill("web 2"), "cluster 180"]);
+  },
+);
