@@ -35,8 +35,11 @@ export function hasHopelessImage(facts: Facts, task: Task): boolean {
 
 /** Whether the node of a place is still at fetching what is to follow there. */
 export function isFetching(facts: Facts, { leaving }: Position): boolean {
-  return leaving.some(({ task }) =>
-    missingImages(facts, task).some(({ failures }) => failures < hopelessFailures),
+  return leaving.some(
+    ({ task }) =>
+      // Without an engine it does not even fail at it, and would hold up all others for ever.
+      facts.nodes.get(task.nodeId)?.report?.isEngineSilent !== true &&
+      missingImages(facts, task).some(({ failures }) => failures < hopelessFailures),
   );
 }
 

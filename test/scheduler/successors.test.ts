@@ -42,3 +42,9 @@ t.test("a place that is down and waits for its image counts as one that is updat
   t.strictSame(stepsOf(web, { a: sick, b }, nodes), []);
   t.strictSame(stepsOf(web, { a: {}, b }, nodes), ["stop b"]);
 });
+
+t.test("a place on a node without an engine holds up no update", async (t) => {
+  const web = { ...stopFirst, replicas: 2, revision: 2 };
+  const nodes = { n1: { report: { images: [], isEngineSilent: true } } };
+  t.strictSame(stepsOf(web, { a: sick, b: { on: "n2", slot: 2 } }, nodes), ["stop b"]);
+});
