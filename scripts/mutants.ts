@@ -15,6 +15,7 @@ const seedsByFolder = new Map<string, Readonly<Record<string, number>>>([
   ["cluster", { ring: 4 }],
   ["scheduler", { ring: 4 }],
   ["agent", { ring: 4 }],
+  ["names", { ring: 2 }],
   ["proxy", { ring: 2 }],
 ]);
 

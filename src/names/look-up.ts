@@ -62,7 +62,8 @@ class Search {
       this.#short(...splitLast(full ?? name, "."));
     if (found !== undefined) return found;
     const hidden = this.#hidden;
-    const isOurs = full !== undefined || link !== undefined;
+    // No name of the internet ends in a number.
+    const isOurs = full !== undefined || link !== undefined || /\.\d+$/.test(name);
     // `shop.dev` may be a name of the internet too: no stranger's namespace takes that away.
     if (hidden !== undefined && (isOurs || this.#isBeside(hidden))) return { ...none, hidden };
     return isOurs ? none : undefined;

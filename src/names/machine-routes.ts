@@ -27,6 +27,7 @@ export function bridgesOf(
   const uplinks = new Set(routes.filter(({ isDirect }) => !isDirect).map(({ device }) => device));
   const holdsOne = (route: MachineRoute) =>
     /^[\w.-]+$/.test(route.device) &&
+    route.size <= widestNetwork &&
     !uplinks.has(route.device) &&
     containers.some((address) => isInRange(route, address));
   return routes.filter(

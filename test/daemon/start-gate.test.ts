@@ -1,0 +1,73 @@
+import t from "tap";
+import { StartGate } from "../../src/daemon/names/start-gate.ts";
+import { Cell, taskId, whenCell } from "../../src/kernel/index.ts";
+import { systemClock as clock } from "../../src/kernel/io/system.ts";
+import type { NamesStatus } from "../../src/names/index.ts";
+import type { ContainerRequest } from "../../src/runtime/index.ts";
+import { template } from "../builders.ts";
+import { Town } from "../names/town.ts";
+
+const request = { taskId: taskId("web1"), name: "web", template: template(), labels: {} };
+
+function starting(status: NamesStatus) {
+  const town = new Town().add("web");
+  const observations = new Cell(town.observations);
+  const ending = new AbortController();
+  const { signal } = ending;
+  const gate = new StartGate({
+    state: new Cell(town.state),
+    observations,
+    status: new Cell(status),
+    clock,
+    signal,
+  });
+  const asked: ContainerRequest[] = [];
+  const started = gate.run({ run: async (each) => `c${asked.push(each)}` }, request, { signal });
+  return {
+    town,
+    observations,
+    ending,
+    gate,
+    asked,
+    started,
+    confirm: () => gate.confirmed.set(gate.starting.get()),
+  };
+}
+
+const working = { way: "nftables", resolver: "198.18.0.1", problems: [] } as const;
+
+t.test(
+  "a container starts once the proxy expects it, and is expected until it is reported",
+  async (t) => {
+    const { town, observations, gate, asked, started, confirm } = starting(working);
+    await new Promise(setImmediate);
+    t.strictSame(asked, []);
+    confirm();
+    t.equal(await started, "c1");
+    t.strictSame(asked[0]?.names, {
+      resolver: "198.18.0.1",
+      askerDomain: "web1.task.cluster.local",
+      address: "198.18.1.1",
+    });
+    await new Promise(setImmediate);
+    t.equal(gate.starting.get().size, 1, "what is reported is still the container before");
+    observations.set(town.listen("web1", { pid: 9 }).observations);
+    await t.resolves(
+      whenCell(gate.starting, ({ size }) => size === 0, { signal: AbortSignal.timeout(4_000) }),
+    );
+  },
+);
+
+t.test("where names are off it keeps the resolvers of its engine", async (t) => {
+  const { gate, asked, started, confirm } = starting({ way: "off", problems: [] });
+  confirm();
+  await started;
+  t.strictSame([asked, gate.starting.get().size], [[request], 0]);
+});
+
+t.test("a start that is given up is expected no more", async (t) => {
+  const { gate, asked, started, ending } = starting(working);
+  ending.abort();
+  await t.rejects(started);
+  t.strictSame([asked, gate.starting.get().size], [[], 0]);
+});
