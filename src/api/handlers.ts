@@ -14,6 +14,7 @@ import { changeOf, othersThan, withRevision } from "./changes.ts";
 import type { CreatedToken, RecoveryView } from "./cluster-views.ts";
 import type { Handlers } from "./contract.ts";
 import { type EventsBackend, eventHandlers } from "./event-handlers.ts";
+import { fittedToRules } from "./half-upgraded.ts";
 import { historyView } from "./history-view.ts";
 import type { IntentView } from "./intent-views.ts";
 import { type LogsBackend, logHandlers } from "./log-handlers.ts";
@@ -153,12 +154,17 @@ export function makeHandlers(backend: ApiBackend): Handlers {
       watch(backend, () => serviceViews(backend.facts(), query.namespace), signal),
     applyServices: async (request) => {
       const { body, signal } = request;
-      const specs = await pinned(body.services, signal);
-      const moved = await noticeMovedImages(body.services, specs, {
+      const fitted = fittedToRules(body.services, backend.facts());
+      const specs = await pinned(fitted.specs, signal);
+      const moved = await noticeMovedImages(fitted.specs, specs, {
         ...{ facts: backend.facts(), pin: backend.pinImage },
         ...{ isMadeOf: backend.isMadeOf, signal },
       });
-      const notices = [...moved, ...noticeLoneNetworks(specs, backend.facts().state)];
+      const notices = [
+        ...fitted.notices,
+        ...moved,
+        ...noticeLoneNetworks(specs, backend.facts().state),
+      ];
       const before = backend.facts().state.services;
       const changes = specs.map((spec) => changeOf(before.get(keyOf(spec)), spec));
       const conflict = ownPortConflict(backend.facts(), specs);
@@ -199,7 +205,7 @@ export function makeHandlers(backend: ApiBackend): Handlers {
     why: ({ params, signal }) => backend.why(serviceKey(params.namespace, params.name), { signal }),
     whatIf: async ({ body, query, signal }) => {
       const options = { hasValues: query.values === "true" };
-      const specs = await pinned(body.services, signal);
+      const specs = await pinned(fittedToRules(body.services, backend.facts()).specs, signal);
       const nowMs = backend.now();
       const scaled = body.scale.map(({ namespace, name, replicas }) => {
         const service = serviceKey(namespace, name);

@@ -1,5 +1,6 @@
 import { parseManifest, type ServiceSpec } from "../spec/index.ts";
 import { CliError } from "./cli-error.ts";
+import { fittedToDaemon } from "./first-daemons.ts";
 import type { Session } from "./session.ts";
 import { readGivenFiles } from "./text-file.ts";
 import { variablesOf } from "./variables.ts";
@@ -14,6 +15,7 @@ export type RunOptions = {
   readonly envFile?: readonly string[];
   readonly volume?: readonly string[];
   readonly publish?: readonly string[];
+  readonly network?: readonly string[];
   readonly cpus?: string;
   readonly memory?: string;
   readonly constraint?: readonly string[];
@@ -52,6 +54,7 @@ export async function oneOffSpec(
     env_file: options.envFile,
     volumes: options.volume,
     ports: options.publish,
+    networks: options.network,
     working_dir: options.workdir,
     user: options.user,
     stdin_open: interactive || undefined,
@@ -63,7 +66,11 @@ export async function oneOffSpec(
     },
   };
   const volumes = Object.fromEntries((options.volume ?? []).flatMap(namedVolume));
-  const manifest = { name: namespace, services: { [name]: service }, volumes };
+  // As for `docker run`, a network goes by its whole name.
+  const networks = Object.fromEntries(
+    (options.network ?? []).map((each) => [each, { external: true }]),
+  );
+  const manifest = { name: namespace, services: { [name]: service }, volumes, networks };
   // What is written on the command line stands for itself; in a manifest `$` begins a variable.
   const text = JSON.stringify(manifest).replaceAll("$", "$$$$");
   const envFiles = await readGivenFiles(session, options.envFile ?? []);
@@ -81,7 +88,7 @@ export async function oneOffSpec(
   for (const { message, hint } of parsed.notices) {
     session.note(`notice: ${message}${hint === undefined ? "" : `; ${hint}`}\n`);
   }
-  const [spec] = parsed.manifest.services;
+  const [spec] = await fittedToDaemon(session, parsed.manifest.services);
   if (spec === undefined) throw new CliError("failed", "There is nothing to run.");
   return {
     ...spec,

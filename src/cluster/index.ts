@@ -85,7 +85,14 @@ export {
 export type { CommandLog, LogStatus, LogStatusCell, StateMachine, SubmitOptions } from "./ports.ts";
 export { type NamespaceUsage, usageOf } from "./quota.ts";
 export { decodeReport, encodeReport } from "./report-codec.ts";
-export { knownRules, membersWithout, namesRules, rulesOf, upgradeNeeded } from "./rules.ts";
+export {
+  knownRules,
+  membersWithout,
+  namesRules,
+  rulesOf,
+  upgradeNeeded,
+  upgradeRemedy,
+} from "./rules.ts";
 export { sameValue } from "./same-value.ts";
 export type { StateDigest } from "./state-digest.ts";
 export {

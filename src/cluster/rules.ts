@@ -79,13 +79,17 @@ export function upgradeNeeded(command: Command, facts: Facts): string | undefine
   const rules = rulesOf(facts.state);
   const novelty = novelties.find((each) => each.rules > rules && each.isIn(command));
   if (novelty === undefined) return undefined;
-  const missing = membersWithout(novelty.rules, facts).map(({ id, name }) => {
+  const remedy = upgradeRemedy(novelty.rules, facts);
+  return `${novelty.name} has to be known to every machine of the cluster. ${remedy}`;
+}
+
+/** What brings these rules into force, as a sentence. */
+export function upgradeRemedy(rules: number, facts: Facts): string {
+  const missing = membersWithout(rules, facts).map(({ id, name }) => {
     const report = facts.observations.reports.get(id);
     return `${name} (${report === undefined ? "not heard from" : report.skeinVersion})`;
   });
-  const remedy =
-    missing.length === 0
-      ? "All have just been upgraded: try again."
-      : `Upgrade first: ${missing.join(", ")}.`;
-  return `${novelty.name} has to be known to every machine of the cluster. ${remedy}`;
+  return missing.length === 0
+    ? "All have just been upgraded: try again."
+    : `Upgrade first: ${missing.join(", ")}.`;
 }

@@ -27,9 +27,10 @@ export function compileNetworks(
   { namespace, leftOut }: { readonly namespace: string; readonly leftOut: Diagnostics },
 ): Networks {
   const used = new Set(
-    services.flatMap(({ section }) => {
+    services.flatMap(({ section, relations }) => {
       const keys = section.references("networks").map(({ name }) => name);
-      return keys.length > 0 || section.has("network_mode") ? keys : usualAttachment.key;
+      const isElsewhere = (relations.networkMode ?? relations.networkOf) !== undefined;
+      return keys.length > 0 || isElsewhere ? keys : usualAttachment.key;
     }),
   );
   const declared = top.named(
@@ -118,7 +119,15 @@ function modeOf(member: Member, attachments: readonly Attachment[], usual: Attac
   const { section, relations, diagnostics } = member;
   const { networkMode } = relations;
   if (attachments.length === 0) {
-    return section.has("network_mode") ? networkMode : modeBehind(usual);
+    if (section.text("network_mode") === "bridge") {
+      const what = "`network_mode: bridge` is read as the network `default`";
+      diagnostics.notice(
+        section.positionOf("network_mode"),
+        what,
+        "`networks` keeps services apart",
+      );
+    }
+    return networkMode ?? modeBehind(usual);
   }
   const position = section.positionOf("networks");
   if (networkMode !== undefined) {

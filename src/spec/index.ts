@@ -53,4 +53,5 @@ export type {
   TaskTemplate,
 } from "./service-spec.ts";
 export type { ManifestFile } from "./tree-builder.ts";
+export { needsNames, withoutNames } from "./without-names.ts";
 export { maxFileLength } from "./yaml-tree.ts";

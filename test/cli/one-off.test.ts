@@ -1,9 +1,11 @@
+import { Readable } from "node:stream";
 import t from "tap";
 import { ApiClient, ApiError, type ApiTransport } from "../../src/api/index.ts";
 import { run } from "../../src/cli/commands/run.ts";
 import { oneOffSpec, type RunOptions } from "../../src/cli/one-off.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { matchWhole } from "../match-whole.ts";
+import { statusWith } from "./views.ts";
 
 function sessionIn(directory: string, send: ApiTransport["send"]): Session {
   return {
@@ -69,6 +71,17 @@ t.test("its flags are the keys of a manifest", async (t) => {
       mounts: [{ kind: "volume", target: "/data" }],
     },
   });
+});
+
+t.test("--network puts it on a network of a file, under no name but its own", async (t) => {
+  const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version: "0.2.0" });
+  const session = sessionIn("/", async () => ({ status: 200, lines: Readable.from([answer]) }));
+  const what = { image: "redis:7", command: [], name: "one", namespace: "shop" };
+  const on = (network: string) => oneOffSpec(session, what, { network: [network] });
+  t.strictSame((await on("shop_back")).network, {
+    attachments: [{ key: "shop_back", name: "shop_back", isExternal: true }],
+  });
+  t.equal((await on("none")).template.networkMode, "none");
 });
 
 t.test("--restart says what it becomes, and what cannot be is refused", async (t) => {

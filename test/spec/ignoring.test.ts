@@ -95,7 +95,7 @@ t.test("What nobody misses is accepted, with a notice and without an option", as
 
   t.test("and nothing is said of what asks for nothing", async (t) => {
     const lines =
-      "ports: ['0.0.0.0:80:80', '${NONE:-}:81:81']\ntmpfs: '/a:rw,noexec,nosuid'\nnetwork_mode: bridge\nsecrets: []\nisolation: default";
+      "ports: ['0.0.0.0:80:80', '${NONE:-}:81:81']\ntmpfs: '/a:rw,noexec,nosuid'\nnetwork_mode: default\nsecrets: []\nisolation: default";
     t.strictSame(valid(file(lines)).notices, []);
   });
 });

@@ -46,6 +46,7 @@ const chapters: Readonly<Record<string, string>> = {
   "services.*.deploy.resources.reservations": "`deploy.resources.reservations`",
   "services.*.deploy.placement": "`deploy.placement`",
   "services.*.networks.*": "Entries of `networks` of a service",
+  "services.*.x-network": "`x-network`",
   "networks.*": "Networks: `networks.NAME`",
   "volumes.*": "Volumes: `volumes.NAME`",
   "configs.*": "Configs: `configs.NAME` (read, but a service that names one is refused)",

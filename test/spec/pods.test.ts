@@ -245,8 +245,9 @@ t.test("What cannot be a pod is refused with its place", async (t) => {
       problem: "there is no service `db`",
     },
     {
-      services: "a: {image: w, network_mode: ^host}",
-      problem: "`network_mode: host` is not supported yet; `network_mode: service:NAME` is",
+      services: "a: {image: w, network_mode: ^container:vpn}",
+      problem:
+        "`network_mode: container:vpn` is not supported yet; write `service:NAME`, `host` or `none`, or use `networks`",
     },
     {
       services:

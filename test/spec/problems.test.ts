@@ -179,8 +179,10 @@ const cases: readonly {
   },
   {
     name: "a word of the specification that is not supported yet",
-    lines: "deploy: {mode: replicated, endpoint_mode: dnsrr}",
-    expected: ["c.yaml:4:47: `deploy.endpoint_mode: dnsrr` is not supported yet; only `vip` is"],
+    lines: "pull_policy: never",
+    expected: [
+      "c.yaml:4:18: `pull_policy: never` is not supported yet; only `missing` or `if_not_present` is",
+    ],
   },
   {
     name: "a key of the specification that is not supported yet, with what to do instead",
@@ -213,7 +215,7 @@ const cases: readonly {
   },
   {
     name: "ports of which more is asked than there is",
-    lines: 'ports: ["8000-8001:80-82", "53:53/udp"]',
+    lines: 'ports: ["8000-8001:80-82"]',
     expected: [
       "c.yaml:4:13: the range 8000-8001 is not as long as that of the container's ports; both sides of a port range must be equally long",
     ],

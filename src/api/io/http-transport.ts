@@ -185,6 +185,8 @@ async function sendWith(
 ): Promise<{ status: number; lines: AsyncIterable<string> }> {
   const headers = {
     ...connection.headers,
+    // Without it a daemon answers as to a client of version 0.1.
+    "user-agent": "skein",
     ...(body === undefined
       ? {}
       : { "content-type": "application/json", "content-length": Buffer.byteLength(body) }),

@@ -10,6 +10,7 @@ import { listenPrivately } from "../../kernel/io/private-socket.ts";
 import type { ApiAccess } from "../access.ts";
 import { type Handlers, routes } from "../contract.ts";
 import { endpointOf, maxRequestBytes, type RouteName, routeNames } from "../endpoints.ts";
+import { forFirstClients } from "../first-clients.ts";
 import { ApiError, isProblemCode, type ProblemCode, problemOf, problemStatus } from "../problem.ts";
 import { validationText } from "../validation-text.ts";
 import { type LifeOf, type OpenConsole, serveConsoles } from "./console-upgrade.ts";
@@ -109,8 +110,11 @@ function addRoute(app: FastifyInstance, name: RouteName, handlers: Handlers, lif
         author: authorOf(tokenIdOf(request.raw)),
         signal,
       };
+      // Clients of version 0.1 do not say what they are.
+      const own =
+        request.headers["user-agent"] === undefined ? forFirstClients(handlers) : handlers;
       // The table ties each name to its own request type, which a loop over names cannot see.
-      const handler = handlers[name] as unknown as (request: typeof checked) => unknown;
+      const handler = own[name] as unknown as (request: typeof checked) => unknown;
       if (!("stream" in route)) return await orEnded(async () => await handler(checked), signal);
       const documents = handler(checked) as AsyncIterable<unknown>;
       reply.type("application/x-ndjson");

@@ -38,7 +38,9 @@ export async function run(
     const body = { services: [spec], dryRun: false, onlyNew: true };
     // Nobody waits for it any more when there is a quorum again.
     const query = { queue: "false" } as const;
-    await session.client.call("applyServices", { query, body, signal: session.signal });
+    const { signal } = session;
+    const { notices } = await session.client.call("applyServices", { query, body, signal });
+    for (const notice of notices) session.note(`warning: ${notice}\n`);
   };
   const oneOff = { namespace, name };
   if (!detach) {

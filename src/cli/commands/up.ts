@@ -1,6 +1,7 @@
 import type { ServiceView, StatusView } from "../../api/index.ts";
 import { codeOf } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
+import { fittedToDaemon } from "../first-daemons.ts";
 import { followRollout } from "../follow.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
@@ -18,10 +19,11 @@ type UpOptions = ManifestFlags &
 export async function up(session: Session, options: UpOptions): Promise<void> {
   const files = await manifestOptions(session, options);
   const manifest = readManifest(session, options, files);
+  const specs = await fittedToDaemon(session, manifest.services);
   const since = new Date(session.now());
   const applied = await session.client.call("applyServices", {
     query: queueQuery(options),
-    body: { services: [...manifest.services], dryRun: options.dryRun ?? false },
+    body: { services: specs, dryRun: options.dryRun ?? false },
     signal: session.signal,
   });
   const isJson = session.output === "json";

@@ -43,6 +43,11 @@ export function addRunning(program: Command): void {
       .option("--env-file <FILE>", "variables from a file", collect)
       .option("-v, --volume <VOLUME:PATH>", "a volume, or a folder of the machine", collect)
       .option("-p, --publish <PORT:PORT>", "a port that answers on every node", collect)
+      .option(
+        "--network <NAME>",
+        "a network to be on, such as shop_back; or host, or none",
+        collect,
+      )
       .option("-w, --workdir <DIR>", "the folder to run it in")
       .option("-u, --user <USER[:GROUP]>", "the user to run it as")
       .option("--entrypoint <PROGRAM>", "what to run instead of the image's own")
