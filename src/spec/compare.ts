@@ -1,4 +1,4 @@
-import { networkName, usualAttachment } from "./network-spec.ts";
+import { networkName, usualAttachment } from "./network-names.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
 /**

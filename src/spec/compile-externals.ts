@@ -1,7 +1,7 @@
-import { z } from "zod";
 import type { Section } from "./section.ts";
 import { shortened } from "./tree.ts";
 
+const ipv4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 /** Its last label is no number: that would be an address. */
 const hostName = /^(?=.{1,253}$)(?:\w[\w-]{0,62}\.)*(?!\d+\.?$)\w[\w-]{0,62}\.?$/;
 
@@ -24,7 +24,7 @@ export function compileExternals(
     } else if (externals.has(name)) {
       const what = `${key} is there twice, since letter case does not count in host names`;
       diagnostics.problem(position, what, "remove one of them");
-    } else if (!hostName.test(target) && !z.regexes.ipv4.test(target)) {
+    } else if (!hostName.test(target) && !ipv4.test(target)) {
       // What stands there may be a URL with a password.
       const what = `${key} must be a host name or an IPv4 address`;
       diagnostics.problem(position, what, "write it like `db.example.com`, without a port");

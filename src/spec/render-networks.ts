@@ -1,4 +1,5 @@
-import { type Attachment, networkName, usualAttachment } from "./network-spec.ts";
+import type { Attachment } from "./network-names.ts";
+import { networkName, usualAttachment } from "./network-names.ts";
 import { present } from "./render-values.ts";
 import type { Json, ServiceSpec } from "./service-spec.ts";
 

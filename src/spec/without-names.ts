@@ -1,4 +1,4 @@
-import { networksOf } from "./network-spec.ts";
+import { networksOf } from "./network-names.ts";
 import type { ServiceSpec } from "./service-spec.ts";
 
 /** Whether a service asks for something that version 0.1, which had no names, cannot do. */
