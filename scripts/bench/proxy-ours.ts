@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { proxyCommand } from "../../src/daemon/traffic/start-proxy.ts";
 import { nodeId, serviceKey, silentLogger, taskId } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import { createCluster } from "../../src/network/io/credentials.ts";
@@ -25,7 +26,7 @@ export async function startOurProxy(
   });
   const client = await startProxy({
     socketPath,
-    command: [process.execPath, join(root, "src", "main.mjs"), "proxy", "--socket", socketPath],
+    command: proxyCommand(join(root, "src", "main.mjs"), socketPath),
     configuration: {
       nodeId: self,
       listenAddress: "127.0.0.1",

@@ -1,12 +1,10 @@
 import type { ClusterState } from "../cluster/index.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../kernel/index.ts";
-import type { NetworkSpec, ServiceSpec } from "../spec/index.ts";
+import { type NetworkSpec, networkName, type ServiceSpec, usualAttachment } from "../spec/index.ts";
 import type { NamedService } from "./name-table.ts";
 
 /** What is agreed of a service's names and networks. */
 export type Described = Omit<NamedService, "address" | "places" | "tasks">;
-
-const usualNetworks: NonNullable<NetworkSpec["attachments"]> = [{ key: "default" }];
 
 /** All services that have an address, those that were just removed among them. */
 export function describeServices(state: ClusterState): readonly Described[] {
@@ -52,9 +50,9 @@ function plainNames(names: Readonly<Record<string, string>>): Record<string, str
 function attachmentsOf(key: ServiceKey, network: NetworkSpec, spec: ServiceSpec | undefined) {
   if (spec?.template.networkMode === "none") return [];
   const { namespace } = splitServiceKey(key);
-  return (network.attachments ?? usualNetworks).map((attachment) => ({
+  return (network.attachments ?? [usualAttachment]).map((attachment) => ({
     ...attachment,
-    name: attachment.name ?? `${namespace}_${attachment.key}`,
+    name: networkName(namespace, attachment),
   }));
 }
 
@@ -64,7 +62,9 @@ function namesOfContainers(spec: ServiceSpec | undefined): readonly string[] {
   const { hostname, engine, pod } = spec.template;
   const companions = pod?.others.filter(({ role }) => role === "companion") ?? [];
   const full = hostname && engine?.domainName && `${hostname}.${engine.domainName}`;
-  return [hostname, full, ...companions.map(({ name }) => name)].flatMap((name) => name || []);
+  return [hostname, full, pod?.main, ...companions.map(({ name }) => name)].flatMap(
+    (name) => name || [],
+  );
 }
 
 function keyBeside(own: ServiceKey, name: string): ServiceKey {

@@ -20,6 +20,7 @@ export { manifestSchema } from "./json-schema.ts";
 export { type LintedManifest, lintManifest } from "./lint.ts";
 export type { UnreadableFile } from "./named-file.ts";
 export { nearest } from "./nearest.ts";
+export { networkName, usualAttachment } from "./network-names.ts";
 export type { NetworkSpec } from "./network-spec.ts";
 export { type ParseManifestOptions, parseManifest } from "./parse-manifest.ts";
 export {

@@ -162,7 +162,7 @@ t.test("aliases count on their network, links for their service", async (t) => {
       template: template({
         hostname: "store",
         engine: { domainName: "example.org" },
-        pod: { main: "db", others },
+        pod: { main: "first", others },
       }),
     })
     .add("web", ["n1"], { network: { links: { DataBase: "DB", lost: "gone" } } })
@@ -176,6 +176,7 @@ t.test("aliases count on their network, links for their service", async (t) => {
     store: "db",
     "store.example.org": "db",
     companion: "db",
+    first: "db",
     init: "(outside)",
     primary: "(outside)",
     database: "db",

@@ -11,15 +11,30 @@ export async function startProxy(base: Base, network: Libp2pNetwork): Promise<Pr
   const { mainPath, paths, credentials, logger } = base;
   return await ProxyClient.start({
     socketPath: paths.proxySocket,
-    command: [
-      ...[process.execPath, "--disable-sigusr1", mainPath],
-      ...["proxy", "--socket", paths.proxySocket],
-    ],
+    command: proxyCommand(mainPath, paths.proxySocket),
     logPath: paths.proxyLog,
     configuration: proxyConfiguration(base, network, credentials),
     logger: logger.child({ part: "proxy" }),
     clock,
   });
+}
+
+/**
+ * Each table leaves the one before as garbage. On a machine with much memory V8 would let that grow
+ * to several times what the proxy holds.
+ */
+const heapFlags = ["--max-semi-space-size=4", "--heap-growing-percent=30"];
+
+export function proxyCommand(mainPath: string, socketPath: string): readonly string[] {
+  return [
+    process.execPath,
+    "--disable-sigusr1",
+    ...heapFlags,
+    mainPath,
+    "proxy",
+    "--socket",
+    socketPath,
+  ];
 }
 
 export function proxyConfiguration(

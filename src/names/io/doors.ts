@@ -5,7 +5,10 @@ import type { Door, Wiring } from "../wiring.ts";
 import { listenTcp, listenUdp } from "./listen.ts";
 import { seatPort } from "./seat.ts";
 
-/** Above those that the kernel gives to outgoing connections. */
+/**
+ * Above those that the kernel gives to outgoing connections. No try gives a door its own number:
+ * that would be no translation, and the rules would refuse it.
+ */
 const listenerPorts = { first: seatPort + 1, count: 997, tries: 16 };
 
 export type Datagram = {

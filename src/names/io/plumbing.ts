@@ -8,6 +8,7 @@ import type { Door } from "../wiring.ts";
 import { type Choice, chooseWay, removeOtherWays } from "./choose-way.ts";
 import { type DoorKeeper, Doors, type Opened } from "./doors.ts";
 import type { RefusedPackets } from "./firewall.ts";
+import { permitInput } from "./input-permit.ts";
 import { knock, machineRoutes, routeRange, unrouteRange } from "./local-range.ts";
 import { isSeatTaken, type Seat, takeSeat } from "./seat.ts";
 
@@ -50,6 +51,7 @@ export class Plumbing {
       removeOtherWays(plumbing.#choice.way, seat.resolver),
       plumbing.#sweepOthers(),
     ]);
+    await plumbing.permit();
     return plumbing;
   }
 
@@ -76,6 +78,16 @@ export class Plumbing {
     const { firewall, ...way } = this.#choice;
     const problems = [...(firewall?.problems ?? []), ...this.#problems].slice(0, problemsMax);
     return { ...way, resolver: this.resolver, problems };
+  }
+
+  /** The usual one also while an engine that starts has not made it yet. */
+  get #devices(): readonly string[] {
+    return [...new Set(["docker0", ...this.#bridges.map(({ device }) => device)])];
+  }
+
+  /** To be repeated: the machine's own firewall may be switched on, or loaded anew, at any time. */
+  async permit(bridges = this.#devices): Promise<void> {
+    if (this.hasFirewall) await permitInput(this.#options.range, bridges).catch(() => undefined);
   }
 
   /** Whether it may be that of a container. */
@@ -108,8 +120,10 @@ export class Plumbing {
     const fatal = opened.failures.find(({ door }) => door.address === resolver);
     if (fatal !== undefined)
       throw new Error(`the resolver cannot listen on port 53: ${fatal.reason}`);
+    const before = this.#devices.join();
     this.#bridges = bridgesOf(machineRoutes(), [...directory.containers.keys()]);
-    const bridges = [...new Set(["docker0", ...this.#bridges.map(({ device }) => device)])];
+    const bridges = this.#devices;
+    if (bridges.join() !== before) await this.permit();
     const wiring = planWiring(directory, { resolver, bridges, doors: opened.doors });
     this.#refusesAny = wiring.circles.some(
       ({ addresses }) => addresses.length < directory.entries.size,
@@ -155,7 +169,8 @@ export class Plumbing {
     await firewall.remove(this.resolver);
     const { range } = this.#options;
     const others = await this.#sweepOthers();
-    if (!others.some((other) => isInRange(rangeOf(range), other))) await unrouteRange(range);
+    if (others.some((other) => isInRange(rangeOf(range), other))) return;
+    await Promise.all([this.permit([]), unrouteRange(range)]);
   }
 
   /**

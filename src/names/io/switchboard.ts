@@ -204,6 +204,7 @@ export class Switchboard {
     if (nowMs >= this.#retryAtMs && settings.way !== "off") {
       this.#retryAtMs = nowMs + retryMs;
       if (await this.#plumbing?.isOutdone()) this.#unplumb();
+      await this.#plumbing?.permit();
       this.#off = undefined;
     }
     const isInPlace = (await this.#plumbing?.isInPlace()) ?? this.#off !== undefined;

@@ -1,0 +1,57 @@
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { proxyCommand } from "../../src/daemon/traffic/start-proxy.ts";
+import { silentLogger } from "../../src/kernel/index.ts";
+import { systemClock as clock } from "../../src/kernel/io/system.ts";
+import { startProxy } from "../../src/proxy/io/proxy-client.ts";
+import { configuration, plan, shortDirectory } from "../proxy/fixtures/rig.ts";
+import { Town } from "./town.ts";
+
+const skip =
+  spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";
+const signal = AbortSignal.timeout(120_000);
+
+t.test(
+  "300 services with three replicas each add less than 30 MB to the proxy",
+  { skip },
+  async (t) => {
+    const directory = shortDirectory(t);
+    const socketPath = join(directory, "proxy.sock");
+    const main = join(import.meta.dirname, "../../src/main.mjs");
+    const alone = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
+    const proxy = await startProxy({
+      socketPath,
+      command: [...alone, ...proxyCommand(main, socketPath)],
+      configuration: {
+        ...(await configuration("n1")),
+        names: { way: "nftables", seatPath: join(directory, "resolver") },
+      },
+      logger: silentLogger,
+      clock,
+    });
+    await using _stopped = { [Symbol.asyncDispose]: () => proxy.stop() };
+    const pid = /"pid":(\d+)/.exec(readFileSync(`${socketPath}.log`, "utf8"))?.[1];
+    const town = new Town();
+    const megabytes = async () => {
+      await proxy.setTable(plan({ names: town.table() }), { signal });
+      return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
+    };
+    const before = await megabytes();
+    let added = 0;
+    // Thirty projects, one after the other.
+    for (let i = 0; i < 300; i += 1) {
+      const [project, name] = [`p${Math.floor(i / 10)}`, `s${i}x`];
+      town.add(`${project}/${name}`, ["n1", "n2", "n3"]);
+      for (const slot of [1, 2, 3])
+        town.listen(`${project}${name}${slot}`, {
+          tcp: [80, 9_000 + (i % 40)],
+          udp: i % 10 === 0 ? [53] : [],
+        });
+      if (i % 10 === 9) added = (await megabytes()) - before;
+    }
+    t.strictSame([proxy.names.get()?.way, proxy.names.get()?.problems], ["nftables", []]);
+    t.ok(added < 30, `${added.toFixed(1)} MB more than ${before.toFixed(1)}`);
+  },
+);
