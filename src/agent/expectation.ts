@@ -1,4 +1,11 @@
-import { type ClusterState, type Observations, type Task, templateOf } from "../cluster/index.ts";
+import {
+  type ClusterState,
+  noObservations,
+  type Observations,
+  statusOf,
+  type Task,
+  templateOf,
+} from "../cluster/index.ts";
 import type { Container } from "../runtime/index.ts";
 import { containersByName } from "./pod.ts";
 import { containerNameOf } from "./task-record.ts";
@@ -14,16 +21,13 @@ export type Expectation = {
 export function expectationOf(
   container: Container,
   state: ClusterState,
-  observations: Observations | undefined,
+  observations: Observations = noObservations,
 ): Expectation {
   const task = state.tasks.get(container.taskId);
   const template = task && templateOf(state, task);
   if (task === undefined || template === undefined) return { isInit: false, ports: [] };
   const before = state.tasks.values().filter((other) => isSuccessor(task, other));
-  const ports = before.flatMap(({ id, nodeId }) => {
-    const status = observations?.reports.get(nodeId)?.tasks.find(({ taskId }) => taskId === id);
-    return status?.network?.tcp ?? [];
-  });
+  const ports = before.flatMap((other) => statusOf(observations, other)?.network?.tcp ?? []);
   return {
     isInit: containersByName(template).get(containerNameOf(container))?.role === "init",
     ports: [...new Set(ports)].sort((a, b) => a - b),

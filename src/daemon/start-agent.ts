@@ -1,6 +1,7 @@
 import { startAgent } from "../agent/index.ts";
 import { networkProbes } from "../agent/io/probes.ts";
 import { ProcSocketLook } from "../agent/io/socket-look.ts";
+import { readCallers } from "../agent/io/socket-tables.ts";
 import type { Observations } from "../cluster/index.ts";
 import type { ReadableCell } from "../kernel/index.ts";
 import { systemClock as clock } from "../kernel/io/system.ts";
@@ -56,6 +57,7 @@ export async function startNodeAgent(
       state: store.state,
       observations,
       inUse: (tasks, wanted) => proxy.inUse(tasks, wanted),
+      readCallers,
       clock,
       logger,
     }),

@@ -1,4 +1,4 @@
-import { startAgent } from "../../src/agent/agent-loop.ts";
+import { type AgentOptions, startAgent } from "../../src/agent/agent-loop.ts";
 import type { ProbeResult } from "../../src/agent/health.ts";
 import type { ClusterState, Task, TaskStatus } from "../../src/cluster/index.ts";
 import { Cell, nodeId, silentLogger, type TaskId } from "../../src/kernel/index.ts";
@@ -40,7 +40,8 @@ class SlowRuntime extends MemoryRuntime {
   override async list(options: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
     const seen = await super.list(options);
     if (this.#rig.listMs > 0) await this.#rig.clock.sleep(this.#rig.listMs, options);
-    return seen;
+    if (!this.#rig.hasProcesses) return seen;
+    return seen.map((each) => ({ ...each, pid: Number(each.id.slice(-6)) }));
   }
 
   override async ensureImage(
@@ -65,6 +66,8 @@ export class Rig implements AsyncDisposable {
   /** How long the engine takes to list, and to pull an image. */
   listMs = 0;
   pullMs = 0;
+  /** Containers have processes, numbered from 1 as they were made. */
+  hasProcesses = false;
   probeResult: ProbeResult = { kind: "passed" };
   readonly #open: AsyncDisposable[] = [];
 
@@ -77,7 +80,7 @@ export class Rig implements AsyncDisposable {
     this.isSettled = new Cell(isSettled);
   }
 
-  async start() {
+  async start(more: Pick<AgentOptions, "lookAtSockets" | "observations"> = {}) {
     const runtime = new SlowRuntime(this);
     const agent = await startAgent({
       self,
@@ -92,6 +95,7 @@ export class Rig implements AsyncDisposable {
       fencedOff: this.fencedOff,
       clock: this.clock,
       logger: silentLogger,
+      ...more,
     });
     this.#open.push(runtime, agent);
     await this.clock.advance(0);

@@ -14,6 +14,8 @@ type Row = {
 
 export type KernelListener = Listener & { readonly inode: string };
 
+type Caller = { readonly peer: string; readonly port: number };
+
 const established = "01";
 /** To the kernel a UDP socket without a peer is closed. */
 const waiting = { tcp: "0A", udp: "07" };
@@ -57,14 +59,16 @@ export async function readListeners(pid: number | "self"): Promise<readonly Kern
   return found;
 }
 
-/** Where each open TCP connection to a listener in the network of a process comes from. */
-export async function readCallers(pid: number): Promise<readonly string[]> {
-  const callers: string[] = [];
+/** The open TCP connections to listeners in the network of a process. */
+export async function readCallers(pid: number): Promise<readonly Caller[]> {
+  const callers: Caller[] = [];
   for (const table of tablesInUse(pid, "tcp")) {
     const ports = new Set<number>();
     for await (const { port, peer, state } of rowsOf(table)) {
       if (state === waiting.tcp) ports.add(port);
-      else if (state === established && ports.has(port) && peer !== undefined) callers.push(peer);
+      else if (state === established && ports.has(port) && peer !== undefined) {
+        callers.push({ peer, port });
+      }
     }
   }
   return callers;

@@ -10,6 +10,7 @@ import {
   type TaskId,
   Wakeup,
 } from "../../kernel/index.ts";
+import { isStillUsed, type ReadCallers } from "./open-calls.ts";
 
 type DrainWatchOptions = {
   readonly self: NodeId;
@@ -20,6 +21,8 @@ type DrainWatchOptions = {
     tasks: readonly TaskId[],
     options: { readonly signal: AbortSignal },
   ) => Promise<ReadonlyMap<TaskId, number>>;
+  /** Absent where all traffic passes the proxy. */
+  readonly readCallers?: ReadCallers;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -38,22 +41,36 @@ const idleMs = 60_000;
  * confirmed routes without it, and the requests that were under way have ended.
  */
 export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
-  const { self, state, observations, inUse, clock, logger } = options;
+  const { self, state, observations, inUse, readCallers, clock, logger } = options;
   const drained = new Cell<ReadonlySet<TaskId>>(new Set());
   const wakeup = new Wakeup();
   const stops = [state, observations].map((cell) => cell.subscribe(() => wakeup.wake()));
   const stopping = new AbortController();
+  /** Since when nothing new reaches a task, monotonic, ms. */
+  let sinceMs: ReadonlyMap<TaskId, number> = new Map();
+
+  async function unusedOf(tasks: readonly Task[], signal: AbortSignal): Promise<Set<TaskId>> {
+    const now = clock.monotonic();
+    sinceMs = new Map(tasks.map(({ id }) => [id, sinceMs.get(id) ?? now]));
+    const unused = new Set<TaskId>();
+    if (tasks.length === 0) return unused;
+    const counts = await inUse([...sinceMs.keys()], { signal });
+    const facts = { state: state.get(), observations: observations.get() };
+    for (const task of tasks) {
+      const waitedMs = now - (sinceMs.get(task.id) ?? now);
+      const use = { proxied: counts.get(task.id) ?? 0, waitedMs, readCallers };
+      if (!(await isStillUsed(task, facts, use))) unused.add(task.id);
+    }
+    return unused;
+  }
 
   async function look({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     for (;;) {
       const draining = [...state.get().tasks.values()].filter(
         (task) => task.nodeId === self && task.desired === "stopped",
       );
-      const unreachable = draining
-        .filter((task) => isConfirmed(task, observations.get()))
-        .map((task) => task.id);
-      const counts = unreachable.length === 0 ? undefined : await inUse(unreachable, { signal });
-      const next = new Set(unreachable.filter((id) => (counts?.get(id) ?? 0) === 0));
+      const unreachable = draining.filter((task) => isConfirmed(task, observations.get()));
+      const next = await unusedOf(unreachable, signal);
       if (next.symmetricDifference(drained.get()).size > 0) drained.set(next);
       if (draining.length === next.size) return;
       await clock.sleep(pollMs, { signal });

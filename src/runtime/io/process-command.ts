@@ -8,7 +8,7 @@ import type { ProcessRecord } from "./process-record.ts";
 
 /** What of the daemon's environment a program sees; the rest may hold secrets of the daemon. */
 const inherited = ["PATH", "HOME", "USER", "LOGNAME", "LANG", "LC_ALL", "TZ", "TMPDIR"];
-const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+export const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /** Shells drop other names, so these have to be set behind them. */
 const shellName = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
@@ -57,8 +57,18 @@ export function refuseUnsupported({
   engine,
   volumesFrom,
   startsAttached,
-}: Pick<TaskTemplate, "mounts" | "user" | "engine" | "volumesFrom" | "startsAttached">): void {
+  networkMode,
+}: Pick<
+  TaskTemplate,
+  "mounts" | "user" | "engine" | "volumesFrom" | "startsAttached" | "networkMode"
+>): void {
   if (startsAttached) throw new RuntimeError("invalid_request", whyNotAttached);
+  if (networkMode === "none") {
+    throw new RuntimeError(
+      "invalid_request",
+      "The process runtime cannot take the network from a program (network_mode: none): leave it out, or run a container engine.",
+    );
+  }
   const [option] = Object.keys(engine ?? {});
   if (option !== undefined) {
     const words = option.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);

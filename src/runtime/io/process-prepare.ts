@@ -1,10 +1,12 @@
 import { mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import type { NodeId } from "../../kernel/index.ts";
+import { type Logger, messageOf, type NodeId } from "../../kernel/index.ts";
 import { containerLabels, mergeContainerLabels } from "../container-labels.ts";
 import type { ContainerRequest } from "../container-runtime.ts";
 import { RuntimeError } from "../errors.ts";
+import { namesEnvironment } from "../name-settings.ts";
 import { environmentOf, isFolder, refuseUnsupported, resolveArgv } from "./process-command.ts";
+import { prepareNames } from "./process-names.ts";
 import type { AssignedPorts, PortBook } from "./process-ports.ts";
 import { type ProcessRecord, writeRecord } from "./process-record.ts";
 
@@ -18,6 +20,7 @@ export async function prepareContainer(
     readonly nodeId: NodeId;
     readonly clusterId: string;
     readonly ports: PortBook;
+    readonly logger: Logger;
     /** Of the container whose network it shares. */
     readonly sharedPorts: AssignedPorts | undefined;
   },
@@ -37,6 +40,7 @@ export async function prepareContainer(
   const { argv, imageFolder } = await resolveArgv(template, environment);
   const ownFolder = join(of.folder, "work");
   await mkdir(ownFolder, { recursive: true, mode: 0o700 });
+  const names = await namesOf(request, of);
   const record: ProcessRecord = {
     version: 1,
     id: of.id,
@@ -49,7 +53,8 @@ export async function prepareContainer(
     },
     bootId: of.bootId,
     argv: [...argv],
-    environment,
+    environment: { ...environment, ...namesEnvironment(request) },
+    ...(names !== undefined && { names }),
     workingDirectory: await workingDirectoryOf(request, imageFolder ?? ownFolder, ownFolder),
     ...(template.stopSignal !== undefined && { stopSignal: template.stopSignal }),
     ...(isGuest && { isGuest }),
@@ -58,6 +63,21 @@ export async function prepareContainer(
   };
   await writeRecord(of.folder, record);
   return record;
+}
+
+async function namesOf(
+  { names, name }: ContainerRequest,
+  { folder, logger }: { readonly folder: string; readonly logger: Logger },
+): Promise<ProcessRecord["names"]> {
+  try {
+    return names && (await prepareNames(names, folder));
+  } catch (error) {
+    logger.warn(
+      { container: name, reason: messageOf(error) },
+      "started without the cluster's names, which need root or user namespaces",
+    );
+    return undefined;
+  }
 }
 
 async function workingDirectoryOf(

@@ -21,6 +21,10 @@ const recordSchema = z.object({
   environment: z.record(z.string(), z.string()),
   workingDirectory: z.string(),
   stopSignal: z.string().optional(),
+  /** The commands that make, and enter, the mount namespace in which it has the cluster's names. */
+  names: z
+    .object({ create: z.array(z.string()), enter: z.array(z.string()), env: z.string() })
+    .optional(),
   /** It shares the ports of another. */
   isGuest: z.literal(true).optional(),
   endpoints: z.array(z.object({ target: z.number(), address: z.string(), port: z.number() })),
@@ -46,7 +50,7 @@ export function containerOf(
     endpoints,
     hostPorts,
     ...(processId !== undefined && { pid: processId }),
-    ...(!isGuest && { network: { declared } }),
+    ...(!isGuest && { network: { declared, ...(record.names && { hasNames: true }) } }),
   };
 }
 

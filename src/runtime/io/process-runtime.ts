@@ -28,6 +28,7 @@ import { ProcessContainers } from "./process-containers.ts";
 import { execBeside } from "./process-exec.ts";
 import { ProcessLeftovers } from "./process-leftovers.ts";
 import type { ProcessMonitor } from "./process-monitor.ts";
+import { withNamesOf } from "./process-names.ts";
 import { type AssignedPorts, PortBook } from "./process-ports.ts";
 import { prepareContainer } from "./process-prepare.ts";
 import {
@@ -219,10 +220,10 @@ class ProcessRuntime implements ContainerRuntime {
   }
 
   async #prepare(request: ContainerRequest, id: string): Promise<ProcessRecord> {
-    const { nodeId, clusterId } = this.#options;
+    const { nodeId, clusterId, logger } = this.#options;
     const { bootId, folder } = this.#containers;
     const sharedPorts = await this.#sharedPorts(request);
-    const of = { id, folder: join(folder, id), bootId, nodeId, clusterId };
+    const of = { id, folder: join(folder, id), bootId, nodeId, clusterId, logger };
     return await prepareContainer(request, { ...of, ports: this.#ports, sharedPorts });
   }
 
@@ -232,7 +233,7 @@ class ProcessRuntime implements ContainerRuntime {
     const launch = launchOf(record, join(folder, recordFile));
     const service = record.labels[containerLabels.service] ?? "";
     const how = { setsidPath: this.#setsidPath, folder, service, workingDirectory };
-    await spawnSupervisor({ ...how, ...launch });
+    await spawnSupervisor({ ...how, ...launch, wrapper: record.names?.create ?? [] });
     if (await monitor.whenStarted({ atMostMs: startTimeoutMs, signal })) return;
     throw new RuntimeError(
       "engine_failed",
@@ -280,7 +281,7 @@ class ProcessRuntime implements ContainerRuntime {
   ): Promise<{ readonly exitCode: number; readonly output: string }> {
     const monitor = this.#require(containerId);
     if ((await monitor.check()).kind === "running") {
-      return await execBeside(argv, monitor.record, { signal });
+      return await execBeside(await withNamesOf(monitor, argv), monitor.record, { signal });
     }
     throw new RuntimeError("invalid_request", `The container ${containerId} does not run.`);
   }
@@ -292,7 +293,8 @@ class ProcessRuntime implements ContainerRuntime {
   ): Promise<ContainerConsole> {
     const monitor = this.#require(containerId);
     if ((await monitor.check()).kind === "running") {
-      return await openProcessExec(request, monitor.record, {
+      const argv = await withNamesOf(monitor, request.argv, request.workingDirectory);
+      return await openProcessExec({ ...request, argv }, monitor.record, {
         signal,
         endSignal: monitor.endSignal,
       });

@@ -47,6 +47,8 @@ export async function spawnSupervisor(of: {
   readonly folder: string;
   /** Told to whoever finds it without its folder. */
   readonly service: string;
+  /** A command that becomes the one that follows it, in other surroundings. */
+  readonly wrapper: readonly string[];
   readonly argv: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   readonly workingDirectory: string;
@@ -54,7 +56,8 @@ export async function spawnSupervisor(of: {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const comment = `# ${of.service.replace(/[^\w./-]/g, "")}\n`; // No more than a comment.
   const argv = ["-c", supervisorScript + comment, of.setsidPath, of.folder, ...of.argv];
-  const child = spawn("/bin/sh", argv, {
+  const [command = "", ...rest] = [...of.wrapper, "/bin/sh", ...argv];
+  const child = spawn(command, rest, {
     cwd: of.workingDirectory,
     env: of.environment,
     detached: true,
