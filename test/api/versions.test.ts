@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import t from "tap";
-import { endpointOf } from "../../src/api/endpoints.ts";
+import { endpointOf, type RouteName } from "../../src/api/endpoints.ts";
 import { fittedToRules } from "../../src/api/half-upgraded.ts";
 import { ApiClient, type Handlers } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
@@ -80,8 +80,10 @@ t.test("so does a daemon of version 0.1", async (t) => {
 t.test("a client of version 0.1 is shown no field that it would refuse", async (t) => {
   const spec = web("network_mode: host\ncontainer_name: a\nx-healthcheck: {http: ':80/', host: b}");
   const view = serviceView({ spec });
+  const services = [web("x-healthcheck: {http: ':80/'}")];
   const handlers = {
     listServices: async () => [view],
+    backup: async () => ({ services }),
     getService: async () => view,
     watchServices: () => Readable.from([[view]]),
   } as unknown as Handlers;
@@ -90,11 +92,17 @@ t.test("a client of version 0.1 is shown no field that it would refuse", async (
   const socketPath = join(directory, "api.sock");
   await using _server = await startApiServer({ handlers, socketPath, logger: silentLogger });
   const known = web("x-healthcheck: {http: ':80/'}\ndeploy: {update_config: {order: stop-first}}");
-  for (const route of ["listServices", "getService", "watchServices"] as const) {
+  const ask = async (route: RouteName) => {
     const path = endpointOf(route).path.replaceAll(":", "");
     const [response] = await once(get({ socketPath, path }), "response");
-    t.strictSame([JSON.parse(await text(response))].flat()[0].spec, known, route);
+    return JSON.parse(await text(response));
+  };
+  for (const route of ["listServices", "getService", "watchServices"] as const) {
+    t.strictSame([await ask(route)].flat()[0].spec, known, route);
   }
+  t.strictSame(await ask("backup"), { services });
+  services.push(spec);
+  t.match(await ask("backup"), { detail: /default\/web .* Upgrade this client/ });
   const client = new ApiClient(socketTransport(socketPath));
   const [whole] = await client.call("listServices", { signal: new AbortController().signal });
   t.strictSame(whole?.spec, spec);

@@ -1,0 +1,39 @@
+import { readdirSync, readFileSync } from "node:fs";
+import t from "tap";
+import { namesRules } from "../../src/cluster/index.ts";
+import { barrierBetween, describeServices } from "../../src/names/index.ts";
+import { applyAll, clusterOf } from "../builders.ts";
+import { valid } from "../spec/parse.ts";
+
+const root = new URL("../../", import.meta.url);
+const read = (path: string) => readFileSync(new URL(path, root), "utf8");
+const pages = readdirSync(new URL("docs/how-to", root)).map((name) => read(`docs/how-to/${name}`));
+
+for (const name of readdirSync(new URL("examples", root))) {
+  t.test(`a page shows examples/${name} as it is, and it needs no notice`, async (t) => {
+    const text = read(`examples/${name}`);
+    const page = pages.find((each) => each.includes(`(../../examples/${name})`));
+    t.ok(page?.includes(`\`\`\`yaml\n${text}\`\`\``));
+    t.strictSame(valid(text).notices, []);
+  });
+}
+
+t.test("who gets through to whom is as the page says", async (t) => {
+  const { services: specs } = valid(read("examples/keep-services-apart.yaml"));
+  const state = applyAll(
+    [
+      { kind: "raise_rules", rules: namesRules },
+      { kind: "put_services", specs, nowMs: 0 },
+    ],
+    clusterOf("n1"),
+  );
+  const page = read("docs/how-to/keep-services-apart.md");
+  const rows = [...page.matchAll(/^\| `(\w+)` \| `(\w+)` \| (yes|no) /gm)];
+  t.equal(rows.length, 5);
+  for (const [row, caller, called, answer] of rows) {
+    const [from, to] = [caller, called].map((name) =>
+      describeServices(state).find(({ key }) => key === `bank/${name}`),
+    );
+    t.equal(from && to && barrierBetween(from, to) === undefined, answer === "yes", row);
+  }
+});
