@@ -1,5 +1,5 @@
-import type { Attachment } from "./network-names.ts";
 import { networkName, usualAttachment } from "./network-names.ts";
+import type { Attachment } from "./network-spec.ts";
 import { present } from "./render-values.ts";
 import type { Json, ServiceSpec } from "./service-spec.ts";
 
