@@ -76,6 +76,7 @@ function refusing({ range, bridges, doors, containers, expects }: Wiring, chain:
   return {
     FIRST: [`${isUntranslated} -j ${chain("NEW")}`],
     NEW: [
+      `-d ${range} -p icmp -j RETURN`,
       ...[...listeners].map((port) => `! -d ${range} -p tcp --dport ${port} ${refuse}`),
       `-i lo -d ${range} ${refuse}`,
       ...bridges.map((bridge) => `-i ${bridge} -j ${chain("BRIDGE")}`),
@@ -93,8 +94,12 @@ function refusing({ range, bridges, doors, containers, expects }: Wiring, chain:
       "-p tcp -j REJECT --reject-with tcp-reset",
       "-j REJECT",
     ],
-    // A container that is not known yet sends its first packet again.
-    LAST: [`-d ${range} ${isUntranslated} -j DROP`],
+    LAST: [
+      // People try a name with `ping`.
+      ...["lo", ...bridges].map((inside) => `-i ${inside} -p icmp -j RETURN`),
+      // A container that is not known yet sends its first packet again.
+      `-d ${range} ${isUntranslated} -j DROP`,
+    ],
   };
 }
 

@@ -9,6 +9,7 @@ const bridgeSetting = "/proc/sys/net/bridge/bridge-nf-call-iptables";
 const probe = `iptables -t nat -S && ip link add br0 type bridge && echo 1 >${bridgeSetting}`;
 const isPossible = spawnSync("unshare", ["--net", "sh", "-c", probe]).status === 0;
 const skip = isPossible ? false : "needs root, ip, iptables and br_netfilter";
+const noPing = spawnSync("busybox", ["true"]).status === 0 ? false : "needs busybox";
 
 const [resolver, otherResolver] = ["198.18.0.1", "198.18.0.2"];
 const [web, db, shop] = ["198.18.1.1", "198.18.1.2", "198.18.1.3"];
@@ -106,11 +107,11 @@ async function build(t: Test) {
     });
     await Promise.all(made);
   }
-  return { machine, expect };
+  return { machine, callers, expect };
 }
 
 t.test("with iptables", { skip }, async (t) => {
-  const { machine, expect } = await build(t);
+  const { machine, callers, expect } = await build(t);
   const rules = () => machine("sh", "for t in mangle nat filter; do iptables -t $t -S; done");
   const atFirst = await rules();
   await expect(t, [app, `${stranger}:22`, `${stranger}:22`], [lan, `${web}:22`, `${web}:22`]);
@@ -125,6 +126,10 @@ t.test("with iptables", { skip }, async (t) => {
       [unknown, `${resolver}:53/udp`, `${resolver}:61053`],
     ),
   );
+
+  await t.test("a fixed address answers a ping", { skip: noPing }, async (t) => {
+    for (const from of [machine, callers]) await t.resolves(from("sh", `busybox ping -c1 ${web}`));
+  });
 
   await t.test("the rest of the range refuses, whoever else has the port", (t) =>
     expect(
