@@ -110,6 +110,9 @@ const ring: Simulation = {
       faults: result.faults,
       "acts of users": result.acts,
       "runs of jobs": result.runs,
+      "addresses given": result.addresses,
+      "ends of the range": result.wraps,
+      upgrades: result.isUpgraded ? 1 : 0,
     };
   },
 };

@@ -1,7 +1,16 @@
-import { isFinal, type NodeReport, phaseOrder, type TaskStatus } from "../../src/cluster/index.ts";
-import type { NodeId } from "../../src/kernel/index.ts";
+import {
+  type ClusterState,
+  isFinal,
+  type NodeReport,
+  phaseOrder,
+  rulesOf,
+  type TaskStatus,
+} from "../../src/cluster/index.ts";
+import type { NodeId, TaskId } from "../../src/kernel/index.ts";
+import { AddressChecker } from "./address-checker.ts";
 import { AgreedChecker } from "./agreed-checker.ts";
 import type { Daemon } from "./daemon.ts";
+import { taskOf } from "./engine.ts";
 import { EngineChecker } from "./engine-checker.ts";
 import type { Host } from "./host.ts";
 import { IntentChecker } from "./intent-checker.ts";
@@ -16,13 +25,17 @@ type Heard = { readonly epoch: number; readonly report: NodeReport };
 /** Watches a ring, at every change and from time to time, against what was promised. */
 export class Checker {
   readonly agreed: AgreedChecker;
+  readonly addresses: AddressChecker;
   readonly sightings: Sightings;
   readonly intents: IntentChecker;
   readonly #ring: Ring;
   readonly #engines: EngineChecker;
+  /** The first rules forget what the tasks of a removed service reserve. */
+  readonly #uncounted = new Set<TaskId>();
 
   constructor(ring: Ring) {
     this.#ring = ring;
+    this.addresses = new AddressChecker(ring);
     this.sightings = new Sightings(ring);
     this.intents = new IntentChecker(ring);
     this.agreed = new AgreedChecker(ring, this.sightings);
@@ -39,6 +52,8 @@ export class Checker {
     const { store, observations, gossip } = daemon;
     const take = () => {
       const state = store.state.get();
+      if (rulesOf(state) < 2) this.#noteUncounted(state);
+      this.addresses.take(state);
       this.intents.take(this.#ring.agreed, state);
       this.agreed.take(state);
       this.#engines.told(host, state.tasks.values());
@@ -46,7 +61,10 @@ export class Checker {
     take();
     store.state.subscribe(take);
     store.tell({
-      applied: ({ after, command }) => this.intents.accepted(after.index, command),
+      applied: ({ before, after, command }) => {
+        this.intents.accepted(after.index, command);
+        this.addresses.step(before, after);
+      },
       restored: () => undefined,
       snapshotTaken: () => undefined,
     });
@@ -83,10 +101,16 @@ export class Checker {
     });
   }
 
+  #noteUncounted({ tasks, services }: ClusterState): void {
+    for (const { id, service } of tasks.values())
+      if (!services.has(service)) this.#uncounted.add(id);
+  }
+
   /** What runs on a node, wanted or still stopping, never reserves more than the node has. */
   #checkRoom(host: Host): void {
     const { engine } = host;
-    const reserved = engine.running().reduce((sum, { id }) => {
+    const counted = engine.running().filter((each) => !this.#uncounted.has(taskOf(each)));
+    const reserved = counted.reduce((sum, { id }) => {
       const template = engine.memory.find(id)?.request.template;
       return sum + (template?.reservations.cpuMillis ?? 0);
     }, 0);

@@ -8,7 +8,6 @@ import {
   authorOf,
   ClusterStore,
   type Command,
-  knownRules,
   type Observations,
 } from "../../src/cluster/index.ts";
 import { watchDigests } from "../../src/daemon/agreement/digest-watch.ts";
@@ -54,6 +53,7 @@ type Home = {
   readonly disk: MemoryDisk;
   readonly engine: SimEngine;
   readonly proxy: SimProxy;
+  readonly rules: number;
   /** Called when this life of the daemon ends. */
   onEnd(run: () => void): void;
 };
@@ -203,7 +203,7 @@ export async function startDaemon(
     self,
     fixed: {
       skeinVersion: "sim",
-      rules: knownRules,
+      rules: host.rules,
       runtime: info.kind,
       runtimeVersion: info.version,
       platform: { os: info.os, arch: info.arch },

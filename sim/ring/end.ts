@@ -6,6 +6,7 @@ import type { TaskTemplate } from "../../src/spec/index.ts";
 import { isJobMode } from "../../src/spec/index.ts";
 import { taskOf } from "./engine.ts";
 import type { Host } from "./host.ts";
+import { whoMisleads } from "./name-tables.ts";
 import type { Ring } from "./ring.ts";
 import { behaviourOf, isGood } from "./services.ts";
 
@@ -14,13 +15,15 @@ import { behaviourOf, isGood } from "./services.ts";
  * same, what fits runs and is healthy, and nothing else does. Undefined when all is well.
  */
 export function whatIsWrong(ring: Ring): string | undefined {
+  const end = new End(ring);
   return (
     (ring.isAsked ? "a user waits for an answer" : undefined) ??
     whoDiffers(ring) ??
     [...ring.agreed.services]
-      .map(([key, service]) => wrongOf(new End(ring), key, service))
+      .map(([key, service]) => wrongOf(end, key, service))
       .find((wrong) => wrong !== undefined) ??
-    whatRunsBesides(ring)
+    whatRunsBesides(ring) ??
+    whoMisleads(ring, (task) => end.isServing(task))
   );
 }
 

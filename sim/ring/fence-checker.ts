@@ -27,6 +27,8 @@ type Copy = { readonly host: Host; readonly id: TaskId; readonly name: string };
 export class FenceChecker {
   readonly #ring: Ring;
   readonly #agreed: AgreedChecker;
+  /** Started without a fence: a later service of the same name may have one. */
+  readonly #unfenced = new Set<TaskId>();
 
   constructor(ring: Ring, agreed: AgreedChecker) {
     this.#ring = ring;
@@ -45,7 +47,10 @@ export class FenceChecker {
   onRun(host: Host, { taskId, name, labels }: ContainerRequest): void {
     const place = placeOf(labels);
     const lease = this.#leaseMs(place);
-    if (lease === undefined) return;
+    if (lease === undefined) {
+      this.#unfenced.add(taskId);
+      return;
+    }
     const leastMs = lease * (1 - clockSkew);
     const endedMs = this.#agreed.endedForMs(taskId) ?? 0;
     if (endedMs > lease * (1 + clockSkew) && host.unhinderedMs > resumingMs) {
@@ -90,7 +95,7 @@ export class FenceChecker {
     return this.#ring.hosts.flatMap((host) =>
       host.engine
         .running()
-        .filter(({ labels }) => placeOf(labels).service === service)
+        .filter((each) => serviceOf(each) === service && !this.#unfenced.has(taskOf(each)))
         .map((each) => ({
           host,
           id: taskOf(each),

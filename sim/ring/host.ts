@@ -1,3 +1,4 @@
+import { knownRules } from "../../src/cluster/index.ts";
 import { type NodeId, nodeId } from "../../src/kernel/index.ts";
 import { Machine } from "../gossip/machine.ts";
 import { MemoryDisk } from "../memory-disk.ts";
@@ -31,6 +32,8 @@ export class Host {
   hinderedAtMs = 0;
   startedAtMs = 0;
   wallErrorMs = 0;
+  /** The newest rules that the release installed here says it knows. */
+  rules = knownRules;
   readonly #context: RingContext;
   readonly #options: HostOptions;
   #onEnd: (() => void)[] = [];

@@ -1,4 +1,5 @@
 import type { SourceEdit } from "../planted-source.ts";
+import { addressBugs } from "./planted-address-bugs.ts";
 
 /** A mistake, put in on purpose: a simulator that misses it proves nothing. */
 export type PlantedRingBug = SourceEdit & {
@@ -117,7 +118,7 @@ const scheduler: readonly Draft[] = [
   },
   {
     name: "forgets stopped tasks before they have ended",
-    seeds: 10,
+    seeds: 20,
     file: "scheduler/facts.ts",
     find: 'return status === undefined || status.phase === "completed" || status.phase === "failed";',
     replace: "return status === undefined || status.phase.length > 0;",
@@ -183,21 +184,21 @@ const apply: readonly Draft[] = [
 const node: readonly Draft[] = [
   {
     name: "stops a task at once, though requests come",
-    seeds: 5,
+    seeds: 20,
     file: planNode,
     find: "!containers.some(isRunning) || input.isDrained(task) || stopAtMs <= input.monotonicMs;",
     replace: "containers.length >= 0 || input.isDrained(task) || stopAtMs <= input.monotonicMs;",
   },
   {
     name: "waits for no proxy before it stops a task",
-    seeds: 5,
+    seeds: 20,
     file: "daemon/traffic/drain-watch.ts",
     find: "if ((reports.get(node)?.routesIndex ?? 0) < stoppedAt) return false;",
     replace: "if ((reports.get(node)?.routesIndex ?? 0) < stoppedAt - 1e9) return false;",
   },
   {
     name: "does not wait for requests that are under way",
-    seeds: 10,
+    seeds: 20,
     file: "daemon/traffic/drain-watch.ts",
     find: "unreachable.filter((id) => (counts?.get(id) ?? 0) === 0)",
     replace: "unreachable.filter((id) => (counts?.get(id) ?? 0) >= 0)",
@@ -240,8 +241,8 @@ const priorities: readonly Draft[] = [
     name: "gives away the room of what a removed service still runs",
     seeds: 300,
     file: "cluster/apply-services.ts",
-    find: "const held = rulesOf(state) < 2 ? {} : heldOf(state, task);",
-    replace: "const held = rulesOf(state) < 9 ? {} : heldOf(state, task);",
+    find: "rulesOf(state) < 2 ? last :",
+    replace: "rulesOf(state) < 9 ? last :",
   },
   {
     name: "stops tasks of the same priority to make room",
@@ -295,4 +296,5 @@ export const plantedRingBugs: readonly PlantedRingBug[] = [
   ...of("fencing", fencing),
   ...of("priorities", priorities),
   ...of("queued changes", intents),
+  ...of("addresses", addressBugs),
 ];

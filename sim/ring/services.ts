@@ -50,9 +50,8 @@ export class SpecMaker {
   }
 
   /** A service that is not there yet. */
-  fresh(): ServiceSpec {
+  fresh(name = `s${this.#made + 1}`): ServiceSpec {
     this.#made += 1;
-    const name = `s${this.#made}`;
     const at = this.#random.next();
     const { hasJobs, hasFences } = this.#kinds;
     if (hasJobs && at < 0.15) return this.#job(name, undefined);

@@ -1,9 +1,15 @@
 import { type Command, keyOf, type Service } from "../../src/cluster/index.ts";
 import type { Intent } from "../../src/intents/index.ts";
-import { type Random, randomBelow, type ServiceKey } from "../../src/kernel/index.ts";
+import {
+  type Random,
+  randomBelow,
+  type ServiceKey,
+  splitServiceKey,
+} from "../../src/kernel/index.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
 import type { Decision } from "./daemon.ts";
 import type { Guest } from "./guest.ts";
+import type { Host } from "./host.ts";
 import type { Ring } from "./ring.ts";
 import { isGood, SpecMaker } from "./services.ts";
 import type { Act, Swarm } from "./swarm.ts";
@@ -82,12 +88,31 @@ export class Users {
 
   #act(act: Act): void {
     if (this.#random.next() < 0.3) this.decide();
-    const host = this.#one(this.#ring.awake);
-    const command = this.#commandOf(act);
+    this.#ask(act, this.#one(this.#ring.awake), this.#commandOf(act));
+  }
+
+  #ask(act: Act, host: Host | undefined, command: Command | undefined): void {
     if (host === undefined || command === undefined) return;
     this.acted += 1;
     this.#ring.context.note(() => `user: ${act} at ${host.id}: ${nameOf(command)}`);
     this.#ring.submit(host, command, { author: this.#guest.authorAt(host) });
+    if (command.kind === "remove_services")
+      for (const key of command.services) this.#mayBringBack(key);
+  }
+
+  /** The same name for what may be another kind of service, often while the old tasks still end. */
+  #mayBringBack(key: ServiceKey): void {
+    if (this.#random.next() < 0.5) return;
+    this.#ring.queue.after(randomBelow(this.#random, 4_000), () => {
+      if (this.#isOver || this.#ring.agreed.services.has(key)) return;
+      const fresh = this.#specs.fresh(splitServiceKey(key).name);
+      const specs = [this.#specs.updated(fresh, { isBad: false })];
+      this.#ask("up", this.#one(this.#ring.awake), {
+        kind: "put_services",
+        specs,
+        nowMs: this.#nowMs(),
+      });
+    });
   }
 
   #commandOf(act: Act): Command | undefined {

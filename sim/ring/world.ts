@@ -8,6 +8,7 @@ import { countOutdated, whatIsWrong } from "./end.ts";
 import { Guest, guestToken } from "./guest.ts";
 import type { Host } from "./host.ts";
 import { Nemesis } from "./nemesis.ts";
+import { Past } from "./past.ts";
 import { Ring } from "./ring.ts";
 import { drawSwarm } from "./swarm.ts";
 import { Users } from "./users.ts";
@@ -21,6 +22,10 @@ export type RingRun = {
   readonly faults: number;
   readonly acts: number;
   readonly runs: number;
+  readonly addresses: number;
+  /** How often the range of addresses began anew. */
+  readonly wraps: number;
+  readonly isUpgraded: boolean;
   /** How long it took after healing until all was as it should be. */
   readonly healedMs: number;
 };
@@ -72,6 +77,7 @@ export async function runRingWorld({
   story.ring = ring;
   const checker = new Checker(ring);
   story.checker = checker;
+  const past = new Past(ring, seed);
   const guest = new Guest(ring, seed);
   const users = new Users({
     ring,
@@ -84,12 +90,15 @@ export async function runRingWorld({
 
   // Minutes begin at different times, so that schedules are due in most runs.
   await ring.passUntil(Math.round(random.next() * 60_000));
-  await formCluster(ring);
+  await formCluster(ring, past.founding);
   await deploy(ring, users.firstSpecs());
   const [host] = ring.hosts;
-  if (guest.isThere && host !== undefined) {
+  assert(host !== undefined, "a ring has a machine");
+  for (const command of past.wear()) await submitted(ring, host, command);
+  if (guest.isThere) {
     await submitted(ring, host, { kind: "put_token", token: guestToken });
   }
+  past.upgradeWithin(0.7 * swarm.faultsMs);
   nemesis.begin();
   users.begin();
   await ring.passUntil(ring.queue.now + swarm.faultsMs);
@@ -106,17 +115,27 @@ export async function runRingWorld({
     faults: nemesis.happened,
     acts: users.acted,
     runs: checker.agreed.jobs.runs,
+    addresses: checker.addresses.given,
+    wraps: checker.addresses.wraps,
+    isUpgraded: ring.agreed.rules !== past.founding.rules,
     healedMs,
   };
 }
 
 /** The first node makes a cluster and lets the others in. */
-export async function formCluster(ring: Ring): Promise<void> {
+export async function formCluster(
+  ring: Ring,
+  founding: Past["founding"] = { rules: knownRules },
+): Promise<void> {
   const [first, ...others] = ring.hosts;
   if (first === undefined) return;
   first.start({ isFirst: true, seeds: [] });
-  const rules = knownRules;
-  await submitted(ring, first, { kind: "bootstrap", clusterId: "sim", node: nodeOf(first), rules });
+  await submitted(ring, first, {
+    kind: "bootstrap",
+    clusterId: "sim",
+    node: nodeOf(first),
+    ...founding,
+  });
   const token = {
     id: "t",
     role: "node",

@@ -1,0 +1,17 @@
+import { readFileSync } from "node:fs";
+import t from "tap";
+import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
+import { plantedRingBugs } from "../../sim/ring/planted-bugs.ts";
+import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
+
+// Those of the log's core are other rules and drivers, not texts: the compiler checks them.
+t.test("the text that a planted bug replaces is in its source exactly once", async (t) => {
+  for (const { name, file, find } of [
+    ...plantedGossipBugs,
+    ...plantedRingBugs,
+    ...plantedRunnerBugs,
+  ]) {
+    const source = readFileSync(new URL(`../../src/${file}`, import.meta.url), "utf8");
+    t.equal(source.split(find).length - 1, 1, `${file}: ${name}`);
+  }
+});
