@@ -200,8 +200,8 @@ const node: readonly Draft[] = [
     name: "does not wait for requests that are under way",
     seeds: 20,
     file: "daemon/traffic/drain-watch.ts",
-    find: "unreachable.filter((id) => (counts?.get(id) ?? 0) === 0)",
-    replace: "unreachable.filter((id) => (counts?.get(id) ?? 0) >= 0)",
+    find: "proxied: counts.get(task.id) ?? 0,",
+    replace: "proxied: 0,",
   },
   {
     name: "reports only how its tasks were at first",

@@ -30,6 +30,7 @@ const wiring: Wiring = {
   containers: [app, closed, friend, stranger].map((address, at) => ({
     address,
     fixed: `198.18.2.${at}`,
+    service: shop,
     isInternal: address === closed,
   })),
   circles: [
@@ -233,7 +234,7 @@ t.test("with iptables", { skip }, async (t) => {
         port: 80,
         listener: 61_001,
       })),
-      containers: [{ address: unknown, fixed: "198.18.3.1", isInternal: false }],
+      containers: [{ address: unknown, fixed: "198.18.3.1", service: shop, isInternal: false }],
       circles: [{ members: [unknown], addresses: [web], neighbours: [] }],
     };
     await Promise.all([machine("apply", wiring), machine("apply", other)]);
