@@ -56,7 +56,7 @@ export class Checker {
       this.addresses.take(state);
       this.intents.take(this.#ring.agreed, state);
       this.agreed.take(state);
-      this.#engines.told(host, state.tasks.values());
+      this.#engines.told(host, state);
     };
     take();
     store.state.subscribe(take);

@@ -1,4 +1,4 @@
-import type { Task } from "../../src/cluster/index.ts";
+import type { ClusterState } from "../../src/cluster/index.ts";
 import type { ServiceKey, TaskId } from "../../src/kernel/index.ts";
 import type { Container, ContainerRequest } from "../../src/runtime/index.ts";
 import type { AgreedChecker } from "./agreed-checker.ts";
@@ -36,6 +36,8 @@ export class EngineChecker {
   readonly #endingSinceMs = new Map<string, number>();
   /** Whether a service was fenced when it was last there: nodes may hear late that it was removed. */
   readonly #isFenced = new Map<ServiceKey, boolean>();
+  /** Tasks whose service was removed. */
+  readonly #orphans = new Set<TaskId>();
   readonly #startedJobs = new Map<TaskId, string>();
   #leaderlessAtMs = 0;
 
@@ -53,8 +55,9 @@ export class EngineChecker {
   }
 
   /** A node's daemon has applied an entry. */
-  told(host: Host, tasks: Iterable<Task>): void {
-    for (const task of tasks) {
+  told(host: Host, { tasks, services }: ClusterState): void {
+    for (const task of tasks.values()) {
+      if (!services.has(task.service)) this.#orphans.add(task.id);
       if (task.nodeId !== host.id || task.desired !== "stopped") continue;
       const key = `${host.id} ${host.startedAtMs} ${task.id}`;
       if (!this.#toldAtMs.has(key)) this.#toldAtMs.set(key, this.#ring.queue.now);
@@ -128,7 +131,7 @@ export class EngineChecker {
     const isFencedOff = this.#mayBeFencedOff(host, serviceOf(container));
     const wasEnding = this.#wasEnding(host, container, waitedMs);
     // That it ends in time counts for more than its requests.
-    const mayDropRequests = isFencedOff || wasEnding;
+    const mayDropRequests = isFencedOff || wasEnding || this.#hasFencedHeir(host, container);
     if (isKnown && task?.desired !== "running" && !mayDropRequests) {
       this.#checkDrained(host, id, name);
     }
@@ -156,6 +159,12 @@ export class EngineChecker {
 
   #toldToStopAtMs(host: Host, id: TaskId): number | undefined {
     return this.#toldAtMs.get(`${host.id} ${host.startedAtMs} ${id}`);
+  }
+
+  /** A fenced service has taken the name of its own, and it holds no lease of that one. */
+  #hasFencedHeir({ daemon }: Host, container: Container): boolean {
+    const heir = daemon?.store.state.get().services.get(serviceOf(container));
+    return this.#orphans.has(taskOf(container)) && heir?.spec.failover?.isFenced === true;
   }
 
   /** Whether it had to stop a fenced task by itself, as nobody answered it for long. */

@@ -158,9 +158,8 @@ const jobs: readonly Draft[] = [
     name: "runs a job again after it has ended",
     seeds: 40,
     file: "scheduler/job-schedule.ts",
-    find: "if (runs.some((run) => run.revision === revision)) return runs;",
-    replace:
-      'if (runs.some((run) => run.revision === revision && run.state === "active")) return runs;',
+    find: "run.revision === revision)) return runs;",
+    replace: 'run.revision === revision && run.state === "active")) return runs;',
   },
 ];
 

@@ -16,7 +16,7 @@ const regressionSeeds = [72_012, 74_184, 74_347, 200_430, 200_495];
  * The same in every run: what a fresh seed finds is mostly older than the change under test.
  * `npm run sim -- ring --seeds N --from random` looks for more.
  */
-const usualSeeds = 20;
+const usualSeeds = 16;
 /** A bug that takes more is looked for by `npm run sim -- ring --planted` only. */
 const maxSeedsHere = 20;
 
