@@ -28,34 +28,32 @@ export const frameKinds = {
 } as const;
 
 export type FrameKind = (typeof frameKinds)[keyof typeof frameKinds];
-/** In the pieces in which it has arrived. */
-export type Payload = readonly Uint8Array[];
 export type Frame = {
   readonly kind: FrameKind;
   readonly stream: number;
-  readonly length: number;
-  readonly payload: Payload;
+  /** Lent: who keeps it has to copy it. */
+  readonly payload: Uint8Array;
 };
 
 export const headerBytes = 8;
 export const payloadMaxBytes = 262_144;
 export const streamIdMax = 2 ** 30 - 1;
 const callMaxBytes = 1_024;
-/** A frame that trickles in is put together on the way: a piece takes more than its octets. */
-const piecesMax = 64;
 
-export function writeHeader(to: Uint8Array, kind: FrameKind, stream: number, length: number): void {
-  writeNumber(to, 0, (kind << 24) | length);
-  writeNumber(to, 4, stream);
+export function writeFrame(to: Uint8Array, at: number, { kind, stream, payload }: Frame): void {
+  writeNumber(to, at, (kind << 24) | payload.length);
+  writeNumber(to, at + 4, stream);
+  to.set(payload, at + headerBytes);
 }
 
-/** Cuts what arrives into frames, without copying their payload. */
+/** Cuts what arrives into frames. It keeps nothing of what it is given. */
 export class FrameReader {
   readonly #onFrame: (frame: Frame) => boolean;
   readonly #header = new Uint8Array(headerBytes);
   /** Octets of the present frame that have arrived. */
   #seen = 0;
-  #pieces: Uint8Array[] = [];
+  /** Where a payload that comes in pieces is put together. */
+  #room = new Uint8Array();
 
   /** `onFrame` says whether the frame was in order. */
   constructor(onFrame: (frame: Frame) => boolean) {
@@ -73,21 +71,24 @@ export class FrameReader {
       const kind = header[0] ?? 0;
       const length = readNumber(header, 0) & 0xff_ffff;
       if (!isKindOfLength(kind, length)) return false;
-      const taken = Math.min(headerBytes + length - this.#seen, chunk.length - at);
-      if (taken > 0) this.#keep(taken === chunk.length ? chunk : chunk.subarray(at, at + taken));
+      const had = this.#seen - headerBytes;
+      const taken = Math.min(length - had, chunk.length - at);
+      const piece = taken === chunk.length ? chunk : chunk.subarray(at, at + taken);
       at += taken;
       this.#seen += taken;
-      if (this.#seen < headerBytes + length) return true;
-      const payload = this.#pieces;
-      this.#pieces = [];
+      if (taken < length) this.#roomFor(length).set(piece, had);
+      if (had + taken < length) return true;
       this.#seen = 0;
-      if (!this.#onFrame({ kind, stream: readNumber(header, 4), length, payload })) return false;
+      const payload = taken === length ? piece : this.#room.subarray(0, length);
+      if (!this.#onFrame({ kind, stream: readNumber(header, 4), payload })) return false;
     }
     return true;
   }
 
-  #keep(piece: Uint8Array): void {
-    if (this.#pieces.push(piece) > piecesMax) this.#pieces = [copyOf(this.#pieces)];
+  #roomFor(length: number): Uint8Array {
+    if (this.#room.length < length)
+      this.#room = new Uint8Array(Math.min(2 * length, payloadMaxBytes));
+    return this.#room;
   }
 }
 
@@ -98,25 +99,14 @@ function isKindOfLength(kind: number, length: number): kind is FrameKind {
   return kind >= frameKinds.opened && kind <= frameKinds.pong && length === 0;
 }
 
-/** In one piece, which keeps nothing else in memory. */
-export function copyOf(payload: Payload): Uint8Array {
-  const whole = new Uint8Array(payload.reduce((sum, piece) => sum + piece.length, 0));
-  let at = 0;
-  for (const piece of payload) {
-    whole.set(piece, at);
-    at += piece.length;
-  }
-  return whole;
-}
-
 export function encodeCredit(credit: number): Uint8Array {
   const bytes = new Uint8Array(4);
   writeNumber(bytes, 0, credit);
   return bytes;
 }
 
-export function decodeCredit(payload: Payload): number {
-  return readNumber(copyOf(payload), 0);
+export function decodeCredit(payload: Uint8Array): number {
+  return readNumber(payload, 0);
 }
 
 const task = z.string().transform(taskId);

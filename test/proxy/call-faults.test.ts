@@ -8,7 +8,7 @@ import {
   frameKinds,
   headerBytes,
   payloadMaxBytes,
-  writeHeader,
+  writeFrame,
 } from "../../src/proxy/call-frames.ts";
 import { tlsIdentity } from "../../src/proxy/io/data-path.ts";
 import { linkPingMs, linkSilenceMaxMs, peerIdleMs } from "../../src/proxy/io/limits.ts";
@@ -165,8 +165,8 @@ t.test("frames that break the protocol end their link, and no other", async (t) 
   const { dialer, node, call, open } = await startCarriers(t);
   const { client } = await call(await startEcho(t));
   const frame = (kind: FrameKind, id: number, payload = "") => {
-    const bytes = Buffer.concat([Buffer.alloc(headerBytes), Buffer.from(payload)]);
-    writeHeader(bytes, kind, id, payload.length);
+    const bytes = Buffer.alloc(headerBytes + payload.length);
+    writeFrame(bytes, 0, { kind, stream: id, payload: Buffer.from(payload) });
     return bytes;
   };
   const deaf = JSON.stringify(callTo(await startTcpServer(t, () => undefined)));

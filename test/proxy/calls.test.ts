@@ -88,8 +88,8 @@ for (const kind of ["local", "node"] as const) {
     const size = 32 * 1_048_576;
     (await accepted).end(Buffer.alloc(size));
     const other = await call(await startEcho(t), kind);
-    for (let before = -1; before !== caller.bytesWritten; ) {
-      before = caller.bytesWritten;
+    for (let before = -1; before < caller.writableLength || before === 0; ) {
+      before = caller.writableLength;
       for (let round = 0; round < 20; round++) await echoed(other.client, "moving");
     }
     t.ok(caller.writableLength < size / 6, `the proxy holds ${caller.writableLength} octets`);

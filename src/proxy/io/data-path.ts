@@ -18,6 +18,12 @@ const taskOnlyProtocol = "skein-data/1";
 /** The connection that calls between services share. */
 export const callsProtocol = "skein-calls/1";
 
+/** All of TLS 1.3. Node's own first choice, AES-256, costs more and is stronger than the keys are. */
+export const tlsSettings = {
+  minVersion: "TLSv1.3",
+  ciphers: "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256",
+} as const;
+
 /** What this node shows to others, and what it measures them by. */
 export type TlsIdentity = {
   readonly context: SecureContext;
@@ -33,7 +39,7 @@ export function tlsIdentity(pem: {
   readonly cert: string;
   readonly ca: string;
 }): TlsIdentity {
-  return { context: createSecureContext({ ...pem, minVersion: "TLSv1.3" }), sessions: new Map() };
+  return { context: createSecureContext({ ...pem, ...tlsSettings }), sessions: new Map() };
 }
 
 export function isDataProtocol(name: TLSSocket["alpnProtocol"]): boolean {

@@ -10,7 +10,7 @@ import { Newcomers } from "../newcomers.ts";
 import { nodesNamed } from "../node-name.ts";
 import { answerText } from "./answers.ts";
 import { absorbErrors, connectTcp, connectUnix } from "./connect-tcp.ts";
-import { callsProtocol, dataProtocols, isDataProtocol } from "./data-path.ts";
+import { callsProtocol, dataProtocols, isDataProtocol, tlsSettings } from "./data-path.ts";
 import { endWhenSilent } from "./end-when-silent.ts";
 import {
   apiConnectionsMax,
@@ -78,7 +78,7 @@ export class Edge {
     const calls = options.serveCalls === undefined ? [] : [callsProtocol];
     this.#tls = createTlsServer({
       ...configuration.tls,
-      minVersion: "TLSv1.3",
+      ...tlsSettings,
       requestCert: true,
       // Clients of the API have no certificate; the data path looks at it itself.
       rejectUnauthorized: false,
@@ -91,7 +91,7 @@ export class Edge {
 
   reconfigure(configuration: ProxyConfiguration): void {
     this.#configuration = configuration;
-    this.#tls.setSecureContext({ ...configuration.tls, minVersion: "TLSv1.3" });
+    this.#tls.setSecureContext({ ...configuration.tls, ...tlsSettings });
   }
 
   /** Their certificates count for nothing any more, whatever they say. */

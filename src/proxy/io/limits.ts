@@ -79,8 +79,8 @@ export const streamsPerLinkMax = 10_000;
 export const windowBudgetBytes = 64 * 1_048_576;
 /** With more than this waiting to leave on a link, streams take turns and datagrams are dropped. */
 export const linkBacklogBytes = 524_288;
-/** Frames behind that: more than all streams have to say, so the other side asks and never reads. */
-export const linkBacklogFramesMax = 8 * streamsPerLinkMax;
+/** Frames that wait: more than all streams have to say, so the other side asks and never reads. */
+export const linkBacklogFramesMax = 25 * streamsPerLinkMax;
 /** Datagrams of one flow that wait for room in the kernel. */
 export const queuedDatagramsMax = 64;
 /** A call without an answer for so long: is it the task that is slow, or the node that is gone? */

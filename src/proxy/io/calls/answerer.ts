@@ -28,7 +28,7 @@ export class Answerer {
 
   /** False when the frame holds no call. */
   onOpen({ stream: id, payload }: Frame): boolean {
-    const call = parseCall(Buffer.concat(payload).toString());
+    const call = parseCall(Buffer.from(payload).toString());
     if (call === undefined) return false;
     if (this.#link.isFull || this.#pending >= streamsPerLinkMax)
       this.#link.send(frameKinds.absent, id);

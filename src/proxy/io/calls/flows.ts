@@ -71,7 +71,7 @@ export class FlowStream implements Stream, Flow {
 
   onFrame({ kind, payload }: Frame): boolean {
     if (kind !== frameKinds.data) return false;
-    this.#listener.onDatagram(Buffer.concat(payload));
+    this.#listener.onDatagram(Buffer.from(payload));
     return true;
   }
 

@@ -4,18 +4,11 @@ import {
   type FrameKind,
   FrameReader,
   frameKinds,
-  headerBytes,
   streamIdMax,
-  writeHeader,
 } from "../../call-frames.ts";
-import {
-  linkBacklogBytes,
-  linkBacklogFramesMax,
-  linkPingMs,
-  linkSilenceMaxMs,
-  singleWriteMaxBytes,
-  streamsPerLinkMax,
-} from "../limits.ts";
+import { linkPingMs, linkSilenceMaxMs, streamsPerLinkMax } from "../limits.ts";
+import { readLent } from "./direct-io.ts";
+import { Outbox } from "./outbox.ts";
 
 /** This side's end of a call on a link. */
 export interface Stream {
@@ -37,6 +30,7 @@ const nothing = new Uint8Array();
 /** The connection that one node's calls to another share. It is always read: streams wait, it never. */
 export class Link {
   readonly #socket: Socket;
+  readonly #outbox: Outbox;
   readonly #events: LinkEvents;
   readonly #streams = new Map<number, Stream>();
   #lastId = 0;
@@ -44,13 +38,13 @@ export class Link {
   #heard: { readonly reads: number; readonly atMs: number } | undefined;
   #isPinging = false;
   #isClosed = false;
-  #backlogFrames = 0;
 
   constructor(socket: Socket, events: LinkEvents) {
     this.#socket = socket;
+    this.#outbox = new Outbox(socket);
     this.#events = events;
     const reader = new FrameReader((frame) => !this.#isClosed && this.#onFrame(frame));
-    socket.on("data", (chunk: Buffer) => {
+    readLent(socket, (chunk) => {
       this.#reads += 1;
       if (!reader.read(chunk)) this.cut();
     });
@@ -76,7 +70,7 @@ export class Link {
   }
 
   get isEmpty(): boolean {
-    return this.#streams.size === 0;
+    return this.#streams.size === 0 && this.#outbox.isEmpty;
   }
 
   get isFull(): boolean {
@@ -84,7 +78,7 @@ export class Link {
   }
 
   get isCongested(): boolean {
-    return this.#socket.writableLength > linkBacklogBytes;
+    return this.#outbox.isCongested;
   }
 
   has(id: number): boolean {
@@ -104,22 +98,7 @@ export class Link {
 
   /** False when the link is congested: then `onSent` is called when the frame has left. */
   send(kind: FrameKind, id: number, payload: Uint8Array = nothing, onSent?: () => void): boolean {
-    const socket = this.#socket;
-    if (!socket.writable) return true;
-    const written = this.isCongested ? this.#joinBacklog(onSent) : undefined;
-    const isSmall = payload.length <= singleWriteMaxBytes;
-    const first = Buffer.allocUnsafe(headerBytes + (isSmall ? payload.length : 0));
-    writeHeader(first, kind, id, payload.length);
-    if (isSmall) {
-      first.set(payload, headerBytes);
-      socket.write(first, written);
-    } else {
-      socket.cork();
-      socket.write(first);
-      socket.write(payload, written);
-      socket.uncork();
-    }
-    return written === undefined;
+    return this.#outbox.add(kind, id, payload, onSent);
   }
 
   ping(): void {
@@ -135,7 +114,7 @@ export class Link {
     else if (silenceMs >= linkPingMs) this.ping();
   }
 
-  /** Closes it when the other side has got all that was sent. */
+  /** Closes an empty one, when the other side has got all that was sent. */
   end(): void {
     this.#socket.end();
   }
@@ -147,15 +126,6 @@ export class Link {
     this.#socket.destroy();
     this.#events.onClose();
     for (const id of this.#streams.keys()) this.#reset(id);
-  }
-
-  #joinBacklog(onSent: (() => void) | undefined): () => void {
-    this.#backlogFrames += 1;
-    if (this.#backlogFrames > linkBacklogFramesMax) this.#socket.destroy();
-    return () => {
-      this.#backlogFrames -= 1;
-      onSent?.();
-    };
   }
 
   #reset(id: number): void {

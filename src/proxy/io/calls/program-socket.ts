@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import { ReplicaSocket } from "../replica-socket.ts";
+import { readLent, writeLent } from "./direct-io.ts";
 
 /** How connections with callers and tasks end. What was cut short must never look complete. */
 
@@ -36,7 +37,10 @@ export function watchEndings(socket: Socket, { onEnd, onClose }: Endings): void 
 export function splice(one: Socket, other: Socket, onClosed: () => void): void {
   let open = 2;
   const pump = (from: Socket, to: Socket) => {
-    from.pipe(to, { end: false });
+    const readOn = () => from.resume();
+    readLent(from, (bytes) => {
+      if (!writeLent(to, bytes, readOn)) from.pause();
+    });
     watchEndings(from, {
       onEnd: () => to.end(),
       onClose: (isInOrder) => {

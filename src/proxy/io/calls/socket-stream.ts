@@ -1,7 +1,8 @@
 import type { Socket } from "node:net";
-import { copyOf, decodeCredit, encodeCredit, type Frame, frameKinds } from "../../call-frames.ts";
+import { decodeCredit, encodeCredit, type Frame, frameKinds } from "../../call-frames.ts";
 import { costOf, firstWindowBytes, ReceiveWindow, type WindowBudget } from "../../call-window.ts";
 import { slowReaderTimeoutMs } from "../limits.ts";
+import { readLent, writeLent } from "./direct-io.ts";
 import type { Link, Stream } from "./link.ts";
 import { reset, watchEndings } from "./program-socket.ts";
 
@@ -35,15 +36,14 @@ export class SocketStream implements Stream {
         onEnd();
       },
     });
-    socket.on("data", (chunk: Buffer) => this.#send(chunk));
-    socket.resume();
+    readLent(socket, (chunk) => this.#send(chunk));
   }
 
   onFrame(frame: Frame): boolean {
     switch (frame.kind) {
       case frameKinds.data:
-        if (this.#hasPeerEnded || !this.#window.receive(frame.length)) return false;
-        this.#deliver(frame);
+        if (this.#hasPeerEnded || !this.#window.receive(frame.payload.length)) return false;
+        if (writeLent(this.#socket, frame.payload, this.#grantWhenTaken)) this.#grantWhenTaken();
         return true;
       case frameKinds.credit:
         this.#credit += decodeCredit(frame.payload);
@@ -78,19 +78,7 @@ export class SocketStream implements Stream {
   };
 
   #readOn(): void {
-    if (!this.#isAwaitingLink && this.#credit > 0) this.#socket.resume();
-  }
-
-  #deliver({ payload }: Frame): void {
-    const socket = this.#socket;
-    const written = this.#window.isGrantDue ? this.#grantWhenTaken : undefined;
-    // What has to wait is copied: a piece keeps all in memory that has arrived with it.
-    if (socket.writableLength > 0) socket.write(copyOf(payload), written);
-    else {
-      socket.cork();
-      for (const piece of payload) socket.write(piece, written);
-      socket.uncork();
-    }
+    if (!this.#isAwaitingLink && this.#credit > 0 && this.#socket.isPaused()) this.#socket.resume();
   }
 
   readonly #grantWhenTaken = (): void => {

@@ -1,0 +1,84 @@
+import t from "tap";
+import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import {
+  decodeCredit,
+  encodeCredit,
+  type Frame,
+  FrameReader,
+  frameKinds,
+  headerBytes,
+  parseCall,
+  payloadMaxBytes,
+  writeFrame,
+} from "../../src/proxy/call-frames.ts";
+
+function bytesOf(frame: Frame): Buffer {
+  const bytes = Buffer.alloc(headerBytes + frame.payload.length);
+  writeFrame(bytes, 0, frame);
+  return bytes;
+}
+
+t.test("a frame is its kind, length, stream and payload", async (t) => {
+  const payload = encodeCredit(0xf1_02_03_04);
+  t.equal(
+    bytesOf({ kind: frameKinds.credit, stream: 258, payload }).toString("hex"),
+    "0600000400000102f1020304",
+  );
+  t.equal(decodeCredit(payload), 0xf1_02_03_04);
+});
+
+t.test(
+  "frames are read as written, wherever they are cut and though chunks are reused",
+  async (t) => {
+    for (let seed = 1; seed <= 20; seed++) {
+      const random = seededRandom(seed);
+      const upTo = (bits: number) => randomBelow(random, 2 ** randomBelow(random, bits + 1));
+      const sent = Array.from({ length: 30 }, () => {
+        const payload = Buffer.alloc(upTo(16), `${upTo(30)} of ${seed}`);
+        return bytesOf({ kind: frameKinds.data, stream: upTo(30), payload });
+      });
+      const got: Buffer[] = [];
+      const reader = new FrameReader((frame) => got.push(bytesOf(frame)) > 0);
+      let isInOrder = true;
+      for (let rest = Buffer.concat(sent); rest.length > 0; ) {
+        const chunk = rest.subarray(0, upTo(12));
+        isInOrder &&= reader.read(chunk);
+        rest = rest.subarray(chunk.fill(0).length);
+      }
+      t.ok(isInOrder && Buffer.concat(got).equals(Buffer.concat(sent)), `seed ${seed}`);
+    }
+  },
+);
+
+t.test("a header is judged before its payload comes", async (t) => {
+  const passes = (kind: number, length: number) =>
+    new FrameReader(() => true).read(
+      Uint8Array.of(kind, length >> 16, length >> 8, length, 0, 0, 0, 1),
+    );
+  const longest: Record<string, number> = { data: payloadMaxBytes, open: 1_024, credit: 4 };
+  for (const [name, kind] of Object.entries(frameKinds)) {
+    const length = longest[name] ?? 0;
+    t.strictSame([passes(kind, length), passes(kind, length + 1)], [true, false], name);
+  }
+  t.strictSame([passes(0, 0), passes(11, 0), passes(frameKinds.credit, 3)], [false, false, false]);
+});
+
+t.test("a call is read without what a later version adds, and nothing else is one", async (t) => {
+  const call = {
+    protocol: "udp",
+    to: "198.18.1.1",
+    port: 53,
+    task: "a",
+    caller: { kind: "machine" },
+  };
+  t.strictSame(parseCall(JSON.stringify({ ...call, later: 1 })), call);
+  t.equal(parseCall("{"), undefined);
+  for (const change of [
+    { port: 0 },
+    { port: 65_536 },
+    { to: "db" },
+    { caller: { kind: "task" } },
+  ]) {
+    t.equal(parseCall(JSON.stringify({ ...call, ...change })), undefined, JSON.stringify(change));
+  }
+});
