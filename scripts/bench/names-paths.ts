@@ -1,0 +1,137 @@
+import { writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { nodeId } from "../../src/kernel/index.ts";
+import { makeAuthority } from "../../test/proxy/fixtures/certificates.ts";
+import { type NamesRig, processOn, runOn, startDaemon } from "./names-rig.ts";
+import { moveToCore, onCore } from "./processes.ts";
+
+/** A way from a container of machine 1 to a server in another container. */
+export type Path = {
+  readonly name: string;
+  readonly client: string;
+  readonly host: string;
+  /** Processes that the traffic passes. */
+  readonly proxies: readonly number[];
+};
+
+/** Near is on the same machine, far on the other. */
+export type Paths = Readonly<
+  Record<"oursNear" | "plainNear" | "oursFar" | "plainFar" | "haproxy", Path>
+>;
+
+export const loadPort = "7000";
+const tlsPort = 7001;
+const image = "skein-bench/load";
+const command = ["/load", "serve", loadPort, "16"];
+/** On which machine each container is. */
+const places = { client: 1, near: 1, far: 2 } as const;
+type Role = keyof typeof places;
+
+/** Each machine has one core for all that is measured on it, as real ones share none. */
+function coreOf(machine: number): number {
+  return machine - 1;
+}
+
+export async function layPaths(rig: NamesRig): Promise<Paths> {
+  const load = `tar -C "$0" -c . | docker import - ${image}`;
+  for (const machine of [1, 2]) await runOn(rig, machine, "sh", "-c", load, dirname(rig.load));
+  const ours = await startOurs(rig);
+  const client = await startPlain(rig, "client");
+  const near = await startPlain(rig, "near");
+  const far = await startPlain(rig, "far");
+  await route(rig, { machine: 1, to: far.address, by: 2 });
+  await route(rig, { machine: 2, to: client.address, by: 1 });
+  const proxies = await startHaproxies(rig, far.address);
+  const plain = { name: "plain routing", client: client.id, proxies: [] };
+  return {
+    oursNear: { ...ours, host: "near" },
+    plainNear: { ...plain, host: near.address },
+    oursFar: { ...ours, host: "far" },
+    plainFar: { ...plain, host: far.address },
+    haproxy: { name: "haproxy", client: client.id, host: rig.machines.address(1), proxies },
+  };
+}
+
+/** Daemons with the defaults of users, and three services that declare no port. */
+async function startOurs(rig: NamesRig): Promise<Omit<Path, "host">> {
+  const { skein, machines, directory } = rig;
+  await startDaemon(rig, 1);
+  const token = await runOn(rig, 1, skein, "token", "create");
+  await startDaemon(rig, 2, `--join=${machines.address(1)}:7946`, "--token", token);
+  const services = Object.entries(places).map(([role, machine]) => {
+    const placement = { constraints: [`node.hostname == m${machine}`] };
+    return [role, { image, command, labels: { role }, deploy: { placement } }];
+  });
+  const file = join(directory, "compose.yaml");
+  await writeFile(file, JSON.stringify({ name: "bench", services: Object.fromEntries(services) }));
+  await runOn(rig, 1, skein, "up", "-f", file);
+  const find = async (role: Role) =>
+    pin(rig, role, await runOn(rig, places[role], "docker", "ps", "-qf", `label=role=${role}`));
+  const [client] = await Promise.all([find("client"), find("near"), find("far")]);
+  const proxies: number[] = [];
+  for (const machine of [1, 2]) {
+    const pid = await processOn(rig, machine, "proxy");
+    moveToCore(coreOf(machine), pid);
+    proxies.push(pid);
+  }
+  return { name: "ours", client: client.id, proxies };
+}
+
+/** A container of which the cluster knows nothing. */
+async function startPlain(rig: NamesRig, role: Role) {
+  return await pin(
+    rig,
+    role,
+    await runOn(rig, places[role], "docker", "run", "-d", image, ...command),
+  );
+}
+
+async function pin(rig: NamesRig, role: Role, id: string) {
+  const docker = (...args: readonly string[]) => runOn(rig, places[role], "docker", ...args, id);
+  await docker("update", `--cpuset-cpus=${coreOf(places[role])}`);
+  const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}";
+  return { id, address: await docker("inspect", "--format", format) };
+}
+
+/** In the clear, and with no address translated. */
+async function route(
+  rig: NamesRig,
+  { machine, to, by }: { readonly machine: number; readonly to: string; readonly by: number },
+): Promise<void> {
+  const script = `ip route add ${to} via ${rig.machines.address(by)}
+iptables -I FORWARD -s ${to} -j ACCEPT
+iptables -t nat -I POSTROUTING -d ${to} -j ACCEPT`;
+  await runOn(rig, machine, "sh", "-ec", script);
+}
+
+/** With our kind of keys and our cipher, and no log. It resumes sessions by default. */
+async function startHaproxies(rig: NamesRig, server: string): Promise<readonly number[]> {
+  const { directory, machines } = rig;
+  const { key, cert, ca } = await (await makeAuthority()).issue(nodeId("haproxy"));
+  const [own, trusted] = [join(directory, "own.pem"), join(directory, "ca.pem")];
+  await writeFile(own, `${cert}\n${key}`);
+  await writeFile(trusted, ca);
+  const tls = `ssl crt ${own} ca-file ${trusted} verify required ssl-min-ver TLSv1.3 ciphersuites TLS_AES_128_GCM_SHA256`;
+  const between = `${machines.address(2)}:${tlsPort} ${tls}`;
+  const start = async (machine: number, from: string, to: string) => {
+    const file = join(directory, `haproxy-${machine}.cfg`);
+    const settings = `global
+  maxconn 1000
+defaults
+  mode tcp
+  timeout connect 5s
+  timeout client 1m
+  timeout server 1m
+listen calls
+  bind ${from}
+  server next ${to}
+`;
+    await writeFile(file, settings);
+    await runOn(rig, machine, ...onCore(coreOf(machine), ["haproxy", "-D", "-f", file]));
+    return await processOn(rig, machine, "haproxy");
+  };
+  return [
+    await start(1, `${machines.address(1)}:${loadPort}`, between),
+    await start(2, between, `${server}:${loadPort}`),
+  ];
+}

@@ -1,0 +1,63 @@
+import { spawnSync } from "node:child_process";
+import { mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { join } from "node:path";
+import type { Machines } from "../../test/e2e/machines.ts";
+import { UnableToRun } from "./errors.ts";
+import { untilWorks } from "./orchestrate-sides.ts";
+import type { BenchOptions } from "./report.ts";
+
+export type NamesRig = BenchOptions & {
+  readonly machines: Machines;
+  readonly directory: string;
+  /** Paths of the programs. */
+  readonly skein: string;
+  readonly load: string;
+};
+
+/** Static, and alone in its directory: that is a whole image. */
+export function buildLoad(directory: string): string {
+  mkdirSync(join(directory, "image"));
+  const program = join(directory, "image", "load");
+  const source = join(import.meta.dirname, "names-load.c");
+  const args = ["-O2", "-static", "-Wl,-z,stack-size=1048576", "-o", program, source];
+  const { status, stderr } = spawnSync("musl-gcc", args, { encoding: "utf8" });
+  if (status !== 0) throw new UnableToRun(`${source} does not compile: ${stderr}`);
+  return program;
+}
+
+/** What a command prints on a machine. @throws UnableToRun when it fails. */
+export async function runOn(
+  { machines, signal }: NamesRig,
+  machine: number,
+  ...argv: readonly string[]
+): Promise<string> {
+  signal.throwIfAborted();
+  const { status, stdout, stderr } = await machines.execAsync(machine, argv);
+  if (status === 0) return stdout.trim();
+  throw new UnableToRun(`${argv.join(" ")} ends with ${status} on m${machine}: ${stderr.trim()}`);
+}
+
+export async function startDaemon(
+  rig: NamesRig,
+  machine: number,
+  ...flags: readonly string[]
+): Promise<void> {
+  rig.machines.startDaemon(machine, ...flags);
+  const ask = async () => void (await runOn(rig, machine, rig.skein, "nodes"));
+  await untilWorks(`The daemon of m${machine} does not start`, ask, rig);
+}
+
+/** The id, on this host, of the machine's process that has the word in its command line. */
+export async function processOn(rig: NamesRig, machine: number, word: string): Promise<number> {
+  const namespace = await runOn(rig, machine, "readlink", "/proc/self/ns/pid");
+  const found = readdirSync("/proc").find((pid) => {
+    try {
+      if (readlinkSync(`/proc/${pid}/ns/pid`) !== namespace) return false;
+      return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").includes(word);
+    } catch {
+      return false; // No process, or none any more.
+    }
+  });
+  if (found === undefined) throw new UnableToRun(`No ${word} runs on m${machine}.`);
+  return Number(found);
+}

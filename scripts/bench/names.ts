@@ -1,0 +1,46 @@
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
+import { buildPackage } from "../package.ts";
+import { UnableToRun } from "./errors.ts";
+import { buildLoad } from "./names-rig.ts";
+import { measureTraffic, trafficLoads } from "./names-traffic.ts";
+import { findPrograms, hasSpareCore } from "./processes.ts";
+import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
+
+const needed = [
+  { program: "haproxy", package: "haproxy" },
+  { program: "musl-gcc", package: "musl-tools" },
+  { program: "nft", package: "nftables" },
+  { program: "taskset", package: "util-linux" },
+] as const;
+
+/** Each gets two machines of its own. */
+const parts = [{ loads: Object.keys(trafficLoads), measure: measureTraffic }];
+
+export const namesBench: Bench = {
+  name: "names",
+  summary: "calls between services next to a pair of haproxy with mutual TLS, and plain routing",
+  loads: parts.flatMap(({ loads }) => loads),
+  defaults: { rounds: 5, seconds: 2 },
+  run,
+};
+
+async function run(options: BenchOptions): Promise<readonly Case[]> {
+  const lack = hasSpareCore ? machinesUnavailable() : "needs two cores";
+  if (lack !== undefined) throw new UnableToRun(`This benchmark ${lack}.`);
+  findPrograms(needed);
+  options.say(describeLoad());
+  await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
+  const directory = temporary.path;
+  const skein = await buildPackage(directory);
+  const load = buildLoad(directory);
+  const cases: Case[] = [];
+  for (const { loads, measure } of parts) {
+    if (!loads.some((name) => options.loads.includes(name))) continue;
+    await using machines = await Machines.start(2, { skein });
+    cases.push(...(await measure({ ...options, machines, directory, skein, load })));
+  }
+  return cases;
+}
