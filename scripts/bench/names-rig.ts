@@ -43,7 +43,7 @@ export async function startDaemon(
   ...flags: readonly string[]
 ): Promise<void> {
   rig.machines.startDaemon(machine, ...flags);
-  const ask = async () => void (await runOn(rig, machine, rig.skein, "nodes"));
+  const ask = async () => void (await runOn(rig, machine, rig.skein, "ls"));
   await untilWorks(`The daemon of m${machine} does not start`, ask, rig);
 }
 

@@ -71,6 +71,15 @@ for (const kind of ["local", "node"] as const) {
     t.equal(await text(client), "first words");
   });
 
+  t.test(`${kind}: an end that was seen before the call is passed on`, async (t) => {
+    const { accept, wayTo } = await startCarriers(t);
+    const { client, caller, carry } = await accept();
+    client.end();
+    await endingOf(caller);
+    await carry(wayTo(await startEcho(t), kind));
+    t.equal(await endingOf(client), "end");
+  });
+
   t.test(`${kind}: a caller that is cut while it waits leaves nothing open`, async (t) => {
     const { accept, wayTo, open } = await startCarriers(t);
     const { caller, carry } = await accept();

@@ -25,11 +25,14 @@ export function watchEndings(socket: Socket, { onEnd, onClose }: Endings): void 
     return;
   }
   let hasEnded = false;
-  socket.on("end", () => {
+  const end = () => {
     if (socket instanceof ReplicaSocket && socket.hasFailed) return;
     hasEnded = true;
     onEnd();
-  });
+  };
+  // A caller that has come by one of the proxy's other ports was read from the start.
+  if (socket.readableEnded) end();
+  else socket.on("end", end);
   socket.on("close", () => onClose(hasEnded && socket.writableFinished));
 }
 
