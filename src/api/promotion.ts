@@ -11,14 +11,15 @@ type PromotionOptions = {
 /**
  * A service as it is to be in another namespace: what runs in the one, to the digest, with
  * what belongs to the other. A service that is there already keeps its environment and all
- * else, and gets the image; its number of replicas, ports and host names it keeps in any case.
+ * else, and gets the image; its number of replicas, ports, host names and networks it keeps in any
+ * case: what `db` means is a matter of the namespace.
  */
 export function promotedSpec(
   source: Service,
   target: Service | undefined,
   { namespace, isWhole }: PromotionOptions,
 ): ServiceSpec {
-  const { isStopped: _stopped, ...spec } = source.spec;
+  const { isStopped: _stopped, network: _network, ...spec } = source.spec;
   if (spec.namespace === namespace) {
     throw new ApiError("invalid", `${spec.name} is in namespace "${namespace}" already.`);
   }
@@ -37,7 +38,8 @@ export function promotedSpec(
     ports: target.spec.ports,
     ingress: target.spec.ingress,
   };
-  return { ...withVolumesOf(spec, namespace), ...own, namespace };
+  const { network } = (target ?? source).spec;
+  return { ...withVolumesOf(spec, namespace), ...own, ...(network && { network }), namespace };
 }
 
 /** Volumes that were named after the one namespace are those of the other. */

@@ -45,7 +45,11 @@ t.test(
       const town = new Town();
       for (const name of ["a", "b", "c", "d"]) {
         const where = Array.from({ length: pick(0, 1, 2, 3) }, () => pick("n1", "n1", "n2"));
-        town.add(name, where, pick({}, on("x"), on("x", "default"), { network: { allow: ["a"] } }));
+        town.add(
+          name,
+          where,
+          pick<object>({}, on("x"), on("x", "default"), { network: { allow: ["a"] } }),
+        );
       }
       return tablesOf(town, pick(undefined, "apart", "internal"));
     });
