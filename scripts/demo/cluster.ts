@@ -164,12 +164,20 @@ export async function capture(
 export async function request(options: {
   readonly host: string;
   readonly port: number;
+  readonly path?: string;
   readonly hostHeader?: string;
 }): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   const headers = options.hostHeader === undefined ? {} : { host: options.hostHeader };
   const outgoing = http.get(
-    { host: options.host, port: options.port, headers, agent: false, timeout: 5_000 },
+    {
+      host: options.host,
+      port: options.port,
+      path: options.path,
+      headers,
+      agent: false,
+      timeout: 5_000,
+    },
     (response) => {
       let body = "";
       response.on("data", (chunk) => {

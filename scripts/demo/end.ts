@@ -4,6 +4,7 @@ import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { capture } from "./cluster.ts";
 import { demoImages, demoLabel, hasEngine } from "./image.ts";
+import { removeFromNetwork } from "./network.ts";
 
 /** How the names of demos' directories begin; everything that a demo runs names its own. */
 export const demoPrefix = "skein-demo-";
@@ -46,6 +47,7 @@ export async function endDemo(
     for (const { pid } of left) signal(pid, "SIGKILL");
     await sleep(pollMs);
   }
+  await removeFromNetwork();
   if (hasEngine()) await removeFromEngine(directory);
   for (const name of readdirSync(directory)) {
     if (!keepsLogs || !isLog(name)) rmSync(join(directory, name), { recursive: true, force: true });

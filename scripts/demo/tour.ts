@@ -1,9 +1,10 @@
 import { readlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeView, TaskView } from "../../src/api/index.ts";
+import type { DoctorView, NodeView, TaskView } from "../../src/api/index.ts";
 import { capture, DemoNode, request } from "./cluster.ts";
 import { demoLabel, hasEngine, makeDirectories, makeImages } from "./image.ts";
+import { demoRange } from "./network.ts";
 
 /**
  * `tour.ts DIRECTORY`: the main job on three daemons on this machine's loopback, each step with
@@ -12,6 +13,7 @@ import { demoLabel, hasEngine, makeDirectories, makeImages } from "./image.ts";
 const [, , directory = ""] = process.argv;
 process.once("disconnect", () => process.exit(1));
 const publishedPort = 18_080;
+const frontPort = 18_081;
 const serviceHost = "hello.localhost";
 
 const startedAt = performance.now();
@@ -38,14 +40,15 @@ console.log(
     : "No Docker engine answers here: replicas are plain processes (no isolation).",
 );
 
+const flags = ["--names=nftables", `--address-range=${demoRange}`];
 const nodes = [1, 2, 3].map(
   (number) =>
-    new DemoNode({ name: `n${number}`, address: `127.0.83.${number}`, directory, runtime }),
+    new DemoNode({ name: `n${number}`, address: `127.0.83.${number}`, directory, runtime, flags }),
 ) as [DemoNode, DemoNode, DemoNode];
 const [first, second, third] = nodes;
 const composeFile = join(directory, "compose.yaml");
 
-function writeCompose(image: string, replicas: number): void {
+function writeCompose(image: string, replicas: number, frontImage: string): void {
   writeFileSync(
     composeFile,
     `name: demo
@@ -59,15 +62,25 @@ services:
     deploy:
       replicas: ${replicas}
       update_config: { parallelism: 1, order: start-first, monitor: 2s }
+  front:
+    image: ${frontImage}
+    labels: { ${demoLabel}: "${basename(directory)}" }
+    ports: ["${frontPort}:8080"]
+    deploy:
+      placement: { constraints: [node.hostname == n2] }
+      update_config: { monitor: 2s }
 `,
   );
 }
 
-async function runningTasks(): Promise<readonly TaskView[]> {
+async function runningTasks(name = "web"): Promise<readonly TaskView[]> {
   const tasks = (await second.get<TaskView[]>("/v1/tasks")) ?? [];
   return tasks.filter(
-    ({ desired, status, health }) =>
-      desired === "running" && status === "running" && (health === "healthy" || health === "none"),
+    ({ service, desired, status, health }) =>
+      service === name &&
+      desired === "running" &&
+      status === "running" &&
+      (health === "healthy" || health === "none"),
   );
 }
 
@@ -115,6 +128,26 @@ function startLoad(): {
   };
 }
 
+async function callByName(): Promise<void> {
+  const [front] = await runningTasks("front");
+  if (front?.hasNames !== true)
+    return say(`Left out, as names are off here: ${await whyNoNames()}`);
+  const elsewhere = (await runningTasks()).filter(({ node }) => node !== front.node);
+  const call = (name: string) =>
+    request({ host: second.address, port: frontPort, path: `/${name}` });
+  say(`http://web:8080 (any replica): ${await call("web")}`);
+  for (const { slot, node } of elsewhere) {
+    say(`http://web-${slot}:8080 (on ${node}): ${await call(`web-${slot}`)}`);
+  }
+}
+
+async function whyNoNames(): Promise<string> {
+  const doctor = JSON.parse((await second.skein("doctor", "--json")).stdout) as DoctorView;
+  const names = doctor.nodes.find(({ name }) => name === second.name)?.names;
+  if (names?.way !== "off") return "a program gets no mount namespace. Run the demo with Docker.";
+  return names.remedy ? `${names.reason}. To have them: ${names.remedy}` : `${names.reason}.`;
+}
+
 async function killOneReplica(): Promise<void> {
   const before = await runningTasks();
   const victim = before[0];
@@ -158,8 +191,8 @@ async function main(): Promise<void> {
     say((await third.skein("node", "ls")).stdout);
   });
 
-  writeCompose(imageOne, 3);
-  await step("Submit a Compose file with three replicas to n2", async () => {
+  writeCompose(imageOne, 3, imageTwo);
+  await step("Submit a Compose file to n2: three replicas of web, and one of front", async () => {
     const { status, stdout, stderr } = await second.skein("up", "-f", composeFile);
     say(stderr + stdout);
     if (status !== 0) throw new Error(`skein up ended with ${status}`);
@@ -182,6 +215,8 @@ async function main(): Promise<void> {
     say(`30 requests through n3: ${[...counts.values()].join(" + ")}`);
   });
 
+  await step("One service calls another by name: front, on n2, asks web", callByName);
+
   await step("Scale from 3 to 5: the three stay, two are added", async () => {
     const before = (await runningTasks()).map((task) => task.containerId);
     const { stderr } = await third.skein("scale", "web=5");
@@ -195,7 +230,7 @@ async function main(): Promise<void> {
   await step("Kill a replica behind the cluster's back: it is started again", killOneReplica);
 
   await step("Update to version 2, one at a time, while a client asks all the time", async () => {
-    writeCompose(imageTwo, 5);
+    writeCompose(imageTwo, 5, imageTwo);
     const load = startLoad();
     const { status, stderr } = await second.skein("up", "-f", composeFile);
     await sleep(300);

@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import t from "tap";
 import { demosOnThisMachine } from "../../scripts/demo/end.ts";
 import { demoLabel } from "../../scripts/demo/image.ts";
+import { demoRange } from "../../scripts/demo/network.ts";
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const hasEngine = spawnSync("docker", ["version"], { stdio: "ignore" }).status === 0;
@@ -18,6 +19,16 @@ function startDemo(env: Readonly<Record<string, string>>): ChildProcess {
     detached: true,
   });
 }
+
+/** The demo's routes and rules on this machine. */
+function leftInNetwork(): readonly string[] {
+  const script = "ip route show table local; nft list ruleset; iptables-save";
+  const { stdout } = spawnSync("sh", ["-c", script], { encoding: "utf8" });
+  return stdout.split("\n").filter((line) => line.includes(demoRange));
+}
+
+const mayHaveNames = spawnSync("unshare", ["--mount", "nft", "list", "tables"]).status === 0;
+const calledByName = mayHaveNames ? /web-\d:8080 \(on n[13]\): version 1/ : /calls another by name/;
 
 /** The demo as a newcomer runs it, its packages installed already. */
 async function runDemo(env: Readonly<Record<string, string>>) {
@@ -37,6 +48,8 @@ t.test("the demo ends well without a container engine", async (t) => {
   const { status, output } = await runDemo(withoutEngine);
   t.equal(status, 0, output);
   t.match(output, /replicas are plain processes/);
+  t.match(output, calledByName);
+  t.strictSame(leftInNetwork(), []);
 });
 
 const skip = hasEngine ? false : "no container engine answers here";
@@ -44,6 +57,7 @@ t.test("the demo ends well with one", { skip }, async (t) => {
   const { status, output } = await runDemo({});
   t.equal(status, 0, output);
   t.match(output, /replicas are containers/);
+  t.match(output, calledByName);
 });
 
 /** Two times, as people do who see that something still runs. */
@@ -69,6 +83,7 @@ for (const { line, env } of moments) {
     });
     t.equal(await ended, "SIGINT", output);
     t.strictSame(demosOnThisMachine(), { running: undefined, left: [] });
+    t.strictSame(leftInNetwork(), []);
     if (!hasEngine) return;
     const filter = ["--filter", `label=${demoLabel}`];
     t.equal(spawnSync("docker", ["ps", "-aq", ...filter], { encoding: "utf8" }).stdout, "");
