@@ -9,7 +9,7 @@ import {
   type Verdict,
 } from "./expect-call.ts";
 import { blockedWords, type Sight } from "./on-site.ts";
-import { type MachineNames, wayWords } from "./own-names.ts";
+import { type MachineNames, processesNeed, wayWords } from "./own-names.ts";
 import type { Probed } from "./probe.ts";
 
 /** What a machine that is called says. Without `names`, it has not answered. */
@@ -20,7 +20,11 @@ export type FarEnd = {
 };
 
 /** What is known of the one who calls. Without `names`, its machine has not answered. */
-export type NearEnd = Partial<Sight> & { readonly node: string; readonly hasNames: boolean };
+export type NearEnd = Partial<Sight> & {
+  readonly node: string;
+  readonly hasNames: boolean;
+  readonly isProcess: boolean;
+};
 
 export type Evidence = {
   readonly expected: Expectation;
@@ -41,11 +45,9 @@ export function judgeCall(question: Question, evidence: Evidence): Verdict {
   const { expected, near } = evidence;
   const outcome = near?.probed?.outcome;
   const isRule = rules.includes(expected.cause);
-  if (
-    outcome === "answered" ||
-    outcome === "accepted" ||
-    (outcome === "resolved" && expected.cause === "unknown_name")
-  ) {
+  const isKnownOutside =
+    outcome === "resolved" && expected.cause === "unknown_name" && !isAddress(question.target.host);
+  if (outcome === "answered" || outcome === "accepted" || isKnownOutside) {
     if (expected.cause === null) return expected;
     const message = `Something answers all the same. ${expected.message}`;
     return {
@@ -64,7 +66,7 @@ export function judgeCall(question: Question, evidence: Evidence): Verdict {
 
 function nearFault(
   { from, target }: Question,
-  { node, names, blocked, hasNames, probed }: NearEnd,
+  { node, names, blocked, hasNames, isProcess, probed }: NearEnd,
   { isOutside }: Expectation,
 ): Verdict | undefined {
   if (names === undefined) {
@@ -86,7 +88,9 @@ function nearFault(
   if (hasNames || isAddress(target.host)) return undefined;
   return {
     cause: "before_names",
-    message: "Its container was made before its machine had names, and finds none.",
+    message: isProcess
+      ? `It was started without names. ${processesNeed}`
+      : "Its container was made before its machine had names, and finds none.",
     remedy: `Replace it: skein restart ${from.key}`,
   };
 }
@@ -101,7 +105,7 @@ function farFault(question: Question, { expected, far }: Evidence): Verdict | un
     };
   }
   // A call goes on to the next machine: one that works is enough.
-  if (expected.cause !== null || far.some(({ names }) => names && names.way !== "off"))
+  if (expected.cause !== null || far.some(({ names }) => names && !names.isProxyOld))
     return undefined;
   for (const { node, names } of far) {
     if (names) return { cause: "names_off", ...wayWords(nodeName(state, node), names) };

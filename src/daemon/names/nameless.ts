@@ -8,17 +8,18 @@ import {
 } from "../../cluster/index.ts";
 import { type ServiceKey, splitServiceKey } from "../../kernel/index.ts";
 import { barrierBetween, describeServices } from "../../names/index.ts";
-import { someOf, wayWords } from "./own-names.ts";
+import { processesNeed, someOf, wayWords } from "./own-names.ts";
 import type { Inquiry } from "./reach-view.ts";
 
 /** Which containers of a namespace would call others by name in vain, why, and what mends it. */
 export async function namelessNotices(inquiry: Inquiry, namespace: string): Promise<string[]> {
-  const { state, visit, signal } = inquiry;
+  const { state, observations, visit, signal } = inquiry;
   const byNode = Map.groupBy(namelessTasks(inquiry, namespace), ({ nodeId }) => nodeId);
   const machines = await Promise.all(
     [...byNode].map(async ([node, tasks]) => {
       const answer = await visit(node, { kind: "names" }, signal);
-      return { node: nodeName(state, node), tasks, names: answer?.names };
+      const isProcess = observations.reports.get(node)?.runtime === "process";
+      return { node: nodeName(state, node), tasks, isProcess, names: answer?.names };
     }),
   );
   const off = machines.filter(({ names }) => names?.way === "off" && !names.isChosen);
@@ -35,11 +36,13 @@ export async function namelessNotices(inquiry: Inquiry, namespace: string): Prom
     ];
     return lines.filter((line) => line !== "").join("\n    ");
   });
-  const old = servicesOf(machines.filter(({ names }) => names && names.way !== "off"));
+  const on = machines.filter(({ names }) => names && names.way !== "off");
+  const old = servicesOf(on);
+  const unless = on.some(({ isProcess }) => isProcess) ? `\n    ${processesNeed}` : "";
   if (old.length === 0) return notices;
   return [
     ...notices,
-    `containers of ${someOf(old)} have no names yet: they were made before their machine had any, and get them when next replaced. To do that now: skein restart ${old.join(" ")}`,
+    `containers of ${someOf(old)} have no names yet: they were made before their machine had any, and get them when next replaced. To do that now: skein restart ${old.join(" ")}${unless}`,
   ];
 }
 

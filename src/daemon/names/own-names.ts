@@ -8,6 +8,8 @@ import type { Base } from "../base.ts";
 export const machineNamesSchema = namesStatusSchema.extend({
   /** This way is the one that the daemon was told to take. */
   isChosen: z.boolean(),
+  /** It takes no calls of other machines either, as any newer one does with names off. */
+  isProxyOld: z.boolean().optional(),
 });
 
 /** How names are on one machine. */
@@ -23,7 +25,7 @@ export function ownNames({ settings, store, paths }: Base, proxy: ProxyClient): 
   }
   if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set them up yet" };
   const remedy = `skein proxy --stop --socket ${paths.proxySocket}`;
-  return { ...off, reason: "its proxy runs since before the upgrade", remedy };
+  return { ...off, reason: "its proxy runs since before the upgrade", remedy, isProxyOld: true };
 }
 
 /** Which way a machine has and why, and how it gets the better one, in a sentence each. */
@@ -37,6 +39,9 @@ export function wayWords(
     remedy: remedy === undefined ? "" : `On ${node}: ${remedy}`,
   };
 }
+
+/** Why replacing a task of the process runtime may not give it names. */
+export const processesNeed = "A plain process gets names only where `unshare --mount` is allowed.";
 
 type Machine = {
   readonly self: NodeId;

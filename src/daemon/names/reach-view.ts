@@ -114,7 +114,13 @@ async function nearEnd(
   { expected, target }: { readonly expected: Expectation; readonly target: Target },
 ): Promise<NearEnd & { readonly task: string }> {
   const hasNames = statusOf(observations, task)?.network?.hasNames === true;
-  const who = { task: taskName(state, task), node: nodeName(state, task.nodeId), hasNames };
+  const isProcess = observations.reports.get(task.nodeId)?.runtime === "process";
+  const who = {
+    task: taskName(state, task),
+    node: nodeName(state, task.nodeId),
+    hasNames,
+    isProcess,
+  };
   const silent = { ...who, untried: "its machine does not answer" };
   // A call is waited for much longer than a machine that is silent deserves.
   const first = await visit(task.nodeId, { kind: "names" }, signal);
