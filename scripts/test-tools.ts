@@ -2,8 +2,10 @@ import { spawn, spawnSync } from "node:child_process";
 import { existsSync, openSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Debian packages that the tests use, and a file that shows each to be there. */
-const packages: readonly { readonly name: string; readonly file: string }[] = [
+/** A Debian package that tests use, and a file that shows it to be there. */
+type Package = { readonly name: string; readonly file: string };
+
+const packages: readonly Package[] = [
   { name: "docker.io", file: "/usr/sbin/dockerd" },
   { name: "iproute2", file: "/usr/sbin/ip" },
   { name: "busybox-static", file: "/bin/busybox" },
@@ -11,16 +13,41 @@ const packages: readonly { readonly name: string; readonly file: string }[] = [
   { name: "docker-registry", file: "/usr/bin/docker-registry" },
   { name: "tcpdump", file: "/usr/bin/tcpdump" },
   { name: "nftables", file: "/usr/sbin/nft" },
+  { name: "gcc", file: "/usr/bin/gcc" },
+  { name: "libc6-dev", file: "/usr/include/netdb.h" },
+  { name: "musl-tools", file: "/usr/bin/musl-gcc" },
 ];
+
+/** The long tests make images of these. */
+const longPackages: readonly Package[] = [
+  { name: "dnsmasq-base", file: "/usr/sbin/dnsmasq" },
+  { name: "golang-go", file: "/usr/bin/go" },
+  { name: "pgbouncer", file: "/usr/sbin/pgbouncer" },
+  { name: "php-cli", file: "/usr/bin/php" },
+  { name: "php-pgsql", file: "/usr/share/doc/php-pgsql" },
+  { name: "php-redis", file: "/usr/share/doc/php-redis" },
+  { name: "postgresql", file: "/usr/share/doc/postgresql" },
+  { name: "redis-server", file: "/usr/bin/redis-server" },
+];
+
+/** Why the long tests cannot make their images here; undefined when they can. */
+export function longPackagesMissing(): string | undefined {
+  const missing = missingOf(longPackages);
+  return missing.length === 0 ? undefined : `needs Debian's ${missing.join(", ")}`;
+}
+
+function missingOf(wanted: readonly Package[]): readonly string[] {
+  return wanted.filter(({ file }) => !existsSync(file)).map(({ name }) => name);
+}
 
 /**
  * As root on Debian: installs the engine and `ip` where they are missing, and starts the
  * engine where none answers. Elsewhere: does nothing, and the tests that need them say so.
  * Resolves with what ends an engine that was started here.
  */
-export async function ensureTestTools(): Promise<() => Promise<void>> {
+export async function ensureTestTools({ isLong = false } = {}): Promise<() => Promise<void>> {
   const isRootOnDebian = process.getuid?.() === 0 && existsSync("/etc/debian_version");
-  if (isRootOnDebian) installMissing();
+  if (isRootOnDebian) install(missingOf([...packages, ...(isLong ? longPackages : [])]));
   if (isEngineUp()) return async () => undefined;
   if (!isRootOnDebian || !existsSync("/usr/sbin/dockerd")) {
     console.log("no container engine here: the tests that need one are skipped");
@@ -29,8 +56,7 @@ export async function ensureTestTools(): Promise<() => Promise<void>> {
   return await startEngine();
 }
 
-function installMissing(): void {
-  const missing = packages.filter(({ file }) => !existsSync(file)).map(({ name }) => name);
+function install(missing: readonly string[]): void {
   if (missing.length === 0) return;
   console.log(`installing ${missing.join(", ")} …`);
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };

@@ -27,12 +27,12 @@ const together = [
 ].map((name) => `test/${name}`);
 
 /** They hold the product to what it may use and to short times: nothing may run beside them. */
-const timed = ["hostile", "main-job", ...(isLong ? ["idle"] : [])].map(
+const timed = ["hostile", "main-job", ...(isLong ? ["idle", "names-load"] : [])].map(
   (name) => `test/e2e/${name}.test.ts`,
 );
 
 /** They take more than a minute and begin first, so that none is left alone at the end. */
-const lengthy = ["demo", "jobs", "nodes", "trust", "updates"].map(
+const lengthy = ["demo", "jobs", "names", "names-idle", "nodes", "trust", "updates"].map(
   (name) => `test/e2e/${name}.test.ts`,
 );
 
@@ -67,7 +67,7 @@ const others = files
 const alone = files.filter((file) => timed.includes(file));
 
 const stopping = new AbortController();
-const stopTools = await ensureTestTools();
+const stopTools = await ensureTestTools({ isLong });
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
   process.once(signal, async () => {
     stopping.abort();
@@ -110,7 +110,7 @@ const modest = jobsOf(simulated, 2_400).map((job) => ({ ...job, isModest: true }
 const simulating = runRound("sim", modest, 1);
 await runRound("unit", jobsOf(unit, 300), 2);
 // These wait for half of their time.
-await runRound("e2e", jobsOf(others, 600), 3);
+await runRound("e2e", jobsOf(others, isLong ? 1_800 : 600), 3);
 await simulating;
 await runRound("e2e-timed", jobsOf(alone, 900), 1);
 await stopTools();

@@ -53,7 +53,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   started.defer(() => rm(directory, { recursive: true, force: true }));
   const skein = await buildPackage(directory);
   // Swarm asks a registry for each task, though the image is there.
-  const how = { skein, refusesLookups: true };
+  const how = { skein, resolvConf: "nameserver 127.0.0.1\n" };
   const machines = started.use(await Machines.start(machineNumbers.length, how));
   signal.throwIfAborted();
   const watch = started.use(new EngineWatch(machines));

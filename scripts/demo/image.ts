@@ -63,7 +63,7 @@ export function makeImages(directory: string): readonly [string, string] {
   return demoImages;
 }
 
-function librariesOf(binary: string): readonly string[] {
+export function librariesOf(binary: string): readonly string[] {
   const listing = execFileSync("ldd", [binary], { encoding: "utf8" });
   return [...listing.matchAll(/(\/[^\s]+\.so[^\s]*)/g)].map((match) => match[1] ?? "");
 }

@@ -11,7 +11,7 @@ type Found = { readonly file: string; readonly name: string };
 /** The tests whose names begin with rows' numbers, by row. */
 function testsByRow(): ReadonlyMap<string, readonly Found[]> {
   const found = new Map<string, Found[]>();
-  const files = globSync("test/**/*.test.ts", { cwd: fileURLToPath(root) }).sort();
+  const files = globSync("test/**/*.{test,checks}.ts", { cwd: fileURLToPath(root) }).sort();
   for (const file of files) {
     const source = readFileSync(new URL(file, root), "utf8");
     const names = source.matchAll(/"((?:\[[A-Z]\d+\] )+[^"]*)"|`((?:\[[A-Z]\d+\] )+[^`]*)`/g);

@@ -68,6 +68,18 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
     },
   ],
   [
+    "Services find each other",
+    {
+      F7: "A container finds another service by name, on any node",
+      F8: "Short and full names resolve; dead replicas are gone from them within 3 s",
+      F9: "A service keeps its address when all its replicas are replaced",
+      F10: "A published port answers on every node, also on those without a replica",
+      F11: "A name of the cluster for something outside",
+      F14: "Containers talk across machines, where that is allowed",
+      F15: "What they say is not readable between machines",
+    },
+  ],
+  [
     "Health",
     {
       G1: "Checks by command, HTTP and TCP, also for images without a shell",
@@ -89,7 +101,7 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
     {
       L1: "Names are unique within a namespace",
       L2: "Removing a namespace removes all that is in it",
-      L3: "Quotas for each namespace",
+      L3: "Namespaces are kept apart, and each may have a quota",
       L4: "Creating what is there already is no error",
     },
   ],

@@ -1,4 +1,10 @@
-import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
+import {
+  type ChildProcess,
+  type ChildProcessWithoutNullStreams,
+  execFileSync,
+  spawn,
+  spawnSync,
+} from "node:child_process";
 import {
   chmodSync,
   closeSync,
@@ -29,6 +35,9 @@ import { fileURLToPath } from "node:url";
 const here = dirname(fileURLToPath(import.meta.url));
 const root = dirname(dirname(here));
 const subnet = "10.98.0";
+
+/** The machines' router, a neighbour that is in no cluster. Commands run there as on a machine. */
+export const neighbour = { number: 254, address: `${subnet}.254` } as const;
 
 const tools = ["dockerd", "docker", "ip", "unshare", "nsenter", "setpriv", "busybox", "tar"];
 
@@ -62,8 +71,8 @@ export type Sample = {
 type MachinesOptions = {
   /** The program that they run; by default that of this checkout. */
   readonly skein?: string;
-  /** Whether a question for a name fails at once; else it goes to this host's name server. */
-  readonly refusesLookups?: boolean;
+  /** Their /etc/resolv.conf; by default that of this host. */
+  readonly resolvConf?: string;
 };
 
 type Target = { readonly host: string; readonly port: number; readonly hostHeader?: string };
@@ -88,20 +97,20 @@ export class Machines implements AsyncDisposable {
   readonly #prefix: string;
   readonly #directory: string;
   readonly #skein: string;
-  readonly #refusesLookups: boolean;
+  readonly #resolvConf: string | undefined;
   readonly #inits = new Map<number, ChildProcess>();
   readonly #daemons = new Map<number, ChildProcess>();
 
   constructor(options: MachinesOptions = {}) {
-    const { skein = join(root, "bin", "skein"), refusesLookups = false } = options;
-    this.#refusesLookups = refusesLookups;
+    const { skein = join(root, "bin", "skein"), resolvConf } = options;
+    this.#resolvConf = resolvConf;
     this.#skein = skein;
     this.#prefix = `skein-e2e-${process.pid}`;
     this.#directory = mkdtempSync(join(tmpdir(), `${this.#prefix}-`));
   }
 
   /** Boots machines 1 to `count`, with the test images loaded. */
-  static async start(count: number, options: { readonly skein?: string } = {}): Promise<Machines> {
+  static async start(count: number, options: MachinesOptions = {}): Promise<Machines> {
     removeLeftovers();
     const machines = new Machines(options);
     try {
@@ -140,7 +149,12 @@ export class Machines implements AsyncDisposable {
 
   /** The same without blocking this process, for what runs while something else happens. */
   async execAsync(number: number, argv: readonly string[]): Promise<CommandResult> {
-    return await collect(spawn("nsenter", this.#enter(number, argv), { stdio: "pipe" }));
+    return await collect(this.open(number, argv));
+  }
+
+  /** Starts a program to talk to. One of the neighbour is the caller's to end. */
+  open(number: number, argv: readonly string[]): ChildProcessWithoutNullStreams {
+    return spawn("nsenter", this.#enter(number, argv));
   }
 
   /** The command line on a machine, through its local socket. */
@@ -218,6 +232,15 @@ export class Machines implements AsyncDisposable {
     return await ended;
   }
 
+  /** Stops a machine's engine, which ends its containers, and waits until the next one answers. */
+  async restartEngine(number: number): Promise<void> {
+    const stop =
+      'pid=$(cat /run/docker.pid); kill "$pid"; while kill -0 "$pid"; do sleep 0.05; done';
+    await this.execAsync(number, ["sh", "-c", stop]);
+    this.spawn(number, ["dockerd"], { logFile: join(this.#home(number), "dockerd.log") });
+    await this.#engineReady(number);
+  }
+
   /** Unplugs a machine: it keeps running and sees no link go down. */
   cut(number: number): void {
     ip("-n", this.#namespace(0), "link", "set", `m${number}`, "nomaster");
@@ -293,8 +316,7 @@ export class Machines implements AsyncDisposable {
 
   #client(job: object): ChildProcess {
     const command = [process.execPath, join(here, "http-client.mjs"), JSON.stringify(job)];
-    const namespace = `--net=/run/netns/${this.#namespace(0)}`;
-    return spawn("nsenter", [namespace, ...command], { stdio: "pipe" });
+    return this.open(neighbour.number, command);
   }
 
   #namespace(number: number): string {
@@ -314,7 +336,7 @@ export class Machines implements AsyncDisposable {
     ip("netns", "add", namespace);
     ip("-n", namespace, "link", "set", "lo", "up");
     ip("-n", namespace, "link", "add", "lan", "type", "bridge");
-    ip("-n", namespace, "addr", "add", `${subnet}.254/24`, "dev", "lan");
+    ip("-n", namespace, "addr", "add", `${neighbour.address}/24`, "dev", "lan");
     ip("-n", namespace, "link", "set", "lan", "up");
   }
 
@@ -333,8 +355,8 @@ export class Machines implements AsyncDisposable {
       "log-level": "warn",
     };
     writeFileSync(join(home, "etc", "daemon.json"), JSON.stringify(settings));
-    if (this.#refusesLookups) {
-      writeFileSync(join(home, "etc", "resolv.conf"), "nameserver 127.0.0.1\n");
+    if (this.#resolvConf !== undefined) {
+      writeFileSync(join(home, "etc", "resolv.conf"), this.#resolvConf);
     }
     const namespace = this.#namespace(number);
     const [lan, link] = [this.#namespace(0), `m${number}`];
@@ -348,7 +370,7 @@ export class Machines implements AsyncDisposable {
     ip("-n", namespace, "link", "set", "lo", "up");
     ip("-n", namespace, "addr", "add", `${this.address(number)}/24`, "dev", "eth0");
     ip("-n", namespace, "link", "set", "eth0", "up");
-    ip("-n", namespace, "route", "add", "default", "via", `${subnet}.254`);
+    ip("-n", namespace, "route", "add", "default", "via", neighbour.address);
     const log = openSync(join(home, "boot.log"), "a");
     const isolate = ["--mount", "--uts", "--pid", "--fork", "--kill-child"];
     const init = [join(here, "machine-boot.sh"), link, home];
@@ -373,6 +395,9 @@ export class Machines implements AsyncDisposable {
   }
 
   #enter(number: number, argv: readonly string[]): string[] {
+    if (number === neighbour.number) {
+      return [`--net=/run/netns/${this.#namespace(0)}`, "setpriv", "--pdeathsig", "KILL", ...argv];
+    }
     const spaces = ["--mount", "--uts", "--net", "--pid"];
     return ["-t", String(this.#initPid(number)), ...spaces, `--wdns=${process.cwd()}`, ...argv];
   }
@@ -476,7 +501,7 @@ function makeImageArchive(directory: string): string {
   return archive;
 }
 
-async function collect(child: ChildProcess): Promise<CommandResult> {
+export async function collect(child: ChildProcess): Promise<CommandResult> {
   let stdout = "";
   let stderr = "";
   child.stdout?.setEncoding("utf8").on("data", (chunk) => {

@@ -1,0 +1,155 @@
+import type { Test } from "tap";
+import { connectTimeoutMs } from "../../../src/proxy/io/limits.ts";
+import { notLong } from "../../long.ts";
+import type { Cluster } from "./cluster.ts";
+import { failures } from "./probe.ts";
+import { within } from "./shop.ts";
+
+/** For the call to another replica, after the wait for the first. */
+const secondTryMs = 250;
+
+export async function faults(t: Test, cluster: Cluster): Promise<void> {
+  const { machines, watch } = cluster;
+  const client = await cluster.inside("shop/client");
+  const third = await client.address(`web.${(await cluster.task("shop/web", 3)).slot}`);
+  const listed = async () => (await client.resolve(["tasks.web"]))["tasks.web"]?.split(",") ?? [];
+
+  async function untilMended(): Promise<void> {
+    await cluster.untilWhole();
+    await watch.until("all of web is listed", 30_000, async () => (await listed()).length === 3);
+    await cluster.untilAnswers(client, `${third}:80`);
+  }
+
+  await t.test(
+    "an open connection, look-ups and new calls go on while the daemons at both ends restart",
+    async (t) => {
+      using open = client.hold("db:5432", "tcp");
+      t.has(await open.say("before"), { text: "before" });
+      const calls = await client.callsDuring("db:5432", async () => {
+        await Promise.all([
+          machines.signalDaemon(1, "SIGKILL"),
+          machines.signalDaemon(2, "SIGTERM"),
+        ]);
+        t.has(await open.say("meanwhile"), { text: "meanwhile" });
+        for (const number of [1, 2]) machines.startDaemon(number);
+        await untilMended();
+      });
+      t.has(await open.say("after"), { text: "after" });
+      t.strictSame(failures(calls), [], `of ${calls.length} calls`);
+    },
+  );
+
+  for (const [number, end] of [
+    [1, "calling"],
+    [2, "called"],
+  ] as const) {
+    await t.test(
+      `with the ${end} proxy killed a service is back within 3 s, also for an old UDP socket`,
+      async (t) => {
+        // musl would wait 2.5 s before it asks a second time.
+        const db = `${await client.address("db")}:5432`;
+        using old = client.hold(db, "udp");
+        t.has(await old.say("before"), { text: "before" });
+        await cluster.signalProxy(number, "KILL");
+        const killedAt = Date.now();
+        await cluster.untilAnswers(client, db);
+        within(t, (await cluster.untilAnswers(client, "db:5432")) - killedAt, 3_000, "back after");
+        await watch.until(
+          "the old socket is answered",
+          3_000,
+          async () => (await old.say("after")).text === "after",
+        );
+        await untilMended();
+      },
+    );
+  }
+
+  async function freeze(signal: "STOP" | "CONT"): Promise<void> {
+    await cluster.signalProxy(3, signal);
+    machines.freezeDaemon(3, `SIG${signal}`);
+  }
+
+  for (const { how, begin, end } of [
+    { how: "cut off", begin: async () => machines.cut(3), end: async () => machines.heal(3) },
+    { how: "frozen", begin: () => freeze("STOP"), end: () => freeze("CONT") },
+  ]) {
+    await t.test(
+      `[F8] a machine that is ${how} costs a caller one connect timeout, and is gone from tasks.web within 3 s`,
+      async (t) => {
+        t.teardown(() => end().then(untilMended));
+        let since = 0;
+        const all = await client.callsDuring("web:80", async () => {
+          await begin();
+          since = Date.now();
+          const tookMs = await watch.until("the others are listed", 15_000, async () => {
+            const addresses = await listed();
+            return addresses.length === 2 && !addresses.includes(third);
+          });
+          within(t, tookMs, 3_000, "gone after");
+        });
+        const calls = all.filter(({ atMs }) => atMs > since);
+        t.strictSame(failures(calls), [], `of ${calls.length} calls`);
+        const slowestMs = Math.max(...calls.map(({ tookMs }) => tookMs));
+        within(t, slowestMs, connectTimeoutMs + secondTryMs, "the slowest");
+      },
+    );
+  }
+
+  await t.test(
+    "behind nft rules that deny by default, doctor names the rule that is missing",
+    async (t) => {
+      const allowed = "iif lo accept; tcp dport 7946 accept; ct state established accept;";
+      const input = `type filter hook input priority 0; policy drop; ${allowed}`;
+      await cluster.run(3, "nft", `table inet deny { chain input { ${input} }; }`);
+      t.teardown(() => cluster.run(3, "nft", "delete table inet deny"));
+      const web = await cluster.inside("shop/web", 3);
+      const [denied, { stdout }] = await Promise.all([
+        web.call(`${await client.address("db")}:5432`, "udp"),
+        machines.skein(3, "doctor"),
+      ]);
+      t.has(denied, { error: "timed out" });
+      const remedy = /nft insert rule .* accept/.exec(stdout)?.[0];
+      if (remedy === undefined) throw new Error(`doctor names no rule:\n${stdout}`);
+      await cluster.run(3, "sh", "-c", remedy);
+      t.has(await web.call("db:5432"), { by: "db" }, `it works after ${remedy}`);
+    },
+  );
+
+  await t.test(
+    "behind iptables that deny by default, as ufw's do, calls come to work by themselves",
+    { skip: notLong ?? false },
+    async (t) => {
+      const iptables = (rule: string) => cluster.run(3, "iptables", ...rule.split(" "));
+      t.teardown(() => iptables("-P INPUT ACCEPT"));
+      for (const allowed of [
+        "-i lo",
+        "-p tcp --dport 7946",
+        "-m conntrack --ctstate ESTABLISHED",
+      ]) {
+        await iptables(`-A INPUT ${allowed} -j ACCEPT`);
+      }
+      await iptables("-P INPUT DROP");
+      const web = await cluster.inside("shop/web", 3);
+      await watch.until("db answers", 30_000, async () => (await web.call("db:5432")).by === "db");
+    },
+  );
+
+  for (const [what, happen] of [
+    ["iptables -F", () => cluster.run(3, "iptables", "-F")],
+    ["nft flush ruleset", () => cluster.run(3, "nft", "flush", "ruleset")],
+    ["a restart of Docker", () => machines.restartEngine(3)],
+  ] as const) {
+    await t.test(
+      `within 5 s after ${what} a machine's containers are called, and call`,
+      async (t) => {
+        const db = `${await client.address("db")}:5432`;
+        await happen();
+        const since = Date.now();
+        await cluster.untilAnswers(client, `${third}:80`);
+        const web = await cluster.inside("shop/web", 3);
+        await cluster.untilAnswers(web, db);
+        within(t, (await cluster.untilAnswers(web, "db:5432")) - since, 5_000, "back after");
+      },
+    );
+  }
+}
