@@ -493,7 +493,18 @@ function makeImageArchive(directory: string): string {
   const busybox = spawnSync("which", ["busybox"], { encoding: "utf8" }).stdout.trim();
   copyFileSync(busybox, join(bin, "busybox"));
   chmodSync(join(bin, "busybox"), 0o755);
-  for (const tool of ["sh", "httpd", "hostname", "sleep", "wget", "cat", "echo", "ls", "ps"]) {
+  for (const tool of [
+    "sh",
+    "mkdir",
+    "httpd",
+    "hostname",
+    "sleep",
+    "wget",
+    "cat",
+    "echo",
+    "ls",
+    "ps",
+  ]) {
     symlinkSync("busybox", join(bin, tool));
   }
   const archive = join(directory, "image.tar");

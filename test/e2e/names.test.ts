@@ -1,5 +1,6 @@
 import t from "tap";
 import { Cluster, clusterUnavailable } from "./names/cluster.ts";
+import { examples } from "./names/examples.checks.ts";
 import { fallbacks } from "./names/fallbacks.checks.ts";
 import { faults } from "./names/faults.checks.ts";
 import { resolving } from "./names/resolving.checks.ts";
@@ -15,7 +16,7 @@ const timeout = 600_000;
 t.test("services find each other on three machines", { skip, timeout }, async (t) => {
   const cluster = await Cluster.start(t);
   await Promise.all([cluster.up("shop", shop(3)), cluster.up("blog", blog)]);
-  for (const checks of [resolving, traffic, separation, faults, fallbacks]) {
+  for (const checks of [resolving, traffic, separation, examples, faults, fallbacks]) {
     await t.test(checks.name, { timeout }, (t) => checks(t, cluster));
   }
 });

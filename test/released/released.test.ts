@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { brotliDecompressSync } from "node:zlib";
@@ -7,7 +7,6 @@ import t, { type Test } from "tap";
 import { DemoNode, request } from "../../scripts/demo/cluster.ts";
 import { endDemo } from "../../scripts/demo/end.ts";
 import { makeDirectories } from "../../scripts/demo/image.ts";
-import { root } from "../../scripts/run.ts";
 import type {
   NodeView,
   RevisionView,
@@ -16,9 +15,9 @@ import type {
   TaskView,
 } from "../../src/api/index.ts";
 import { shortDirectory } from "../e2e/directory.ts";
+import { checkOut, release } from "./release.ts";
 
 /** What users of a release have, with this state: its data, and its daemons beside newer ones. */
-const release = "7f83205";
 const names = ["n1", "n2", "n3"] as const;
 const port = 18_091;
 
@@ -75,6 +74,10 @@ t.test(`what ${release} has stored opens whole`, async (t) => {
   t.strictSame(services.map(({ name }) => name).toSorted(), [
     ...["agent", "db", "migrate", "report", "web"],
   ]);
+  await until("each service has an address of its own", async () => {
+    const list = (await first.get<readonly ServiceView[]>("/v1/services")) ?? [];
+    return new Set(list.flatMap(({ address }) => address ?? [])).size === services.length;
+  });
   const before = JSON.parse(readFileSync(join(directory, "history.json"), "utf8"));
   const history = await first.json<readonly RevisionView[]>("history", "web", ...shop);
   const facts = (list: readonly RevisionView[]) =>
@@ -84,17 +87,6 @@ t.test(`what ${release} has stored opens whole`, async (t) => {
   t.match((await first.skein("events", ...shop, "--json")).stdout, /"reason"/);
   t.match(await first.json("node", "inspect", "n2"), { labels: { disk: "ssd" } });
 });
-
-/** The sources of the release, with the packages of this state. */
-function checkOut(directory: string): string | undefined {
-  const archive = spawnSync("git", ["archive", release], { cwd: root, maxBuffer: 64 << 20 });
-  if (archive.status !== 0) return undefined;
-  const path = join(directory, "release");
-  mkdirSync(path);
-  spawnSync("tar", ["-x", "-C", path], { input: archive.stdout });
-  symlinkSync(join(root, "node_modules"), join(path, "node_modules"));
-  return join(path, "bin", "skein");
-}
 
 t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
   const directory = directoryOf(t);
@@ -132,6 +124,15 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
     }
   }
 
+  async function refusesNetworks(by: DemoNode): Promise<void> {
+    const file = join(directory, "networks.yaml");
+    const services = { web: { image: images[0] }, db: { image: images[0], networks: ["back"] } };
+    writeFileSync(file, JSON.stringify({ name: "apart", services, networks: { back: {} } }));
+    const { status, stderr } = await by.skein("up", "--detach", "-f", file);
+    t.not(status, 0, "a file whose networks keep services apart is refused");
+    t.match(stderr, /Upgrade first: n[23] \(0\.1\.0\), n[23] \(0\.1\.0\)\./);
+  }
+
   await update(one, 0);
   for (const [index, next] of nodesIn(directory).entries()) {
     const old = nodes[index];
@@ -139,6 +140,7 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
     nodes[index] = next;
     await next.start(undefined);
     await until(`${next.name} is upgraded, and all vote`, () => areWhole(nodes));
+    if (index === 0) await refusesNetworks(next);
     // By the newest, then by the next that is still old.
     await update(nodes[index === 1 ? 2 : index] ?? next, index + 1);
   }

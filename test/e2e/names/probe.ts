@@ -107,7 +107,9 @@ export class Probe {
     return {
       say: async (text) => {
         child.stdin.write(`${text}\n`);
-        return JSON.parse((await lines.next()).value);
+        const { value } = await lines.next();
+        if (value === undefined) throw new Error(`the probe that held ${target} has ended`);
+        return JSON.parse(value);
       },
       [Symbol.dispose]: () => void child.stdin.end(),
     };

@@ -1,0 +1,60 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Test } from "tap";
+import { root } from "../../../scripts/run.ts";
+import type { Cluster } from "./cluster.ts";
+
+/** The files of the how-to pages, with a busybox that needs no registry. */
+export async function examples(t: Test, cluster: Cluster): Promise<void> {
+  const { machines, watch } = cluster;
+  const variables = join(cluster.directory, "examples.env");
+  writeFileSync(variables, "IMAGE=skein-test/web:1\n");
+  const skein = (command: string, name: string, ...more: readonly string[]) =>
+    cluster.skein(
+      command,
+      "-f",
+      join(root, "examples", `${name}.yaml`),
+      "--env-file",
+      variables,
+      ...more,
+    );
+  const get = async (from: string, host: string) =>
+    await (await cluster.inside(from)).run("wget", "-qO-", `http://${host}/`);
+  // Its own namespace is taken here.
+  const connect = ["connect-services", "-n", "example"] as const;
+  const all = (command: string) =>
+    Promise.all([
+      skein(command, ...connect),
+      skein(command, "keep-services-apart"),
+      skein(command, "share-a-network"),
+    ]);
+  await all("up");
+  t.teardown(() => all("down"));
+
+  await t.test(
+    "[F7] the file of Connect services serves what web has fetched from db",
+    async (t) => {
+      await watch.until("web serves it", 10_000, async () => {
+        const [sample] = await machines.request([{ host: machines.address(1), port: 8080 }], 1);
+        return sample?.body === "hello from db";
+      });
+      t.equal(await get("example/web", "store:5432"), "hello from db");
+    },
+  );
+
+  await t.test(
+    "[F14] [L3] the files of Keep services apart let through what the page says",
+    async (t) => {
+      for (const [from, to, outcome] of [
+        ["bank/web", "api", /^hello$/],
+        ["bank/api", "db", /^hello$/],
+        ["bank/web", "db", /bad address/],
+        ["bank/report", "db", /Connection refused/],
+        ["audit/check", "api.bank", /^hello$/],
+        ["audit/check", "db.bank", /bad address/],
+      ] as const) {
+        t.match(await get(from, to), outcome, `${from} to ${to}`);
+      }
+    },
+  );
+}

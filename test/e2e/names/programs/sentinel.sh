@@ -1,0 +1,9 @@
+# Left alone a Sentinel announces the address of its socket, which means nothing on other machines.
+cat >/tmp/sentinel.conf <<END
+sentinel announce-ip $SKEIN_TASK_ADDRESS
+sentinel resolve-hostnames yes
+sentinel monitor main master.1 6379 2
+sentinel down-after-milliseconds main 3000
+sentinel failover-timeout main 10000
+END
+exec redis-server /tmp/sentinel.conf --sentinel

@@ -1,0 +1,69 @@
+import { rmSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { root } from "../../scripts/run.ts";
+import { shortDirectory } from "../e2e/directory.ts";
+import { Cluster, clusterUnavailable, numbers } from "../e2e/names/cluster.ts";
+import { probing } from "../e2e/names/probe.ts";
+import { notLong } from "../long.ts";
+import { checkOut, release } from "./release.ts";
+
+const skip = notLong ?? clusterUnavailable() ?? false;
+
+t.test(`containers of ${release} come to have names`, { skip, timeout: 600_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  const released = checkOut(directory);
+  if (released === undefined) {
+    t.pass("skipped", { skip: `git has no ${release} here: the clone is shallow` });
+    return;
+  }
+  const skein = join(directory, "skein");
+  symlinkSync(released, skein);
+  const cluster = await Cluster.start(t, { skein });
+  const { machines, watch } = cluster;
+  const old = { db: probing("serve db 5432", [2]), web: probing("serve web 80", [1]) };
+  await cluster.up("shop", { services: old });
+  const starts = () =>
+    Promise.all(
+      Object.keys(old).map(async (name) => {
+        const { machine, container } = await cluster.task(`shop/${name}`);
+        return await cluster.run(
+          machine,
+          "docker",
+          "inspect",
+          "-f",
+          "{{.State.StartedAt}}",
+          container,
+        );
+      }),
+    );
+  const before = await starts();
+
+  rmSync(skein);
+  symlinkSync(join(root, "bin", "skein"), skein);
+  for (const number of numbers) {
+    await machines.signalDaemon(number, "SIGTERM");
+    machines.startDaemon(number);
+    await cluster.untilWhole();
+    await cluster.run(number, skein, "proxy", "--stop", "--socket", "/run/skein/proxy.sock");
+  }
+  await watch.until("services have addresses", 30_000, async () =>
+    (await cluster.skein("ls")).includes("198.18."),
+  );
+  const services = { ...old, client: probing("serve client 7000", [1]) };
+  const said = await cluster.up("shop", { services });
+
+  await t.test("they are not restarted, and new ones call them by name", async (t) => {
+    const client = await cluster.inside("shop/client");
+    t.has(await client.call("web:80"), { by: "web" });
+    t.has(await client.call("db:5432"), { by: "db" });
+    t.strictSame(await starts(), before);
+  });
+
+  await t.test("they know names once they are replaced, and up says so until then", async (t) => {
+    t.match(said, /skein restart/);
+    await cluster.skein("restart", "-n", "shop", "web", "db");
+    t.has(await (await cluster.inside("shop/web")).call("db:5432"), { by: "db" });
+    t.notMatch(await cluster.up("shop", { services }), /skein restart/);
+  });
+});

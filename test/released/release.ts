@@ -1,0 +1,17 @@
+import { spawnSync } from "node:child_process";
+import { mkdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { root } from "../../scripts/run.ts";
+
+export const release = "7f83205";
+
+/** The sources of the release, with the packages of this state. */
+export function checkOut(directory: string): string | undefined {
+  const archive = spawnSync("git", ["archive", release], { cwd: root, maxBuffer: 64 << 20 });
+  if (archive.status !== 0) return undefined;
+  const path = join(directory, "release");
+  mkdirSync(path);
+  spawnSync("tar", ["-x", "-C", path], { input: archive.stdout });
+  symlinkSync(join(root, "node_modules"), join(path, "node_modules"));
+  return join(path, "bin", "skein");
+}
