@@ -90,7 +90,8 @@ async function runRound(name: string, jobs: readonly TestJob[], atOnce: number):
   const lines = new TapLines((line) => console.log(line));
   const result = await runJobs(jobs, {
     atOnce,
-    env: { ...compileCache, ...(isLong && { SKEIN_LONG: "1" }) },
+    // Daemons on this host itself leave its firewall and routes alone.
+    env: { ...compileCache, SKEIN_NAMES: "off", ...(isLong && { SKEIN_LONG: "1" }) },
     signal: stopping.signal,
     onLine: (line) => {
       report.write(`${line}\n`);

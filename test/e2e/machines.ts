@@ -181,7 +181,9 @@ export class Machines implements AsyncDisposable {
     { logFile }: { readonly logFile: string },
   ): ChildProcess {
     const log = openSync(logFile, "a");
-    const child = spawn("nsenter", this.#enter(number, argv), { stdio: ["ignore", log, log] });
+    // Names are off for the sake of this host's firewall; a machine has its own.
+    const env = { ...process.env, SKEIN_NAMES: undefined };
+    const child = spawn("nsenter", this.#enter(number, argv), { stdio: ["ignore", log, log], env });
     closeSync(log);
     return child;
   }
