@@ -10,19 +10,21 @@ export type Path = {
   readonly name: string;
   readonly client: string;
   readonly host: string;
+  readonly port: number;
   /** Processes that the traffic passes. */
   readonly proxies: readonly number[];
 };
 
 /** Near is on the same machine, far on the other. */
 export type Paths = Readonly<
-  Record<"oursNear" | "plainNear" | "oursFar" | "plainFar" | "haproxy", Path>
+  Record<"oursNear" | "plainNear" | "oursFar" | "plainFar" | "haproxy" | "haproxy12", Path>
 >;
 
-export const loadPort = "7000";
-const tlsPort = 7001;
+const loadPort = 7000;
+/** Of the pairs of haproxy, on both machines, by their version of TLS. */
+const pairPorts = { "1.3": 7013, "1.2": 7012 } as const;
 const image = "skein-bench/load";
-const command = ["/load", "serve", loadPort, "16"];
+const command = ["/load", "serve", `${loadPort}`, "16"];
 /** On which machine each container is. */
 const places = { client: 1, near: 1, far: 2 } as const;
 type Role = keyof typeof places;
@@ -41,14 +43,21 @@ export async function layPaths(rig: NamesRig): Promise<Paths> {
   const far = await startPlain(rig, "far");
   await route(rig, { machine: 1, to: far.address, by: 2 });
   await route(rig, { machine: 2, to: client.address, by: 1 });
-  const proxies = await startHaproxies(rig, far.address);
-  const plain = { name: "plain routing", client: client.id, proxies: [] };
+  const pair = async (name: string, version: keyof typeof pairPorts): Promise<Path> => ({
+    name,
+    client: client.id,
+    host: rig.machines.address(1),
+    port: pairPorts[version],
+    proxies: await startHaproxies(rig, version, far.address),
+  });
+  const plain = { name: "plain routing", client: client.id, port: loadPort, proxies: [] };
   return {
     oursNear: { ...ours, host: "near" },
     plainNear: { ...plain, host: near.address },
     oursFar: { ...ours, host: "far" },
     plainFar: { ...plain, host: far.address },
-    haproxy: { name: "haproxy", client: client.id, host: rig.machines.address(1), proxies },
+    haproxy: await pair("haproxy", "1.3"),
+    haproxy12: await pair("haproxy, TLS 1.2", "1.2"),
   };
 }
 
@@ -74,7 +83,7 @@ async function startOurs(rig: NamesRig): Promise<Omit<Path, "host">> {
     moveToCore(coreOf(machine), pid);
     proxies.push(pid);
   }
-  return { name: "ours", client: client.id, proxies };
+  return { name: "ours", client: client.id, port: loadPort, proxies };
 }
 
 /** A container of which the cluster knows nothing. */
@@ -105,16 +114,24 @@ iptables -t nat -I POSTROUTING -d ${to} -j ACCEPT`;
 }
 
 /** With our kind of keys and our cipher, and no log. It resumes sessions by default. */
-async function startHaproxies(rig: NamesRig, server: string): Promise<readonly number[]> {
+async function startHaproxies(
+  rig: NamesRig,
+  version: keyof typeof pairPorts,
+  server: string,
+): Promise<readonly number[]> {
   const { directory, machines } = rig;
   const { key, cert, ca } = await (await makeAuthority()).issue(nodeId("haproxy"));
   const [own, trusted] = [join(directory, "own.pem"), join(directory, "ca.pem")];
   await writeFile(own, `${cert}\n${key}`);
   await writeFile(trusted, ca);
-  const tls = `ssl crt ${own} ca-file ${trusted} verify required ssl-min-ver TLSv1.3 ciphersuites TLS_AES_128_GCM_SHA256`;
-  const between = `${machines.address(2)}:${tlsPort} ${tls}`;
+  const port = pairPorts[version];
+  const between = [
+    `${machines.address(2)}:${port} ssl crt ${own} ca-file ${trusted} verify required`,
+    `ssl-min-ver TLSv${version} ssl-max-ver TLSv${version}`,
+    "ciphersuites TLS_AES_128_GCM_SHA256 ciphers ECDHE-ECDSA-AES128-GCM-SHA256",
+  ].join(" ");
   const start = async (machine: number, from: string, to: string) => {
-    const file = join(directory, `haproxy-${machine}.cfg`);
+    const file = join(directory, `haproxy-${port}.cfg`);
     const settings = `global
   maxconn 1000
 defaults
@@ -128,10 +145,10 @@ listen calls
 `;
     await writeFile(file, settings);
     await runOn(rig, machine, ...onCore(coreOf(machine), ["haproxy", "-D", "-f", file]));
-    return await processOn(rig, machine, "haproxy");
+    return await processOn(rig, machine, file);
   };
   return [
-    await start(1, `${machines.address(1)}:${loadPort}`, between),
+    await start(1, `${machines.address(1)}:${port}`, between),
     await start(2, between, `${server}:${loadPort}`),
   ];
 }

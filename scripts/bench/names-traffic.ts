@@ -1,5 +1,5 @@
 import { cpus } from "node:os";
-import { layPaths, loadPort, type Path, type Paths } from "./names-paths.ts";
+import { layPaths, type Path, type Paths } from "./names-paths.ts";
 import { type NamesRig, runOn } from "./names-rig.ts";
 import { untilWorks } from "./orchestrate-sides.ts";
 import { cpuSeconds } from "./processes.ts";
@@ -20,6 +20,8 @@ type Sample = {
 const pairings = {
   near: { where: "same machine", ours: "oursNear", peer: "plainNear" },
   haproxy: { where: "other machine", ours: "oursFar", peer: "haproxy" },
+  // It resumes a session without a new exchange of keys, and so connects much faster.
+  haproxy12: { where: "other machine", ours: "oursFar", peer: "haproxy12" },
   far: { where: "other machine", ours: "oursFar", peer: "plainFar" },
 } as const;
 
@@ -48,7 +50,7 @@ const connectFigures: readonly Figure[] = [
     unit: "a second",
     better: "more",
     of: (s) => s.count / s.seconds,
-    bars: speedBars,
+    bars: { ...speedBars, haproxy12: null },
   },
   ...cpuFigures("µs each", 1e6, null),
 ];
@@ -100,7 +102,11 @@ export async function measureTraffic(rig: NamesRig): Promise<readonly Case[]> {
 }
 
 async function compare(rig: NamesRig, paths: Paths, name: string, load: Load): Promise<Case[]> {
-  const samples = new Map<Path, Sample[]>(Object.values(paths).map((path) => [path, []]));
+  const wanted = (["near", "haproxy", "haproxy12", "far"] as const).filter((pairing) =>
+    load.figures.some(({ bars }) => pairing in bars),
+  );
+  const used = wanted.flatMap((pairing) => [pairings[pairing].ours, pairings[pairing].peer]);
+  const samples = new Map<Path, Sample[]>(used.map((path) => [paths[path], []]));
   // Until compilers have seen the code.
   for (const path of [paths.oursFar, paths.haproxy]) await measure(rig, path, load);
   const turns = [...samples];
@@ -108,7 +114,7 @@ async function compare(rig: NamesRig, paths: Paths, name: string, load: Load): P
     for (const [path, list] of turns.reverse()) list.push(await measure(rig, path, load));
     rig.say(`${name}, round ${round} of ${rig.rounds}`);
   }
-  return (["near", "haproxy", "far"] as const).flatMap((pairing) => {
+  return wanted.flatMap((pairing) => {
     const { where, ours, peer } = pairings[pairing];
     return load.figures.flatMap(({ of, bars: { [pairing]: bar }, ...figure }) => {
       if (bar === undefined) return [];
@@ -121,12 +127,12 @@ async function compare(rig: NamesRig, paths: Paths, name: string, load: Load): P
 
 async function measure(
   rig: NamesRig,
-  { client, host, proxies }: Path,
+  { client, host, port, proxies }: Path,
   { kind, threads }: Omit<Load, "figures">,
 ): Promise<Sample> {
   const ofProxies = () => proxies.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
   const before = { proxies: ofProxies(), host: busySeconds() };
-  const load = ["/load", kind, loadPort, `${threads}`, host, `${rig.seconds}`];
+  const load = ["/load", kind, `${port}`, `${threads}`, host, `${rig.seconds}`];
   const printed = await runOn(rig, 1, "docker", "exec", client, ...load);
   return {
     ...JSON.parse(printed),

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
+import { measureCrowd } from "./names-crowd.ts";
 import { buildLoad } from "./names-rig.ts";
 import { measureTraffic, trafficLoads } from "./names-traffic.ts";
 import { findPrograms, hasSpareCore } from "./processes.ts";
@@ -17,7 +18,10 @@ const needed = [
 ] as const;
 
 /** Each gets two machines of its own. */
-const parts = [{ loads: Object.keys(trafficLoads), measure: measureTraffic }];
+const parts = [
+  { loads: Object.keys(trafficLoads), measure: measureTraffic },
+  { loads: ["crowd"], measure: measureCrowd },
+];
 
 export const namesBench: Bench = {
   name: "names",
