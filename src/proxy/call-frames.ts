@@ -36,7 +36,7 @@ export type Frame = {
 };
 
 export const headerBytes = 8;
-export const payloadMaxBytes = 262_144;
+export const payloadMaxBytes = 65_536;
 export const streamIdMax = 2 ** 30 - 1;
 const callMaxBytes = 1_024;
 

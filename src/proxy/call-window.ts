@@ -4,10 +4,13 @@
  * program has taken: it holds a window and one frame at the most.
  */
 
-export const firstWindowBytes = 65_536;
+export const firstWindowBytes = 131_072;
 export const windowMaxBytes = 4 * 1_048_576;
-/** A window whose half is used up within this time may be what holds the sender back. */
-const briskMs = 500;
+/**
+ * A window grows when its half arrives within this time. So it stays below what the line carries in
+ * four times as long, and that is how long other calls may have to wait behind it.
+ */
+const briskMs = 50;
 /** About what it takes to keep a frame, however little is in it. */
 const frameOverheadBytes = 256;
 

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { nodeId } from "../../src/kernel/index.ts";
 import {
@@ -11,7 +12,12 @@ import {
   writeFrame,
 } from "../../src/proxy/call-frames.ts";
 import { tlsIdentity } from "../../src/proxy/io/data-path.ts";
-import { linkPingMs, linkSilenceMaxMs, peerIdleMs } from "../../src/proxy/io/limits.ts";
+import {
+  connectTimeoutMs,
+  linkPingMs,
+  linkSilenceMaxMs,
+  peerIdleMs,
+} from "../../src/proxy/io/limits.ts";
 import {
   callTo,
   configurations,
@@ -23,8 +29,8 @@ import {
 import { makeAuthority } from "./fixtures/certificates.ts";
 import { configuration, freePort, shortDirectory, startTcpServer, until } from "./fixtures/rig.ts";
 
-// Three of them wait for a connect timeout.
-t.jobs = 3;
+// Four of them wait for a connect timeout.
+t.jobs = 4;
 
 /** What it gives without any waiting. */
 function atOnce<T>(promise: Promise<T>): Promise<T | "waits"> {
@@ -68,6 +74,20 @@ t.test("a call that is judged too late does not count against the node", async (
   t.equal(await echoed(client, "next"), "next");
   t.strictSame(open, { a: 1, b: 1 });
   t.equal(cable.connections, 1);
+});
+
+t.test("a call that is held up on a busy line is waited for", async (t) => {
+  const { call, cable } = await startCarriers(t);
+  const port = await startTcpServer(t, (socket) => {
+    const talk = setInterval(() => socket.write("more"), 50);
+    socket.on("close", () => clearInterval(talk));
+  });
+  await call(port);
+  cable.jam();
+  const calling = call(port);
+  await sleep(1.2 * connectTimeoutMs);
+  cable.resend();
+  t.equal((await calling).failure, undefined);
 });
 
 t.test("the call that finds its link forgotten gets a new one", async (t) => {
@@ -178,7 +198,7 @@ t.test("frames that break the protocol end their link, and no other", async (t) 
     "a stream that never was": [frame(data, 2, "x")],
     "data before the answer": [frame(frameKinds.open, 2, deaf), frame(data, 2, "x")],
     "data after the end": [frame(end, 1), frame(data, 1, "x")],
-    "data without credit": Array(96).fill(frame(data, 1, "x".repeat(payloadMaxBytes))),
+    "data without credit": Array(384).fill(frame(data, 1, "x".repeat(payloadMaxBytes))),
   };
   for (const [name, frames] of Object.entries(breaches)) {
     const link = await dialer.dialCalls(node);

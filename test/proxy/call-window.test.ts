@@ -21,8 +21,8 @@ function sizeAfterUse(window: ReceiveWindow, pauseMs: number): number {
 
 t.test("a window grows to its bound for a brisk stream, and not for a slow one", async (t) => {
   const budget = { spareBytes: 10 * windowMaxBytes };
-  t.equal(sizeAfterUse(new ReceiveWindow(budget), 499), windowMaxBytes);
-  t.equal(sizeAfterUse(new ReceiveWindow(budget), 500), firstWindowBytes);
+  t.equal(sizeAfterUse(new ReceiveWindow(budget), 49), windowMaxBytes);
+  t.equal(sizeAfterUse(new ReceiveWindow(budget), 50), firstWindowBytes);
 });
 
 t.test("windows share a budget, and give back what they took of it", async (t) => {
@@ -38,5 +38,5 @@ t.test("empty frames use up a window too, and credit is due at its half", async 
   const window = new ReceiveWindow({ spareBytes: 0 });
   const dues: boolean[] = [];
   while (window.receive(0)) dues.push(window.isGrantDue);
-  t.strictSame([dues.indexOf(true) + 1, dues.length], [128, 256]);
+  t.strictSame([dues.indexOf(true) + 1, dues.length], [256, 512]);
 });

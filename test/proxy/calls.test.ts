@@ -80,6 +80,16 @@ for (const kind of ["local", "node"] as const) {
     t.equal(await endingOf(client), "end");
   });
 
+  t.test(`${kind}: the answer of a task that refuses an upload arrives`, async (t) => {
+    const { call, open } = await startCarriers(t);
+    const { port, accepted } = await startTask(t);
+    const { client } = await call(port, kind);
+    const task = await accepted;
+    task.once("data", () => task.write("too large", () => task.resetAndDestroy()));
+    t.equal(await echoed(client, "x".repeat(500_000)), "too large");
+    await until(() => open.a === 0 && open.b === 0, "the call ends");
+  });
+
   t.test(`${kind}: a caller that is cut while it waits leaves nothing open`, async (t) => {
     const { accept, wayTo, open } = await startCarriers(t);
     const { caller, carry } = await accept();

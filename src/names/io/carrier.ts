@@ -21,6 +21,7 @@ export interface Carrier {
    * Joins a caller's connection, which was accepted paused and half-open, with a task. Within one
    * connect timeout it resolves: with a failure, and then nothing has been read from the caller
    * and another way may be tried; or with nothing, and `onEnd` follows when both ends have closed.
+   * It takes longer only while the node is heard from and the line to it is full.
    */
   connect(caller: Socket, way: Way, onEnd: () => void): Promise<CallFailure | undefined>;
   /** After a failure the listener hears nothing. */

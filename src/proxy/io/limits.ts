@@ -85,6 +85,8 @@ export const linkBacklogFramesMax = 25 * streamsPerLinkMax;
 export const queuedDatagramsMax = 64;
 /** A call without an answer for so long: is it the task that is slow, or the node that is gone? */
 export const slowAnswerMs = 200;
+/** Further connect timeouts for an answer that is held up behind the data of other calls. */
+export const lagTimeoutsMax = 4;
 /** A link's silence before it is asked for a word, and before it is given up. */
 export const linkPingMs = 5_000;
 export const linkSilenceMaxMs = 60_000;

@@ -1,6 +1,6 @@
 import { writeSync } from "node:fs";
 import type { Socket } from "node:net";
-import { payloadMaxBytes } from "../../call-frames.ts";
+import { headerBytes, payloadMaxBytes } from "../../call-frames.ts";
 
 /**
  * Reading and writing without a new buffer each time, which would cost more than the cipher does.
@@ -15,7 +15,8 @@ type Innards = Socket & {
   [field: symbol]: unknown;
 };
 
-const shared = new ArrayBuffer(payloadMaxBytes);
+/** With its header a read fills four records of TLS, and begins no fifth. */
+const shared = new ArrayBuffer(payloadMaxBytes - headerBytes);
 const whole = new Uint8Array(shared);
 let fields: readonly (symbol | undefined)[] | undefined;
 

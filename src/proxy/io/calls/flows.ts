@@ -17,9 +17,10 @@ export async function connectUdp({
   const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
   absorbErrors(socket);
   try {
-    if (from !== undefined) await once(socket.bind(0, from), "listening");
+    if (from !== undefined) await Promise.all([once(socket, "listening"), socket.bind(0, from)]);
+    const connected = once(socket, "connect");
     socket.connect(port, address);
-    await once(socket, "connect");
+    await connected;
     return socket;
   } catch {
     socket.close();

@@ -36,7 +36,9 @@ export class Link {
   #lastId = 0;
   #reads = 0;
   #heard: { readonly reads: number; readonly atMs: number } | undefined;
-  #isPinging = false;
+  /** Of the ping that is not answered yet. */
+  #pingedAtMs: number | undefined;
+  #roundTripMs = 0;
   #isClosed = false;
 
   constructor(socket: Socket, events: LinkEvents) {
@@ -54,6 +56,15 @@ export class Link {
   /** Goes up whenever something arrives. */
   get reads(): number {
     return this.#reads;
+  }
+
+  /** How long the last ping took, or the present one if that is longer already. */
+  get lagMs(): number {
+    return Math.max(this.#roundTripMs, this.#pingAgeMs);
+  }
+
+  get #pingAgeMs(): number {
+    return this.#pingedAtMs === undefined ? 0 : performance.now() - this.#pingedAtMs;
   }
 
   get lastId(): number {
@@ -102,15 +113,15 @@ export class Link {
   }
 
   ping(): void {
-    if (this.#isPinging) return;
-    this.#isPinging = true;
+    if (this.#pingedAtMs !== undefined) return;
+    this.#pingedAtMs = performance.now();
     this.send(frameKinds.ping, 0);
   }
 
   sweep(nowMs: number): void {
     if (this.#heard?.reads !== this.#reads) this.#heard = { reads: this.#reads, atMs: nowMs };
     const silenceMs = nowMs - this.#heard.atMs;
-    if (silenceMs >= linkSilenceMaxMs && this.#isPinging) this.cut();
+    if (silenceMs >= linkSilenceMaxMs && this.#pingedAtMs !== undefined) this.cut();
     else if (silenceMs >= linkPingMs) this.ping();
   }
 
@@ -145,7 +156,8 @@ export class Link {
         this.send(frameKinds.pong, 0);
         return true;
       case frameKinds.pong:
-        this.#isPinging = false;
+        this.#roundTripMs = this.#pingAgeMs;
+        this.#pingedAtMs = undefined;
         this.#events.onPong?.();
         return true;
       default:

@@ -1,5 +1,11 @@
-import type { Socket } from "node:net";
-import { type FrameKind, headerBytes, payloadMaxBytes, writeFrame } from "../../call-frames.ts";
+import type { Writable } from "node:stream";
+import {
+  type FrameKind,
+  frameKinds,
+  headerBytes,
+  payloadMaxBytes,
+  writeFrame,
+} from "../../call-frames.ts";
 import { linkBacklogBytes, linkBacklogFramesMax } from "../limits.ts";
 
 /** Frames that leave in one write. */
@@ -11,19 +17,21 @@ type Batch = {
 };
 
 const batchBytes = 2 * (headerBytes + payloadMaxBytes);
-const sparesMax = 8;
+const sparesMax = 16;
 /** Of all links, so that an idle one holds none. */
 const spares: Buffer[] = [];
 
 /** Sends the frames of a link: the first at once, and together those that come while it leaves. */
 export class Outbox {
-  readonly #socket: Socket;
+  readonly #socket: Writable;
   readonly #queue: Batch[] = [];
-  #leaving: Batch | undefined;
+  /** What may overtake data: on a slow line a new call would not be answered in time behind them. */
+  readonly #urgent: Batch[] = [];
+  #leaving: readonly Batch[] = [];
   #bytes = 0;
   #frames = 0;
 
-  constructor(socket: Socket) {
+  constructor(socket: Writable) {
     this.#socket = socket;
   }
 
@@ -41,40 +49,51 @@ export class Outbox {
     if (!this.#socket.writable) return true;
     const { isCongested } = this;
     const size = headerBytes + payload.length;
-    const batch = this.#batchWithRoom(size);
+    const keepsPlace =
+      kind === frameKinds.data || kind === frameKinds.end || kind === frameKinds.reset;
+    const batch = batchWithRoom(keepsPlace ? this.#queue : this.#urgent, size);
     writeFrame(batch.bytes, batch.length, { kind, stream, payload });
     batch.length += size;
     batch.frames += 1;
     this.#bytes += size;
     this.#frames += 1;
     if (isCongested && onSent !== undefined) batch.waiting.push(onSent);
-    if (this.#leaving === undefined) this.#sendNext();
+    if (this.#leaving.length === 0) this.#sendNext();
     return !isCongested;
   }
 
-  #batchWithRoom(size: number): Batch {
-    const last = this.#queue.at(-1);
-    if (last !== undefined && last.length + size <= batchBytes) return last;
-    const bytes = spares.pop() ?? Buffer.allocUnsafeSlow(batchBytes);
-    const batch = { bytes, length: 0, frames: 0, waiting: [] };
-    this.#queue.push(batch);
-    return batch;
-  }
-
+  /** Data go along with what is urgent, or a steady run of new calls would keep them waiting. */
   #sendNext(): void {
-    const batch = this.#queue.shift();
-    this.#leaving = batch;
-    if (batch !== undefined)
-      this.#socket.write(batch.bytes.subarray(0, batch.length), this.#onSent);
+    const leaving = this.#urgent.splice(0);
+    const data = this.#queue.shift();
+    if (data !== undefined) leaving.push(data);
+    this.#leaving = leaving;
+    const last = leaving.at(-1);
+    if (leaving.length > 1) this.#socket.cork();
+    for (const batch of leaving) {
+      const bytes = batch.bytes.subarray(0, batch.length);
+      this.#socket.write(bytes, batch === last ? this.#onSent : undefined);
+    }
+    this.#socket.uncork();
   }
 
   readonly #onSent = (error?: Error | null): void => {
-    const batch = this.#leaving;
-    if (error || batch === undefined) return;
-    this.#bytes -= batch.length;
-    this.#frames -= batch.frames;
-    if (spares.length < sparesMax) spares.push(batch.bytes);
+    if (error) return;
+    for (const batch of this.#leaving) {
+      this.#bytes -= batch.length;
+      this.#frames -= batch.frames;
+      if (spares.length < sparesMax) spares.push(batch.bytes);
+      for (const wake of batch.waiting) wake();
+    }
     this.#sendNext();
-    for (const wake of batch.waiting) wake();
   };
+}
+
+function batchWithRoom(queue: Batch[], size: number): Batch {
+  const last = queue.at(-1);
+  if (last !== undefined && last.length + size <= batchBytes) return last;
+  const bytes = spares.pop() ?? Buffer.allocUnsafeSlow(batchBytes);
+  const batch = { bytes, length: 0, frames: 0, waiting: [] };
+  queue.push(batch);
+  return batch;
 }

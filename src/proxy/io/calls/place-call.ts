@@ -1,6 +1,6 @@
 import type { Call, CallFailure } from "../../../names/index.ts";
 import { frameKinds } from "../../call-frames.ts";
-import { slowAnswerMs } from "../limits.ts";
+import { connectTimeoutMs, lagTimeoutsMax, slowAnswerMs } from "../limits.ts";
 import type { Link, Stream } from "./link.ts";
 
 export type Placing<S extends Stream> = {
@@ -11,7 +11,10 @@ export type Placing<S extends Stream> = {
   readonly join: (link: Link, id: number) => S;
 };
 
-/** Asks for a call. It is `unreachable` when the link closes, or says nothing though it is asked. */
+/**
+ * Asks for a call. It is `unreachable` when the link closes, or says nothing though it is asked.
+ * Only a link that is alive and lags gets time beyond the deadline: its line is full.
+ */
 export function placeCall<S extends Stream>(
   link: Link,
   { call, deadlineMs, join }: Placing<S>,
@@ -23,12 +26,19 @@ export function placeCall<S extends Stream>(
     link.detach(id, frameKinds.reset);
     resolve(failure);
   };
-  const askForLife = () => {
+  const askForLife = (withinMs: number, timeoutsLeft: number) => {
     const { reads } = link;
     link.ping();
-    timer = setTimeout(() => giveUp(link.reads === reads ? "unreachable" : "absent"), leftMs());
+    timer = setTimeout(() => {
+      if (link.reads === reads) giveUp("unreachable");
+      else if (link.lagMs < slowAnswerMs || timeoutsLeft === 0) giveUp("absent");
+      else askForLife(connectTimeoutMs, timeoutsLeft - 1);
+    }, withinMs);
   };
-  let timer = setTimeout(askForLife, Math.min(slowAnswerMs, leftMs() / 2));
+  let timer = setTimeout(
+    () => askForLife(leftMs(), lagTimeoutsMax),
+    Math.min(slowAnswerMs, leftMs() / 2),
+  );
   link.attach(id, {
     onFrame: ({ kind }) => {
       if (kind === frameKinds.opened) {
