@@ -182,6 +182,7 @@ function guard({ range, bridges, doors: all }: Wiring): Part {
         rules: [
           ...unjudged,
           "tcp dport @listeners goto refuse",
+          "ip saddr @internal goto refuse",
           `ip daddr ${range} ip saddr @containers goto refuse`,
           `ip daddr ${range} iif lo goto refuse`,
         ],

@@ -94,19 +94,21 @@ async function resolveName({ host, resolver, searchDomain, patienceMs }: Probe):
 
 function callAddress({ protocol, patienceMs, holdMs }: Probe, host: string, port: number) {
   const { promise, resolve } = Promise.withResolvers<Probed["outcome"]>();
+  const after = (ms: number, outcome: Probed["outcome"]) =>
+    setTimeout(resolve, Math.min(ms, 60_000), outcome);
   const fail = ({ code }: NodeJS.ErrnoException) =>
     resolve(code === "ECONNREFUSED" ? "refused" : code === "ECONNRESET" ? "reset" : "unreachable");
   if (protocol === "udp") {
     const socket = process.getBuiltinModule("node:dgram").createSocket("udp4");
     socket.on("error", fail).on("message", () => resolve("answered"));
     socket.on("connect", () => socket.send("\n")).connect(port, host);
-    setTimeout(resolve, holdMs, "sent");
+    after(holdMs, "sent");
     return promise;
   }
-  const connecting = setTimeout(resolve, patienceMs, "timed_out");
+  const connecting = after(patienceMs, "timed_out");
   const socket = process.getBuiltinModule("node:net").connect({ host, port }, () => {
     clearTimeout(connecting);
-    setTimeout(resolve, holdMs, "accepted");
+    after(holdMs, "accepted");
   });
   socket.on("error", fail).on("data", () => resolve("answered"));
   // Only a server ends in good order: a proxy that fails resets.

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { targetSchema } from "../../api/server.ts";
 import type { TaskStatus } from "../../cluster/index.ts";
 import type { NodeId } from "../../kernel/index.ts";
+import { timeoutSignal } from "../../kernel/io/system.ts";
 import { PeerCodec, type PeerNetwork } from "../../network/index.ts";
 import { listensOnLoopback } from "./loopback-listener.ts";
 import { type OnSite, sightSchema } from "./on-site.ts";
@@ -41,7 +42,7 @@ export function serveVisits(options: {
 }): Visit {
   const { network, onSite, names, statuses } = options;
   const bounded = ({ kind }: Errand, signal: AbortSignal) =>
-    AbortSignal.any([signal, AbortSignal.timeout(limitsMs[kind])]);
+    AbortSignal.any([signal, timeoutSignal(limitsMs[kind])]);
 
   async function answer(errand: Errand, signal: AbortSignal): Promise<Answer> {
     if (errand.kind === "names") return { names: names() };

@@ -1,5 +1,6 @@
 import type { Socket as DatagramSocket, RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
+import { longestTimerMs } from "../../kernel/io/system.ts";
 import { framed, framesOf } from "./dns-message.ts";
 import { Quota } from "./dns-quota.ts";
 import { Responder, type ResponderSettings } from "./dns-responder.ts";
@@ -59,7 +60,7 @@ export class DnsServer implements Disposable {
       socket.destroy();
       return;
     }
-    const idle = setTimeout(() => socket.destroy(), this.#idleMs);
+    const idle = setTimeout(() => socket.destroy(), Math.min(this.#idleMs, longestTimerMs));
     this.#sockets.add(socket);
     socket.setNoDelay().once("close", () => {
       clearTimeout(idle);

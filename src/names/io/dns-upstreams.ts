@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { longestTimerMs } from "../../kernel/io/system.ts";
 import { exchange, isAnswer } from "./dns-exchange.ts";
 import type { Message } from "./dns-message.ts";
 
@@ -71,7 +72,8 @@ export class Upstreams implements Disposable {
   ): Attempt {
     const { upstreamPort: port, patienceMs } = this.#settings;
     const stop = new AbortController();
-    const timer = setTimeout(() => stop.abort(), Math.max(1, deadline - performance.now()));
+    const leftMs = Math.max(1, deadline - performance.now());
+    const timer = setTimeout(() => stop.abort(), Math.min(leftMs, longestTimerMs));
     this.#open.add(stop);
     const ended = exchange(query, { host, port, patienceMs, signal: stop.signal }).then((reply) => {
       clearTimeout(timer);
@@ -102,7 +104,7 @@ type Attempt = { readonly stop: AbortController; readonly ended: Promise<void> }
 
 function within<T>(ms: number, promise: Promise<T>): Promise<T | undefined> {
   const late = Promise.withResolvers<undefined>();
-  const timer = setTimeout(() => late.resolve(undefined), ms);
+  const timer = setTimeout(() => late.resolve(undefined), Math.min(ms, longestTimerMs));
   return Promise.race([promise, late.promise]).finally(() => clearTimeout(timer));
 }
 

@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
+import { longestTimerMs } from "../../kernel/io/system.ts";
 import { iptablesRules, type Ruleset } from "../iptables-rules.ts";
 import {
   changing,
@@ -86,7 +87,7 @@ async function rewrite(scriptFor: (found: Ruleset) => string): Promise<void> {
     try {
       return await restore(scriptFor(await save()));
     } catch {
-      await delay(pauseMs);
+      await delay(Math.min(pauseMs, longestTimerMs));
     }
   }
   await restore(scriptFor(await save()));
