@@ -38,9 +38,14 @@ static double now_ms(void) {
   return now.tv_sec * 1e3 + now.tv_nsec / 1e6;
 }
 
+// Signals are left to the main thread: in another they would interrupt a call.
 static void in_thread(void *(*work)(void *), void *with) {
   pthread_t thread;
+  sigset_t all, before;
+  sigfillset(&all);
+  pthread_sigmask(SIG_SETMASK, &all, &before);
   if (pthread_create(&thread, NULL, work, with) != 0) abort();
+  pthread_sigmask(SIG_SETMASK, &before, NULL);
   pthread_detach(thread);
 }
 
