@@ -76,6 +76,9 @@ function callers({ range, resolver, circles }: Wiring): Part {
   // The engine, at -100, takes the range for addresses of the machine and would serve its own
   // published ports there. A translation to the same address ends the search before it.
   const untouched = [`ip daddr ${range} dnat to ip daddr`];
+  // A flow that began while this table was gone is remembered untranslated, for as long as its
+  // socket sends. In a zone of their own, datagrams do not meet that memory.
+  const apart = [`ip daddr ${range} meta l4proto udp ct original zone set 7946`];
   return {
     sets: {
       callers: byMember(circles, "calls"),
@@ -90,6 +93,8 @@ function callers({ range, resolver, circles }: Wiring): Part {
         hook: "nat hook output priority -110",
         rules: [`ip daddr ${range} goto doors`],
       },
+      zone_from_containers: { hook: "filter hook prerouting priority -300", rules: apart },
+      zone_from_machine: { hook: "filter hook output priority -300", rules: apart },
       rest_from_containers: { hook: "nat hook prerouting priority -105", rules: untouched },
       rest_from_machine: { hook: "nat hook output priority -105", rules: untouched },
     },
