@@ -134,6 +134,22 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
     },
   );
 
+  await t.test(
+    "UDP sockets that send while the rules are gone are answered within 5 s",
+    async (t) => {
+      const web = await cluster.inside("shop/web", 2);
+      const target = `${await client.address("client")}:7000`;
+      using old = web.hold(target, "udp");
+      using fresh = web.hold(target, "udp");
+      t.has(await old.say("before"), { text: "before" });
+      // Docker's rules stay, and with them the kernel goes on remembering flows.
+      await cluster.run(2, "nft", "delete table ip skein");
+      await watch.until("both are answered", 5_000, async () => {
+        return failures(await Promise.all([old.say("after"), fresh.say("after")])).length === 0;
+      });
+    },
+  );
+
   for (const [what, happen] of [
     ["iptables -F", () => cluster.run(3, "iptables", "-F")],
     ["nft flush ruleset", () => cluster.run(3, "nft", "flush", "ruleset")],
