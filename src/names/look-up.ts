@@ -1,6 +1,6 @@
 import { addressNumber, isInRange } from "../cluster/index.ts";
 import { splitServiceKey, taskId } from "../kernel/index.ts";
-import { best, type Directory } from "./directory.ts";
+import { best, type Directory, type Party } from "./directory.ts";
 import { type NamedService, type NamedTask, ranks } from "./name-table.ts";
 import { plainName } from "./named-services.ts";
 import { commonNetworks } from "./reach.ts";
@@ -27,6 +27,23 @@ export function lookUp(directory: Directory, asker: Asker, question: string): Fo
   if (found !== undefined) return found;
   // A question that leaves the cluster is a way out as well.
   return asker?.isInternal ? none : { kind: "outside", servers: asker?.dnsServers };
+}
+
+/**
+ * To the only replica of a service, that service's short names mean its own container, as under
+ * Compose: Kafka and its like are told to listen on them, which no program can on a fixed address.
+ */
+export function lookUpFrom(
+  directory: Directory,
+  { task, service }: Party,
+  question: string,
+): Found {
+  const found = lookUp(directory, service, question);
+  const own = task.here?.address;
+  if (found.kind !== "addresses" || own === undefined || service.places.length !== 1) return found;
+  const isOwnName =
+    directory.named.has(plainName(question)) && found.addresses.join() === service.address;
+  return isOwnName ? { ...found, addresses: [own] } : found;
 }
 
 /** `NAME.TASK`. What is not found is asked for again without the search domain. */
@@ -59,7 +76,8 @@ class Search {
       this.#reverse(name) ??
       this.#short(name, undefined) ??
       this.#host(name) ??
-      this.#short(...splitLast(full ?? name, "."));
+      this.#short(...splitLast(full ?? name, ".")) ??
+      this.#onNetwork(...splitLast(name, "."));
     if (found !== undefined) return found;
     const hidden = this.#hidden;
     // No name of the internet ends in a number.
@@ -153,6 +171,14 @@ class Search {
       if (found !== undefined) return found;
     }
     return undefined;
+  }
+
+  /** `web.shop_default`, as the engine's own resolver has it. */
+  #onNetwork(name: string, network: string): Found | undefined {
+    const isOn = ({ networks }: NamedService) =>
+      networks.some((each) => each.name.toLowerCase() === network);
+    if (this.#asker === undefined || !isOn(this.#asker)) return undefined;
+    return addressesOf(this.#services(name, undefined).filter(isOn));
   }
 
   /** Programs that form a cluster of their own announce themselves by it. */

@@ -75,7 +75,9 @@ function keyBeside(own: ServiceKey, name: string): ServiceKey {
 }
 
 function ofSpec({ template, ports }: ServiceSpec): Pick<Described, "dnsServers" | "published"> {
-  const dnsServers = template.engine?.dnsServers ?? [];
+  // Those mean the container itself, or the resolver of its engine; the proxy would ask the machine.
+  const dnsServers =
+    template.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
   const published = ports.flatMap(({ mode, protocol, published: port, target }) =>
     mode === "ingress" && protocol === "udp" && port !== undefined ? { port, target } : [],
   );

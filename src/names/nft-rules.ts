@@ -111,7 +111,7 @@ function callsOfCircle(circle: Circle): Part {
   return { sets: { [name]: addresses(circle.addresses) }, chains: { [name]: { rules } } };
 }
 
-function shortcuts({ range, containers, shortcuts: all }: Wiring): Part {
+function shortcuts({ range, containers, shortcuts: all, soleTargets = [] }: Wiring): Part {
   const { single = [], shared = [] } = Object.groupBy(all, ({ of }) =>
     of === 1 ? "single" : "shared",
   );
@@ -130,6 +130,11 @@ function shortcuts({ range, containers, shortcuts: all }: Wiring): Part {
           `${address} . ${fixed}`,
           `${address} . ${service}`,
         ]),
+      },
+      // A port that was opened a moment ago works too; the container itself refuses the others.
+      sole: {
+        type: "ipv4_addr : ipv4_addr",
+        elements: soleTargets.map(({ address, target }) => `${address} : ${target}`),
       },
       single: {
         type: "ipv4_addr . inet_service : ipv4_addr",
@@ -151,6 +156,7 @@ function shortcuts({ range, containers, shortcuts: all }: Wiring): Part {
       allowed: {
         rules: [
           "ip saddr . ip daddr @itself goto doors",
+          "meta l4proto tcp dnat to ip daddr map @sole",
           "dnat to ip daddr . tcp dport map @single",
           "ip daddr . tcp dport vmap @shared",
           "goto doors",

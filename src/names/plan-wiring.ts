@@ -35,6 +35,11 @@ export function planWiring(
     })),
     circles: circlesOf(directory),
     shortcuts: machine.doors.flatMap((door) => shortcutOf(directory, door) ?? []),
+    soleTargets: [...directory.entries.values()].flatMap((entry) => {
+      const tasks = callable(entry);
+      const targets = tasks.length === 1 ? bridgeAddresses(tasks) : [];
+      return targets.map((target) => ({ address: entry.address, target }));
+    }),
     expects: directory.table.expects,
   };
 }

@@ -40,5 +40,7 @@ export type Wiring = {
   /** Each container is a member of one. */
   readonly circles: readonly Circle[];
   readonly shortcuts: readonly Shortcut[];
+  /** Fixed addresses with one container behind them, and that one here: it gets TCP to any port. */
+  readonly soleTargets?: readonly { readonly address: string; readonly target: string }[];
   readonly expects: NameTable["expects"];
 };

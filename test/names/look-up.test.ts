@@ -1,8 +1,9 @@
 import t, { type Test } from "tap";
-import { serviceKey } from "../../src/kernel/index.ts";
+import { serviceKey, taskId } from "../../src/kernel/index.ts";
 import { askerDomain, lookUp } from "../../src/names/index.ts";
+import { lookUpFrom } from "../../src/names/look-up.ts";
 import { template } from "../builders.ts";
-import { on, Town } from "./town.ts";
+import { known, on, Town } from "./town.ts";
 
 function ask(town: Town, from: string | undefined, name: string) {
   return lookUp(town.directory(), from === undefined ? from : town.entry(from).service, name);
@@ -218,7 +219,7 @@ t.test(
     const inner = { key: "inner", name: "inner" };
     const town = new Town()
       .add("web", ["n1"], {
-        template: template({ engine: { dnsServers: ["10.0.0.53"] } }),
+        template: template({ engine: { dnsServers: ["127.0.0.11", "10.0.0.53"] } }),
         network: { attachments: [{ key: "default" }, { ...inner, isInternal: true }] },
       })
       .add("db", ["n1"], { network: { attachments: [{ ...inner, isInternal: true }] } })
@@ -251,4 +252,28 @@ t.test("a removed service has no name, and its last tasks still find others", as
   town.do({ kind: "remove_services", services: [serviceKey("shop", "web")] });
   means(t, town, "web", { db: "db" });
   means(t, town, "db", { web: "(outside)", "0.1.18.198.in-addr.arpa": "(none)" });
+});
+
+t.test("a name may be followed by that of a common network", async (t) => {
+  const town = new Town().add("web", ["n1"], on("a", "b")).add("db", ["n1"], on("b", "c"));
+  means(t, town, "web", { "db.shop_b": "db", "db.shop_a": "(outside)", "db.shop_c": "(outside)" });
+});
+
+t.test("the only replica of a service can listen on its short names", async (t) => {
+  const town = new Town()
+    .add("kafka", ["n1"], { network: { aliases: ["broker"] } })
+    .add("web", ["n1", "n2"]);
+  const seenBy = (id: string) => (name: string) => {
+    const directory = town.directory();
+    const found = lookUpFrom(directory, known(directory.tasks.get(taskId(id))), name);
+    return found.kind === "addresses" && town.nameOf(found.addresses.join());
+  };
+  t.strictSame(["Kafka", "broker", "kafka.shop", "kafka.1", "web"].map(seenBy("kafka1")), [
+    "172.17.0.2",
+    "172.17.0.2",
+    "kafka",
+    "kafka.1",
+    "web",
+  ]);
+  t.strictSame(["web", "kafka"].map(seenBy("web1")), ["web", "kafka"]);
 });

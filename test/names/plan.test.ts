@@ -118,6 +118,7 @@ t.test("only ports on which somebody listens have a door", async (t) => {
     { address: "198.18.1.0", port: 80, targets: ["172.17.0.2"], of: 2 },
     { address: "198.18.1.1", port: 80, targets: ["172.17.0.2"], of: 1 },
   ]);
+  t.strictSame(wiringOf(town).soleTargets, [{ address: "198.18.1.1", target: "172.17.0.2" }]);
   const caller = known(town.directory().tasks.get(taskId("web1")));
   t.strictSame(
     ["web", "web.1", "web.2"].map((name) => mayTakeShortcut(caller, town.entry(name).address)),

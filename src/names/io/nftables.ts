@@ -72,7 +72,7 @@ class Nftables implements Firewall {
   }
 
   async apply(all: Wiring): Promise<void> {
-    const wiring = this.hasShortcuts ? all : { ...all, shortcuts: [] };
+    const wiring = this.hasShortcuts ? all : { ...all, shortcuts: [], soleTargets: [] };
     const tables = [ipTable(wiring), ...(this.#hasBridges ? [bridgeTable(wiring)] : [])];
     const before = this.#written;
     const lines = tables.flatMap((table, i) => scriptOf(before[i], table));

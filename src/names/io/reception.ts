@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { isInRange } from "../../cluster/index.ts";
 import { Cell, type ReadableCell } from "../../kernel/index.ts";
 import type { Directory } from "../directory.ts";
-import { type Found, lookUp } from "../look-up.ts";
+import { lookUp, lookUpFrom } from "../look-up.ts";
 import type { RefusalCounts } from "../refusal-counts.ts";
 import type { Resolution } from "../resolution.ts";
 import type { Door } from "../wiring.ts";
@@ -138,7 +138,8 @@ export class Reception implements DoorKeeper, Disposable {
     // A container that is still not known asks again; an error would be final for many programs.
     if (origin === undefined || directory === undefined) return { kind: "ignored" };
     const asker = origin === "machine" ? undefined : origin.service;
-    let found: Found = lookUp(directory, asker, name);
+    let found =
+      origin === "machine" ? lookUp(directory, asker, name) : lookUpFrom(directory, origin, name);
     if (found.kind === "failure") {
       await untilKnown(wired, (next) => lookUp(next, asker, name).kind !== "failure", newcomerMs);
       found = lookUp(wired.get() ?? directory, asker, name);

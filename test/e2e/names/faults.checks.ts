@@ -138,7 +138,7 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
     "UDP sockets that send while the rules are gone are answered within 5 s",
     async (t) => {
       const web = await cluster.inside("shop/web", 2);
-      const target = `${await client.address("client")}:7000`;
+      const target = `${await client.address("client.shop")}:7000`;
       using old = web.hold(target, "udp");
       using fresh = web.hold(target, "udp");
       t.has(await old.say("before"), { text: "before" });

@@ -40,7 +40,8 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
 
   await t.test("a container reaches its own service, and itself through it", async (t) => {
     const own = await client.address("client.1");
-    for (const name of ["client", "client.1"]) {
+    t.has(await client.call("client:7000"), { task: own }, "by a name on which it could listen");
+    for (const name of ["client.shop", "client.1"]) {
       t.has(await client.call(`${name}:7000`), { task: own, from: own }, name);
     }
     const calls = await (await cluster.inside("shop/web")).calls("web:80", 60);
