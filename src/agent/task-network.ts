@@ -3,7 +3,7 @@ import type { Container } from "../runtime/index.ts";
 import type { Listener, SocketOwner } from "./sockets.ts";
 
 /** From here on the system gives ports to clients, and with UDP those look like servers. */
-const firstClientPort = 32_768;
+export const firstClientPort = 32_768;
 const anyAddress = "0.0.0.0";
 
 /** The container whose network is that of its task. */

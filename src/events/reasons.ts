@@ -27,7 +27,7 @@ export const eventReasons = {
   RolledBack: warning("New tasks failed; the revision before was brought back."),
   RollbackRequested: normal("Somebody brought an earlier revision back."),
   CallsRefused: warning(
-    "Networks or `x-network.allow` kept calls from a service; counted, and told by a machine once a minute for each pair at the most.",
+    "Networks or `x-network.allow` kept calls from a service; counted with the questions for its name, and told by a machine once a minute for each pair at the most.",
   ),
 
   Placed: normal("A task was created on a node, with the arithmetic of the choice."),

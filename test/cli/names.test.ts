@@ -89,6 +89,13 @@ const calls: readonly (readonly [string, Case, string | null, RegExp])[] = [
   ["db", { web: { template: template({ networkMode: "none" }) } }, "no_network", /network_mode/],
   ["db:80", { db: closed, sight: seen("refused") }, "not_allowed", /names shop\/api.*Add "web"/s],
   ["pay.example:443", { web: internal }, "internal", /all networks of shop\/web are internal/],
+  [
+    "pay.example:443",
+    { web: internal, sight: { names: namesOff } },
+    "not_known",
+    /n1 does not enforce that/,
+  ],
+  ["db:51820/udp", {}, "not_listening", /expose: \["51820\/udp"\]/],
   ["pay:443", { web: external }, "not_known", /not known whether.*stands for pay.example/s],
   [
     "db:80",

@@ -3,7 +3,7 @@ import { noticeLoneNetworks } from "../../src/api/lone-networks.ts";
 import { namesFindings } from "../../src/daemon/doctor/names-findings.ts";
 import { watchRefusals } from "../../src/daemon/history/refusal-events.ts";
 import { missingRule } from "../../src/daemon/names/missing-rule.ts";
-import { namelessNotices } from "../../src/daemon/names/nameless.ts";
+import { namelessNotices, unenforcedNotices } from "../../src/daemon/names/nameless.ts";
 import { type MachineNames, namesWarnings } from "../../src/daemon/names/own-names.ts";
 import type { EventDraft } from "../../src/events/index.ts";
 import { silentLogger as logger } from "../../src/kernel/index.ts";
@@ -27,6 +27,19 @@ t.test("containers without names are told of where they would miss them", async 
   );
   t.equal(await told(both, { ...namesOff, isChosen: true }), "");
   t.equal(await told({ web: withoutNames }, namesOn), "");
+});
+
+t.test("who deploys hears of a machine that does not keep these services apart", async (t) => {
+  const cluster = namedCluster({ web: { network: { allow: [] } } });
+  for (const report of cluster.observations.reports.values())
+    Object.assign(report, { warnings: ["any"] });
+  const told = (namespace: string, names: MachineNames) =>
+    unenforcedNotices({ ...cluster, visit: async () => ({ names }), signal }, namespace);
+  t.match(
+    (await told("shop", namesOff)).join(),
+    /^n1: the separation of shop\/web .* not enforced/,
+  );
+  t.strictSame([await told("blog", namesOff), await told("shop", namesOn)], [[], []]);
 });
 
 t.test("an external network on which nobody else is may be misspelt", async (t) => {

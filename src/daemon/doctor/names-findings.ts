@@ -1,6 +1,6 @@
 import type { DoctorNode, Finding } from "../../api/index.ts";
 import { blockedWords, type Sight } from "../names/on-site.ts";
-import { wayWords } from "../names/own-names.ts";
+import { hasFirewall, wayWords } from "../names/own-names.ts";
 
 export function namesOfNode({ names, untried }: Sight): DoctorNode["names"] {
   const { way, reason = "", remedy = "" } = names;
@@ -13,5 +13,9 @@ export function namesFindings(node: string, { names, blocked }: Sight): readonly
   if (blocked !== undefined) problems.push(blockedWords(node, blocked));
   const findings = problems.map((words): Finding => ({ severity: "problem", ...words }));
   if (names.way === "nftables") return findings;
-  return [...findings, { severity: "warning", ...wayWords(node, names) }];
+  const { message, remedy } = wayWords(node, names);
+  const lost = hasFirewall(names)
+    ? ""
+    : " Its containers are not kept from each other, nor internal ones from the outside.";
+  return [...findings, { severity: "warning", message: message + lost, remedy }];
 }

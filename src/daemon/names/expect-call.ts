@@ -1,3 +1,4 @@
+import { firstClientPort } from "../../agent/index.ts";
 import type { Target } from "../../api/index.ts";
 import { portTexts } from "../../api/server.ts";
 import {
@@ -217,6 +218,14 @@ function toTasks(question: Question, entry: Entry, port: number | undefined): Ex
     };
   }
   const able = callable(entry);
+  if (able.length > 0 && protocol === "udp" && port !== undefined && port >= firstClientPort) {
+    return {
+      tasks: able,
+      cause: "not_listening",
+      message: `Nobody is known to listen on ${port}/udp of ${name}: from ${firstClientPort} on, a UDP port counts only where it is declared.`,
+      remedy: `See that the service has \`expose: ["${port}/udp"]\`.`,
+    };
+  }
   if (able.length > 0) {
     const ports = new Set(able.flatMap(portTexts));
     const asked = port === undefined ? `any ${protocol.toUpperCase()} port` : `${port}/${protocol}`;

@@ -9,7 +9,7 @@ import {
   type Verdict,
 } from "./expect-call.ts";
 import { blockedWords, type Sight } from "./on-site.ts";
-import { type MachineNames, processesNeed, wayWords } from "./own-names.ts";
+import { hasFirewall, type MachineNames, processesNeed, wayWords } from "./own-names.ts";
 import type { Probed } from "./probe.ts";
 
 /** What a machine that is called says. Without `names`, it has not answered. */
@@ -41,7 +41,7 @@ const rules: readonly Verdict["cause"][] = [
 ];
 
 /** What was seen counts before what was expected; a rule before a fault, as it would stay. */
-export function judgeCall(question: Question, evidence: Evidence): Verdict {
+export function explainCall(question: Question, evidence: Evidence): Verdict {
   const { expected, near } = evidence;
   const outcome = near?.probed?.outcome;
   const isRule = rules.includes(expected.cause);
@@ -56,12 +56,23 @@ export function judgeCall(question: Question, evidence: Evidence): Verdict {
       remedy: isRule ? "Where rules are not enforced: skein status" : "",
     };
   }
-  if (isRule) return expected;
+  if (isRule) return unenforcedRule(evidence) ?? expected;
   return (
     (near && nearFault(question, near, expected)) ??
     farFault(question, evidence) ??
     (expected.cause === null ? unforeseen(question, evidence) : expected)
   );
+}
+
+/** The proxy refuses by the other rules; the way out only a firewall can close. */
+function unenforcedRule({ expected, near }: Evidence): Verdict | undefined {
+  if (expected.cause !== "internal" || near?.names === undefined) return undefined;
+  if (hasFirewall(near.names) && !near.isProcess) return undefined;
+  return {
+    cause: "not_known",
+    message: `${expected.message} But ${near.node} does not enforce that: the way out is open.`,
+    remedy: "See: skein status",
+  };
 }
 
 function nearFault(
@@ -126,7 +137,7 @@ function unforeseen(question: Question, { expected, near }: Evidence): Verdict {
   if (outcome === "no_name" && expected.isOutside) return unknownName(question);
   const remedy = isService
     ? "Unless its program turns callers away, the way to it is broken. See: skein doctor"
-    : `Look at that host and its name, and at the way to it from ${near?.node}.`;
+    : `Look at that host and its name, and at the way to it from ${near?.node}. After a flush of the firewall, containers get out again once Docker is restarted.`;
   return {
     cause: "failed",
     message: `${expected.message} No rule forbids the call, yet it fails.`,

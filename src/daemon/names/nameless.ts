@@ -8,7 +8,7 @@ import {
 } from "../../cluster/index.ts";
 import { type ServiceKey, splitServiceKey } from "../../kernel/index.ts";
 import { barrierBetween, describeServices } from "../../names/index.ts";
-import { processesNeed, someOf, wayWords } from "./own-names.ts";
+import { processesNeed, someOf, unenforced, wayWords } from "./own-names.ts";
 import type { Inquiry } from "./reach-view.ts";
 
 /** Which containers of a namespace would call others by name in vain, why, and what mends it. */
@@ -44,6 +44,24 @@ export async function namelessNotices(inquiry: Inquiry, namespace: string): Prom
     ...notices,
     `containers of ${someOf(old)} have no names yet: they were made before their machine had any, and get them when next replaced. To do that now: skein restart ${old.join(" ")}${unless}`,
   ];
+}
+
+/** Which machines run services of a namespace without keeping them apart as their file says. */
+export async function unenforcedNotices(
+  { state, observations, visit, signal }: Inquiry,
+  namespace: string,
+): Promise<string[]> {
+  // Such a machine has a warning in its report: the others need not be asked.
+  const doubtful = [...observations.reports.values()].filter(
+    ({ nodeId, warnings }) =>
+      warnings !== undefined && memberStatus(observations, nodeId) === "alive",
+  );
+  const notices = doubtful.map(async ({ nodeId: self, runtime }) => {
+    const names = (await visit(self, { kind: "names" }, signal))?.names;
+    const texts = names ? unenforced({ self, state, names, runtime }, `${namespace}/`) : [];
+    return texts.map((text) => `${nodeName(state, self)}: ${text}`);
+  });
+  return (await Promise.all(notices)).flat();
 }
 
 function servicesOf(

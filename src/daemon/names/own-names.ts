@@ -65,20 +65,28 @@ export function namesWarnings(machine: Machine): readonly string[] {
   ];
 }
 
-function unenforced({ self, state, names: { way }, runtime }: Machine): readonly string[] {
-  if (runtime !== "process" && way !== "off" && way !== "route") return [];
+export function hasFirewall({ way }: NamesStatus): boolean {
+  return way === "nftables" || way === "iptables";
+}
+
+/** Of the services whose key begins with `prefix`. */
+export function unenforced(
+  { self, state, names, runtime }: Omit<Machine, "askedRange">,
+  prefix = "",
+): readonly string[] {
+  if (runtime !== "process" && hasFirewall(names)) return [];
   const apart = state.tasks.values().flatMap(({ nodeId, desired, result, service }) => {
     if (nodeId !== self || desired !== "running" || result !== undefined) return [];
     const { attachments = [], allow } = state.services.get(service)?.spec.network ?? {};
     const hasOwn = attachments.some(({ key, isInternal }) => key !== "default" || isInternal);
     return hasOwn || allow !== undefined ? [service] : [];
   });
-  const services = [...new Set(apart)].sort(compareText);
+  const services = [...new Set(apart)].filter((key) => key.startsWith(prefix)).sort(compareText);
   if (services.length === 0) return [];
   const why =
     runtime === "process"
       ? "tasks are plain processes, which share its network. Run them with Docker."
-      : `names ${way === "off" ? "are off" : "work without a firewall"}. See: skein doctor`;
+      : `names ${names.way === "off" ? "are off" : "work without a firewall"}. See: skein doctor`;
   return [
     `the separation of ${someOf(services)} (networks, internal, allow) is not enforced on this machine: ${why}`,
   ];

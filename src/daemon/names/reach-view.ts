@@ -10,7 +10,7 @@ import {
 } from "../../cluster/index.ts";
 import { type ServiceKey, taskId } from "../../kernel/index.ts";
 import { type Expectation, expectCall, isAddress, type Question } from "./expect-call.ts";
-import { type FarEnd, judgeCall, type NearEnd, probedText } from "./judge-call.ts";
+import { explainCall, type FarEnd, type NearEnd, probedText } from "./explain-call.ts";
 import { maxHoldMs, type Visit } from "./visits.ts";
 
 /** What this node knows, and how it asks the others. */
@@ -52,7 +52,7 @@ export async function reachView(
     Promise.all(callers.map((task) => nearEnd(inquiry, task, { expected, target }))),
   ]);
   const verdicts = (nears.length === 0 ? [undefined] : nears).map((near) => {
-    const { cause, message, remedy } = judgeCall(question, {
+    const { cause, message, remedy } = explainCall(question, {
       expected,
       far,
       ...(near && { near }),

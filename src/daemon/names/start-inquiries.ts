@@ -7,7 +7,7 @@ import type { ProxyClient } from "../../proxy/io/proxy-client.ts";
 import type { Base } from "../base.ts";
 import type { EventRecorder } from "../history/event-recorder.ts";
 import { watchRefusals } from "../history/refusal-events.ts";
-import { namelessNotices } from "./nameless.ts";
+import { namelessNotices, unenforcedNotices } from "./nameless.ts";
 import { OnSite } from "./on-site.ts";
 import { ownNames } from "./own-names.ts";
 import { reachView } from "./reach-view.ts";
@@ -42,7 +42,12 @@ export function startInquiries(
   });
   return {
     reach: (from, target, { signal }) => reachView(inquiry(signal), from, target),
-    nameless: (namespace, { signal }) => namelessNotices(inquiry(signal), namespace),
+    nameless: async (namespace, { signal }) => {
+      const asked = [namelessNotices, unenforcedNotices].map((ask) =>
+        ask(inquiry(signal), namespace),
+      );
+      return (await Promise.all(asked)).flat();
+    },
     examine: (signal) => onSite.examine(signal),
   };
 }
