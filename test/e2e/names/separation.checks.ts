@@ -97,7 +97,7 @@ export async function separation(t: Test, cluster: Cluster): Promise<void> {
         checkOnly(
           t,
           [machine, stranger],
-          [`${db}:5432`, `${await client.address("client")}:7000`],
+          [`${db}:5432`, `${await client.address("client.shop")}:7000`],
           noWay,
         ),
       ]);
