@@ -1,7 +1,10 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type NamesRig, processOn, runOn, startDaemon } from "./names-rig.ts";
+import { ApiClient } from "../../src/api/index.ts";
+import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
+import { untilWorks } from "./orchestrate-sides.ts";
 import { cpuSeconds, residentMib } from "./processes.ts";
 import { type Case, toCase } from "./report.ts";
 
@@ -15,11 +18,18 @@ const noisePercent = 0.2;
 const roundFactor = 10;
 
 /**
- * Two clusters of one machine each, with names and without, that run the same 300 services and have
- * nothing to do. Their tasks are processes: 1,800 containers would be too many for one host.
+ * Three machines that run 300 services and have nothing to do. Of the two that do not lead, one has
+ * names off. Tasks are processes: 900 containers would be too many for one host.
  */
 export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
-  const [named, nameless] = await Promise.all([fill(rig, 1, "nftables"), fill(rig, 2, "off")]);
+  await startCluster(
+    rig,
+    ["nftables", "nftables", "off"].map((way) => ["--runtime=process", `--names=${way}`]),
+  );
+  const [named, nameless] = [await processOn(rig, 2, "daemon"), await processOn(rig, 3, "daemon")];
+  const proxy = await processOn(rig, 2, "proxy");
+  const emptyMib = residentMib(proxy);
+  await deploy(rig);
   const seconds = roundFactor * rig.seconds;
   const percentOf = async (pid: number) => {
     const before = cpuSeconds(pid);
@@ -29,9 +39,11 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
   const rounds = [];
   // The first one is for what the starts have left to do.
   for (let round = 0; round <= rig.rounds; round++) {
-    const [on, off] = await Promise.all([percentOf(named.daemon), percentOf(nameless.daemon)]);
-    rig.say(`crowd, round ${round}: ${on.toFixed(2)} % with names, ${off.toFixed(2)} % without`);
-    if (round > 0) rounds.push({ on, off, addedMb: named.addedMb() });
+    const [on, off] = await Promise.all([percentOf(named), percentOf(nameless)]);
+    const addedMb = ((residentMib(proxy) - emptyMib) * 2 ** 20) / 1e6;
+    const [a, b, c] = [on, off, addedMb].map((value) => value.toFixed(1));
+    rig.say(`crowd, round ${round}: ${a} % with names, ${b} % without; ${c} MB more in the proxy`);
+    if (round > 0) rounds.push({ on, off, addedMb });
   }
   const common = { better: "less", bar: 1 } as const;
   return [
@@ -54,12 +66,8 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
   ];
 }
 
-async function fill(rig: NamesRig, machine: number, way: string) {
-  await startDaemon(rig, machine, "--runtime=process", `--names=${way}`);
-  const proxy = await processOn(rig, machine, "proxy");
-  const daemon = await processOn(rig, machine, "daemon");
-  const emptyMib = residentMib(proxy);
-  const file = join(rig.directory, `crowd-${machine}.yaml`);
+async function deploy(rig: NamesRig): Promise<void> {
+  const file = join(rig.directory, "crowd.yaml");
   const command = ["-c", `exec ${rig.load} serve $$PORT 1`];
   const services = Object.fromEntries(
     Array.from({ length: servicesEach }, (_, i) => [
@@ -69,8 +77,13 @@ async function fill(rig: NamesRig, machine: number, way: string) {
   );
   for (let project = 0; project < projects; project++) {
     await writeFile(file, JSON.stringify({ name: `p${project}`, services }));
-    await runOn(rig, machine, rig.skein, "up", "-f", file);
-    rig.say(`crowd: ${(project + 1) * servicesEach} services run on m${machine}`);
+    await runOn(rig, 1, rig.skein, "up", "--detach", "-f", file);
   }
-  return { daemon, addedMb: () => ((residentMib(proxy) - emptyMib) * 2 ** 20) / 1e6 };
+  const allRun = async () => {
+    const api = new ApiClient(socketTransport(rig.machines.pathOf(1, "/run/skein/skein.sock")));
+    const list = await api.call("listServices", { signal: rig.signal });
+    const whole = list.filter(({ running }) => running === replicas).length;
+    if (whole < projects * servicesEach) throw new Error(`only ${whole} do`);
+  };
+  await untilWorks("Not all services run", allRun, { limitMs: 600_000, signal: rig.signal });
 }

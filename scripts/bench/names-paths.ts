@@ -2,7 +2,7 @@ import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { nodeId } from "../../src/kernel/index.ts";
 import { makeAuthority } from "../../test/proxy/fixtures/certificates.ts";
-import { type NamesRig, processOn, runOn, startDaemon } from "./names-rig.ts";
+import { type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
 import { moveToCore, onCore } from "./processes.ts";
 
 /** A way from a container of machine 1 to a server in another container. */
@@ -63,10 +63,8 @@ export async function layPaths(rig: NamesRig): Promise<Paths> {
 
 /** Daemons with the defaults of users, and three services that declare no port. */
 async function startOurs(rig: NamesRig): Promise<Omit<Path, "host">> {
-  const { skein, machines, directory } = rig;
-  await startDaemon(rig, 1);
-  const token = await runOn(rig, 1, skein, "token", "create");
-  await startDaemon(rig, 2, `--join=${machines.address(1)}:7946`, "--token", token);
+  const { skein, directory } = rig;
+  await startCluster(rig, [[], []]);
   const services = Object.entries(places).map(([role, machine]) => {
     const placement = { constraints: [`node.hostname == m${machine}`] };
     return [role, { image, command, labels: { role }, deploy: { placement } }];

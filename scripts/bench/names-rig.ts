@@ -37,7 +37,18 @@ export async function runOn(
   throw new UnableToRun(`${argv.join(" ")} ends with ${status} on m${machine}: ${stderr.trim()}`);
 }
 
-export async function startDaemon(
+/** A daemon on each machine, with its flags. The first one founds the cluster, and so leads it. */
+export async function startCluster(
+  rig: NamesRig,
+  [first = [], ...others]: readonly (readonly string[])[],
+): Promise<void> {
+  await startDaemon(rig, 1, ...first);
+  const token = await runOn(rig, 1, rig.skein, "token", "create");
+  const joining = [`--join=${rig.machines.address(1)}:7946`, `--token=${token}`];
+  for (const [i, flags] of others.entries()) await startDaemon(rig, i + 2, ...joining, ...flags);
+}
+
+async function startDaemon(
   rig: NamesRig,
   machine: number,
   ...flags: readonly string[]

@@ -17,10 +17,10 @@ const needed = [
   { program: "taskset", package: "util-linux" },
 ] as const;
 
-/** Each gets two machines of its own. */
+/** Each gets machines of its own. */
 const parts = [
-  { loads: Object.keys(trafficLoads), measure: measureTraffic },
-  { loads: ["crowd"], measure: measureCrowd },
+  { loads: Object.keys(trafficLoads), count: 2, measure: measureTraffic },
+  { loads: ["crowd"], count: 3, measure: measureCrowd },
 ];
 
 export const namesBench: Bench = {
@@ -41,9 +41,9 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const skein = await buildPackage(directory);
   const load = buildLoad(directory);
   const cases: Case[] = [];
-  for (const { loads, measure } of parts) {
+  for (const { loads, count, measure } of parts) {
     if (!loads.some((name) => options.loads.includes(name))) continue;
-    await using machines = await Machines.start(2, { skein });
+    await using machines = await Machines.start(count, { skein });
     cases.push(...(await measure({ ...options, machines, directory, skein, load })));
   }
   return cases;
