@@ -124,6 +124,8 @@ export class DockerConsole implements ContainerConsole {
   readonly #process: DockerProcess;
   readonly #signal: AbortSignal;
   #hasEnded = false;
+  /** Sizes take another way to the engine than keys, which must not overtake them. */
+  #resized: Promise<void> | undefined;
 
   constructor(
     stream: Duplex,
@@ -157,6 +159,7 @@ export class DockerConsole implements ContainerConsole {
   }
 
   async write(bytes: Uint8Array): Promise<void> {
+    if (this.#resized !== undefined) await this.#resized;
     const stream = this.#stream;
     if (!stream.writable || stream.write(bytes)) return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -175,6 +178,11 @@ export class DockerConsole implements ContainerConsole {
 
   async resize(size: TerminalSize): Promise<void> {
     if (!this.#tty) return;
+    this.#resized = this.#resize(size);
+    await this.#resized;
+  }
+
+  async #resize(size: TerminalSize): Promise<void> {
     for (let attempt = 1; attempt <= resizeAttempts && !this.#signal.aborted; attempt += 1) {
       try {
         await this.#process.resize(size);
