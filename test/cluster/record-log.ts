@@ -1,7 +1,13 @@
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { encodeCommand } from "../../src/cluster/command-codec.ts";
-import { apply, ClusterStore, type Command, emptyClusterState } from "../../src/cluster/index.ts";
+import {
+  apply,
+  ClusterStore,
+  type Command,
+  emptyClusterState,
+  knownRules,
+} from "../../src/cluster/index.ts";
 import { encodeState } from "../../src/cluster/snapshot.ts";
 import { nodeId, randomBelow, seededRandom, serviceKey } from "../../src/kernel/index.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
@@ -45,7 +51,13 @@ const put = (image: string, more: Partial<ServiceSpec> = {}) =>
     specs: [serviceSpec({ update, template: template({ image }), ...more })],
   });
 
-submit({ kind: "bootstrap", clusterId: "c1", node: clusterNode("n1"), maxVoters: 3 });
+submit({
+  kind: "bootstrap",
+  clusterId: "c1",
+  node: clusterNode("n1"),
+  maxVoters: 3,
+  rules: knownRules,
+});
 submit({ kind: "put_token", token: token("t1", 2) }, { kind: "put_token", token: token("t2") });
 for (const name of ["n2", "n3", "n4"]) {
   submit({ kind: "admit_node", node: clusterNode(name), tokenId: "t1" });

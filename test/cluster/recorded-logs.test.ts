@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import t from "tap";
 import { ClusterStore } from "../../src/cluster/index.ts";
-import { encodeState } from "../../src/cluster/snapshot.ts";
+import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
 
 /**
  * Logs that earlier releases wrote, with what they made of each entry: while machines are upgraded
@@ -28,6 +28,8 @@ for (const file of readdirSync(directory)) {
       return own === digest ? [] : [i + 1];
     });
     t.equal(others[0], undefined, "the first entry after which the state is another one");
+    const snapshot = Buffer.from(encodeState(store.state.get()));
+    t.ok(snapshot.equals(encodeState(decodeState(snapshot).state)), "and its snapshot opens whole");
     t.end();
   });
 }
