@@ -93,5 +93,6 @@ export const linkSilenceMaxMs = 60_000;
 /** A node that nobody calls for so long is neither probed nor kept connected. */
 export const peerIdleMs = 60_000;
 /** Pauses between the probes of a node that does not answer, and how many may be under way. */
-export const probePauseMs = { first: 25, max: 250 } as const;
+export const probePauseMs = 25;
+export const probePauseMaxMs = 250;
 export const probesMax = 5;

@@ -3,6 +3,7 @@ import type { CallFailure, NodeRoute } from "../../../names/index.ts";
 import {
   connectTimeoutMs,
   peerIdleMs,
+  probePauseMaxMs,
   probePauseMs,
   probesMax,
   tunnelTimeoutMs,
@@ -89,7 +90,7 @@ export class Peer {
     this.#waiting.add(resolve);
     const timer = setTimeout(
       () => this.#noteFailure(),
-      Math.max(1, deadlineMs - performance.now()),
+      Math.min(Math.max(1, deadlineMs - performance.now()), connectTimeoutMs),
     );
     await promise;
     clearTimeout(timer);
@@ -132,16 +133,17 @@ export class Peer {
 
   #noteFailure(): void {
     if (this.#isDisposed || this.#current !== undefined) return;
-    if (this.#probeTimer === undefined) this.#probeAfter(probePauseMs.first);
+    if (this.#probeTimer === undefined) this.#probeAfter(probePauseMs);
     this.#wake();
   }
 
   /** Probes overlap: one whose first packet was lost would not send another for a second. */
   #probeAfter(pauseMs: number): void {
-    this.#probeTimer = setTimeout(() => {
-      this.#probeAfter(Math.min(2 * pauseMs, probePauseMs.max));
+    const probe = () => {
+      this.#probeAfter(2 * pauseMs);
       if (this.#dials < probesMax) void this.#connect();
-    }, pauseMs);
+    };
+    this.#probeTimer = setTimeout(probe, Math.min(pauseMs, probePauseMaxMs));
   }
 
   #stopProbing(): void {

@@ -29,11 +29,14 @@ export function placeCall<S extends Stream>(
   const askForLife = (withinMs: number, timeoutsLeft: number) => {
     const { reads } = link;
     link.ping();
-    timer = setTimeout(() => {
-      if (link.reads === reads) giveUp("unreachable");
-      else if (link.lagMs < slowAnswerMs || timeoutsLeft === 0) giveUp("absent");
-      else askForLife(connectTimeoutMs, timeoutsLeft - 1);
-    }, withinMs);
+    timer = setTimeout(
+      () => {
+        if (link.reads === reads) giveUp("unreachable");
+        else if (link.lagMs < slowAnswerMs || timeoutsLeft === 0) giveUp("absent");
+        else askForLife(connectTimeoutMs, timeoutsLeft - 1);
+      },
+      Math.min(withinMs, connectTimeoutMs),
+    );
   };
   let timer = setTimeout(
     () => askForLife(leftMs(), lagTimeoutsMax),
