@@ -7,8 +7,10 @@ import type { SocketLook } from "./sockets.ts";
 import { holderOf } from "./task-network.ts";
 import { maxPauseMs, type NumberedLook, WatchedNetwork } from "./watched-network.ts";
 
-/** Of networks that are no longer young, in one round: the sign of a busy one always differs. */
-const maxReads = 16;
+/** Of networks that are no longer young, in one round: an idle machine pays the same for any number. */
+const maxSigns = 12;
+/** Between two reads that no sign has asked for, each of which walks a table of the whole kernel. */
+const blindReadMs = 30_000;
 
 type NetworkWatchOptions = {
   readonly lookAtSockets: (() => SocketLook) | undefined;
@@ -30,6 +32,7 @@ export class NetworkWatch implements AsyncDisposable {
   #byContainer: ReadonlyMap<string, WatchedNetwork> = new Map();
   #looks = 0;
   #sweptAtMs = 0;
+  #blindAtMs = 0;
 
   constructor(options: NetworkWatchOptions) {
     this.#options = options;
@@ -99,17 +102,17 @@ export class NetworkWatch implements AsyncDisposable {
     const look = this.#look();
     const isSweep = clock.monotonic() - this.#sweptAtMs >= 0.75 * maxPauseMs;
     if (isSweep) this.#sweptAtMs = clock.monotonic();
+    const { young = [], old = [] } = Object.groupBy(this.#visible(), ({ pauseMs }) =>
+      pauseMs < maxPauseMs ? "young" : "old",
+    );
     const changed = new Set<WatchedNetwork>();
-    const costly: WatchedNetwork[] = [];
-    for (const each of this.#visible()) {
-      const isYoung = each.pauseMs < maxPauseMs;
-      if (!(isYoung ? each.isDue : isSweep) || !(await each.mayHaveChanged(look))) continue;
-      if (isYoung || each.owner?.kind === "processes") changed.add(each);
-      else costly.push(each);
+    for (const each of [...young.filter(({ isDue }) => isDue), ...(isSweep ? inTurn(old) : [])]) {
+      if (await each.mayHaveChanged(look)) changed.add(each);
     }
-    costly.sort((a, b) => a.readAtMs - b.readAtMs);
-    for (const each of costly.slice(0, maxReads)) changed.add(each);
-    const stalest = isSweep ? this.#stalest() : undefined;
+    const isBlind =
+      isSweep && (young.length > 0 || clock.monotonic() - this.#blindAtMs >= blindReadMs);
+    if (isBlind) this.#blindAtMs = clock.monotonic();
+    const stalest = isBlind ? this.#stalest() : undefined;
     if (stalest !== undefined) changed.add(stalest);
     let hasNews = false;
     for (const each of changed) if (await each.read(look)) hasNews = true;
@@ -134,4 +137,16 @@ export class NetworkWatch implements AsyncDisposable {
     this.#looks += 1;
     return { number: this.#looks, sockets: this.#options.lookAtSockets?.() };
   }
+}
+
+/** Those that have waited longest, and all that share the one sign of the machine. */
+function inTurn(all: readonly WatchedNetwork[]): readonly WatchedNetwork[] {
+  const { network = [], processes = [] } = Object.groupBy(
+    all,
+    ({ owner }) => owner?.kind ?? "network",
+  );
+  return [
+    ...network.sort((a, b) => a.checkedAtMs - b.checkedAtMs).slice(0, maxSigns),
+    ...processes,
+  ];
 }

@@ -33,6 +33,7 @@ export class WatchedNetwork {
   health: ContainerHealth | undefined;
   /** Monotonic, ms. */
   readAtMs = 0;
+  checkedAtMs = 0;
   readonly #holder: Holder;
   readonly #expected: Expectation;
   readonly #clock: Clock;
@@ -40,7 +41,6 @@ export class WatchedNetwork {
   #containers: readonly Container[] = [];
   #owner: SocketOwner | undefined;
   #sign: string | undefined;
-  #checkedAtMs = 0;
   #found: ReadonlySet<string> = new Set();
   #changes = 0;
   #giveUpAtMs: number;
@@ -73,7 +73,7 @@ export class WatchedNetwork {
 
   /** Rather early than alone. */
   get isDue(): boolean {
-    return this.#clock.monotonic() - this.#checkedAtMs >= this.pauseMs / 2;
+    return this.#clock.monotonic() - this.checkedAtMs >= this.pauseMs / 2;
   }
 
   /** The share of its life that has passed since it was read. */
@@ -99,8 +99,8 @@ export class WatchedNetwork {
   }
 
   async mayHaveChanged({ sockets }: NumberedLook): Promise<boolean> {
-    this.#checkedAtMs = this.#clock.monotonic();
-    if (this.health?.health === "starting" && this.#checkedAtMs >= this.#giveUpAtMs) return true;
+    this.checkedAtMs = this.#clock.monotonic();
+    if (this.health?.health === "starting" && this.checkedAtMs >= this.#giveUpAtMs) return true;
     return this.#owner !== undefined && (await sockets?.sign(this.#owner)) !== this.#sign;
   }
 
@@ -115,7 +115,7 @@ export class WatchedNetwork {
     this.#lastLook = look.number;
     this.#sign = sign;
     this.readAtMs = this.#clock.monotonic();
-    this.#checkedAtMs = this.readAtMs;
+    this.checkedAtMs = this.readAtMs;
     if (listeners !== undefined) this.#take(openPorts(this.#holder, listeners));
     else this.#assume();
     if (listeners !== undefined || this.health !== undefined) this.#judge();

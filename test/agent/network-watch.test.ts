@@ -123,11 +123,11 @@ t.test("nor is one that the check of its image finds healthy", async (t) => {
   matchWhole(t, await after(0), { health: "healthy", network: { tcp: [80] } });
 });
 
-t.test("a port that opens late is found in seconds, also in the place of another", async (t) => {
+t.test("a port that opens late is found in 3 s; in the place of another, in 30 s", async (t) => {
   const { after } = await start(t);
   await after(300_000, [tcp(80)]);
   t.strictSame((await after(3_000, [tcp(80), tcp(81)])).network?.tcp, [80, 81]);
-  t.strictSame((await after(3_000, [tcp(80), tcp(82)])).network?.tcp, [80, 82]);
+  t.strictSame((await after(30_000, [tcp(80), tcp(82)])).network?.tcp, [80, 82]);
 });
 
 t.test("many tasks cost few reads, idle or busy, and each has its turn", async (t) => {
@@ -137,9 +137,9 @@ t.test("many tasks cost few reads, idle or busy, and each has its turn", async (
   await rig.clock.advance(30_000);
   kernel.reads = 0;
   await rig.clock.advance(30_000);
-  t.equal(kernel.reads, 10);
+  t.equal(kernel.reads, 1);
   kernel.open = [tcp(80), tcp(81)];
-  for (let round = 0; round < 3; round += 1) {
+  for (let round = 0; round < 4; round += 1) {
     kernel.reads = 0;
     kernel.connections += 1;
     await rig.clock.advance(3_000);
