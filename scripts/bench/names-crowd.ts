@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiClient } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
-import { type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
+import { image, importLoad, type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
 import { untilWorks } from "./orchestrate-sides.ts";
 import { cpuSeconds, residentMib } from "./processes.ts";
 import { type Case, toCase } from "./report.ts";
@@ -17,19 +17,22 @@ const noisePercent = 0.2;
 /** An idle daemon takes some clock ticks in a round only when that is so much longer than others. */
 const roundFactor = 10;
 
+/** In which Node still compiles what runs often, and young tasks are looked at more often. */
+const settleMs = 60_000;
+
 /**
- * Three machines that run 300 services and have nothing to do. Of the two that do not lead, one has
- * names off. Tasks are processes: 900 containers would be too many for one host.
+ * Three machines that run 300 services and have nothing to do. Two run 90 containers each: one with
+ * names, the other with names off and containers without a network, whose ports nobody watches. All
+ * other tasks are processes of the leader: 900 containers would be too many for one host.
  */
 export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
-  await startCluster(
-    rig,
-    ["nftables", "nftables", "off"].map((way) => ["--runtime=process", `--names=${way}`]),
-  );
+  await startCluster(rig, [["--runtime=process"], [], ["--names=off"]]);
+  await importLoad(rig, [2, 3]);
   const [named, nameless] = [await processOn(rig, 2, "daemon"), await processOn(rig, 3, "daemon")];
   const proxy = await processOn(rig, 2, "proxy");
   const emptyMib = residentMib(proxy);
   await deploy(rig);
+  await sleep(settleMs, undefined, { signal: rig.signal });
   const seconds = roundFactor * rig.seconds;
   const percentOf = async (pid: number) => {
     const before = cpuSeconds(pid);
@@ -37,13 +40,12 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
     return ((cpuSeconds(pid) - before) / seconds) * 100;
   };
   const rounds = [];
-  // The first one is for what the starts have left to do.
-  for (let round = 0; round <= rig.rounds; round++) {
+  for (let round = 1; round <= rig.rounds; round++) {
     const [on, off] = await Promise.all([percentOf(named), percentOf(nameless)]);
     const addedMb = ((residentMib(proxy) - emptyMib) * 2 ** 20) / 1e6;
-    const [a, b, c] = [on, off, addedMb].map((value) => value.toFixed(1));
+    const [a, b, c] = [on, off, addedMb].map((value) => value.toFixed(2));
     rig.say(`crowd, round ${round}: ${a} % with names, ${b} % without; ${c} MB more in the proxy`);
-    if (round > 0) rounds.push({ on, off, addedMb });
+    rounds.push({ on, off, addedMb });
   }
   const common = { better: "less", bar: 1 } as const;
   return [
@@ -68,22 +70,40 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
 
 async function deploy(rig: NamesRig): Promise<void> {
   const file = join(rig.directory, "crowd.yaml");
-  const command = ["-c", `exec ${rig.load} serve $$PORT 1`];
-  const services = Object.fromEntries(
-    Array.from({ length: servicesEach }, (_, i) => [
-      `s${i}`,
-      { image: "sh", command, expose: [8_000 + i], deploy: { replicas } },
-    ]),
-  );
   for (let project = 0; project < projects; project++) {
+    const machine = [2, 3][project] ?? 1;
+    const services = Object.fromEntries(
+      Array.from({ length: servicesEach }, (_, i) => [`s${i}`, serviceOn(rig, machine, 8_000 + i)]),
+    );
     await writeFile(file, JSON.stringify({ name: `p${project}`, services }));
     await runOn(rig, 1, rig.skein, "up", "--detach", "-f", file);
+    // All starts at once leave the voters of one small host no time for each other.
+    await untilRunning(rig, (project + 1) * servicesEach);
+    rig.say(`crowd, project ${project + 1} of ${projects} runs`);
   }
+}
+
+async function untilRunning(rig: NamesRig, services: number): Promise<void> {
   const allRun = async () => {
     const api = new ApiClient(socketTransport(rig.machines.pathOf(1, "/run/skein/skein.sock")));
     const list = await api.call("listServices", { signal: rig.signal });
     const whole = list.filter(({ running }) => running === replicas).length;
-    if (whole < projects * servicesEach) throw new Error(`only ${whole} do`);
+    if (whole < services) throw new Error(`only ${whole} do`);
   };
   await untilWorks("Not all services run", allRun, { limitMs: 600_000, signal: rig.signal });
+}
+
+function serviceOn({ load }: NamesRig, machine: number, port: number): object {
+  const placed = {
+    deploy: { replicas, placement: { constraints: [`node.hostname == m${machine}`] } },
+  };
+  if (machine === 1)
+    return {
+      ...placed,
+      image: "sh",
+      command: ["-c", `exec ${load} serve $$PORT 1`],
+      expose: [port],
+    };
+  const command = ["/load", "serve", `${port}`, "1"];
+  return { ...placed, image, command, ...(machine === 3 && { network_mode: "none" }) };
 }

@@ -1,8 +1,8 @@
 import { writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { nodeId } from "../../src/kernel/index.ts";
 import { makeAuthority } from "../../test/proxy/fixtures/certificates.ts";
-import { type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
+import { image, importLoad, type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
 import { moveToCore, onCore } from "./processes.ts";
 
 /** A way from a container of machine 1 to a server in another container. */
@@ -23,7 +23,6 @@ export type Paths = Readonly<
 const loadPort = 7000;
 /** Of the pairs of haproxy, on both machines, by their version of TLS. */
 const pairPorts = { "1.3": 7013, "1.2": 7012 } as const;
-const image = "skein-bench/load";
 const command = ["/load", "serve", `${loadPort}`, "16"];
 /** On which machine each container is. */
 const places = { client: 1, near: 1, far: 2 } as const;
@@ -35,8 +34,7 @@ function coreOf(machine: number): number {
 }
 
 export async function layPaths(rig: NamesRig): Promise<Paths> {
-  const load = `tar -C "$0" -c . | docker import - ${image}`;
-  for (const machine of [1, 2]) await runOn(rig, machine, "sh", "-c", load, dirname(rig.load));
+  await importLoad(rig, [1, 2]);
   const ours = await startOurs(rig);
   const client = await startPlain(rig, "client");
   const near = await startPlain(rig, "near");

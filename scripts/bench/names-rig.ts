@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { Machines } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
 import { untilWorks } from "./orchestrate-sides.ts";
@@ -23,6 +23,13 @@ export function buildLoad(directory: string): string {
   const { status, stderr } = spawnSync("musl-gcc", args, { encoding: "utf8" });
   if (status !== 0) throw new UnableToRun(`${source} does not compile: ${stderr}`);
   return program;
+}
+
+export const image = "skein-bench/load";
+
+export async function importLoad(rig: NamesRig, machines: readonly number[]): Promise<void> {
+  const script = `tar -C "$0" -c . | docker import - ${image}`;
+  for (const machine of machines) await runOn(rig, machine, "sh", "-c", script, dirname(rig.load));
 }
 
 /** What a command prints on a machine. @throws UnableToRun when it fails. */
