@@ -6,7 +6,7 @@ import { proxyCommand } from "../../src/daemon/traffic/start-proxy.ts";
 import { silentLogger } from "../../src/kernel/index.ts";
 import { systemClock as clock } from "../../src/kernel/io/system.ts";
 import { startProxy } from "../../src/proxy/io/proxy-client.ts";
-import { configuration, plan, shortDirectory } from "../proxy/fixtures/rig.ts";
+import { configuration, plan, shortDirectory, until } from "../proxy/fixtures/rig.ts";
 import { Town } from "./town.ts";
 
 const skip =
@@ -34,12 +34,12 @@ t.test(
     await using _stopped = { [Symbol.asyncDispose]: () => proxy.stop() };
     const pid = /"pid":(\d+)/.exec(readFileSync(`${socketPath}.log`, "utf8"))?.[1];
     const town = new Town();
-    const megabytes = async () => {
-      await proxy.setTable(plan({ names: town.table() }), { signal });
+    const send = () => proxy.setTable(plan({ names: town.table() }), { signal });
+    const megabytes = () => {
       return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
     };
-    const before = await megabytes();
-    let added = 0;
+    await send();
+    const before = megabytes();
     // Thirty projects, one after the other.
     for (let i = 0; i < 300; i += 1) {
       const [project, name] = [`p${Math.floor(i / 10)}`, `s${i}x`];
@@ -49,9 +49,13 @@ t.test(
           tcp: [80, 9_000 + (i % 40)],
           udp: i % 10 === 0 ? [53] : [],
         });
-      if (i % 10 === 9) added = (await megabytes()) - before;
+      if (i % 10 === 9) await send();
     }
     t.strictSame([proxy.names.get()?.way, proxy.names.get()?.problems], ["nftables", []]);
+    await until(() => megabytes() - before < 30, "the tables before are collected").catch(
+      () => undefined,
+    );
+    const added = megabytes() - before;
     t.ok(added < 30, `${added.toFixed(1)} MB more than ${before.toFixed(1)}`);
   },
 );

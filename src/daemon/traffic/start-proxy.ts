@@ -19,17 +19,11 @@ export async function startProxy(base: Base, network: Libp2pNetwork): Promise<Pr
   });
 }
 
-/**
- * Each table leaves the one before as garbage. On a machine with much memory V8 would let that grow
- * to several times what the proxy holds.
- */
-const heapFlags = ["--max-semi-space-size=4", "--heap-growing-percent=30"];
-
 export function proxyCommand(mainPath: string, socketPath: string): readonly string[] {
   return [
     process.execPath,
     "--disable-sigusr1",
-    ...heapFlags,
+    "--expose-gc",
     mainPath,
     "proxy",
     "--socket",

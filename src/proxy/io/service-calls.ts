@@ -4,6 +4,7 @@ import type { ProxyConfiguration } from "../control-protocol.ts";
 import type { RouteTable } from "../route-table.ts";
 import { CallCarrier } from "./calls/call-carrier.ts";
 import type { Dialer } from "./dialer.ts";
+import { TableGarbage } from "./table-garbage.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 
 type ServiceCallsOptions = Omit<ConstructorParameters<typeof Switchboard>[0], "carrier"> & {
@@ -14,6 +15,7 @@ type ServiceCallsOptions = Omit<ConstructorParameters<typeof Switchboard>[0], "c
 export class ServiceCalls implements AsyncDisposable {
   readonly switchboard: Switchboard;
   readonly carrier: CallCarrier;
+  readonly #garbage = new TableGarbage();
 
   constructor({ dialer, ...options }: ServiceCallsOptions) {
     this.carrier = new CallCarrier({
@@ -26,6 +28,7 @@ export class ServiceCalls implements AsyncDisposable {
   async goBy(table: RouteTable, configuration: ProxyConfiguration | undefined): Promise<void> {
     this.carrier.noteNodes(table);
     if (table.names === undefined || configuration?.names === undefined) return;
+    this.#garbage.add(table.names, performance.now());
     const { names, listenAddress, isEverywhere, edgePort, httpPort } = configuration;
     const hasAll = isEverywhere === true || ["0.0.0.0", "::"].includes(listenAddress);
     const ports = [edgePort, httpPort, ...table.publishedPorts.map(({ port }) => port)];
@@ -44,6 +47,7 @@ export class ServiceCalls implements AsyncDisposable {
   sweep(nowMs: number): void {
     this.switchboard.sweep(nowMs);
     this.carrier.sweep(nowMs);
+    this.#garbage.sweep(nowMs);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
