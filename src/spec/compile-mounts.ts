@@ -1,5 +1,6 @@
 import type { Diagnostics } from "./diagnostics.ts";
 import { readExternal } from "./external.ts";
+import { compileLocalMount } from "./local-mounts.ts";
 import { type Placed, Section } from "./section.ts";
 import { mountKinds, propagations, selinuxRemedy } from "./service-keys.ts";
 import type { MountSpec, Position } from "./service-spec.ts";
@@ -215,12 +216,7 @@ function withSource(mount: MountSpec, source: Placed, context: Context): MountSp
   }
   if (mount.kind === "bind") {
     if (text.startsWith("/")) return { ...mount, source: text };
-    context.diagnostics.problem(
-      position,
-      `the source \`${shortened(text)}\` is not an absolute path`,
-      "tasks run on any node, so name a directory as the nodes see it",
-    );
-    return undefined;
+    return compileLocalMount(mount, source, context.diagnostics);
   }
   if (volume !== undefined) return { ...mount, source: volume.name };
   const where = position.file === context.file ? "" : ` in ${context.file}`;

@@ -1,3 +1,4 @@
+import { mountsAsWritten } from "./local-mounts.ts";
 import { mountsOf } from "./pod.ts";
 import type { FailoverSpec, TaskTemplate } from "./service-spec.ts";
 
@@ -8,7 +9,9 @@ function isExclusive(template: Holding): boolean {
   const { hostPorts, networkMode } = template;
   return (
     networkMode === "host" ||
-    mountsOf(template).some((mount) => mount.kind === "volume" && mount.source !== undefined) ||
+    mountsAsWritten(mountsOf(template)).some(
+      (mount) => mount.kind === "volume" && mount.source !== undefined,
+    ) ||
     hostPorts.some((port) => port.published !== undefined)
   );
 }

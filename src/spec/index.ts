@@ -18,6 +18,7 @@ export { readDotEnvFiles } from "./dot-env.ts";
 export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";
 export { manifestSchema } from "./json-schema.ts";
 export { type LintedManifest, lintManifest } from "./lint.ts";
+export { isLocalMount } from "./local-mounts.ts";
 export type { UnreadableFile } from "./named-file.ts";
 export { nearest } from "./nearest.ts";
 export { networkName, usualAttachment } from "./network-names.ts";

@@ -71,7 +71,7 @@ function powersOf({ engine, mounts, capAdd }: TaskTemplate): readonly Power[] {
 }
 
 function isRuling({ kind, source = "", readOnly }: MountSpec): boolean {
-  if (kind !== "bind") return false;
+  if (kind !== "bind" || !source.startsWith("/")) return false;
   // `/srv/../etc/` is `/etc`, and nothing is above the root.
   const path = joinPath("/", source.replace(/^(?:\/|\.\.(?=\/))+/, ""));
   if (engineSocket.test(path) || path === "/" || isOfSkein(path) || enginePath.test(path))

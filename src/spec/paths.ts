@@ -20,6 +20,13 @@ export function joinPath(directory: string, path: string): string {
   return `${directory.startsWith("/") ? "/" : ""}${parts.join("/")}`;
 }
 
+/** The one spelling of a mount's source that is not absolute: `.`, `./a`, `../a` or `~/a`. */
+export function localPath(directory: string, path: string): string {
+  if (path.startsWith("~")) return `~/${joinPath(".", `.${path.slice(1)}`)}`.replace(/\/$/, "");
+  const joined = joinPath(directory || ".", path);
+  return /^(?:\/|\.\.(?:\/|$))/.test(joined) ? joined : `./${joined}`.replace(/\/$/, "");
+}
+
 /**
  * Makes the paths of a manifest in another directory relative to the first manifest's, so
  * that it does not matter any more where each was written.
@@ -32,6 +39,7 @@ export function rebasePaths(tree: Tree, type: ValueType, directory: string): Tre
   if (tree.kind === "list" && (type.kind === "items" || type.kind === "texts")) {
     return { ...tree, items: tree.items.map((item) => rebasePaths(item, type, directory)) };
   }
+  if ("section" in type && type.section === "mount") return rebaseMount(tree, directory);
   if (tree.kind !== "map" || !("section" in type) || type.section === undefined) return tree;
   const entries = new Map<string, MapEntry>();
   for (const [key, entry] of tree.entries) {
@@ -40,6 +48,18 @@ export function rebasePaths(tree: Tree, type: ValueType, directory: string): Tre
     entries.set(key, { ...entry, value });
   }
   return { ...tree, entries };
+}
+
+/** The source of a mount is a path only where it is not the name of a volume. */
+function rebaseMount(tree: Tree, directory: string): Tree {
+  const rebased = (path: string) => localPath(directory, path);
+  if (tree.kind === "scalar") return { ...tree, text: tree.text.replace(/^\.[^:]*(?=:)/, rebased) };
+  if (tree.kind !== "map") return tree;
+  const [type, source] = [tree.entries.get("type")?.value, tree.entries.get("source")];
+  if (type?.kind !== "scalar" || type.text !== "bind" || source?.value.kind !== "scalar")
+    return tree;
+  const value = { ...source.value, text: source.value.text.replace(/^[^/~].*/s, rebased) };
+  return { ...tree, entries: new Map(tree.entries).set("source", { ...source, value }) };
 }
 
 function typeInside(type: ValueType, section: SectionName, key: string): ValueType | undefined {

@@ -1,4 +1,5 @@
 import { Document, visit } from "yaml";
+import { mountsAsWritten } from "./local-mounts.ts";
 import { mountsOf } from "./pod.ts";
 import { RenderedNetworks } from "./render-networks.ts";
 import { renderServices } from "./render-pod.ts";
@@ -72,7 +73,7 @@ function volumeKeys({ namespace, services }: RenderedManifest): ReadonlyMap<stri
 }
 
 function volumesOf({ template }: ServiceSpec): readonly string[] {
-  return mountsOf(template).flatMap(({ kind, source }) =>
+  return mountsAsWritten(mountsOf(template)).flatMap(({ kind, source }) =>
     kind === "volume" && source !== undefined ? [source] : [],
   );
 }

@@ -1,5 +1,6 @@
 import { isJobMode } from "./compile-job.ts";
 import { withExtensions } from "./extensions.ts";
+import { mountsAsWritten } from "./local-mounts.ts";
 import { renderEngine } from "./render-engine.ts";
 import { renderJob, renderMode, renderRetries } from "./render-job.ts";
 import { renderFailover, renderRollback, renderStrategy, renderUpdate } from "./render-rollout.ts";
@@ -21,7 +22,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
   const { template } = spec;
   const deploy = renderDeploy(spec);
   const tmpfs = template.mounts.filter(({ kind }) => kind === "tmpfs").map(tmpfsText);
-  const mounts = template.mounts.filter(({ kind }) => kind !== "tmpfs");
+  const mounts = mountsAsWritten(template.mounts).filter(({ kind }) => kind !== "tmpfs");
   const keys = present({
     image: template.image,
     entrypoint: template.entrypoint,

@@ -97,7 +97,7 @@ const supportedServiceKeys: SectionRules = {
   volumes: supported(
     { kind: "items", section: "mount", shape: "[SOURCE:]TARGET[:ro]", identity: "target" },
     '["/srv/data:/data:ro"]',
-    "A source that starts with `/` is a directory of the node; another one is a volume declared under the top-level `volumes`; without a source the volume lives as long as the container.",
+    "A source that starts with `/` is a directory of the node; one that starts with `.` or `~` is delivered from where `skein up` runs; another one is a volume declared under the top-level `volumes`; without a source the volume lives as long as the container.",
   ),
   tmpfs: supported(
     { kind: "items", shape: "PATH[:OPTIONS]", identity: "target" },

@@ -70,11 +70,28 @@ const portSpec = z.strictObject({
   appProtocol: z.enum(["auto", "http", "tcp"]),
 });
 
+/** What a path beside the manifest held when it was submitted. */
+const deliverySpec = z.strictObject({
+  /** As the manifest has it: `./conf`. */
+  path: text,
+  /** The listing, then the packs with the bytes of its files; none where nothing lay there. */
+  pieces: z.array(z.strictObject({ digest: text.regex(/^sha256:[0-9a-f]{64}$/), size: natural })),
+  /** Of a volume: where the path lies in it; absent: it is the whole. */
+  within: optionalText,
+  /** Of a volume: it holds this one file. */
+  isFile: optionalTrue,
+  /** Of a volume: it ties a replica to its node only once something has been written to it. */
+  isRoaming: optionalTrue,
+  /** The manifest mounts a directory that this path lies in, not the path itself. */
+  isImplied: optionalTrue,
+});
+
 const mountSpec = z.strictObject({
   kind: z.enum(["bind", "volume", "tmpfs"]),
   source: optionalText,
   target: text,
   readOnly: flag,
+  delivery: deliverySpec.optional(),
   /** Of a bind mount. */
   propagation: z.enum(["rprivate", "private", "rshared", "shared", "rslave", "slave"]).optional(),
   /** Of a volume: what the image has at its place is not copied into it. */
