@@ -1,6 +1,7 @@
 import type { TaskId } from "../kernel/index.ts";
 import type { TaskTemplate } from "../spec/index.ts";
 import type { ContainerConsole, ExecRequest } from "./container-console.ts";
+import type { VolumeStore } from "./volume-store.ts";
 
 /** What a container is made of. Everything needed to adopt it again later goes into its labels. */
 export type ContainerRequest = {
@@ -138,6 +139,8 @@ export type RemoveOptions = {
 };
 
 export interface ContainerRuntime extends AsyncDisposable {
+  /** Absent in runtimes that have none. */
+  readonly volumes?: VolumeStore;
   info(options: { readonly signal: AbortSignal }): Promise<RuntimeInfo>;
   /** All of this node's containers, running or not. */
   list(options: { readonly signal: AbortSignal }): Promise<readonly Container[]>;

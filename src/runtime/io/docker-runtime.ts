@@ -29,6 +29,7 @@ import { openLogStream, readFrames, readLogLines } from "./docker-logs.ts";
 import { isMadeOfImage, pinDockerImage } from "./docker-pins.ts";
 import { withProcess } from "./docker-process.ts";
 import { DockerStarts } from "./docker-start.ts";
+import { DockerVolumeStore } from "./docker-volume-store.ts";
 import { LeftVolumes } from "./docker-volumes.ts";
 import { EngineLife } from "./engine-life.ts";
 
@@ -82,6 +83,7 @@ type Settled = {
 };
 
 class DockerRuntime implements ContainerRuntime {
+  readonly volumes: DockerVolumeStore;
   readonly #engine: DockerEngine;
   readonly #containers: OwnDockerContainers;
   readonly #desk = new AttachDesk();
@@ -114,6 +116,7 @@ class DockerRuntime implements ContainerRuntime {
     this.#containers = new OwnDockerContainers(engine, { nodeId, clusterId });
     this.#sign = options.sign;
     const owner = { nodeId, clusterId };
+    this.volumes = new DockerVolumeStore(engine, owner);
     this.#leftovers = new DockerLeftovers({ engine, owner, clock, logger });
     this.#starts = new DockerStarts({
       engine,

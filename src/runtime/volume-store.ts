@@ -1,0 +1,51 @@
+type Wanted = { readonly signal: AbortSignal };
+type Texts = Readonly<Record<string, string>>;
+
+/** What a volume is made with. None of it can be changed afterwards. */
+export type VolumeDefinition = {
+  readonly name: string;
+  /** Absent: `local`. */
+  readonly driver?: string | undefined;
+  /** Of the driver. There may be a password among them. */
+  readonly options?: Texts | undefined;
+  readonly labels?: Texts | undefined;
+};
+
+export type Volume = {
+  readonly name: string;
+  readonly driver: string;
+  readonly options: Texts;
+  readonly labels: Texts;
+};
+
+/** A container, of whomever, that mounts a volume. */
+export type VolumeUser = {
+  readonly volume: string;
+  readonly containerId: string;
+  readonly name: string;
+  readonly isRunning: boolean;
+  /** It is of a task of this node. */
+  readonly isOwn: boolean;
+};
+
+/**
+ * All volumes of this machine's engine, whoever made them. Their files go in and out as tar
+ * archives, with owners, modes, links and times, also while containers use them.
+ *
+ * Failures are {@link RuntimeError}s; `not_found` is of a volume, or of a path in it.
+ */
+export interface VolumeStore {
+  list(options: Wanted): Promise<readonly Volume[]>;
+  find(name: string, options: Wanted): Promise<Volume | undefined>;
+  users(options: Wanted): Promise<readonly VolumeUser[]>;
+  /** Bytes of its files, which takes a while to count; undefined where the engine does not tell. */
+  size(name: string, options: Wanted): Promise<number | undefined>;
+  /** Resolves with the one that is there then: an earlier one stays, whatever it was made with. */
+  create(definition: VolumeDefinition, options: Wanted): Promise<Volume>;
+  /** Succeeds for one that is gone, and fails while any container mounts it. */
+  remove(name: string, options: Wanted): Promise<void>;
+  /** All of it as `./`, `./a`, `./a/b`; with the `path` `a/b`, only that, as `b`. */
+  read(name: string, options: Wanted & { readonly path?: string }): AsyncIterable<Uint8Array>;
+  /** Lays an archive over what is there. An entry `./` gives the volume itself its owner and mode. */
+  write(name: string, archive: AsyncIterable<Uint8Array>, options: Wanted): Promise<void>;
+}
