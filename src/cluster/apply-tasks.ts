@@ -65,7 +65,7 @@ function homesAfter(state: ClusterState, created: readonly Task[]): ClusterState
     const service = state.services.get(task.service);
     const template = service?.templates.get(task.revision);
     if (service === undefined || template === undefined) return [];
-    return [{ task, mode: service.spec.mode, template }];
+    return [{ task, spec: service.spec, template }];
   });
   return withNewHomes(state.volumeHomes, bound);
 }

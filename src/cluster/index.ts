@@ -110,7 +110,8 @@ export {
   type TaskPhase,
   type TaskStatus,
 } from "./task.ts";
+export { factsOfTask } from "./task-facts.ts";
 export { fullTaskName, nodeName, taskName } from "./task-name.ts";
 export { getsTraffic, hadTraffic, hasMoved } from "./traffic.ts";
-export { boundVolumes, type VolumeHomes } from "./volume-homes.ts";
+export { boundVolumes, type VolumeHomes, volumeName } from "./volume-homes.ts";
 export { voterCounts } from "./voter-counts.ts";

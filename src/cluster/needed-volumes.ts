@@ -32,11 +32,11 @@ export function neededVolumesOn(
 /** Also of a service that has no task now: its data is there for when it starts again. */
 function placesOf(state: ClusterState, key: ServiceKey, { spec }: Service) {
   const { mode, template } = spec;
-  if (boundVolumes(mode, template, 1).length === 0) return [];
+  if (boundVolumes(spec, template, 1).length === 0) return [];
   const count =
     mode.kind === "replicated" ? mode.replicas : "completions" in mode ? mode.completions : 1;
   const slots = new Set(Array.from({ length: Math.max(1, count) }, (_, i) => i + 1));
   // After scaling down, those that are left may be any.
   for (const { slot } of tasksOf(state, key)) slots.add(slot);
-  return [...slots].flatMap((slot) => boundVolumes(mode, template, slot));
+  return [...slots].flatMap((slot) => boundVolumes(spec, template, slot));
 }

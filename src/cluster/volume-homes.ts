@@ -1,5 +1,12 @@
 import type { NodeId } from "../kernel/index.ts";
-import { mountsOf, runsPerNode, type ServiceSpec, type TaskTemplate } from "../spec/index.ts";
+import {
+  filledText,
+  mountsOf,
+  runsPerNode,
+  type ServiceSpec,
+  type TaskTemplate,
+  templateFacts,
+} from "../spec/index.ts";
 import type { Task } from "./task.ts";
 
 /**
@@ -12,16 +19,28 @@ export type VolumeHomes = ReadonlyMap<string, NodeId>;
 /** More of them are forgotten, the oldest first. */
 const maxVolumeHomes = 20_000;
 
+/** What the engine calls a volume whose name may be a template, as far as `where` tells. */
+export function volumeName(
+  source: string,
+  spec: ServiceSpec,
+  where: Parameters<typeof templateFacts>[1],
+): string {
+  return filledText(source, () => templateFacts(spec, where));
+}
+
 /** The volumes that a task in this slot needs the data of. Empty in a service with one task per node. */
 export function boundVolumes(
-  mode: ServiceSpec["mode"],
+  spec: ServiceSpec,
   template: TaskTemplate,
   slot: number,
 ): readonly { readonly volume: string; readonly key: string }[] {
-  if (runsPerNode(mode)) return [];
-  return mountsOf(template).flatMap(({ kind, source }) =>
-    kind === "volume" && source !== undefined ? [{ volume: source, key: `${source}#${slot}` }] : [],
-  );
+  if (runsPerNode(spec.mode)) return [];
+  return mountsOf(template).flatMap(({ kind, source }) => {
+    if (kind !== "volume" || source === undefined) return [];
+    const volume = volumeName(source, spec, { slot });
+    // No later task has a use for one that is named after its task.
+    return volume.includes(".Task.ID}}") ? [] : [{ volume, key: `${volume}#${slot}` }];
+  });
 }
 
 /** The homes after tasks were created; those that are known stay as they are. */
@@ -29,13 +48,13 @@ export function withNewHomes(
   homes: VolumeHomes,
   created: readonly {
     readonly task: Task;
-    readonly mode: ServiceSpec["mode"];
+    readonly spec: ServiceSpec;
     readonly template: TaskTemplate;
   }[],
 ): VolumeHomes {
   let next: Map<string, NodeId> | undefined;
-  for (const { task, mode, template } of created) {
-    for (const { key } of boundVolumes(mode, template, task.slot)) {
+  for (const { task, spec, template } of created) {
+    for (const { key } of boundVolumes(spec, template, task.slot)) {
       if ((next ?? homes).has(key)) continue;
       next ??= new Map(homes);
       next.set(key, task.nodeId);

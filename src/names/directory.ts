@@ -32,8 +32,8 @@ export class Directory {
   readonly nodes: ReadonlyMap<NodeId, NodeRoute>;
   /** By own name, and by any other that they have on some network. */
   readonly named = new Map<string, NamedService[]>();
-  /** By the host name that an engine made up. */
-  readonly hosts = new Map<string, Party>();
+  /** By the host name that an engine made up, or a template. */
+  readonly hosts = new Map<string, Party[]>();
   /** By `NAMESPACE/NAME`. */
   readonly externals = new Map<string, string>();
   /** Services that have a task without a network of its own, by its node. */
@@ -75,7 +75,9 @@ export class Directory {
     const { id, nodeId, here, hostname, isOnMachine } = party.task;
     this.tasks.set(id, party);
     if (here?.address !== undefined) this.containers.set(here.address, party);
-    if (hostname !== undefined) this.hosts.set(hostname, party);
+    if (hostname !== undefined && !this.hosts.get(hostname)?.push(party)) {
+      this.hosts.set(hostname, [party]);
+    }
     if (!isOnMachine) return;
     this.#onMachine.set(
       nodeId,

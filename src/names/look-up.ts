@@ -152,7 +152,10 @@ class Search {
 
   #tasks(name: string, namespace: string | undefined): Found | undefined {
     if (!name.startsWith("tasks.")) return undefined;
-    const services = this.#services(name.slice("tasks.".length), namespace);
+    const service = name.slice("tasks.".length);
+    const named = this.#services(service, namespace);
+    const services =
+      named.length > 0 || namespace !== undefined ? named : this.#swarmServices(service);
     if (services.length === 0) return undefined;
     const isUp = ({ rank = ranks.suspect }: NamedTask) =>
       rank < ranks.starting && !(rank & ranks.suspect);
@@ -183,8 +186,25 @@ class Search {
 
   /** Programs that form a cluster of their own announce themselves by it. */
   #host(name: string): Found | undefined {
-    const party = this.#directory.hosts.get(name);
-    return party && this.#sees(party.service) ? addressesOf([party.task]) : undefined;
+    const parties = this.#directory.hosts.get(name) ?? this.#swarmTask(name);
+    const seen = parties.filter(({ service }) => this.#sees(service));
+    const near = preferring(seen, ({ service }) => this.#isBeside(service));
+    // A task and its successor have one address.
+    return addressesOf([...new Map(near.map(({ task }) => [task.address, task])).values()]);
+  }
+
+  /** `shop_web.1.ID`, which `{{.Task.Name}}` gives. */
+  #swarmTask(name: string): readonly Party[] {
+    const party = this.#directory.tasks.get(taskId(splitLast(name, ".")[1]));
+    const service = party?.service.key.replace("/", "_").toLowerCase();
+    return party && name.startsWith(`${service}.`) ? [party] : [];
+  }
+
+  /** `shop_web`, as Swarm calls services. */
+  #swarmServices(name: string): readonly NamedService[] {
+    return [...name.matchAll(/_/g)].flatMap(({ index }) =>
+      this.#services(name.slice(index + 1), name.slice(0, index)),
+    );
   }
 
   #reverse(name: string): Found | undefined {

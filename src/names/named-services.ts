@@ -1,6 +1,12 @@
 import type { ClusterState } from "../cluster/index.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../kernel/index.ts";
-import { type NetworkSpec, networkName, type ServiceSpec, usualAttachment } from "../spec/index.ts";
+import {
+  holdsSwarmTemplate,
+  type NetworkSpec,
+  networkName,
+  type ServiceSpec,
+  usualAttachment,
+} from "../spec/index.ts";
 import type { NamedService } from "./name-table.ts";
 
 /** What is agreed of a service's names and networks. */
@@ -62,8 +68,8 @@ function namesOfContainers(spec: ServiceSpec | undefined): readonly string[] {
   const { hostname, engine, pod } = spec.template;
   const companions = pod?.others.filter(({ role }) => role === "companion") ?? [];
   const full = hostname && engine?.domainName && `${hostname}.${engine.domainName}`;
-  return [hostname, full, pod?.main, ...companions.map(({ name }) => name)].flatMap(
-    (name) => name || [],
+  return [hostname, full, pod?.main, ...companions.map(({ name }) => name)].flatMap((name) =>
+    name && !holdsSwarmTemplate(name) ? name : [],
   );
 }
 

@@ -3,6 +3,7 @@ import {
   addressText,
   type ClusterState,
   compareText,
+  factsOfTask,
   getsTraffic,
   nodeName,
   type Observations,
@@ -15,9 +16,9 @@ import {
   wayToNode,
 } from "../cluster/index.ts";
 import { type NodeId, nodeId, type TaskId } from "../kernel/index.ts";
-import type { ServiceSpec } from "../spec/index.ts";
+import { filledText, holdsSwarmTemplate, type ServiceSpec } from "../spec/index.ts";
 import { type NamedTask, type NameTable, ranks } from "./name-table.ts";
-import { describeServices } from "./named-services.ts";
+import { describeServices, plainName } from "./named-services.ts";
 
 export type NamingFacts = {
   readonly state: ClusterState;
@@ -56,7 +57,9 @@ export function planNames(facts: NamingFacts): NameTable | undefined {
       })),
       tasks: tasks.flatMap((task) => {
         const address = addresses.get(placeOf(entry, task));
-        return address === undefined ? [] : name(task, address);
+        return address === undefined
+          ? []
+          : { ...name(task, address), ...filledHostname(task, facts) };
       }),
     };
   });
@@ -68,6 +71,14 @@ export function planNames(facts: NamingFacts): NameTable | undefined {
     services: services.sort((a, b) => compareText(a.key, b.key)),
     nodes: [...others].sort(compareText).flatMap((node) => wayToNode(facts, node) ?? []),
   };
+}
+
+/** Where a template gives each task a host name of its own. */
+function filledHostname(task: Task, { state, observations }: NamingFacts) {
+  const written = state.services.get(task.service)?.templates.get(task.revision)?.hostname;
+  if (written === undefined || !holdsSwarmTemplate(written)) return undefined;
+  const facts = factsOfTask(state, task.id, observations.reports.get(task.nodeId)?.platform);
+  return facts && { hostname: plainName(filledText(written, () => facts)) };
 }
 
 /** A slot that was scaled away keeps its address for later, and has no name meanwhile. */

@@ -86,7 +86,7 @@ export type Needs = {
 
 export function needsOf({ state }: Facts, request: PlacementRequest): Needs {
   const { service, template, slot } = request;
-  const homes = boundVolumes(service.spec.mode, template, slot).flatMap(({ volume, key }) => {
+  const homes = boundVolumes(service.spec, template, slot).flatMap(({ volume, key }) => {
     const home = state.volumeHomes.get(key);
     return home === undefined ? [] : [{ volume, home }];
   });

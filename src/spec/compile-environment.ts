@@ -2,7 +2,6 @@ import type { Diagnostics } from "./diagnostics.ts";
 import { readEnvFile } from "./env-file.ts";
 import { type FileContext, readNamedFile } from "./named-file.ts";
 import { Section } from "./section.ts";
-import { holdsSwarmTemplate } from "./swarm-templates.ts";
 import { shortened, withoutValue } from "./tree.ts";
 
 export type EnvironmentContext = FileContext & {
@@ -22,12 +21,6 @@ export function compileEnvironment(
   for (const [key, value] of own) {
     if (value === undefined) values.delete(key);
     else values.set(key, value);
-  }
-  const written = service.pairs("environment");
-  for (const [key, value] of values) {
-    if (!holdsSwarmTemplate(value)) continue;
-    const what = `\`${key}\` holds a template of Swarm, which is not filled in: the container gets it as it stands`;
-    context.diagnostics.notice(written.get(key)?.position ?? service.positionOf("env_file"), what);
   }
   return toRecord(values);
 }

@@ -4,7 +4,6 @@ import { compileLocalMount } from "./local-mounts.ts";
 import { type Placed, Section } from "./section.ts";
 import { mountKinds, propagations, selinuxRemedy } from "./service-keys.ts";
 import type { MountSpec, Position } from "./service-spec.ts";
-import { holdsSwarmTemplate } from "./swarm-templates.ts";
 import { shortened } from "./tree.ts";
 import { readBytes } from "./values.ts";
 
@@ -209,11 +208,6 @@ function mountOptions(
 function withSource(mount: MountSpec, source: Placed, context: Context): MountSpec | undefined {
   const { text, position } = source;
   const volume = context.volumes.get(text);
-  if ([volume?.name ?? text, mount.target].some(holdsSwarmTemplate)) {
-    const what = "a template of Swarm in a mount is not supported yet";
-    const hint = "write one service for each volume or directory";
-    context.diagnostics.neverIgnored(position, what, hint);
-  }
   if (mount.kind === "bind") {
     if (text.startsWith("/")) return { ...mount, source: text };
     return compileLocalMount(mount, source, context.diagnostics);

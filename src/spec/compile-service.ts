@@ -1,3 +1,4 @@
+import { checkTemplates } from "./check-templates.ts";
 import { compileAccess } from "./compile-access.ts";
 import {
   compileMode,
@@ -114,6 +115,7 @@ export function compileService(
   if (!spec.placement.constraints.some(({ operator }) => operator !== "!=")) {
     noticeExternalVolumes({ section, mounts: template.mounts }, context);
   }
+  checkTemplates(spec, section);
   return { spec, ports, rules, section, position };
 }
 
@@ -161,7 +163,7 @@ function compileContainer(
   const command = words(section, "command", diagnostics);
   const workingDirectory = section.text("working_dir");
   const user = section.text("user");
-  const hostname = compileHostname(section);
+  const hostname = section.text("hostname");
   const stopSignal = compileStopSignal(section);
   return {
     image: compileImage(service, diagnostics),
@@ -234,17 +236,6 @@ function words(
     diagnostics.problem(tree.position, `\`${key}\` has a quote that is not closed`);
   }
   return split;
-}
-
-function compileHostname(section: Section): string | undefined {
-  const hostname = section.text("hostname");
-  if (
-    hostname !== undefined &&
-    !/^(?=.{1,63}$)[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?$/.test(hostname)
-  ) {
-    section.reject("hostname", "a host name of at most 63 letters, digits, `-`, `_` and `.`");
-  }
-  return hostname;
 }
 
 /** In the spelling `SIGTERM`; numbers stay numbers. */

@@ -16,6 +16,7 @@ export { lastDueMs, nextDueMs } from "./cron-time.ts";
 export { formatProblem } from "./diagnostics.ts";
 export { readDotEnvFiles } from "./dot-env.ts";
 export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";
+export { fillTemplate, type TemplateFacts } from "./fill-template.ts";
 export { manifestSchema } from "./json-schema.ts";
 export { type LintedManifest, lintManifest } from "./lint.ts";
 export { isLocalMount } from "./local-mounts.ts";
@@ -54,6 +55,8 @@ export type {
   StrategySpec,
   TaskTemplate,
 } from "./service-spec.ts";
+export { filledIn, filledText, holdsSwarmTemplate } from "./swarm-templates.ts";
+export { templateFacts } from "./template-facts.ts";
 export type { ManifestFile } from "./tree-builder.ts";
 export { needsNames, withoutNames } from "./without-names.ts";
 export { maxFileLength } from "./yaml-tree.ts";

@@ -20,8 +20,8 @@ t.test("only named volumes bind a task, and none in a service that runs everywhe
       { ...volume("tmp"), source: undefined },
     ],
   });
-  t.strictSame(boundVolumes(serviceSpec().mode, mixed, 2), [{ volume: "data", key: "data#2" }]);
-  t.strictSame(boundVolumes({ kind: "global" }, mixed, 1), []);
+  t.strictSame(boundVolumes(serviceSpec(), mixed, 2), [{ volume: "data", key: "data#2" }]);
+  t.strictSame(boundVolumes({ ...serviceSpec(), mode: { kind: "global" } }, mixed, 1), []);
 });
 
 t.test("a volume lies where its slot first ran, while that node is a member", async (t) => {

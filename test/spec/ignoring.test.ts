@@ -34,8 +34,6 @@ t.test("What protects data or access is refused, also where all may be ignored",
     ["a file with a secret", "secrets: [a]", "secrets: {a: {file: ./a}}"],
     ["a profile of system calls", "security_opt: ['seccomp=./strict.json']"],
     ["the network of a VPN's container", "network_mode: container:vpn"],
-    ["a volume for each replica", "volumes: ['data:/a']", volume("{name: 'a-{{.Task.Slot}}'}")],
-    ["a directory for each replica", "volumes: ['/srv/{{.Task.Slot}}:/a']"],
     ["another isolation", "isolation: hyperv"],
     ["what is done before the stop", "pre_stop: [{command: ./flush.sh}]"],
   ];

@@ -6,17 +6,6 @@ function noticesOf(lines: string): readonly string[] {
   return notices.map((notice) => notice.replace(/^c\.yaml:/, ""));
 }
 
-t.test("Templates of Swarm are named, because nobody fills them in", async (t) => {
-  const lines =
-    "environment: {A: '{{.Node.Hostname}}', B: 'x-{{ .Task.Slot }}', C: '{{.Values.x}}'}";
-  t.strictSame(noticesOf(lines), [
-    "4:19: `A` holds a template of Swarm, which is not filled in: the container gets it as it stands",
-    "4:44: `B` holds a template of Swarm, which is not filled in: the container gets it as it stands",
-  ]);
-  const readFile = () => 'A={{index .Service.Labels "a"}}';
-  t.match(valid(webFile("env_file: a.env"), { readFile }).notices[0], /4:15: `A` holds a template/);
-});
-
 t.test(
   "Labels by which other proxies route lead nowhere, which is said once a service",
   async (t) => {

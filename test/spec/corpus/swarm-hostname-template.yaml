@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 5:15
+# verdict: accepted
 version: "3.8"
 services:
   agent:
