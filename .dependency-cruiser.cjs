@@ -4,6 +4,7 @@ const mayImport = {
   network: ["kernel"],
   raft: ["kernel", "network"],
   gossip: ["kernel", "network"],
+  content: ["kernel", "network"],
   spec: ["kernel"],
   cluster: ["kernel", "spec"],
   intents: ["kernel", "cluster"],
@@ -13,13 +14,14 @@ const mayImport = {
   names: ["kernel", "spec", "cluster"],
   proxy: ["kernel", "spec", "cluster", "names"],
   events: ["kernel", "spec", "cluster"],
-  api: ["kernel", "spec", "cluster", "names"],
-  cli: ["kernel", "network", "spec", "cluster", "api"],
+  api: ["kernel", "content", "spec", "cluster", "names"],
+  cli: ["kernel", "network", "content", "spec", "cluster", "api"],
   daemon: [
     "kernel",
     "network",
     "raft",
     "gossip",
+    "content",
     "spec",
     "cluster",
     "intents",
@@ -36,7 +38,7 @@ const mayImport = {
 // Ways into a folder beside its index.ts. A command that starts, asks and ends loads only what it
 // needs: the API's own half, and of other folders these files, which import next to nothing.
 const leaves =
-  "api/quota|cluster/names|cluster/voter-counts|network/token|spec/limits|spec/network-spec|spec/service-name|spec/service-spec|spec/values";
+  "api/quota|cluster/names|cluster/voter-counts|content/piece|network/token|spec/limits|spec/network-spec|spec/service-name|spec/service-spec|spec/values";
 // The proxy process is where the adapters of names run: it plugs them in, and carries their calls.
 const doors = `([^/]+/index|names/io/(carrier|switchboard)|api/(console|server)|${leaves})\\.ts$`;
 

@@ -50,6 +50,7 @@ export type ActionOutcome =
 
 export type ActionRunnerOptions = {
   readonly runtime: ContainerRuntime;
+  readonly ensureImage?: ContainerRuntime["ensureImage"] | undefined;
   readonly run?: ContainerRuntime["run"] | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -245,14 +246,14 @@ export class ActionRunner {
 
   /** Waits for the image; the pull itself goes on for others who wait for it. */
   async #ensureImage(image: string, signal: AbortSignal): Promise<void> {
-    const { runtime, clock } = this.#options;
+    const { runtime, ensureImage = runtime.ensureImage.bind(runtime), clock } = this.#options;
     const known = this.#pulls.get(image);
     const limits = { timeoutMs: pullTimeoutMs, signal: this.#options.signal };
     const pull =
       known ??
-      withTimeout(clock, limits, (limited) =>
-        runtime.ensureImage(image, { signal: limited }),
-      ).finally(() => this.#pulls.delete(image));
+      withTimeout(clock, limits, (limited) => ensureImage(image, { signal: limited })).finally(() =>
+        this.#pulls.delete(image),
+      );
     // Everybody who waited for it may have given up by the time it fails.
     pull.catch(() => undefined);
     if (known === undefined) this.#pulls.set(image, pull);

@@ -41,6 +41,8 @@ export type AgentOptions = {
   readonly runtime: ContainerRuntime;
   /** Where more has to be seen to around the start of a container than the runtime does. */
   readonly run?: ContainerRuntime["run"];
+  /** Where images come from elsewhere too than the runtime knows. */
+  readonly ensureImage?: ContainerRuntime["ensureImage"];
   readonly probes: Probes;
   /** Absent: tasks are taken to listen on the ports that they declare. */
   readonly lookAtSockets?: () => SocketLook;
@@ -125,6 +127,7 @@ class RunningAgent implements Agent {
     this.#actions = new ActionRunner({
       runtime,
       run: options.run,
+      ensureImage: options.ensureImage,
       clock,
       logger,
       self,

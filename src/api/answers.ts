@@ -64,6 +64,8 @@ export const answers = {
   createToken: async () => (await cluster()).createdTokenSchema,
   listTokens: async () => z.array((await cluster()).tokenViewSchema),
   revokeToken: decided,
+  missingContent: async () => z.array(z.string()),
+  spreadContent: async () => z.object({}),
   backup: async () => (await backup()).backupSchema,
   recovery: async () => (await cluster()).recoveryViewSchema,
   recover: decided,

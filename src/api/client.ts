@@ -1,8 +1,9 @@
 import type { z } from "zod";
+import type { Bytes, Piece } from "../content/piece.ts";
 import type { RouteResponse } from "./answers.ts";
 import type { ConsoleStream } from "./console-link.ts";
 import type { PlainRouteName, RouteRequest, StreamRouteName } from "./contract.ts";
-import { endpointOf, maxRequestBytes, type RouteName } from "./endpoints.ts";
+import { endpointOf, maxRequestBytes, piecesPath, type RouteName } from "./endpoints.ts";
 import { ApiError, isProblem, problemFrom, problemStatus } from "./problem.ts";
 
 /** Carries one request to a daemon. Throws a CodedError `unreachable` when none answers. */
@@ -11,14 +12,23 @@ export interface ApiTransport {
     readonly method: string;
     /** With the query. */
     readonly path: string;
-    readonly body: string | undefined;
+    /** JSON, or the bytes of a piece. */
+    readonly body: string | Bytes | undefined;
     readonly signal: AbortSignal;
     /** Called when the request has left. */
     readonly onSent: () => void;
-  }): Promise<{ readonly status: number; readonly lines: AsyncIterable<string> }>;
+  }): Promise<Answer>;
   /** A connection for the frames of a console. @throws ApiError where the daemon refuses it. */
   openConsole?(options: { readonly signal: AbortSignal }): Promise<ConsoleStream>;
 }
+
+/** Its body is read once, in one of the two forms. */
+export type Answer = {
+  readonly status: number;
+  readonly lines: AsyncIterable<string>;
+  /** Absent where a transport carries text only. */
+  readonly bytes?: AsyncIterable<Uint8Array>;
+};
 
 type Wanted<Name extends RouteName> = Partial<Omit<RouteRequest<Name>, "author" | "signal">> & {
   readonly signal: AbortSignal;
@@ -65,6 +75,35 @@ export class ApiClient {
     const stream = await this.#transport.openConsole?.(options);
     if (stream === undefined) throw new ApiError("internal", "There is no way to open a console.");
     return stream;
+  }
+
+  /** Hands a piece to the machine that is asked, which checks it. */
+  async upload(
+    piece: Piece,
+    body: Bytes,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<void> {
+    await joined((await this.#carry(piece, { method: "PUT", body, signal })).lines);
+  }
+
+  /** The bytes of a piece that some machine of the cluster has. */
+  async *download(
+    piece: Piece,
+    { signal }: { readonly signal: AbortSignal },
+  ): AsyncIterable<Uint8Array> {
+    const { bytes } = await this.#carry(piece, { method: "GET", body: undefined, signal });
+    if (bytes === undefined) throw new ApiError("internal", "There is no way to get bytes.");
+    yield* bytes;
+  }
+
+  async #carry(
+    { digest, size }: Piece,
+    request: Omit<Parameters<ApiTransport["send"]>[0], "path" | "onSent">,
+  ): Promise<Answer> {
+    const path = pathOf(`${piecesPath}/:digest`, { digest }, { size });
+    const answer = await this.#transport.send({ ...request, path, onSent: () => undefined });
+    if (answer.status !== 200) throw problemFrom(answer.status, await joined(answer.lines));
+    return answer;
   }
 
   async #open<Name extends RouteName>(

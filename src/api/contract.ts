@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { voterCounts } from "../cluster/voter-counts.ts";
 import type { RouteResponse } from "./answers.ts";
+import { contentRoutes } from "./content-routes.ts";
 import type { RouteName } from "./endpoints.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { intentRoutes, queueQuery } from "./intent-routes.ts";
@@ -19,6 +20,11 @@ const namespaceQuery = z.object({ namespace: namespaceName.optional() });
 const nothing = z.object({});
 /** Whether values of variables, commands and the like are shown, which may be secret. */
 const valuesQuery = z.object({ values: z.enum(["true", "false"]).default("false") });
+
+/** Answered by the parts of a daemon that supply containers, each by itself. */
+const supplyRoutes = {
+  ...contentRoutes,
+} as const;
 
 /**
  * What every route of the API takes, by the names of `endpoints.ts`; what it answers is in
@@ -42,6 +48,7 @@ export const routes = {
   ...intentRoutes,
   ...namespaceRoutes,
   ...networkRoutes,
+  ...supplyRoutes,
   listServices: {
     params: nothing,
     query: namespaceQuery,
@@ -260,3 +267,5 @@ export type Handlers = {
     request: RouteRequest<Name>,
   ) => AsyncIterable<RouteResponse<Name>>;
 };
+
+export type SupplyHandlers = Pick<Handlers, keyof typeof supplyRoutes>;

@@ -47,6 +47,8 @@ const endpoints = {
   createToken: "POST /v1/tokens",
   listTokens: "GET /v1/tokens",
   revokeToken: "DELETE /v1/tokens/:id",
+  missingContent: "POST /v1/content/missing",
+  spreadContent: "POST /v1/content/spread",
   backup: "GET /v1/backup",
   recovery: "GET /v1/recovery",
   recover: "POST /v1/recovery",
@@ -61,6 +63,9 @@ export function endpointOf(name: RouteName): { readonly method: string; readonly
 }
 
 export const routeNames: readonly RouteName[] = Object.keys(endpoints) as RouteName[];
+
+/** `PUT` and `GET` of `/DIGEST?size=BYTES` below it carry the bytes of a piece. */
+export const piecesPath = "/v1/content/pieces";
 
 /** Where a console begins: a request that asks for an `Upgrade` to this protocol. */
 export const consolePath = "/v1/console";

@@ -12,7 +12,7 @@ import type { ServiceSpec } from "../spec/index.ts";
 import type { Change } from "./change-views.ts";
 import { changeOf, othersThan, withRevision } from "./changes.ts";
 import type { CreatedToken, RecoveryView } from "./cluster-views.ts";
-import type { Handlers } from "./contract.ts";
+import type { Handlers, SupplyHandlers } from "./contract.ts";
 import { type EventsBackend, eventHandlers } from "./event-handlers.ts";
 import { fittedToRules } from "./half-upgraded.ts";
 import { historyView } from "./history-view.ts";
@@ -91,7 +91,7 @@ export interface ApiBackend extends EventsBackend, LogsBackend {
 }
 
 /** The API's behaviour, without HTTP. */
-export function makeHandlers(backend: ApiBackend): Handlers {
+export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHandlers> {
   async function submit(command: Command, { author, signal }: Asking): Promise<number> {
     return indexOf(await backend.submit(command, { author, signal }));
   }

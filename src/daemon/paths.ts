@@ -7,6 +7,7 @@ export type Paths = {
   readonly log: string;
   readonly events: string;
   readonly containers: string;
+  readonly content: string;
   /** Sockets: under /run where the data directory is the system's, else beside the data. */
   readonly run: string;
   /** The API for this machine's root, or whoever owns the data directory. */
@@ -40,6 +41,7 @@ export function pathsOf(dataDirectory: string): Paths {
     log: join(dataDirectory, "raft"),
     events: join(dataDirectory, "events"),
     containers: join(dataDirectory, "processes"),
+    content: join(dataDirectory, "content"),
     intents: join(dataDirectory, "intents"),
     run,
     apiSocket: join(run, "skein.sock"),

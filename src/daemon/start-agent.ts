@@ -13,6 +13,7 @@ import type { Base } from "./base.ts";
 import { startFenceWatch } from "./fence-watch.ts";
 import type { StartGate } from "./names/start-gate.ts";
 import { everyAddress } from "./settings.ts";
+import type { Supplies } from "./start-supplies.ts";
 import { startDrainWatch } from "./traffic/drain-watch.ts";
 
 export async function startRuntime(
@@ -43,6 +44,7 @@ export async function startNodeAgent(
     readonly log: Pick<RaftRunner, "barrier" | "saveApplied">;
     readonly observations: ReadableCell<Observations>;
     readonly proxy: ProxyClient;
+    readonly supplies: Supplies;
     readonly gate: StartGate;
     readonly runtime: ContainerRuntime;
     readonly starting: AsyncDisposableStack;
@@ -79,7 +81,12 @@ export async function startNodeAgent(
       state: store.state,
       saveState: () => log.saveApplied(),
       runtime,
-      run: (request, wanted) => parts.gate.run(runtime, request, wanted),
+      ensureImage: parts.supplies.ensureImage,
+      run: async (planned, wanted) => {
+        let request = planned;
+        for (const prepare of parts.supplies.preparations) request = await prepare(request, wanted);
+        return await parts.gate.run(runtime, request, wanted);
+      },
       probes: networkProbes,
       lookAtSockets: () => new ProcSocketLook(),
       observations,

@@ -17,6 +17,7 @@ import { ClusterEvents } from "./history/cluster-events.ts";
 import type { EventRecorder } from "./history/event-recorder.ts";
 import { startInquiries } from "./names/start-inquiries.ts";
 import { startIntents } from "./start-intents.ts";
+import type { Supplies } from "./start-supplies.ts";
 import { Consoles } from "./streams/consoles.ts";
 import { TaskLogs } from "./streams/task-logs.ts";
 import type { Trust } from "./trust/start-trust.ts";
@@ -32,6 +33,7 @@ export async function startApi(
     readonly observations: ReadableCell<Observations>;
     readonly runtime: ContainerRuntime;
     readonly proxy: ProxyClient;
+    readonly supplies: Supplies;
     readonly trust: Trust;
     readonly tokenTime: TokenTime;
     readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
@@ -47,7 +49,7 @@ export async function startApi(
 ): Promise<ReturnType<typeof makeBackend>> {
   const { self, store, paths, credentials, version, logger } = base;
   const { network, raft, observations, runtime, trust, pending, submit, starting } = parts;
-  const { tokenTime } = parts;
+  const { tokenTime, supplies } = parts;
   const events = new ClusterEvents({
     self,
     network,
@@ -111,7 +113,7 @@ export async function startApi(
     clock,
   });
   const api = logger.child({ part: "api" });
-  const handlers = makeHandlers(backend);
+  const handlers = { ...makeHandlers(backend), ...supplies.handlers };
   const access = new TokenAccess({
     self,
     state: store.state,
@@ -120,7 +122,13 @@ export async function startApi(
   });
   const consoles = new Consoles({ self, network, runtime, state: store.state, clock, logger: api });
   const ending = endOfMembership(base, starting);
-  const serving = { handlers, consoles: { open: consoles.open, clock }, ending, logger: api };
+  const serving = {
+    handlers,
+    content: supplies.content,
+    consoles: { open: consoles.open, clock },
+    ending,
+    logger: api,
+  };
   starting.use(await startApiServer({ ...serving, socketPath: paths.remoteApiSocket, access }));
   starting.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
   api.info({ socketPath: paths.apiSocket }, "API listens");

@@ -26,6 +26,7 @@ import { startReporting } from "./report/start-reporting.ts";
 import { startNodeAgent, startRuntime } from "./start-agent.ts";
 import { startApi } from "./start-api.ts";
 import { startNetwork } from "./start-network.ts";
+import { startSupplies } from "./start-supplies.ts";
 import { startDetours } from "./traffic/detour.ts";
 import { watchFactsKnown } from "./traffic/facts-known.ts";
 import { startRouteLoop } from "./traffic/route-loop.ts";
@@ -164,7 +165,20 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
       logger: base.logger,
     }),
   );
+  const supplies = await startSupplies(base, {
+    network,
+    raft,
+    observations,
+    isLeader,
+    isSettled,
+    runtime,
+    trust,
+    submit,
+    events,
+    starting,
+  });
   const agent = await startNodeAgent(base, {
+    supplies,
     isSettled,
     sinceMs,
     gate,
@@ -187,6 +201,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     }),
   );
   const warnings = await startReporting(base, {
+    supplies,
     runtime,
     kind,
     agent,
@@ -204,6 +219,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     starting,
   });
   const { createToken } = await startApi(base, {
+    supplies,
     network,
     raft,
     observations,

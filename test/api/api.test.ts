@@ -4,6 +4,7 @@ import { createServer, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import type { Handlers } from "../../src/api/index.ts";
 import { ApiClient, type EventsView } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
 import { startApiServer } from "../../src/api/io/server.ts";
@@ -148,7 +149,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
   };
   const socketPath = join(directory, "api.sock");
   const server = await startApiServer({
-    handlers: makeHandlers(backend),
+    handlers: makeHandlers(backend) as Handlers,
     socketPath,
     logger: silentLogger,
     access: {

@@ -3,11 +3,12 @@ import type { RequestOptions } from "node:https";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { codeOf, messageOf } from "../../kernel/index.ts";
 import { http } from "../../kernel/io/http.ts";
-import type { ApiTransport } from "../client.ts";
+import type { Answer, ApiTransport } from "../client.ts";
 import type { ConsoleStream } from "../console-link.ts";
 import { consolePath, consoleProtocol } from "../endpoints.ts";
-import { ApiError, problemFrom } from "../problem.ts";
+import { problemFrom } from "../problem.ts";
 import { FrameSocket } from "./frame-socket.ts";
+import { bytesOf, linesOf, pour } from "./http-bodies.ts";
 import { isKey, prove } from "./token-proof.ts";
 import { TransportError } from "./transport-error.ts";
 
@@ -182,14 +183,20 @@ async function sendWith(
     where,
     describe,
   }: { readonly where: string; readonly describe: (error: Error) => TransportError },
-): Promise<{ status: number; lines: AsyncIterable<string> }> {
+): Promise<Answer> {
   const headers = {
     ...connection.headers,
     // Without it a daemon answers as to a client of version 0.1.
     "user-agent": "skein",
-    ...(body === undefined
-      ? {}
-      : { "content-type": "application/json", "content-length": Buffer.byteLength(body) }),
+    ...(typeof body === "string" && {
+      "content-type": "application/json",
+      "content-length": Buffer.byteLength(body),
+    }),
+    // A daemon that hung up after an early refusal would break the sending before that is read.
+    ...(typeof body === "object" && {
+      "content-type": "application/octet-stream",
+      connection: "keep-alive",
+    }),
   };
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   const outgoing = request(
@@ -198,37 +205,11 @@ async function sendWith(
   );
   outgoing.on("error", (error) => reject(signal.aborted ? signal.reason : describe(error)));
   outgoing.on("finish", onSent);
-  outgoing.end(body);
+  if (typeof body === "object") pour(body, outgoing, reject);
+  else outgoing.end(body);
   const response = await promise;
-  return { status: response.statusCode ?? 0, lines: linesOf(response, { where, signal }) };
-}
-
-/**
- * Not by `node:readline`: that emits what ends its stream also when nobody reads on, as after a
- * watch that was given up, and an error that nobody listens for ends the process.
- */
-async function* linesOf(
-  response: IncomingMessage,
-  { where, signal }: { readonly where: string; readonly signal: AbortSignal },
-): AsyncGenerator<string> {
-  response.setEncoding("utf8");
-  let parts: string[] = [];
-  try {
-    for await (const chunk of response) {
-      const [end = "", ...others] = String(chunk).split("\n");
-      parts.push(end);
-      for (const begin of others) {
-        yield parts.join("");
-        parts = [begin];
-      }
-    }
-  } catch (cause) {
-    if (signal.aborted) throw signal.reason;
-    const what = `The daemon at ${where} went away. The connection broke before its answer was complete.`;
-    throw new ApiError("unreachable", what, { cause });
-  }
-  const rest = parts.join("");
-  if (rest !== "") yield rest;
+  const bytes = bytesOf(response, { where, signal });
+  return { status: response.statusCode ?? 0, bytes, lines: linesOf(bytes) };
 }
 
 /** A connection whose two directions belong to the caller once the daemon has agreed. */

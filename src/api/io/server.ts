@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { z } from "zod";
 import { authorOf } from "../../cluster/index.ts";
+import type { Content } from "../../content/index.ts";
 import { type Clock, codeOf, type Logger, messageOf } from "../../kernel/index.ts";
 import { listenPrivately } from "../../kernel/io/private-socket.ts";
 import type { ApiAccess } from "../access.ts";
@@ -14,6 +15,7 @@ import { forFirstClients } from "../first-clients.ts";
 import { ApiError, isProblemCode, type ProblemCode, problemOf, problemStatus } from "../problem.ts";
 import { validationText } from "../validation-text.ts";
 import { type LifeOf, type OpenConsole, serveConsoles } from "./console-upgrade.ts";
+import { servePieceRoutes } from "./piece-routes.ts";
 
 /** For clients to take the word on why all ends. */
 const farewellMs = 1_000;
@@ -28,6 +30,7 @@ type ServerOptions = {
   readonly ending?: AbortSignal;
   /** Absent where nothing runs that a console could be opened to. */
   readonly consoles?: { readonly open: OpenConsole; readonly clock: Clock };
+  readonly content?: Content;
   readonly logger: Logger;
 };
 
@@ -80,6 +83,8 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
     }
     await fail(reply, code, error instanceof z.ZodError ? validationText(error) : messageOf(error));
   });
+
+  if (options.content !== undefined) servePieceRoutes(app, options.content, lifeOf);
 
   await rm(socketPath, { force: true });
   app.addHook("preClose", async () => app.server.closeAllConnections());

@@ -4,10 +4,10 @@ import { readBytes, readCpuMillis } from "../../spec/values.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { exitCode } from "../exit-code.ts";
-import { fittedToDaemon } from "../first-daemons.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { findService, type Session, show } from "../session.ts";
+import { servicesToSubmit } from "../submission.ts";
 import { parsePair } from "./change.ts";
 import { pendingText } from "./planning.ts";
 
@@ -25,8 +25,12 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   const isSupposed = kill.length + addNode.length + scale.length > 0;
   const readsFile = options.file !== undefined || !isSupposed;
   const files = readsFile ? await manifestOptions(session, options) : undefined;
-  const manifest = files && readManifest(session, options, files);
-  const services = await fittedToDaemon(session, manifest?.services ?? []);
+  const services = files
+    ? await servicesToSubmit(session, readManifest(session, options, files), {
+        isDryRun: true,
+        files,
+      })
+    : [];
   const scaled: { namespace: string; name: string; replicas: number }[] = [];
   for (const { name, replicas } of scale.map(parsePair)) {
     const { namespace, name: service } = await findService(session, name);

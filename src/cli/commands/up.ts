@@ -1,12 +1,12 @@
 import type { ServiceView, StatusView } from "../../api/index.ts";
 import { codeOf } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
-import { fittedToDaemon } from "../first-daemons.ts";
 import { followRollout } from "../follow.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { refusedStarts } from "../refused-starts.ts";
 import type { Session } from "../session.ts";
+import { servicesToSubmit } from "../submission.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 
 type UpOptions = ManifestFlags &
@@ -19,7 +19,10 @@ type UpOptions = ManifestFlags &
 export async function up(session: Session, options: UpOptions): Promise<void> {
   const files = await manifestOptions(session, options);
   const manifest = readManifest(session, options, files);
-  const specs = await fittedToDaemon(session, manifest.services);
+  const specs = await servicesToSubmit(session, manifest, {
+    isDryRun: options.dryRun ?? false,
+    files,
+  });
   const since = new Date(session.now());
   const applied = await session.client.call("applyServices", {
     query: queueQuery(options),

@@ -27,6 +27,7 @@ export async function startReporting(
   parts: {
     readonly runtime: ContainerRuntime;
     readonly kind: Awaited<ReturnType<typeof startRuntime>>["kind"];
+    readonly supplies: Pick<ContainerRuntime, "ensureImage">;
     readonly agent: Awaited<ReturnType<typeof startNodeAgent>>;
     readonly routesIndex: ReadableCell<number>;
     readonly awaited: ReadableCell<readonly TaskId[]>;
@@ -124,7 +125,7 @@ export async function startReporting(
           self,
           state: store.state,
           statuses: agent.statuses,
-          runtime,
+          runtime: parts.supplies,
           clock,
           logger,
         }),

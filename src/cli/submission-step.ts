@@ -1,0 +1,16 @@
+import type { Manifest, ParseManifestOptions } from "../spec/index.ts";
+import type { Session } from "./session.ts";
+
+export type SubmissionOptions = {
+  /** Nothing is changed, here or in the cluster. */
+  readonly isDryRun: boolean;
+  /** What the manifest was read from: its directory, its variables. */
+  readonly files: ParseManifestOptions;
+};
+
+/** Between reading and submitting. With a manifest that does not need it, it asks no daemon. */
+export type SubmissionStep = (
+  session: Session,
+  manifest: Manifest,
+  options: SubmissionOptions,
+) => Promise<Manifest>;

@@ -1,0 +1,17 @@
+import type { Manifest, ServiceSpec } from "../spec/index.ts";
+import { fittedToDaemon } from "./first-daemons.ts";
+import type { Session } from "./session.ts";
+import type { SubmissionOptions, SubmissionStep } from "./submission-step.ts";
+
+const steps: readonly SubmissionStep[] = [];
+
+/** Hands the cluster what only this machine has, and gives the services that name it. */
+export async function servicesToSubmit(
+  session: Session,
+  read: Manifest,
+  options: SubmissionOptions,
+): Promise<ServiceSpec[]> {
+  let manifest = read;
+  for (const step of steps) manifest = await step(session, manifest, options);
+  return await fittedToDaemon(session, manifest.services);
+}

@@ -1,0 +1,106 @@
+import { z } from "zod";
+import type { Clock, NodeId } from "../kernel/index.ts";
+import { NetworkError, PeerCodec, type PeerNetwork, type PeerStream } from "../network/index.ts";
+import { ContentError } from "./errors.ts";
+import { digestSchema, type Piece } from "./piece.ts";
+
+/** One piece a stream: the question, whether it is there, then its bytes as they are. */
+const protocol = "/skein/content/1";
+const questionSchema = z.object({ digest: digestSchema, offset: z.int().nonnegative() });
+const answerSchema = z.object({ isThere: z.boolean() });
+const codec = new PeerCodec();
+
+/** A line that was cut looks open for minutes. */
+const silenceMs = 15_000;
+
+type Line = { readonly network: PeerNetwork; readonly clock: Clock; readonly signal: AbortSignal };
+
+/** Hands pieces to members that ask. `open` gives undefined for one that is not here. */
+export function servePieces(
+  open: (digest: string, offset: number) => AsyncIterable<Uint8Array> | undefined,
+  line: Line,
+): void {
+  line.network.handleStream(protocol, async (_, stream) => {
+    using watch = new SilenceWatch(line);
+    watch.guard(stream);
+    for await (const frame of stream.frames()) {
+      const { digest, offset } = questionSchema.parse(codec.unpack(frame));
+      const chunks = open(digest, offset);
+      await stream.send(codec.pack({ isThere: chunks !== undefined }), watch);
+      for await (const chunk of chunks ?? []) {
+        await stream.send(chunk, watch);
+        watch.moved();
+      }
+      break;
+    }
+    await stream.close(watch);
+    watch.finish();
+  });
+}
+
+/** The rest of a piece from one member. @throws ContentError `not_found`, NetworkError */
+export async function* restFrom(
+  node: NodeId,
+  { digest, size, offset }: Piece & { readonly offset: number },
+  line: Line,
+): AsyncIterable<Uint8Array> {
+  using watch = new SilenceWatch(line);
+  const stream = await line.network.openStream(node, protocol, watch);
+  watch.guard(stream);
+  await stream.send(codec.pack({ digest, offset }), watch);
+  await stream.close(watch);
+  let isThere: boolean | undefined;
+  let left = size - offset;
+  for await (const frame of stream.frames()) {
+    watch.moved();
+    if (isThere === undefined) ({ isThere } = answerSchema.parse(codec.unpack(frame)));
+    else {
+      left -= frame.byteLength;
+      yield frame;
+    }
+  }
+  watch.finish();
+  if (isThere === false) throw new ContentError("not_found", "It does not have it.");
+  if (left > 0) throw new NetworkError("unreachable", `${left} bytes did not come.`);
+}
+
+/** Breaks a stream on which nothing moves, or that is left before its end. */
+class SilenceWatch implements Disposable {
+  readonly signal: AbortSignal;
+  readonly #over = new AbortController();
+  #stream: PeerStream | undefined;
+  #hasMoved = true;
+
+  constructor({ clock, signal }: Line) {
+    this.signal = AbortSignal.any([signal, this.#over.signal]);
+    this.#watch(clock).catch((reason: Error) => {
+      this.#over.abort(reason);
+      this.#stream?.abort(reason);
+    });
+  }
+
+  guard(stream: PeerStream): void {
+    this.#stream = stream;
+    if (this.signal.aborted) stream.abort(this.signal.reason);
+  }
+
+  moved(): void {
+    this.#hasMoved = true;
+  }
+
+  finish(): void {
+    this.#stream = undefined;
+  }
+
+  [Symbol.dispose](): void {
+    this.#over.abort(new NetworkError("unreachable", "The transfer was given up."));
+  }
+
+  async #watch(clock: Clock): Promise<never> {
+    while (this.#hasMoved) {
+      this.#hasMoved = false;
+      await clock.sleep(silenceMs, { signal: this.signal });
+    }
+    throw new NetworkError("timed_out", `Nothing moved for ${silenceMs / 1000} s.`);
+  }
+}

@@ -1,0 +1,31 @@
+import type { SupplyHandlers } from "../api/server.ts";
+import type { Content } from "../content/index.ts";
+import type { ContainerRuntime } from "../runtime/index.ts";
+import type { Base } from "./base.ts";
+import { contentHandlers } from "./content/content-handlers.ts";
+import { startContent } from "./content/start-content.ts";
+import type { Preparation, SupplyParts } from "./supply.ts";
+
+export type Supplies = {
+  readonly content: Content;
+  /** In order: each sees the request as the one before has left it. */
+  readonly preparations: readonly Preparation[];
+  readonly ensureImage: ContainerRuntime["ensureImage"];
+  readonly handlers: SupplyHandlers;
+};
+
+/** Starts the parts that bring to this machine what its containers need. */
+export async function startSupplies(
+  base: Base,
+  given: Omit<SupplyParts, "content">,
+): Promise<Supplies> {
+  const parts: SupplyParts = { ...given, content: await startContent(base, given) };
+  return {
+    content: parts.content,
+    preparations: [],
+    ensureImage: (image, wanted) => parts.runtime.ensureImage(image, wanted),
+    handlers: {
+      ...contentHandlers(parts.content),
+    },
+  };
+}
