@@ -75,8 +75,10 @@ export class ProcessMonitor {
    * everybody.
    */
   async check(): Promise<Container["state"]> {
+    // First: the next look begins some moments after the last has ended.
+    if (this.#nextLook !== undefined) return await this.#nextLook;
     if (this.#looking === undefined) return await this.#startLook();
-    this.#nextLook ??= this.#looking
+    this.#nextLook = this.#looking
       .catch(() => undefined)
       .then(() => {
         this.#nextLook = undefined;
