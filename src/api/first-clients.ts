@@ -1,5 +1,5 @@
-import { keyOf, sameValue } from "../cluster/index.ts";
-import type { ServiceSpec, TaskTemplate } from "../spec/index.ts";
+import { keyOf } from "../cluster/index.ts";
+import { asFirstSpec } from "../spec/index.ts";
 import type { Handlers } from "./contract.ts";
 import { ApiError } from "./problem.ts";
 import type { ServiceView } from "./service-views.ts";
@@ -14,7 +14,7 @@ export function forFirstClients(handlers: Handlers): Handlers {
     ...handlers,
     backup: async (request) => {
       const backup = await handlers.backup(request);
-      const newer = backup.services.find((spec) => !sameValue(spec, firstSpec(spec)));
+      const newer = backup.services.find((spec) => asFirstSpec(spec).newer.length > 0);
       if (newer === undefined) return backup;
       throw new ApiError(
         "conflict",
@@ -30,18 +30,5 @@ export function forFirstClients(handlers: Handlers): Handlers {
 }
 
 function firstView(view: ServiceView): ServiceView {
-  return { ...view, spec: firstSpec(view.spec) };
-}
-
-function firstSpec({ network: _network, ...spec }: ServiceSpec): ServiceSpec {
-  const { networkMode: _mode, pod, ...main } = spec.template;
-  const others = pod && { pod: { ...pod, others: pod.others.map(firstContainer) } };
-  return { ...spec, template: { ...firstContainer(main), ...others } };
-}
-
-function firstContainer<Container extends TaskTemplate>(container: Container): Container {
-  const { healthCheck } = container;
-  if (healthCheck?.test.kind !== "http") return container;
-  const { host: _host, ...test } = healthCheck.test;
-  return { ...container, healthCheck: { ...healthCheck, test } };
+  return { ...view, spec: asFirstSpec(view.spec).spec };
 }

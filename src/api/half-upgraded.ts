@@ -12,12 +12,11 @@ export function fittedToRules(
   wanted: readonly ServiceSpec[],
   facts: Pick<Facts, "state" | "observations">,
 ): { readonly specs: readonly ServiceSpec[]; readonly notices: readonly string[] } {
-  if (rulesOf(facts.state) >= namesRules || !wanted.some(needsNames)) {
-    return { specs: wanted, notices: [] };
-  }
+  if (rulesOf(facts.state) >= namesRules) return { specs: wanted, notices: [] };
   const specs = withoutNames(wanted) ?? wanted;
   const refusal = upgradeNeeded({ kind: "put_services", specs, nowMs: 0 }, facts);
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
+  if (!wanted.some(needsNames)) return { specs: wanted, notices: [] };
   const what = "Networks and names are left out until this is submitted to an upgraded cluster.";
   return { specs, notices: [`${what} ${upgradeRemedy(namesRules, facts)}`] };
 }

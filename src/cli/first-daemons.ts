@@ -1,4 +1,4 @@
-import { needsNames, type ServiceSpec, withoutNames } from "../spec/index.ts";
+import { needsNames, newerSetting, type ServiceSpec, withoutNames } from "../spec/index.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
@@ -10,7 +10,7 @@ export async function fittedToDaemon(
   session: Session,
   wanted: readonly ServiceSpec[],
 ): Promise<ServiceSpec[]> {
-  if (!wanted.some(needsNames)) return [...wanted];
+  if (!wanted.some(needsNames) && newerSetting(wanted) === undefined) return [...wanted];
   const { version, node } = await session.client.call("status", { signal: session.signal });
   if (!version.startsWith("0.1.")) return [...wanted];
   const specs = withoutNames(wanted);
@@ -20,6 +20,10 @@ export async function fittedToDaemon(
       "conflict",
       `${daemon}, which cannot keep services apart, and has neither \`network_mode\` nor UDP ports on every node. Upgrade all machines first.`,
     );
+  }
+  const setting = newerSetting(specs);
+  if (setting !== undefined) {
+    throw new CliError("conflict", `${setting} is too new: ${daemon}. Upgrade all machines first.`);
   }
   session.note(
     `warning: ${daemon}, so networks and names are left out. Upgrade all machines, and submit this again.\n`,

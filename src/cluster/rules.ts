@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../spec/index.ts";
+import { newerSetting, type ServiceSpec } from "../spec/index.ts";
 import type { ClusterNode, ClusterState } from "./cluster-state.ts";
 import type { Command } from "./command.ts";
 import type { Observations } from "./observations.ts";
@@ -8,8 +8,8 @@ import type { Observations } from "./observations.ts";
  * the log, and machines are upgraded one by one: so the cluster goes by the old rules until all of
  * them say that they know the new ones, and the moment of the change is agreed like all else.
  *
- * 1: version 0.1. 2: tokens that are keys, and what tasks of removed services hold. 3: addresses
- * and networks; version 0.2.
+ * 1: version 0.1. 2: tokens that are keys, and what tasks of removed services hold. 3: addresses,
+ * networks, secrets and all other new settings of services; version 0.2.
  */
 export const knownRules = 3;
 /** From these on services have addresses. */
@@ -62,6 +62,13 @@ function inSomeService(has: (spec: ServiceSpec) => boolean): (command: Command) 
   return (command) => command.kind === "put_services" && command.specs.some(has);
 }
 
+/** Any field of a service that older members would refuse, so that none can be forgotten above. */
+function otherNovelty(command: Command, rules: number) {
+  if (rules >= namesRules || command.kind !== "put_services") return undefined;
+  const name = newerSetting(command.specs, (path) => path.endsWith("healthCheck.test.host"));
+  return name === undefined ? undefined : { rules: namesRules, name };
+}
+
 type Facts = { readonly state: ClusterState; readonly observations: Observations };
 
 /** Members that do not say that they know these rules, which includes those not heard from. */
@@ -77,7 +84,9 @@ export function membersWithout(
 /** Why a command has to wait until machines are upgraded, and which; undefined where it has not. */
 export function upgradeNeeded(command: Command, facts: Facts): string | undefined {
   const rules = rulesOf(facts.state);
-  const novelty = novelties.find((each) => each.rules > rules && each.isIn(command));
+  const novelty =
+    novelties.find((each) => each.rules > rules && each.isIn(command)) ??
+    otherNovelty(command, rules);
   if (novelty === undefined) return undefined;
   const remedy = upgradeRemedy(novelty.rules, facts);
   return `${novelty.name} has to be known to every machine of the cluster. ${remedy}`;

@@ -17,6 +17,7 @@ export { formatProblem } from "./diagnostics.ts";
 export { readDotEnvFiles } from "./dot-env.ts";
 export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";
 export { fillTemplate, type TemplateFacts } from "./fill-template.ts";
+export { asFirstSpec, newerSetting } from "./first-spec.ts";
 export { manifestSchema } from "./json-schema.ts";
 export { type LintedManifest, lintManifest } from "./lint.ts";
 export { isLocalMount } from "./local-mounts.ts";

@@ -32,6 +32,7 @@ const beyondNames = [
   "network_mode: none",
   "network_mode: host",
   "ports: ['53:53/udp']",
+  "post_start: [{command: ready}]",
 ].map(servicesOf);
 
 t.test(

@@ -1,0 +1,40 @@
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t from "tap";
+import { z } from "zod";
+import { asFirstSpec, type ServiceSpec } from "../../src/spec/index.ts";
+import { serviceSpecSchema } from "../../src/spec/service-spec.ts";
+import { checkOut, release } from "./release.ts";
+
+type Schema = z.core.JSONSchema.JSONSchema;
+
+/** For each field of a schema, and each of its words, a value that has nothing else. */
+function samplesOf(schema: Schema): readonly unknown[] {
+  const variants = schema.oneOf ?? schema.anyOf;
+  if (variants) return variants.flatMap(samplesOf);
+  if (schema.items) return samplesOf(schema.items as Schema).map((item) => [item]);
+  if (!schema.properties) return schema.enum ?? [schema.const ?? schema.type];
+  return Object.entries(schema.properties).flatMap(([name, field]) =>
+    samplesOf(field as Schema).map((value) => ({ [name]: value })),
+  );
+}
+
+await using directory = await mkdtempDisposable(join(tmpdir(), "skein-first-"));
+const program = checkOut(directory.path);
+const skip = program === undefined && `this checkout does not have commit ${release}`;
+
+await t.test(
+  "just what the release would refuse waits for an upgraded cluster",
+  { skip },
+  async (t) => {
+    const first = await import(join(String(program), "../../src/spec/service-spec.ts"));
+    const textsOf = (schema: z.ZodType) =>
+      new Set(samplesOf(z.toJSONSchema(schema)).map((each) => JSON.stringify(each)));
+    const [then, now] = [textsOf(first.serviceSpecSchema), textsOf(serviceSpecSchema)];
+    const isNewer = (text: string) => asFirstSpec(JSON.parse(text) as ServiceSpec).newer.length > 0;
+    t.ok(then.size > 200 && now.size > then.size);
+    t.same([...then.difference(now)], [], "nothing was taken away");
+    t.same([...now].filter(isNewer), [...now.difference(then)]);
+  },
+);
