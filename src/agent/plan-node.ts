@@ -1,7 +1,13 @@
 import type { Task } from "../cluster/index.ts";
 import type { TaskId } from "../kernel/index.ts";
 import type { Container, ContainerRequest } from "../runtime/index.ts";
-import { containersOf, drainTimeMs, type TaskContainer, type TaskTemplate } from "../spec/index.ts";
+import {
+  containersOf,
+  drainTimeMs,
+  imagesOfContainer,
+  type TaskContainer,
+  type TaskTemplate,
+} from "../spec/index.ts";
 import type { ContainerHealth } from "./health.ts";
 import { containersByName, isDone, mayStart, nextContainer, presentContainers } from "./pod.ts";
 import type { ContainerEnd } from "./restart-policy.ts";
@@ -254,7 +260,7 @@ function startOf(
     networkOf:
       container.role === "companion" ? present.get(template.pod?.main ?? "")?.id : undefined,
     volumesFrom,
-    images: [...new Set(first.map((each) => each.template.image))],
+    images: [...new Set(first.flatMap((each) => imagesOfContainer(each.template)))],
     restarts: history.restarts,
     again: ended.get(container.name)?.id,
     remains: others.filter((each) => !reusable.has(each)).map(({ id }) => id),

@@ -45,10 +45,14 @@ export function promotedSpec(
 /** Volumes that were named after the one namespace are those of the other. */
 function withVolumesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
   const prefix = `${spec.namespace}_`;
+  const renamed = (name: string) =>
+    name.startsWith(prefix) ? `${namespace}_${name.slice(prefix.length)}` : name;
   const mounts = spec.template.mounts.map((mount) =>
-    mount.kind === "volume" && mount.source?.startsWith(prefix) === true
-      ? { ...mount, source: `${namespace}_${mount.source.slice(prefix.length)}` }
+    mount.kind === "volume" && mount.source !== undefined
+      ? { ...mount, source: renamed(mount.source) }
       : mount,
   );
-  return { ...spec, template: { ...spec.template, mounts } };
+  const cares = Object.entries(spec.volumes ?? {}).map(([name, care]) => [renamed(name), care]);
+  const volumes = spec.volumes && { volumes: Object.fromEntries(cares) };
+  return { ...spec, ...volumes, template: { ...spec.template, mounts } };
 }

@@ -6,6 +6,7 @@ import {
   type ServiceSpec,
   type TaskTemplate,
   templateFacts,
+  tiesToMachine,
 } from "../spec/index.ts";
 import type { Task } from "./task.ts";
 
@@ -35,12 +36,14 @@ export function boundVolumes(
   slot: number,
 ): readonly { readonly volume: string; readonly key: string }[] {
   if (runsPerNode(spec.mode)) return [];
-  return mountsOf(template).flatMap(({ kind, source }) => {
-    if (kind !== "volume" || source === undefined) return [];
-    const volume = volumeName(source, spec, { slot });
-    // No later task has a use for one that is named after its task.
-    return volume.includes(".Task.ID}}") ? [] : [{ volume, key: `${volume}#${slot}` }];
-  });
+  return mountsOf(template)
+    .filter(tiesToMachine)
+    .flatMap(({ kind, source }) => {
+      if (kind !== "volume" || source === undefined) return [];
+      const volume = volumeName(source, spec, { slot });
+      // No later task has a use for one that is named after its task.
+      return volume.includes(".Task.ID}}") ? [] : [{ volume, key: `${volume}#${slot}` }];
+    });
 }
 
 /** The homes after tasks were created; those that are known stay as they are. */

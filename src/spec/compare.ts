@@ -28,7 +28,7 @@ function canonical(value: unknown): string {
  * history, has them in a log or on a screen.
  */
 const privateFacts =
-  /^(?:service label|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|health check test|engine logging options|engine storage options))(?: |$)/;
+  /^(?:service label|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
 const maxShownLength = 60;
 /** Of longer values: so much before the first difference, and at least so much from there on. */
 const shownBefore = 20;
@@ -146,6 +146,8 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
   set("update", spec.update);
   set("rollback", spec.rollback);
   set("failover", spec.failover);
+  for (const [name, care] of Object.entries(spec.volumes ?? {})) set(`volume ${name}`, care);
+  set("paths that must exist", spec.requiredPaths);
   each(
     facts,
     "depends on",
@@ -208,6 +210,10 @@ function containerFacts(
         .join(" "),
     ]),
   );
+  for (const { target, driver, volumeLabels = {} } of mounts) {
+    each(facts, `${prefix}volume options at ${target}`, Object.entries(driver?.options ?? {}));
+    each(facts, `${prefix}volume labels at ${target}`, Object.entries(volumeLabels));
+  }
   each(
     facts,
     `${prefix}mounts of`,
@@ -216,8 +222,24 @@ function containerFacts(
   flatten(facts, prefix.trimEnd(), rest);
 }
 
-function mountOptions({ propagation, noCopy, sizeBytes, mode }: MountSpec): readonly string[] {
+function mountOptions({
+  propagation,
+  noCopy,
+  sizeBytes,
+  mode,
+  ...mount
+}: MountSpec): readonly string[] {
+  const { driver, subpath, recursive, createsSource, isShared, tmpfsOptions = [] } = mount;
+  const named = {
+    driver: driver?.name,
+    subpath,
+    recursive,
+    create: createsSource,
+    shared: isShared,
+  };
   return [
+    ...Object.entries(named).flatMap(([name, value]) => (value ? [`${name}=${value}`] : [])),
+    ...tmpfsOptions,
     ...(propagation === undefined ? [] : [propagation]),
     ...(noCopy === true ? ["nocopy"] : []),
     ...(sizeBytes === undefined ? [] : [`size=${sizeBytes}`]),

@@ -24,12 +24,28 @@ export function runsPerNode({ kind }: ServiceSpec["mode"]): boolean {
 
 /** `x-schedule`: when a job runs. */
 export function compileSchedule(service: Section): ScheduleSpec | undefined {
-  const given = service.short("x-schedule");
+  const times = compileTimes(service, "x-schedule");
+  if (times === undefined) return undefined;
+  const { cron, timezone, section } = times;
+  return {
+    cron,
+    timezone,
+    overlap: section?.choice("overlap", overlapPolicies) ?? "forbid",
+    isSuspended: section?.boolean("suspend") ?? false,
+  };
+}
+
+/** A schedule as text, or the `cron` and `timezone` of a `section` that may say more. */
+export function compileTimes(
+  owner: Section,
+  key: "x-schedule" | "x-export",
+): { readonly cron: string; readonly timezone: string; readonly section?: Section } | undefined {
+  const given = owner.short(key);
   if (given === undefined) return undefined;
   if (!(given instanceof Section)) {
     const parsed = parseCron(given.text);
-    if (parsed.kind === "invalid") service.reject("x-schedule", "a schedule", parsed.message);
-    return { cron: given.text, timezone: "UTC", overlap: "forbid", isSuspended: false };
+    if (parsed.kind === "invalid") owner.reject(key, "a schedule", parsed.message);
+    return { cron: given.text, timezone: "UTC" };
   }
   const section = given;
   const cron = section.text("cron");
@@ -43,12 +59,7 @@ export function compileSchedule(service: Section): ScheduleSpec | undefined {
   if (!isTimeZone(timezone)) {
     section.reject("timezone", "the name of a time zone such as `Europe/Berlin`");
   }
-  return {
-    cron,
-    timezone,
-    overlap: section.choice("overlap", overlapPolicies) ?? "forbid",
-    isSuspended: section.boolean("suspend") ?? false,
-  };
+  return { cron, timezone, section };
 }
 
 /** What a job is beyond its replicas: how many at a time, how often again. */

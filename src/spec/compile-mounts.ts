@@ -1,14 +1,14 @@
+import { compileLabels } from "./compile-environment.ts";
+import type { Volumes } from "./compile-volumes.ts";
 import type { Diagnostics } from "./diagnostics.ts";
-import { readExternal } from "./external.ts";
+import { isImageName } from "./image-name.ts";
 import { compileLocalMount } from "./local-mounts.ts";
 import { type Placed, Section } from "./section.ts";
-import { mountKinds, propagations, selinuxRemedy } from "./service-keys.ts";
+import { mountKinds, propagations, recursions, selinuxRemedy } from "./service-keys.ts";
 import type { MountSpec, Position } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
 import { readBytes } from "./values.ts";
-
-/** The declared volumes, by their keys under the top-level `volumes`. */
-export type Volumes = ReadonlyMap<string, { readonly name: string; readonly isExternal: boolean }>;
+import { storageKind } from "./volume-drivers.ts";
 
 type Context = {
   readonly volumes: Volumes;
@@ -18,17 +18,9 @@ type Context = {
 };
 type PlacedMount = { readonly mount: MountSpec; readonly position: Position };
 
-/** The top-level `volumes`. */
-export function compileVolumes(top: Section, namespace: string): Volumes {
-  const volumes = new Map<string, { name: string; isExternal: boolean }>();
-  for (const { name, section } of top.named("volumes", (key) => `in volume \`${key}\``)) {
-    section.choice("driver", ["local"]);
-    const { isExternal, name: given } = readExternal(section);
-    const own = isExternal ? name : `${namespace}_${name}`;
-    volumes.set(name, { name: given ?? own, isExternal });
-  }
-  return volumes;
-}
+/** Of tmpfs(5) and mount(8), those that engines pass on. */
+const tmpfsOption =
+  /^(?:exec|suid|dev|a?sync|dirsync|(?:no)?(?:mand|(?:dir|rel|strict)?atime)|[ug]id=\d+|nr_(?:inodes|blocks)=\d+[kmg]?|size=(?:0|\d+%)|mpol=[\w=:-]+)$/;
 
 /** The `volumes` and `tmpfs` of a service, by target. */
 export function compileMounts(
@@ -50,25 +42,9 @@ export function compileMounts(
     .sort((left, right) => (left.target < right.target ? -1 : 1));
 }
 
-/** Whoever mounts what is there already must be where it is: elsewhere the engine makes another. */
-export function noticeExternalVolumes(
-  { section, mounts }: { readonly section: Section; readonly mounts: readonly MountSpec[] },
-  { volumes, diagnostics }: Omit<Context, "file">,
-): void {
-  for (const { name, isExternal } of volumes.values()) {
-    if (!isExternal || !mounts.some((each) => each.kind === "volume" && each.source === name))
-      continue;
-    diagnostics.notice(
-      section.positionOf("volumes"),
-      `the volume \`${shortened(name)}\` should be there already, but a machine that does not have it starts with an empty one`,
-      "name the machine that has it, with `x-machines`",
-    );
-  }
-}
-
 /** `PATH[:OPTIONS]` of `tmpfs`. */
 function memoryMount({ text, position }: Placed, { diagnostics }: Context): MountSpec {
-  const [target = "", options = ""] = text.split(":");
+  const [target = "", options = ""] = text.split(/:(.*)/);
   const mount: MountSpec = { kind: "tmpfs", target, readOnly: false };
   for (const option of options.split(",").filter(Boolean)) {
     const [name, value = ""] = option.split("=");
@@ -77,10 +53,11 @@ function memoryMount({ text, position }: Placed, { diagnostics }: Context): Moun
     if (sizeBytes !== undefined && sizeBytes > 0) mount.sizeBytes = sizeBytes;
     else if (mode !== undefined) mount.mode = mode;
     else if (option === "ro") mount.readOnly = true;
+    else if (tmpfsOption.test(option)) mount.tmpfsOptions = [...(mount.tmpfsOptions ?? []), option];
     // What all engines do by themselves.
-    else if (!["rw", "noexec", "nosuid", "nodev"].includes(option)) {
-      const what = `the option \`${shortened(option)}\` of \`tmpfs\` is not supported yet`;
-      diagnostics.notYet(position, what, "`size=64m` and `mode=1777` are");
+    else if (!["defaults", "rw", "noexec", "nosuid", "nodev"].includes(option)) {
+      const what = `\`tmpfs\` has no option \`${shortened(option)}\``;
+      diagnostics.problem(position, what, "write for example `size=64m,mode=1777,uid=70,exec`");
     }
   }
   return mount;
@@ -92,7 +69,7 @@ function readMode(text: string): number | undefined {
   return digits === undefined ? undefined : Number.parseInt(digits, 8);
 }
 
-/** A later file may put another source at the same place; the same file may not. */
+/** Of two at one place the later one counts, as in Compose; within one file that is told. */
 function add(
   mounts: Map<string, PlacedMount>,
   placed: PlacedMount,
@@ -108,7 +85,10 @@ function add(
   const first = mounts.get(target);
   if (first !== undefined && first.position.file === position.file) {
     const line = first.position.line;
-    diagnostics.problem(position, `something is mounted at \`${target}\` already, in line ${line}`);
+    diagnostics.notice(
+      position,
+      `this takes the place of the mount at \`${target}\` in line ${line}`,
+    );
   }
   mounts.set(target, { mount: { ...mount, target }, position });
 }
@@ -145,7 +125,9 @@ function shortMount(item: Placed, context: Context): MountSpec | undefined {
     // Hints for desktop machines have no meaning on a server and are passed over by all engines.
     else if (!["", "rw", "cached", "delegated", "consistent"].includes(option)) {
       const what = `there is no mount option \`${shortened(option)}\``;
-      context.diagnostics.problem(position, what, "write for example `ro`, or leave it out");
+      // Compose passes over all of them, also where a mount was meant not to be written to.
+      const say = /^\W*(?:r[o0]|or\b|r$|read)|\bro\b/i.test(option) ? "problem" : "notice";
+      context.diagnostics[say](position, what, "write for example `ro`, or leave it out");
     }
   }
   if (source === undefined) return { kind: "volume", target, readOnly, ...extra };
@@ -157,15 +139,16 @@ function longMount(item: Section, context: Context): MountSpec | undefined {
   const kind = item.choice("type", mountKinds);
   const source = item.text("source");
   const target = item.text("target");
-  const readOnly = item.boolean("read_only") ?? false;
+  const readOnly = item.boolean("read_only") === true || kind === "image";
   for (const key of ["type", "target"]) {
     if (!item.has(key)) context.diagnostics.problem(item.position, `the mount has no \`${key}\``);
   }
   if (kind === undefined || target === undefined) return undefined;
   if (source === undefined) {
-    if (kind !== "bind") return { kind, target, readOnly, ...mountOptions(item, kind, context) };
-    const hint = "name the node's directory";
-    context.diagnostics.problem(item.position, "the bind mount has no `source`", hint);
+    if (kind === "volume" || kind === "tmpfs")
+      return { kind, target, readOnly, ...mountOptions(item, kind, context) };
+    const hint = kind === "bind" ? "name the node's directory" : "name the image";
+    context.diagnostics.problem(item.position, `the ${kind} mount has no \`source\``, hint);
     return undefined;
   }
   if (kind === "tmpfs") {
@@ -178,14 +161,18 @@ function longMount(item: Section, context: Context): MountSpec | undefined {
   return withSource(mount, { text: source, position }, context);
 }
 
-/** `bind`, `volume` and `tmpfs` of a mount: those of another type would mean nothing. */
+/** `bind`, `volume`, `image` and `tmpfs` of a mount: those of another type would mean nothing. */
 function mountOptions(
   item: Section,
   kind: MountSpec["kind"],
   { diagnostics }: Context,
 ): Partial<MountSpec> {
-  const propagation = item.child("bind")?.choice("propagation", propagations);
   const noCopy = item.child("volume")?.boolean("nocopy");
+  const volumeLabels = compileLabels(item.child("volume"), diagnostics);
+  const subpath = compileSubpath(item.child(kind === "image" ? kind : "volume"));
+  if (subpath !== undefined && !item.has("source")) {
+    diagnostics.problem(item.position, "a mount with `subpath` needs a `source` that has the path");
+  }
   const memory = item.child("tmpfs");
   const sizeBytes = memory?.bytes("size");
   const modeText = memory?.text("mode");
@@ -198,11 +185,32 @@ function mountOptions(
     diagnostics.problem(item.positionOf(key), what, `remove it, or write \`type: ${key}\``);
   }
   return {
-    ...(propagation !== undefined && { propagation }),
+    ...bindOptions(item.child("bind")),
+    ...(Object.keys(volumeLabels).length > 0 && { volumeLabels }),
+    ...(subpath !== undefined && { subpath }),
     ...(noCopy === true && { noCopy }),
     ...(sizeBytes !== undefined && { sizeBytes }),
     ...(mode !== undefined && { mode }),
   };
+}
+
+function bindOptions(bind: Section | undefined): Partial<MountSpec> {
+  const propagation = bind?.choice("propagation", propagations);
+  const recursive = bind?.choice("recursive", recursions) ?? "enabled";
+  return {
+    ...(propagation !== undefined && { propagation }),
+    ...(recursive !== "enabled" && { recursive }),
+    ...(bind?.boolean("create_host_path") && { createsSource: true }),
+  };
+}
+
+function compileSubpath(options: Section | undefined): string | undefined {
+  const path = options?.text("subpath") ?? "";
+  const parts = path.split("/").filter((part) => part !== "" && part !== ".");
+  if (path.startsWith("/") || parts.includes("..")) {
+    options?.reject("subpath", "a relative path without `..`, such as `logs/web`");
+  }
+  return parts.join("/") || undefined;
 }
 
 function withSource(mount: MountSpec, source: Placed, context: Context): MountSpec | undefined {
@@ -212,7 +220,25 @@ function withSource(mount: MountSpec, source: Placed, context: Context): MountSp
     if (text.startsWith("/")) return { ...mount, source: text };
     return compileLocalMount(mount, source, context.diagnostics);
   }
-  if (volume !== undefined) return { ...mount, source: volume.name };
+  if (mount.kind === "image") {
+    if (isImageName(text)) return { ...mount, source: text };
+    context.diagnostics.problem(position, `\`${shortened(text)}\` is not the name of an image`);
+    return undefined;
+  }
+  if (volume !== undefined) {
+    const { driver, volumeLabels } = volume.mount;
+    const device = driver?.options["device"] || "/";
+    // Compose sees such a directory from the manifest.
+    if (storageKind(driver) === "directory" && !device.startsWith("/")) {
+      const { target, readOnly, subpath = "." } = mount;
+      const local = { text: `${device}/${subpath}`, position };
+      return withSource({ kind: "bind", target, readOnly }, local, context);
+    }
+    const labels = mount.volumeLabels && {
+      volumeLabels: { ...volumeLabels, ...mount.volumeLabels },
+    };
+    return { ...mount, ...volume.mount, ...labels, source: volume.name };
+  }
   const where = position.file === context.file ? "" : ` in ${context.file}`;
   context.diagnostics.problem(
     position,

@@ -2,6 +2,7 @@ import { isJobMode } from "./compile-job.ts";
 import type { Dependency } from "./compile-relations.ts";
 import { compileRolling } from "./compile-rolling.ts";
 import type { CompiledService } from "./compile-service.ts";
+import { storageOf } from "./compile-volumes.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { maxPodContainers } from "./limits.ts";
 import type { PodGroup, Related } from "./pod-groups.ts";
@@ -70,6 +71,7 @@ export function compilePod(
       ports: together.flatMap((each) => each.spec.ports),
       ingress: together.flatMap((each) => each.spec.ingress),
       ...rolling,
+      ...storageOf(members.map(({ compiled }) => compiled.spec)),
       ...extensions,
     },
   };

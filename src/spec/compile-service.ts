@@ -16,11 +16,12 @@ import {
 import { compileHealthCheck } from "./compile-health.ts";
 import type { PlacedRule } from "./compile-ingress.ts";
 import { compileJobRestart, compileSchedule } from "./compile-job.ts";
-import { compileMounts, noticeExternalVolumes, type Volumes } from "./compile-mounts.ts";
+import { compileMounts } from "./compile-mounts.ts";
 import { compileMachines, compilePlatform } from "./compile-nodes.ts";
 import type { PlacedPort } from "./compile-ports.ts";
 import { compileResources } from "./compile-resources.ts";
 import { compileRolling } from "./compile-rolling.ts";
+import { compileStorage, type Volumes } from "./compile-volumes.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { isImageName, lowerCaseImageName } from "./image-name.ts";
 import type { Section } from "./section.ts";
@@ -109,12 +110,9 @@ export function compileService(
         ...compileMachines(section, diagnostics),
       ],
     },
+    ...compileStorage(section, template.mounts, context.volumes),
     ...(Object.keys(extensions).length > 0 && { extensions }),
   };
-  // Whoever chooses machines knows where it is.
-  if (!spec.placement.constraints.some(({ operator }) => operator !== "!=")) {
-    noticeExternalVolumes({ section, mounts: template.mounts }, context);
-  }
   checkTemplates(spec, section);
   return { spec, ports, rules, section, position };
 }

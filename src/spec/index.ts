@@ -29,12 +29,14 @@ export { type ParseManifestOptions, parseManifest } from "./parse-manifest.ts";
 export {
   containersOf,
   drainTimeMs,
+  imagesOfContainer,
   mountsOf,
   reservationOf,
   stopTimeMs,
   type TaskContainer,
 } from "./pod.ts";
 export { type RenderedManifest, renderManifest, renderManifestText } from "./render-manifest.ts";
+export { tmpfsOptionsOf } from "./render-mounts.ts";
 export type {
   Amounts,
   DependencySpec,
@@ -55,9 +57,18 @@ export type {
   ServiceSpec,
   StrategySpec,
   TaskTemplate,
+  VolumeCare,
 } from "./service-spec.ts";
 export { filledIn, filledText, holdsSwarmTemplate } from "./swarm-templates.ts";
 export { templateFacts } from "./template-facts.ts";
 export type { ManifestFile } from "./tree-builder.ts";
+export {
+  driverText,
+  isSharedVolume,
+  shownOptions,
+  storageKind,
+  tiesToMachine,
+  withoutPasswords,
+} from "./volume-drivers.ts";
 export { needsNames, withoutNames } from "./without-names.ts";
 export { maxFileLength } from "./yaml-tree.ts";

@@ -14,6 +14,7 @@ export type SectionName =
   | "mount"
   | "bind"
   | "mount_volume"
+  | "mount_image"
   | "mount_tmpfs"
   | "device"
   | "ulimit"
@@ -44,6 +45,7 @@ export type SectionName =
   | "attachment"
   | "external"
   | "volume"
+  | "x-export"
   | "config"
   | "secret";
 

@@ -26,7 +26,6 @@ import {
   notYet,
   pairs,
   path,
-  protectiveChoice,
   type SectionName,
   type SectionRules,
   supported,
@@ -49,6 +48,7 @@ import {
   portKeys,
   serviceKeys,
 } from "./service-keys.ts";
+import { mountImageKeys, volumeKeys, xExportKeys } from "./volume-keys.ts";
 
 const topKeys: SectionRules = {
   name: supported(
@@ -102,24 +102,6 @@ const externally: ValueType = { kind: "short", section: "external", shape: "true
 /** As files wrote it before `name` stood beside `external`. */
 const externalKeys: SectionRules = {
   name: supported(text, "shared", "The same as `name` beside `external: true`. Required."),
-};
-
-const volumeKeys: SectionRules = {
-  name: supported(text, "shared", "The volume's own name. Default: `NAMESPACE_KEY`."),
-  external: supported(
-    externally,
-    "true",
-    "Whether the volume is somebody else's: its name is then the key as it stands. A machine that does not have it makes an empty one.",
-  ),
-  driver: supported(
-    protectiveChoice(["local"], ["*"]),
-    "local",
-    "Only `local`, a directory that the engine keeps.",
-  ),
-  driver_opts: neverIgnored(
-    "Options of the driver, such as a file server. Mount that on the machines, and name its path there: `/srv/data:/data`.",
-  ),
-  labels: noEffect("Labels of the volume."),
 };
 
 const includeKeys: SectionRules = {
@@ -192,6 +174,7 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   mount: mountKeys,
   bind: bindKeys,
   mount_volume: mountVolumeKeys,
+  mount_image: mountImageKeys,
   mount_tmpfs: mountTmpfsKeys,
   device: deviceKeys,
   ulimit: ulimitKeys,
@@ -222,6 +205,7 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   attachment: attachmentKeys,
   external: externalKeys,
   volume: volumeKeys,
+  "x-export": xExportKeys,
   config: { ...contentKeys, content: supported(text, "hello", "The text itself.") },
   secret: {
     ...contentKeys,

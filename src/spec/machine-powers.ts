@@ -2,6 +2,7 @@ import type { CompiledService } from "./compile-service.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { joinPath } from "./paths.ts";
 import type { MountSpec, TaskTemplate } from "./service-spec.ts";
+import { storageKind } from "./volume-drivers.ts";
 
 /** With one of these, root in a container is root of its machine. */
 const powerfulCapabilities = ["ALL", "SYS_ADMIN", "SYS_MODULE", "SYS_RAWIO", "DAC_READ_SEARCH"];
@@ -63,11 +64,20 @@ function powersOf({ engine, mounts, capAdd }: TaskTemplate): readonly Power[] {
     ...rules.map(
       (rule) => ({ key: "device_cgroup_rules", words: `the devices \`${rule}\`` }) as const,
     ),
-    ...mounts.filter(isRuling).map(({ source, readOnly }) => {
-      const isRead = readOnly && !engineSocket.test(source ?? "");
-      return { key: "volumes", words: `\`${source}\`${isRead ? " (to read)" : ""}` } as const;
-    }),
+    ...mounts
+      .map(asBind)
+      .filter(isRuling)
+      .map(({ source, readOnly }) => {
+        const isRead = readOnly && !engineSocket.test(source ?? "");
+        return { key: "volumes", words: `\`${source}\`${isRead ? " (to read)" : ""}` } as const;
+      }),
   ];
+}
+
+/** A volume may be a directory of the machine, written the long way. */
+function asBind(mount: MountSpec): MountSpec {
+  if (storageKind(mount.driver) !== "directory") return mount;
+  return { ...mount, kind: "bind", source: mount.driver?.options["device"] };
 }
 
 function isRuling({ kind, source = "", readOnly }: MountSpec): boolean {

@@ -1,9 +1,9 @@
 import { checkNetworkKeys } from "./check-network-keys.ts";
 import { compileFiles } from "./compile-files.ts";
-import { compileVolumes } from "./compile-mounts.ts";
 import { compileMemberships, compileNetworks } from "./compile-networks.ts";
 import { compileRelations } from "./compile-relations.ts";
 import { type CompiledService, compileService } from "./compile-service.ts";
+import { compileVolumes } from "./compile-volumes.ts";
 import { awaitedServices, composeServices } from "./compose-services.ts";
 import { connectServices } from "./connect-services.ts";
 import { Diagnostics } from "./diagnostics.ts";

@@ -74,3 +74,11 @@ export function mountsOf({
 }: Pick<TaskTemplate, "mounts" | "pod">): readonly MountSpec[] {
   return pod === undefined ? mounts : [...mounts, ...pod.others.flatMap((each) => each.mounts)];
 }
+
+/** The image that it runs, and those that it mounts. */
+export function imagesOfContainer({
+  image,
+  mounts,
+}: Pick<TaskTemplate, "image" | "mounts">): readonly string[] {
+  return [image, ...mounts.flatMap(({ kind, source }) => (kind === "image" && source) || [])];
+}

@@ -1,9 +1,8 @@
 import { Document, visit } from "yaml";
-import { mountsAsWritten } from "./local-mounts.ts";
-import { mountsOf } from "./pod.ts";
+import { RenderedVolumes } from "./render-mounts.ts";
 import { RenderedNetworks } from "./render-networks.ts";
 import { renderServices } from "./render-pod.ts";
-import type { Json, Manifest, ServiceSpec } from "./service-spec.ts";
+import type { Json, Manifest } from "./service-spec.ts";
 
 export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
   Partial<Pick<Manifest, "extensions">>;
@@ -15,12 +14,8 @@ export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
  */
 export function renderManifest(manifest: RenderedManifest): Readonly<Record<string, Json>> {
   const { namespace, services, extensions = {} } = manifest;
-  const volumes = volumeKeys(manifest);
+  const volumes = new RenderedVolumes(namespace, services);
   const networks = new RenderedNetworks(namespace, services);
-  const declared = [...volumes].map(([name, key]): readonly [string, Json] => [
-    key,
-    name === `${namespace}_${key}` ? {} : { name: escaped(name) },
-  ]);
   return {
     "x-namespace": namespace,
     ...escapedAll(extensions),
@@ -30,7 +25,7 @@ export function renderManifest(manifest: RenderedManifest): Readonly<Record<stri
         .map(([name, keys]) => [name, escapedAll(keys)]),
     ),
     ...escapedAll(networks.topLevel()),
-    ...(declared.length > 0 && { volumes: Object.fromEntries(declared) }),
+    ...escapedAll(volumes.topLevel()),
   };
 }
 
@@ -55,27 +50,6 @@ export function renderManifestText(manifest: RenderedManifest): string {
   return document
     .toString({ lineWidth: 0 })
     .replace(unprintable, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
-
-/** A key for each named volume: short where its name is made of the namespace and a key. */
-function volumeKeys({ namespace, services }: RenderedManifest): ReadonlyMap<string, string> {
-  const keys = new Map<string, string>();
-  const taken = new Set<string>();
-  for (const name of services.flatMap(volumesOf).sort()) {
-    if (keys.has(name)) continue;
-    const short = name.startsWith(`${namespace}_`) ? name.slice(namespace.length + 1) : name;
-    let key = short.replace(/[^A-Za-z0-9._-]/g, "-") || "volume";
-    while (taken.has(key)) key += "-";
-    taken.add(key);
-    keys.set(name, key);
-  }
-  return keys;
-}
-
-function volumesOf({ template }: ServiceSpec): readonly string[] {
-  return mountsAsWritten(mountsOf(template)).flatMap(({ kind, source }) =>
-    kind === "volume" && source !== undefined ? [source] : [],
-  );
 }
 
 /** A dollar sign would be read as the beginning of a variable. */

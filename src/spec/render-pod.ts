@@ -99,6 +99,7 @@ function renderContainer(spec: ServiceSpec, container: PodContainer, context: Re
         maxFailureRatio: 0,
       },
       placement: { constraints: [] },
+      requiredPaths: spec.requiredPaths,
       ...(extensions !== undefined && { extensions }),
     },
     context,

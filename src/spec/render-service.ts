@@ -1,28 +1,19 @@
 import { isJobMode } from "./compile-job.ts";
 import { withExtensions } from "./extensions.ts";
-import { mountsAsWritten } from "./local-mounts.ts";
 import { renderEngine } from "./render-engine.ts";
 import { renderJob, renderMode, renderRetries } from "./render-job.ts";
+import type { RenderedVolumes } from "./render-mounts.ts";
 import { renderFailover, renderRollback, renderStrategy, renderUpdate } from "./render-rollout.ts";
 import { bytes, duration, present, unless } from "./render-values.ts";
-import type {
-  Amounts,
-  Json,
-  MountSpec,
-  PortSpec,
-  ServiceSpec,
-  TaskTemplate,
-} from "./service-spec.ts";
+import type { Amounts, Json, PortSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
 type Keys = Readonly<Record<string, Json>>;
-export type RenderContext = { readonly volumes: ReadonlyMap<string, string> };
+export type RenderContext = { readonly volumes: RenderedVolumes };
 
 /** One service with one container as the keys of a manifest; what is the default is left out. */
 export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
   const { template } = spec;
   const deploy = renderDeploy(spec);
-  const tmpfs = template.mounts.filter(({ kind }) => kind === "tmpfs").map(tmpfsText);
-  const mounts = mountsAsWritten(template.mounts).filter(({ kind }) => kind !== "tmpfs");
   const keys = present({
     image: template.image,
     entrypoint: template.entrypoint,
@@ -34,8 +25,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     labels: template.labels,
     ports: [...spec.ports, ...template.hostPorts].map(renderPort),
     expose: renderExpose(spec),
-    volumes: mounts.map((mount) => renderMount(mount, context)),
-    tmpfs,
+    ...context.volumes.mountsOf(spec),
     volumes_from: template.volumesFrom?.map(
       ({ container, readOnly }) => `${container}${readOnly ? ":ro" : ""}`,
     ),
@@ -135,27 +125,6 @@ function renderExpose({ template, ports, ingress }: ServiceSpec): readonly strin
     ...(test === undefined || test.kind === "command" ? [] : [test.port]),
   ]);
   return template.exposedPorts.filter((port) => !named.has(port)).map(String);
-}
-
-function renderMount(mount: MountSpec, { volumes }: RenderContext): Json {
-  const { kind, source, target, readOnly, propagation, noCopy } = mount;
-  return present({
-    type: kind,
-    source: kind === "volume" && source !== undefined ? (volumes.get(source) ?? source) : source,
-    target,
-    read_only: readOnly || undefined,
-    bind: present({ propagation }),
-    volume: present({ nocopy: noCopy || undefined }),
-  });
-}
-
-function tmpfsText({ target, readOnly, sizeBytes, mode }: MountSpec): string {
-  const options = [
-    ...(sizeBytes === undefined ? [] : [`size=${sizeBytes}`]),
-    ...(mode === undefined ? [] : [`mode=${mode.toString(8).padStart(4, "0")}`]),
-    ...(readOnly ? ["ro"] : []),
-  ];
-  return options.length === 0 ? target : `${target}:${options.join(",")}`;
 }
 
 function renderHealthCheck({

@@ -28,7 +28,8 @@ export const protocols = ["tcp", "udp"] as const;
 export const portModes = ["ingress", "host"] as const;
 export const appProtocols = ["auto", "http", "tcp"] as const;
 export const pullPolicies = ["missing", "if_not_present"] as const;
-export const mountKinds = ["bind", "volume", "tmpfs"] as const;
+export const mountKinds = ["bind", "volume", "tmpfs", "image"] as const;
+export const recursions = ["enabled", "disabled", "writable", "readonly"] as const;
 
 const supportedServiceKeys: SectionRules = {
   image: supported(
@@ -102,7 +103,7 @@ const supportedServiceKeys: SectionRules = {
   tmpfs: supported(
     { kind: "items", shape: "PATH[:OPTIONS]", identity: "target" },
     "/run:size=64m,mode=1777",
-    "Directories kept in memory. The options are `size` and `mode`.",
+    "Directories kept in memory. The options are those of `mount`: `size`, `mode`, `uid`, `gid`, `exec` and others.",
   ),
   healthcheck: supported(
     section("healthcheck"),
@@ -272,18 +273,22 @@ export const portKeys: SectionRules = {
 
 export const mountKeys: SectionRules = {
   type: supported(
-    protectiveChoice(mountKinds, ["npipe", "cluster", "image"]),
+    protectiveChoice(mountKinds, ["npipe", "cluster"]),
     "tmpfs",
-    "What is mounted. Required.",
+    "What is mounted. Required. An `image` is read-only, and needs Docker 28.",
   ),
-  source: supported(text, "/srv/other", "The node's directory, or the volume's name."),
+  source: supported(
+    text,
+    "/srv/other",
+    "The node's directory, or the name of the volume or image.",
+  ),
   target: supported(text, "/other", "Where it appears in the container. Required."),
   read_only: supported(boolean, "true", "Default false."),
   consistency: noEffect("A hint for desktop machines."),
   bind: supported(section("bind"), "{propagation: rslave}", "Options of a bind mount."),
   volume: supported(section("mount_volume"), "{nocopy: true}", "Options of a volume mount."),
   tmpfs: supported(section("mount_tmpfs"), "{size: 64m}", "Options of a mount in memory."),
-  image: neverIgnored("Options of an image mount."),
+  image: supported(section("mount_image"), "{subpath: usr}", "Options of an image mount."),
 };
 
 export const propagations = [
@@ -303,12 +308,17 @@ export const bindKeys: SectionRules = {
     "rslave",
     "Whether mounts inside are passed on. Default: the engine's.",
   ),
-  create_host_path: noEffect("Creating the directory. It must exist on the nodes.", {
-    type: boolean,
-    defaults: [false],
-  }),
+  create_host_path: supported(
+    boolean,
+    "true",
+    "Whether a missing directory is made. Default: only while no machine that could run the task has it.",
+  ),
   selinux: noEffect(`SELinux labels; ${selinuxRemedy}.`),
-  recursive: neverIgnored("What becomes of mounts inside.", { defaults: ["enabled"] }),
+  recursive: supported(
+    choice(recursions),
+    "disabled",
+    "What becomes of mounts inside. Default `enabled`; `readonly` needs Docker 25.",
+  ),
 };
 
 export const mountVolumeKeys: SectionRules = {
@@ -317,8 +327,12 @@ export const mountVolumeKeys: SectionRules = {
     "true",
     "Leaves a new volume empty, rather than copying what the image has there. Default false.",
   ),
-  labels: noEffect("Labels of the volume."),
-  subpath: neverIgnored("A directory in the volume."),
+  labels: supported(pairs, "{team: shop}", "Given to the volume when it is made."),
+  subpath: supported(
+    text,
+    "logs",
+    "An existing path in the volume, to mount in place of all of it. Needs Docker 26.",
+  ),
 };
 
 export const mountTmpfsKeys: SectionRules = {

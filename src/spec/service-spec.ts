@@ -86,18 +86,45 @@ const deliverySpec = z.strictObject({
   isImplied: optionalTrue,
 });
 
+/** What is said of a named volume that makes no other container. */
+const volumeCare = z.strictObject({
+  isExternal: optionalTrue,
+  export: z
+    .strictObject({
+      cron: text,
+      timezone: text,
+      keep: positive,
+      directory: optionalText,
+      stops: optionalTrue,
+    })
+    .optional(),
+});
+
 const mountSpec = z.strictObject({
-  kind: z.enum(["bind", "volume", "tmpfs"]),
+  kind: z.enum(["bind", "volume", "tmpfs", "image"]),
   source: optionalText,
   target: text,
   readOnly: flag,
   delivery: deliverySpec.optional(),
   /** Of a bind mount. */
   propagation: z.enum(["rprivate", "private", "rshared", "shared", "rslave", "slave"]).optional(),
+  /** Of a bind mount: what becomes of the mounts inside; absent: as the engine has it. */
+  recursive: z.enum(["disabled", "writable", "readonly"]).optional(),
+  /** Of a bind mount: made wherever it is missing; absent: only while no machine has it. */
+  createsSource: optionalTrue,
+  /** Of a volume; absent: a directory that the engine keeps. */
+  driver: z.strictObject({ name: text, options: stringMap }).optional(),
+  volumeLabels: stringMap.optional(),
+  /** Of a volume: all machines see the same files, though its driver does not tell so. */
+  isShared: optionalTrue,
+  /** Of a volume or an image: the part that is mounted. */
+  subpath: optionalText,
   /** Of a volume: what the image has at its place is not copied into it. */
   noCopy: optionalFlag,
   /** Of a mount in memory. */
   sizeBytes: optionalPositive,
+  /** Of a mount in memory, as `mount` takes them: `uid=70`, `exec`. */
+  tmpfsOptions: optionalTexts,
   /** Permissions of a mount in memory, e.g. `0o1777`. */
   mode: integer.min(0).max(0o7777).optional(),
 });
@@ -359,6 +386,10 @@ export const serviceSpecSchema = z.strictObject({
     priority: integer.min(-maxPriority).max(maxPriority).optional(),
   }),
   failover: failoverSpec.optional(),
+  /** By the sources of their mounts; changing them restarts nothing. */
+  volumes: z.record(text, volumeCare).optional(),
+  /** Sources of bind mounts that are never made. */
+  requiredPaths: optionalTexts,
   /** Of a revision that has no tasks yet; changing them restarts nothing. */
   dependsOn: z.array(dependencySpec).optional(),
   /**
@@ -396,6 +427,7 @@ function textsWithNul(value: unknown, path: readonly string[]): readonly (readon
 export type Amounts = z.infer<typeof amounts>;
 export type HealthCheckSpec = z.infer<typeof healthCheckSpec>;
 export type PortSpec = z.infer<typeof portSpec>;
+export type VolumeCare = z.infer<typeof volumeCare>;
 export type MountSpec = z.infer<typeof mountSpec>;
 export type TaskTemplate = z.infer<typeof taskTemplateSchema>;
 export type PodContainer = z.infer<typeof podContainerSchema>;

@@ -12,6 +12,7 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["mount", "Entries of `volumes` of a service"],
   ["bind", "`bind` of a mount"],
   ["mount_volume", "`volume` of a mount"],
+  ["mount_image", "`image` of a mount"],
   ["mount_tmpfs", "`tmpfs` of a mount"],
   ["device", "Entries of `devices`"],
   ["ulimit", "Entries of `ulimits`"],
@@ -42,6 +43,7 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["attachment", "Entries of `networks` of a service"],
   ["external", "`external` of a network, volume, config or secret"],
   ["volume", "Volumes: `volumes.NAME`"],
+  ["x-export", "`x-export` of a volume"],
   ["config", "Configs: `configs.NAME` (read, but a service that names one is refused)"],
   ["secret", "Secrets: `secrets.NAME` (read, but a service that names one is refused)"],
 ];

@@ -5,8 +5,9 @@ import { join } from "node:path";
 import t from "tap";
 import { silentLogger } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
+import { mountSettings } from "../../src/runtime/io/docker-mounts.ts";
 import { openDockerRuntime } from "../../src/runtime/io/docker-runtime.ts";
-import { mountSettings, unnamedTargets } from "../../src/runtime/io/docker-volumes.ts";
+import { unnamedTargets } from "../../src/runtime/io/docker-volumes.ts";
 import type { TaskTemplate } from "../../src/spec/index.ts";
 import {
   containerRequest,

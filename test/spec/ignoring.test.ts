@@ -9,7 +9,6 @@ function file(lines: string, rest = ""): string {
 }
 
 t.test("What protects data or access is refused, also where all may be ignored", async (t) => {
-  const volume = (options: string) => `volumes: {data: ${options}}`;
   const cases: readonly (readonly [why: string, lines: string, rest?: string])[] = [
     ["a port of the loopback address", 'ports: ["127.0.0.1:5432:5432"]'],
     ["a port of an IPv6 address", 'ports: ["[::1]:5432:5432"]'],
@@ -17,19 +16,7 @@ t.test("What protects data or access is refused, also where all may be ignored",
       "a port of one address, in the long form",
       "ports: [{target: 1, published: 1, host_ip: 10.0.0.1}]",
     ],
-    ["a volume on a file server", "volumes: ['data:/a']", volume("{driver_opts: {type: nfs}}")],
-    ["a volume in memory", "volumes: ['data:/a']", volume("{driver_opts: {type: tmpfs}}")],
-    ["a volume of another driver", "volumes: ['data:/a']", volume("{driver: rclone}")],
-    [
-      "a part of a volume",
-      "volumes: [{type: volume, source: data, target: /a, volume: {subpath: b}}]",
-      volume("{}"),
-    ],
     ["a mount that would be left out", "volumes: [{type: cluster, source: a, target: /a}]"],
-    [
-      "mounts inside that stay read-only",
-      "volumes: [{type: bind, source: /a, target: /a, bind: {recursive: readonly}}]",
-    ],
     ["a file of settings", "configs: [a]", "configs: {a: {file: ./a}}"],
     ["a file with a secret", "secrets: [a]", "secrets: {a: {file: ./a}}"],
     ["a profile of system calls", "security_opt: ['seccomp=./strict.json']"],
@@ -68,11 +55,6 @@ t.test("What nobody misses is accepted, with a notice and without an option", as
       "the mount option `z` has no effect; where SELinux is on, label the directory on the nodes, with `chcon`",
     ],
     [
-      "volumes: [{type: bind, source: /a, target: /b, bind: {create_host_path: true}}]",
-      "`volumes.bind.create_host_path` has no effect; it must exist on the nodes",
-    ],
-    ["init: true", "`labels` has no effect", "volumes: {a: {labels: {b: c}}}"],
-    [
       "deploy: {restart_policy: {condition: always}}",
       "`deploy.restart_policy.condition: always` is read as `any`",
     ],
@@ -104,7 +86,6 @@ t.test("Without these a service is another one: refused, unless somebody asks", 
     ["gpus: all", "`gpus`"],
     ["pull_policy: always", "`pull_policy: always`"],
     ["pull_policy: every_12h", "`pull_policy: every_12h`"],
-    ['tmpfs: "/a:uid=7"', "the option `uid=7` of `tmpfs`"],
     ["pid: service:db", "`pid: service:db`"],
   ];
   for (const [lines, what] of cases) {
@@ -125,18 +106,3 @@ t.test("A network must be declared, as a volume must", async (t) => {
     "c.yaml:4:25: the network `frnt` is not declared; add `frnt:` under the top-level `networks:`",
   ]);
 });
-
-t.test(
-  "A volume that should be there already is told of, unless its machine is chosen",
-  async (t) => {
-    const rest = "volumes: {files: {external: {name: team-files}}}";
-    const { notices, services } = valid(file("volumes: ['files:/a']", rest));
-    t.equal(services.at(-1)?.template.mounts[0]?.source, "team-files");
-    t.equal(notices.length, 1);
-    t.match(
-      notices[0],
-      /^c\.yaml:4:14: the volume `team-files` should be there already, but a machine that does not have it starts with an empty one; ./,
-    );
-    t.strictSame(valid(file("volumes: ['files:/a']\nx-machines: [n1]", rest)).notices, []);
-  },
-);

@@ -38,15 +38,20 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   env_file: (values) => service({ env_file: [{ path: "./base.env", ...values }] }),
   port: (values) => service({ ports: [{ target: 80, published: 8080, ...values }] }),
   mount: (values) => {
-    const options = ["volume", "tmpfs"].find((key) => key in values);
+    const options = ["volume", "tmpfs", "image"].find((key) => key in values);
     const type = values["type"] ?? options ?? "bind";
     const base = { type, target: "/data", ...(type === "bind" && { source: "/srv" }) };
-    return service({ volumes: [{ ...base, ...values }] });
+    return service({
+      volumes: [{ ...base, ...(type === "image" && { source: "tools" }), ...values }],
+    });
   },
   bind: (values) =>
     service({ volumes: [{ type: "bind", source: "/srv", target: "/data", bind: values }] }),
   mount_volume: (values) =>
     service({ volumes: [{ type: "volume", source: "data", target: "/data", volume: values }] }),
+  mount_image: (values) =>
+    service({ volumes: [{ type: "image", source: "tools", target: "/data", image: values }] }),
+  "x-export": (values) => manifests.volume({ "x-export": { cron: "@daily", ...values } }),
   mount_tmpfs: (values) =>
     service({ volumes: [{ type: "tmpfs", target: "/data", tmpfs: values }] }),
   device: (values) => service({ devices: [{ source: "/dev/null", ...values }] }),
@@ -117,7 +122,7 @@ function source(values: Values): Values {
 /** Their only value is the default, so that naming them changes nothing. */
 const onlyDefaults = [
   "deploy.endpoint_mode",
-  "volume.driver",
+
   "top.volumes",
   "service.pull_policy",
 ];

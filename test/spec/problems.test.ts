@@ -354,13 +354,12 @@ const cases: readonly {
   },
   {
     name: "mounts that cannot be made",
-    lines: 'volumes: ["data:/data", "~ab:/x", "/a:/b:Z", "/a:/d:or", "/a:b", "/a:/c", "/b:/c/"]',
+    lines: 'volumes: ["data:/data", "~ab:/x", "/a:/b:Z", "/a:/d:or", "/a:b"]',
     expected: [
       "c.yaml:4:15: the volume `data` is not declared; add `data:` under the top-level `volumes:`",
       "c.yaml:4:29: the source `~ab` is in another user's home; write `~/`, or name a directory of the nodes, by its absolute path",
       "c.yaml:4:50: there is no mount option `or`; write for example `ro`, or leave it out",
       "c.yaml:4:62: the mount point `b` is not an absolute path; it is a path in the container and starts with `/`",
-      "c.yaml:4:79: something is mounted at `/c` already, in line 4",
     ],
   },
   {

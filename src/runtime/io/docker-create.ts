@@ -6,8 +6,9 @@ import type { ContainerRequest } from "../container-runtime.ts";
 import { namesEnvironment } from "../name-settings.ts";
 import { configOf, hostConfigOf } from "./docker-engine-options.ts";
 import { type LogLimits, withLogLimits } from "./docker-log-limits.ts";
+import { mountSettings, tmpfsSettings } from "./docker-mounts.ts";
 import { dnsSettingsOf } from "./docker-names.ts";
-import { type KeptVolume, mountSettings } from "./docker-volumes.ts";
+import type { KeptVolume } from "./docker-volumes.ts";
 
 export type DockerPlacement = {
   readonly nodeId: NodeId;
@@ -76,6 +77,7 @@ export function createOptionsOf(
           PortBindings: portBindingsOf(template, placement.hostAddress),
         }),
       Mounts: mountSettings(template.mounts, keptVolumes),
+      ...tmpfsSettings(template.mounts),
       ...(volumesFrom.length > 0 && {
         VolumesFrom: volumesFrom.map(
           ({ containerId, readOnly }) => `${containerId}:${readOnly ? "ro" : "rw"}`,

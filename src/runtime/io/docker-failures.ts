@@ -1,13 +1,33 @@
+import { withoutPasswords } from "../../spec/index.ts";
 import type { ContainerRequest } from "../container-runtime.ts";
 import { RuntimeError } from "../errors.ts";
 import { engineReasonOf, engineStatusOf } from "./docker-engine.ts";
 import { notFound } from "./docker-images.ts";
 
+/** By the kernel's words at the end. They go first, as long messages are cut. */
+const mountRemedies: readonly (readonly [RegExp, string])[] = [
+  [/no such device$/, "this machine's kernel lacks the `type` of a volume; load its module: "],
+  [/permission denied$/, "a file server refuses this machine, or the login in `driver_opts`: "],
+  [/(?:refused|timed out|no route to host|is down)$/, "a file server does not answer: "],
+  [/no such file or directory$/, "the `device` of a volume does not exist; make it first: "],
+];
+
 /** Finds the code that the agent decides by; the engine only has status codes and prose. */
 export function explainRunFailure({ template, name }: ContainerRequest, error: unknown): unknown {
   const status = engineStatusOf(error);
   if (status === undefined) return error;
-  const reason = engineReasonOf(error);
+  const reason = template.mounts.reduce(
+    (text, { driver }) => withoutPasswords(text, driver?.options ?? {}),
+    engineReasonOf(error),
+  );
+  if (reason !== engineReasonOf(error) || reason.includes("failed to mount local volume")) {
+    // Without its cause, which may hold a password.
+    const remedy = mountRemedies.find(([end]) => end.test(reason))?.[1] ?? "";
+    return new RuntimeError(
+      "invalid_request",
+      `The container ${name} cannot be started: ${remedy}${reason}`,
+    );
+  }
   if (isOfEngineItself(reason)) {
     const message = `The container engine has lost a part of itself: ${reason}`;
     return new RuntimeError("engine_unreachable", message, { cause: error });

@@ -11,6 +11,7 @@ import type { DockerImages } from "./docker-images.ts";
 import type { DockerLeftovers } from "./docker-leftovers.ts";
 import type { OwnDockerContainers } from "./docker-lifecycle.ts";
 import { type LogLimits, neededLimits } from "./docker-log-limits.ts";
+import { refuseTooNewMounts } from "./docker-mounts.ts";
 import {
   type KeptVolume,
   keptVolumeOf,
@@ -58,6 +59,7 @@ export class DockerStarts {
 
   /** As {@link ContainerRuntime.run}. */
   async run(request: ContainerRequest, { signal }: Signal): Promise<string> {
+    await refuseTooNewMounts(this.#engine, request.template.mounts, { signal });
     await this.#leftovers.makeRoom(request, { signal });
     const again = await this.#startAgain(request, { signal });
     return again ?? (await this.#startNew(request, { signal }));

@@ -7,7 +7,7 @@ import { RuntimeError } from "../errors.ts";
 import type { Volume, VolumeDefinition, VolumeStore, VolumeUser } from "../volume-store.ts";
 import { type DockerEngine, engineStatusOf } from "./docker-engine.ts";
 import { DockerHatches, hatchLabel } from "./docker-hatches.ts";
-import { mountSettings } from "./docker-volumes.ts";
+import { mountSettings } from "./docker-mounts.ts";
 import { movedInto } from "./tar-entries.ts";
 
 type Wanted = { readonly signal: AbortSignal };

@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { posix } from "node:path";
-import type { MountSettings } from "dockerode";
 import { z } from "zod";
 import { codeOf, type Logger, messageOf, type NodeId } from "../../kernel/index.ts";
 import type { MountSpec } from "../../spec/index.ts";
@@ -121,59 +120,6 @@ export class LeftVolumes {
 
 function keyOf(owner: string, target: string): string {
   return JSON.stringify([owner, plainPath(target)]);
-}
-
-/** The manifest's mounts, and the volumes that nobody named by the names that they have here. */
-export function mountSettings(
-  mounts: readonly MountSpec[],
-  kept: readonly KeptVolume[],
-): MountSettings[] {
-  const byTarget = new Map(kept.map((volume) => [volume.target, volume]));
-  const own = mounts.map((mount) => {
-    const volume = mount.source === undefined ? byTarget.get(mount.target) : undefined;
-    byTarget.delete(mount.target);
-    return settingsOf(mount, volume);
-  });
-  const declared = [...byTarget.values()].map((volume) =>
-    settingsOf({ kind: "volume", target: volume.target, readOnly: false }, volume),
-  );
-  return [...own, ...declared];
-}
-
-/** The options whose type declaration asks for more than the engine does. */
-type MountOptions = {
-  readonly BindOptions?: { readonly Propagation: string };
-  readonly VolumeOptions?: {
-    readonly NoCopy?: boolean;
-    readonly Labels?: Readonly<Record<string, string>>;
-  };
-  readonly TmpfsOptions?: { readonly SizeBytes?: number; readonly Mode?: number };
-};
-
-function settingsOf(mount: MountSpec, volume: KeptVolume | undefined): MountSettings {
-  const { kind, source, target, readOnly, propagation, noCopy, sizeBytes, mode } = mount;
-  const options: MountOptions = {
-    ...(propagation !== undefined && { BindOptions: { Propagation: propagation } }),
-    ...((noCopy === true || volume !== undefined) && {
-      VolumeOptions: {
-        ...(noCopy === true && { NoCopy: true }),
-        ...(volume !== undefined && { Labels: volume.labels }),
-      },
-    }),
-    ...((sizeBytes !== undefined || mode !== undefined) && {
-      TmpfsOptions: {
-        ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
-        ...(mode !== undefined && { Mode: mode }),
-      },
-    }),
-  };
-  return {
-    Type: kind,
-    Source: volume?.name ?? source ?? "",
-    Target: target,
-    ReadOnly: readOnly,
-    ...(options as object),
-  };
 }
 
 function plainPath(path: string): string {

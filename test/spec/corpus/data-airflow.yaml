@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 7:7
+# verdict: accepted
 x-airflow-common: &airflow-common
   image: ${AIRFLOW_IMAGE_NAME:-apache/airflow:2.10.0}
   environment: &airflow-env

@@ -1,6 +1,5 @@
 # verdict: refused
-# keys: 9:5 configs, 11:5 secrets, 22:5 driver_opts
-# values: 21:13
+# keys: 9:5 configs, 11:5 secrets
 services:
   frontend:
     image: example/webapp:3

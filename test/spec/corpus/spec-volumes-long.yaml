@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 10:11 subpath
+# verdict: accepted
 services:
   backend:
     image: example/backend:1

@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 7:5 driver_opts
+# verdict: accepted
 services:
   app:
     image: example/app:1

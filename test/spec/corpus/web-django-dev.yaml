@@ -1,6 +1,6 @@
 # verdict: refused
 # keys: 3:5 build
-# values: 2:3, 6:9
+# values: 2:3
 services:
   web:
     build: .

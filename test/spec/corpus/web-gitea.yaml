@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 15:9
+# verdict: accepted
 networks:
   gitea:
     external: false

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 6:9
+# verdict: accepted
 services:
   nginx:
     image: nginx:1.27
