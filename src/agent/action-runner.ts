@@ -15,11 +15,13 @@ import {
   makeContainerLabels,
 } from "../runtime/index.ts";
 import type { TaskTemplate } from "../spec/index.ts";
+import { runStopHooks } from "./hooks.ts";
+import type { Incident } from "./incident.ts";
 import type { NodeAction, StopOrder } from "./plan-node.ts";
 import type { Activity } from "./report.ts";
 import { Slots } from "./slots.ts";
 import { volumeOwnerOf } from "./task-record.ts";
-import { withTimeout } from "./with-timeout.ts";
+import { raceAbort, withTimeout } from "./with-timeout.ts";
 
 /** With more the last one runs no sooner, the first one later, and an engine computes more. */
 const maxConcurrentStarts = 4;
@@ -61,6 +63,7 @@ export type ActionRunnerOptions = {
   /** An action came a step further. */
   readonly onProgress: () => void;
   readonly onDone: (outcome: ActionOutcome) => void;
+  readonly onIncident?: ((incident: Incident) => void) | undefined;
   /** Gives up everything that is under way. */
   readonly signal: AbortSignal;
 };
@@ -203,6 +206,14 @@ export class ActionRunner {
     const { taskId, containers } = action;
     const stop = async (order: StopOrder) => {
       const { id, isRunning, isKept, graceMs, stopSignal, volumeOwner } = order;
+      if (isRunning && order.hooks !== undefined) {
+        const message = await runStopHooks(this.#options, id, order.hooks, {
+          timeoutMs: graceMs,
+          signal,
+        });
+        if (message !== undefined)
+          this.#options.onIncident?.({ taskId, reason: "HookFailed", message });
+      }
       const timeoutMs = graceMs + stopSlackMs;
       await withTimeout(clock, { timeoutMs, signal }, async (limited) => {
         const how = { graceMs, ...(stopSignal === undefined ? {} : { stopSignal }) };
@@ -258,18 +269,5 @@ export class ActionRunner {
     pull.catch(() => undefined);
     if (known === undefined) this.#pulls.set(image, pull);
     await raceAbort(pull, signal);
-  }
-}
-
-/** Settles as `promise` does, or rejects when `signal` aborts first. */
-async function raceAbort<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  signal.throwIfAborted();
-  const { promise: aborted, reject } = Promise.withResolvers<never>();
-  const abort = () => reject(signal.reason);
-  signal.addEventListener("abort", abort, { once: true });
-  try {
-    return await Promise.race([promise, aborted]);
-  } finally {
-    signal.removeEventListener("abort", abort);
   }
 }

@@ -15,15 +15,26 @@ import type { Container, ContainerRuntime } from "../runtime/index.ts";
 import type { TaskTemplate } from "../spec/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
 import { expectationOf } from "./expectation.ts";
-import type { Probes } from "./health.ts";
+import type { ContainerHealth, Probes } from "./health.ts";
 import { HealthMonitor, type HealthTarget } from "./health-monitor.ts";
+import type { Incident } from "./incident.ts";
 import { LastOutput } from "./last-output.ts";
+import { LimitWatch, type LimitWatchOptions } from "./limit-watch.ts";
+import { withMachineShare } from "./machine-share.ts";
 import { NetworkWatch } from "./network-watch.ts";
+import type { Notes } from "./notes.ts";
 import { type NodePlan, planNode } from "./plan-node.ts";
-import { type Access, healthTargetsOf } from "./pod.ts";
+import { type Access, containersByName, healthTargetsOf } from "./pod.ts";
 import { reportTasks } from "./report.ts";
 import type { SocketLook } from "./sockets.ts";
-import { newTaskRecord, recordEnd, recordRunning, type TaskRecord } from "./task-record.ts";
+import { StartHooks } from "./start-hooks.ts";
+import {
+  containerNameOf,
+  newTaskRecord,
+  recordEnd,
+  recordRunning,
+  type TaskRecord,
+} from "./task-record.ts";
 
 /** Events tell of what changes; to list many containers for nothing is what an idle agent costs. */
 const resyncMs = 30_000;
@@ -46,6 +57,10 @@ export type AgentOptions = {
   readonly probes: Probes;
   /** Absent: tasks are taken to listen on the ports that they declare. */
   readonly lookAtSockets?: () => SocketLook;
+  readonly findControlGroup?: LimitWatchOptions["findControlGroup"];
+  /** Which hooks have run, and which kills were told. Absent: the next agent does not know. */
+  readonly notes?: { readonly hooks: Notes; readonly kills: Notes };
+  readonly onIncident?: (incident: Incident) => void;
   /** Tells on which ports the tasks listen whose place one of this node takes. */
   readonly observations?: Pick<ReadableCell<Observations>, "get">;
   /** Until it is true containers are adopted and reported, but nothing is started or stopped. */
@@ -92,6 +107,8 @@ class RunningAgent implements Agent {
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
   readonly #health: HealthMonitor;
+  readonly #hooks: StartHooks;
+  readonly #limits: LimitWatch;
   readonly #networks: NetworkWatch;
   readonly #lastOutput: LastOutput;
   readonly #actions: ActionRunner;
@@ -124,9 +141,21 @@ class RunningAgent implements Agent {
     const beforeServing = (containerId: string) => this.#networks.refresh(containerId);
     this.#health = new HealthMonitor({ runtime, probes, clock, beforeServing, onChange });
     this.#lastOutput = new LastOutput({ runtime, clock });
+    const { notes = { hooks: new Map(), kills: new Map() }, onIncident = () => undefined } =
+      options;
+    this.#hooks = new StartHooks({ runtime, clock, notes: notes.hooks, onChange });
+    this.#limits = new LimitWatch({
+      findControlGroup: options.findControlGroup,
+      templateOf: (container) => this.#templateOfContainer(container),
+      notes: notes.kills,
+      clock,
+      onIncident,
+      onChange: () => this.#publish(),
+    });
     this.#actions = new ActionRunner({
       runtime,
-      run: options.run,
+      run: withMachineShare(runtime, options.run ?? runtime.run.bind(runtime)),
+      onIncident,
       ensureImage: options.ensureImage,
       clock,
       logger,
@@ -166,7 +195,10 @@ class RunningAgent implements Agent {
         saveState().catch(() => undefined);
         wake();
       }),
-      runtime.subscribe(wake),
+      runtime.subscribe((alarm) => {
+        if (alarm !== undefined) this.#limits.alarm(alarm);
+        wake();
+      }),
       isSettled.subscribe(wake),
       drainChanged.subscribe(wake),
       ...(fencedOff === undefined ? [] : [fencedOff.subscribe(wake)]),
@@ -190,6 +222,8 @@ class RunningAgent implements Agent {
     this.#stopping.abort();
     this.#timer?.abort();
     await this.#running;
+    this.#hooks[Symbol.dispose]();
+    this.#limits[Symbol.dispose]();
     await this.#actions.finished();
     await this.#health[Symbol.asyncDispose]();
     await this.#networks[Symbol.asyncDispose]();
@@ -201,14 +235,17 @@ class RunningAgent implements Agent {
     this.#timer?.abort();
     // Before the look: what was under way then may have changed anything since.
     const changing = this.#actions.busy();
-    const containers = await this.#list(signal);
+    const containers = this.#limits.watch(await this.#list(signal));
     await this.#lastOutput.read(containers, signal);
     await this.#networks.watch(containers);
     this.#seen = { containers, changing };
     this.#tasks = this.#ownTasks();
     this.#templates = this.#templatesOf(this.#tasks);
     this.#actions.keep(this.#tasks);
-    this.#health.watch(this.#healthTargets());
+    this.#hooks.watch(containers, (each) => this.#templateOfContainer(each)?.postStart);
+    this.#health.watch(
+      this.#healthTargets().filter(({ containerId }) => !this.#hooks.healthOf(containerId)),
+    );
     const plan = this.#plan();
     this.#records = plan.records;
     if (isSettled.get()) for (const action of plan.actions) this.#actions.run(action);
@@ -243,7 +280,7 @@ class RunningAgent implements Agent {
       containers: this.#seen.containers,
       records: this.#records,
       // What is unhealthy is restarted. While that has to wait, it may get well by itself.
-      healthOf: (containerId) => (mayAct ? this.#health.of(containerId) : undefined),
+      healthOf: (containerId) => (mayAct ? this.#healthOf(containerId) : undefined),
       lastOutputOf: (containerId) => this.#lastOutput.of(containerId),
       isDrained: drained,
       isFencedOff: (task) => fencedOff?.get().has(task.id) ?? false,
@@ -260,7 +297,8 @@ class RunningAgent implements Agent {
       isChanging: (taskId) => this.#seen.changing.has(taskId),
       records: this.#records,
       activityOf: (taskId) => this.#actions.activityOf(taskId),
-      healthOf: (id) => this.#health.of(id) ?? this.#networks.healthOf(id),
+      healthOf: (id) => this.#healthOf(id) ?? this.#networks.healthOf(id),
+      throttledPercentOf: (id) => this.#limits.throttledPercentOf(id),
       networkOf: (taskId) => this.#networks.of(taskId),
       templateOf: (task) => this.#templateOf(task),
       previous: this.#statuses.get(),
@@ -310,6 +348,16 @@ class RunningAgent implements Agent {
       if (template !== undefined) templates.set(task.id, template);
     }
     return templates;
+  }
+
+  #templateOfContainer(container: Pick<Container, "taskId" | "labels">): TaskTemplate | undefined {
+    const task = this.#options.state.get().tasks.get(container.taskId);
+    const template = task && this.#templateOf(task);
+    return template && containersByName(template).get(containerNameOf(container))?.template;
+  }
+
+  #healthOf(id: string): ContainerHealth | undefined {
+    return this.#hooks.healthOf(id) ?? this.#limits.explain(id, this.#health.of(id));
   }
 
   #healthTargets(): readonly HealthTarget[] {

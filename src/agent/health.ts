@@ -14,6 +14,8 @@ export type ContainerHealth = {
   readonly healthySinceMs?: number;
   /** How long it had been healthy when it became unhealthy; 0 when it never was. */
   readonly wasHealthyForMs: number;
+  /** It is unhealthy, and no check will find otherwise. */
+  readonly isForGood?: true;
 };
 
 export type ProbeResult =

@@ -67,7 +67,7 @@ export class LastOutput {
 }
 
 /** It is shown in terminals, where colours and control characters would do something. */
-function plain(text: string): string {
+export function plain(text: string): string {
   const colours = /\p{Cc}\[[\d;?]*[A-Za-z]/gu;
   return text
     .replace(colours, "")

@@ -4,6 +4,7 @@ import type { Container, ContainerRequest } from "../runtime/index.ts";
 import {
   containersOf,
   drainTimeMs,
+  type HookSpec,
   imagesOfContainer,
   type TaskContainer,
   type TaskTemplate,
@@ -81,6 +82,8 @@ export type StopOrder = {
   /** One that does not is only removed: should it come up meanwhile, it is to be drained first. */
   readonly isRunning: boolean;
   readonly graceMs: number;
+  /** To be run in it first. */
+  readonly hooks?: readonly HookSpec[];
   readonly stopSignal: string | undefined;
   /** What it printed is read still, until its task goes. */
   readonly isKept: boolean;
@@ -339,7 +342,7 @@ function endOfPresent(
   // nothing that would not be started again.
   const isKept =
     healthCheck === undefined ? restart.condition === "none" : healthCheck.keepUnhealthy === true;
-  if (health?.health !== "unhealthy" || isKept) return undefined;
+  if (health?.health !== "unhealthy" || (isKept && !health.isForGood)) return undefined;
   const message = `${containerText(container.name)} is unhealthy: ${health.message}`;
   return { cause: "unhealthy", message, workedForMs: health.wasHealthyForMs };
 }
@@ -358,6 +361,7 @@ function stopAll(
       isRunning: isRunning(each),
       isKept: isKept(each),
       graceMs: container?.template.stopGracePeriodMs ?? unknownGraceMs,
+      ...(container?.template.preStop && { hooks: container.template.preStop }),
       stopSignal: container?.template.stopSignal,
       isLast: container?.role === "main",
       volumeOwner: "service" in task ? volumeOwnerOf(task, containerNameOf(each)) : undefined,

@@ -26,6 +26,7 @@ export type ReportInput = {
   readonly records: ReadonlyMap<TaskId, TaskRecord>;
   readonly activityOf: (taskId: TaskId) => Activity | undefined;
   readonly healthOf: (containerId: string) => ContainerHealth | undefined;
+  readonly throttledPercentOf?: (containerId: string) => number;
   readonly networkOf: (taskId: TaskId) => TaskNetwork | undefined;
   readonly templateOf: (task: Task) => TaskTemplate | undefined;
   /** What was reported last. */
@@ -50,7 +51,9 @@ export function reportTasks(input: ReportInput): readonly TaskStatus[] {
     const own = containers.get(task.id) ?? [];
     const before = previous.get(task.id);
     const status = statusOfTask(input, task, own);
-    if (status !== undefined) statuses.push(inOrder(withVolumes(status, own, before), before));
+    if (status !== undefined) {
+      statuses.push(inOrder(withVolumes(withThrottling(input, status, own), own, before), before));
+    }
     containers.delete(task.id);
   }
   for (const [taskId, unknown] of containers) {
@@ -131,6 +134,7 @@ function statusOfRunning(
     health,
     restarts: restartsOf(container),
     ...excusesOf(record),
+    ...(pause === undefined ? {} : { isPaused: true }),
     containerId: container.id,
     endpoints: container.endpoints,
     hostPorts: container.hostPorts,
@@ -142,6 +146,18 @@ function statusOfRunning(
         ? upSinceMs(input, container, state)
         : input.now,
   };
+}
+
+function withThrottling(
+  { throttledPercentOf }: ReportInput,
+  status: TaskStatus,
+  containers: readonly Container[],
+): TaskStatus {
+  const throttledPercent = Math.max(
+    0,
+    ...containers.map(({ id }) => throttledPercentOf?.(id) ?? 0),
+  );
+  return throttledPercent === 0 ? status : { ...status, throttledPercent };
 }
 
 function withNetwork({ networkOf }: ReportInput, status: TaskStatus): TaskStatus {

@@ -40,13 +40,13 @@ export function adoptedRecord(containers: readonly Container[]): TaskRecord {
 }
 
 /** The number of restarts that a container was started with. */
-export function restartsOf({ labels }: Container): number {
+export function restartsOf({ labels }: Pick<Container, "labels">): number {
   const restarts = Number(labels[containerLabels.restarts] ?? 0);
   return Number.isSafeInteger(restarts) && restarts >= 0 ? restarts : 0;
 }
 
 /** Its name in its pod; empty where the task has one container. */
-export function containerNameOf({ labels }: Container): string {
+export function containerNameOf({ labels }: Pick<Container, "labels">): string {
   return labels[containerLabels.container] ?? "";
 }
 

@@ -47,6 +47,10 @@ export const taskViewSchema = z.object({
   isStandby: z.boolean().default(false),
   /** It has volumes that nobody named. */
   hasUnnamedVolumes: z.boolean().default(false),
+  /** Somebody has paused it with the engine's own tools: it gets no traffic. */
+  isPaused: z.literal(true).optional(),
+  /** Of the last half minute, how much its CPU limit held it back; absent: not at all. */
+  throttledPercent: z.number().optional(),
   restarts: z.number(),
   node: z.string(),
   nodeId: z.string(),

@@ -180,6 +180,7 @@ export function taskView(facts: Facts, task: Task): TaskView {
     health: status?.health ?? "none",
     isStandby: service !== undefined && !getsTraffic(service, task.revision),
     hasUnnamedVolumes: status?.holdsVolumes === true,
+    ...(isReachable && hindrancesOf(status)),
     restarts: status?.restarts ?? 0,
     node: nodeName(state, task.nodeId),
     nodeId: task.nodeId,
@@ -194,6 +195,16 @@ export function taskView(facts: Facts, task: Task): TaskView {
     message: messageText(facts, task, isReachable ? status : undefined),
     reason: task.reason,
     createdAt: timeText(task.createdAtMs),
+  };
+}
+
+function hindrancesOf({
+  isPaused,
+  throttledPercent,
+}: Partial<TaskStatus> = {}): Pick<TaskView, "isPaused" | "throttledPercent"> {
+  return {
+    ...(isPaused && { isPaused }),
+    ...(throttledPercent !== undefined && { throttledPercent }),
   };
 }
 

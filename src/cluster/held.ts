@@ -1,4 +1,4 @@
-import { reservationOf, type TaskTemplate } from "../spec/index.ts";
+import { genericResourcesOf, reservationOf, type TaskTemplate } from "../spec/index.ts";
 import { type ClusterState, templateOf } from "./cluster-state.ts";
 import type { Held, Task } from "./task.ts";
 
@@ -21,7 +21,12 @@ export function staticHostPorts(template: TaskTemplate): readonly string[] {
 
 export function heldBy(template: TaskTemplate): Held {
   const hostPorts = staticHostPorts(template);
-  return { ...reservationOf(template), ...(hostPorts.length === 0 ? {} : { hostPorts }) };
+  const resources = genericResourcesOf(template);
+  return {
+    ...reservationOf(template),
+    ...(resources.length === 0 ? {} : { resources }),
+    ...(hostPorts.length === 0 ? {} : { hostPorts }),
+  };
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
+import type { Equipment } from "../spec/index.ts";
 import type { StateDigest } from "./state-digest.ts";
 import type { TaskStatus } from "./task.ts";
 
@@ -12,6 +13,8 @@ export type NodeReport = {
   readonly platform: { readonly os: string; readonly arch: string };
   /** What the machine has. */
   readonly capacity: { readonly cpuMillis: number; readonly memoryBytes: number };
+  /** Absent where its engine has none. */
+  readonly equipment?: Equipment;
   /** What of it is in use, by whomever; absent until measured, or where an older daemon reports. */
   readonly usage?: MachineUsage;
   readonly httpPort: number;

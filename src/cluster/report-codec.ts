@@ -73,10 +73,18 @@ const statusSchema = z.object({
   interruptions: z.number().int().nonnegative().optional(),
   startFailures: z.number().int().nonnegative().optional(),
   retryAtMs: z.number().optional(),
+  throttledPercent: z.number().min(0).max(100).optional(),
+  isPaused: z.literal(true).optional(),
   holdsVolumes: z.literal(true).optional(),
 });
 
 const amount = z.number().nonnegative();
+
+const equipmentSchema = z.object({
+  drivers: z.array(z.string()),
+  devices: z.array(z.string()).optional(),
+  resources: z.array(z.object({ kind: z.string(), count: z.number() })),
+});
 
 /**
  * Fields of a newer version are not refused: nodes are upgraded one by one. They are of no use
@@ -89,6 +97,7 @@ const reportSchema = z.object({
   runtimeVersion: z.string().max(64),
   platform: z.object({ os: z.string().max(32), arch: z.string().max(32) }),
   capacity: z.object({ cpuMillis: z.number(), memoryBytes: z.number() }),
+  equipment: equipmentSchema.optional(),
   usage: z
     .object({
       cpuMillis: amount,

@@ -1,10 +1,12 @@
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
+import type { GenericResource } from "../spec/index.ts";
 import type { TaskResult } from "./job-run.ts";
 
 /** What a task takes of its node. */
 export type Held = {
   readonly cpuMillis?: number | undefined;
   readonly memoryBytes?: number | undefined;
+  readonly resources?: readonly GenericResource[];
   /** Such as `8080/tcp`. */
   readonly hostPorts?: readonly string[];
 };
@@ -124,6 +126,10 @@ export type TaskStatus = {
   readonly holdsVolumes?: true;
   /** While it waits to be started again: when that will be, by the node's own wall clock, ms. */
   readonly retryAtMs?: number;
+  /** Of the last half minute, how much its CPU limit held it back; of a pod, the most. Absent: 0. */
+  readonly throttledPercent?: number;
+  /** Somebody has paused a container of it. */
+  readonly isPaused?: true;
 };
 
 /** Phases in the order in which a container passes through them. */

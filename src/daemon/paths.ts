@@ -18,6 +18,9 @@ export type Paths = {
   readonly detourSocket: string;
   /** Changes that wait for a quorum. */
   readonly intents: string;
+  /** Which hooks of containers have run, and which of their kills for memory were told. */
+  readonly hookNotes: string;
+  readonly killNotes: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
   /** The address at which this node's containers ask for names. */
@@ -43,6 +46,8 @@ export function pathsOf(dataDirectory: string): Paths {
     containers: join(dataDirectory, "processes"),
     content: join(dataDirectory, "content"),
     intents: join(dataDirectory, "intents"),
+    hookNotes: join(dataDirectory, "hooks.json"),
+    killNotes: join(dataDirectory, "kills.json"),
     run,
     apiSocket: join(run, "skein.sock"),
     remoteApiSocket,

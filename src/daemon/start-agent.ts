@@ -1,8 +1,11 @@
 import { startAgent } from "../agent/index.ts";
+import { openNoteFile } from "../agent/io/note-file.ts";
 import { networkProbes } from "../agent/io/probes.ts";
 import { ProcSocketLook } from "../agent/io/socket-look.ts";
 import { readCallers } from "../agent/io/socket-tables.ts";
 import type { Observations } from "../cluster/index.ts";
+import { aboutTask } from "../events/index.ts";
+import { findControlGroup } from "../figures/io/control-groups.ts";
 import type { ReadableCell } from "../kernel/index.ts";
 import { systemClock as clock } from "../kernel/io/system.ts";
 import type { ProxyClient } from "../proxy/io/proxy-client.ts";
@@ -11,6 +14,7 @@ import type { ContainerRuntime } from "../runtime/index.ts";
 import { chooseRuntime } from "../runtime/io/choose-runtime.ts";
 import type { Base } from "./base.ts";
 import { startFenceWatch } from "./fence-watch.ts";
+import type { EventRecorder } from "./history/event-recorder.ts";
 import type { StartGate } from "./names/start-gate.ts";
 import { everyAddress } from "./settings.ts";
 import type { Supplies } from "./start-supplies.ts";
@@ -44,6 +48,7 @@ export async function startNodeAgent(
     readonly log: Pick<RaftRunner, "barrier" | "saveApplied">;
     readonly observations: ReadableCell<Observations>;
     readonly proxy: ProxyClient;
+    readonly events: Pick<EventRecorder, "note">;
     readonly supplies: Supplies;
     readonly gate: StartGate;
     readonly runtime: ContainerRuntime;
@@ -88,6 +93,19 @@ export async function startNodeAgent(
         return await parts.gate.run(runtime, request, wanted);
       },
       probes: networkProbes,
+      findControlGroup,
+      notes: {
+        hooks: openNoteFile(base.paths.hookNotes, logger),
+        kills: openNoteFile(base.paths.killNotes, logger),
+      },
+      onIncident: ({ taskId, ...what }) => {
+        const { placedAtMs: _, ...about } = aboutTask(store.state.get(), taskId);
+        parts.events.note({
+          ...what,
+          ...about,
+          node: store.state.get().nodes.get(self)?.name ?? base.settings.name,
+        });
+      },
       lookAtSockets: () => new ProcSocketLook(),
       observations,
       isSettled,

@@ -178,6 +178,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     starting,
   });
   const agent = await startNodeAgent(base, {
+    events,
     supplies,
     isSettled,
     sinceMs,

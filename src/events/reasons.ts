@@ -40,6 +40,8 @@ export const eventReasons = {
   StartFailed: warning("A container could not be started; it is tried again."),
   Healthy: normal("The health check of a task passes."),
   Unhealthy: warning("The health check of a task fails, with what the last probe said."),
+  OOMKilled: warning("A process of a task was killed for lack of memory, with its limit."),
+  HookFailed: warning("A `pre_stop` hook failed or took too long; the stop goes on."),
   Restarted: warning("A container ended or was unhealthy and is started again on its node."),
   Completed: normal("A task has done its work."),
   Failed: warning("A task has failed for good on its node."),

@@ -3,8 +3,10 @@ export type ExecRequest = {
   readonly argv: readonly string[];
   /** On top of the container's own. */
   readonly environment: Readonly<Record<string, string>>;
-  readonly workingDirectory?: string;
-  readonly user?: string;
+  readonly workingDirectory?: string | undefined;
+  readonly user?: string | undefined;
+  /** With all capabilities. */
+  readonly privileged?: true | undefined;
   /** With a terminal, which has no stderr of its own. */
   readonly tty: boolean;
   readonly stdin: boolean;

@@ -12,6 +12,8 @@ export const containerLabels = {
   restarts: "skein.restarts",
   /** Its name in its pod; absent where a task has one container. */
   container: "skein.container",
+  /** The named generic resources that are its own, as `KIND=NAME,…`. */
+  resources: "skein.resources",
   /** Written by the runtimes themselves: the exposed ports, which the image's own would blur. */
   exposedPorts: "skein.ports",
   /** Written by the runtimes themselves: where the data of its daemon lay when it was made. */

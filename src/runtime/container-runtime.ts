@@ -1,5 +1,5 @@
 import type { TaskId } from "../kernel/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
+import type { Equipment, TaskTemplate } from "../spec/index.ts";
 import type { ContainerConsole, ExecRequest } from "./container-console.ts";
 import type { VolumeStore } from "./volume-store.ts";
 
@@ -106,7 +106,11 @@ export type RuntimeInfo = {
   readonly arch: string;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
+  readonly equipment?: Equipment;
 };
+
+/** The container that has run out of memory, with its labels as they were then. */
+export type MemoryAlarm = Pick<Container, "id" | "taskId" | "labels">;
 
 /** One line (without its end) that a container printed. */
 export type LogLine = {
@@ -210,7 +214,8 @@ export interface ContainerRuntime extends AsyncDisposable {
   logs(containerId: string, options: LogOptions): AsyncIterable<LogLine>;
   /**
    * Calls `listener` whenever a container may have changed (start, end, removal, by
-   * anybody). From the engine's events, not from polling. Returns the undo.
+   * anybody). From the engine's events, not from polling; with an alarm where the event is one
+   * of memory, of which one kill may cause several. Returns the undo.
    */
-  subscribe(listener: () => void): () => void;
+  subscribe(listener: (alarm?: MemoryAlarm) => void): () => void;
 }

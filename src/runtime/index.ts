@@ -13,6 +13,7 @@ export type {
   ContainerRuntime,
   LogLine,
   LogOptions,
+  MemoryAlarm,
   RemoveOptions,
   RuntimeInfo,
 } from "./container-runtime.ts";

@@ -7,6 +7,7 @@ export type RefusalCode =
   | "no_report"
   | "engine_silent"
   | "max_replicas_per_node"
+  | "equipment"
   | "insufficient_cpu"
   | "insufficient_memory"
   | "host_port_in_use"

@@ -1,5 +1,6 @@
 import { type Held, heldOf, type Task } from "../cluster/index.ts";
 import type { NodeId, TaskId } from "../kernel/index.ts";
+import { type GenericResource, sumResources } from "../spec/index.ts";
 import type { Facts } from "./facts.ts";
 
 /** What is taken of one node by tasks that run there, will run there, or are still stopping. */
@@ -7,11 +8,18 @@ export type NodeUsage = {
   readonly tasks: number;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
+  readonly resources: readonly GenericResource[];
   /** Which task holds a static host port; the key is such as `8080/tcp`. */
   readonly hostPorts: ReadonlyMap<string, Task>;
 };
 
-const noUsage: NodeUsage = { tasks: 0, cpuMillis: 0, memoryBytes: 0, hostPorts: new Map() };
+const noUsage: NodeUsage = {
+  tasks: 0,
+  cpuMillis: 0,
+  memoryBytes: 0,
+  resources: [],
+  hostPorts: new Map(),
+};
 
 export class NodeUsages {
   readonly #usages = new Map<NodeId, NodeUsage>();
@@ -27,7 +35,10 @@ export class NodeUsages {
     return this.#usages.get(nodeId) ?? noUsage;
   }
 
-  add(task: Task, { cpuMillis = 0, memoryBytes = 0, hostPorts: ports = [] }: Held): void {
+  add(
+    task: Task,
+    { cpuMillis = 0, memoryBytes = 0, hostPorts: ports = [], resources }: Held,
+  ): void {
     if (this.#counted.has(task.id)) return;
     this.#counted.add(task.id);
     const before = this.of(task.nodeId);
@@ -38,6 +49,10 @@ export class NodeUsages {
       tasks: before.tasks + 1,
       cpuMillis: before.cpuMillis + cpuMillis,
       memoryBytes: before.memoryBytes + memoryBytes,
+      resources:
+        resources === undefined
+          ? before.resources
+          : sumResources([...before.resources, ...resources]),
       hostPorts,
     });
   }

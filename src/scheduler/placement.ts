@@ -1,5 +1,6 @@
 import { attributeOf } from "../cluster/index.ts";
 import { counted, type NodeId } from "../kernel/index.ts";
+import { containersOf, cpuLimitOn } from "../spec/index.ts";
 import { cpus, memory, type Refusal } from "./explain.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -54,19 +55,31 @@ export function place(facts: Facts, usages: NodeUsages, request: PlacementReques
 /** What a node has that decides between it and others, for people. */
 export function describeLoad(
   usages: NodeUsages,
-  siblings: ReadonlyMap<NodeId, number>,
+  { siblings, template }: PlacementRequest,
   { node, report }: NodeFacts,
 ): string {
   const usage = usages.of(node.id);
   const freeCpu = (report?.capacity.cpuMillis ?? 0) - usage.cpuMillis;
   const freeMemory = (report?.capacity.memoryBytes ?? 0) - usage.memoryBytes;
   const own = siblings.get(node.id) ?? 0;
-  return `${own} of this service, ${counted(usage.tasks, "task")}, ${cpus(freeCpu)} and ${memory(freeMemory)} free`;
+  const limits = report === undefined ? "" : changedLimits(template, report.capacity.cpuMillis);
+  return `${own} of this service, ${counted(usage.tasks, "task")}, ${cpus(freeCpu)} and ${memory(freeMemory)} free${limits}`;
+}
+
+/** A limit is no need: a node that cannot set it takes the task, and sets the nearest that it can. */
+function changedLimits(template: PlacementRequest["template"], capacityMillis: number): string {
+  return containersOf(template)
+    .flatMap((each) => each.template.limits.cpuMillis ?? [])
+    .map((wanted) => {
+      const given = cpuLimitOn(capacityMillis, wanted);
+      return given === wanted ? "" : `, and sets a limit of ${cpus(given)} for ${wanted / 1_000}`;
+    })
+    .join("");
 }
 
 function whyChosen(
   usages: NodeUsages,
-  { siblings, only }: PlacementRequest,
+  request: PlacementRequest,
   found: {
     readonly best: Ranked;
     readonly second: Ranked | undefined;
@@ -74,10 +87,9 @@ function whyChosen(
     readonly refused: number;
   },
 ): string {
-  if (only !== undefined) return "Every node that meets the constraints runs one.";
+  if (request.only !== undefined) return "Every node that meets the constraints runs one.";
   const { best, second, fitting, refused } = found;
-  const load = ({ node }: Ranked) =>
-    `${node.node.name} has ${describeLoad(usages, siblings, node)}`;
+  const load = ({ node }: Ranked) => `${node.node.name} has ${describeLoad(usages, request, node)}`;
   const others = refused === 0 ? "" : `; ${refused} refused`;
   const next = second === undefined ? "the only one that fits" : `next: ${load(second)}`;
   return `${load(best)}; ${next} (${fitting} fit${others}).`;

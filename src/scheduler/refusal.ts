@@ -8,6 +8,7 @@ import {
 } from "../cluster/index.ts";
 import { counted, type NodeId } from "../kernel/index.ts";
 import { reservationOf } from "../spec/index.ts";
+import { type EquipmentNeeds, equipmentNeedsOf, missingEquipment } from "./equipment.ts";
 import { cpus, memory, type Refusal, type RefusalCode } from "./explain.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -50,6 +51,9 @@ export function refusalOf(
       `it has ${counted(siblings, "replica")} of at most ${most}`,
     );
   }
+  // Before what others may be stopped for, which would not help with this.
+  const lacking = missingEquipment(needs.equipment, report.equipment, usages.of(node.id).resources);
+  if (lacking !== undefined) return refuse("equipment", lacking);
   const shortage = shortageOf(usages, request, candidate);
   if (shortage !== undefined) {
     const { code, message, ...amounts } = shortage;
@@ -69,11 +73,13 @@ export function fitsWhenEmpty(
   { service, template, only }: Pick<PlacementRequest, "service" | "template" | "only">,
 ): boolean {
   const { cpuMillis = 0, memoryBytes = 0 } = reservationOf(template);
+  const equipment = equipmentNeedsOf(template);
   return nodesInOrder.some((candidate) => {
     const { node, report } = candidate;
     if (only !== undefined && node.id !== only) return false;
     if (unmetConstraint(service.spec, candidate) !== undefined) return false;
     if (report === undefined) return true;
+    if (missingEquipment(equipment, report.equipment) !== undefined) return false;
     return report.capacity.cpuMillis >= cpuMillis && report.capacity.memoryBytes >= memoryBytes;
   });
 }
@@ -82,6 +88,7 @@ export function fitsWhenEmpty(
 export type Needs = {
   readonly homes: readonly { readonly volume: string; readonly home: NodeId }[];
   readonly ports: readonly string[];
+  readonly equipment: EquipmentNeeds;
 };
 
 export function needsOf({ state }: Facts, request: PlacementRequest): Needs {
@@ -90,7 +97,7 @@ export function needsOf({ state }: Facts, request: PlacementRequest): Needs {
     const home = state.volumeHomes.get(key);
     return home === undefined ? [] : [{ volume, home }];
   });
-  return { homes, ports: staticHostPorts(template) };
+  return { homes, ports: staticHostPorts(template), equipment: equipmentNeedsOf(template) };
 }
 
 /** With how long it has been so, where that is known, and when its tasks are given to others. */

@@ -59,7 +59,7 @@ export function explainService(
       return { nodeId: id, nodeName: name, fits: false, message: "it has its one task already" };
     }
     const refusal = refusalOf(facts, draft.usages, request, node);
-    const message = refusal?.message ?? describeLoad(draft.usages, siblings, node);
+    const message = refusal?.message ?? describeLoad(draft.usages, request, node);
     return { nodeId: id, nodeName: name, fits: refusal === undefined, message };
   });
   return { pending: explanations.get(key) ?? [], nodes };

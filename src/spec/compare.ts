@@ -28,7 +28,7 @@ function canonical(value: unknown): string {
  * history, has them in a log or on a screen.
  */
 const privateFacts =
-  /^(?:service label|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
+  /^(?:service label|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
 const maxShownLength = 60;
 /** Of longer values: so much before the first difference, and at least so much from there on. */
 const shownBefore = 20;

@@ -25,6 +25,17 @@ export function compileEnvironment(
   return toRecord(values);
 }
 
+/** The `environment` of what has no `env_file`. */
+export function compileVariables(
+  section: Section,
+  context: EnvironmentContext,
+): Readonly<Record<string, string>> {
+  const values = new Map<string, string>();
+  for (const [key, value] of ownVariables(section, context))
+    if (value !== undefined) values.set(key, value);
+  return toRecord(values);
+}
+
 /** What `environment` says; `undefined` for what should come from outside, and is not set there. */
 function ownVariables(
   service: Section,

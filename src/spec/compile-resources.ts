@@ -1,8 +1,12 @@
+import { compileEquipment } from "./compile-equipment.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import type { Section } from "./section.ts";
-import type { Amounts } from "./service-spec.ts";
+import type { Amounts, TaskTemplate } from "./service-spec.ts";
 
-type Resources = { readonly limits: Amounts; readonly reservations: Amounts };
+type Resources = Pick<
+  TaskTemplate,
+  "limits" | "reservations" | "deviceRequests" | "genericResources"
+>;
 
 /** `deploy.resources` with its short forms `cpus`, `mem_limit` and `mem_reservation`. */
 export function compileResources(
@@ -38,7 +42,7 @@ export function compileResources(
     ),
   };
   checkOrder(result, reservations ?? service, diagnostics);
-  return result;
+  return { ...result, ...compileEquipment(service, reservations) };
 }
 
 /** A task that may not use what is kept free for it is surely a slip. */

@@ -14,6 +14,7 @@ import {
   type EnvironmentContext,
 } from "./compile-environment.ts";
 import { compileHealthCheck } from "./compile-health.ts";
+import { compileHooks } from "./compile-hooks.ts";
 import type { PlacedRule } from "./compile-ingress.ts";
 import { compileJobRestart, compileSchedule } from "./compile-job.ts";
 import { compileMounts } from "./compile-mounts.ts";
@@ -22,6 +23,7 @@ import type { PlacedPort } from "./compile-ports.ts";
 import { compileResources } from "./compile-resources.ts";
 import { compileRolling } from "./compile-rolling.ts";
 import { compileStorage, type Volumes } from "./compile-volumes.ts";
+import { compileWords } from "./compile-words.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { isImageName, lowerCaseImageName } from "./image-name.ts";
 import type { Section } from "./section.ts";
@@ -29,7 +31,6 @@ import { pullPolicies } from "./service-keys.ts";
 import { serviceNameRule, servicePattern } from "./service-name.ts";
 import type { Position, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
-import { splitWords } from "./values.ts";
 
 const serviceName = new RegExp(servicePattern);
 const maxPathLength = 1_024;
@@ -157,8 +158,8 @@ function compileContainer(
 ): ContainerPart {
   const { section } = service;
   const { diagnostics } = context;
-  const entrypoint = words(section, "entrypoint", diagnostics);
-  const command = words(section, "command", diagnostics);
+  const entrypoint = compileWords(section, "entrypoint", diagnostics);
+  const command = compileWords(section, "command", diagnostics);
   const workingDirectory = section.text("working_dir");
   const user = section.text("user");
   const hostname = section.text("hostname");
@@ -178,6 +179,7 @@ function compileContainer(
     capAdd: capabilities(section, "cap_add", diagnostics),
     capDrop: capabilities(section, "cap_drop", diagnostics),
     ...compileHealthCheck(section, diagnostics),
+    ...compileHooks(section, context),
     ...(stopSignal !== undefined && { stopSignal }),
     stopGracePeriodMs: section.durationMs("stop_grace_period") ?? 10_000,
   };
@@ -218,22 +220,6 @@ function compileImage(
     section.reject("image", "the name of an image such as `example/web:1.2`", hint);
   }
   return image;
-}
-
-/** `command` and `entrypoint`: words as a list, or a line to be split into them. */
-function words(
-  section: Section,
-  key: "command" | "entrypoint",
-  diagnostics: Diagnostics,
-): readonly string[] | undefined {
-  const tree = section.tree(key);
-  if (tree === undefined || (tree.kind === "scalar" && tree.type === "null")) return undefined;
-  if (tree.kind !== "scalar") return section.texts(key).map((word) => word.text);
-  const split = splitWords(tree.text);
-  if (split === undefined) {
-    diagnostics.problem(tree.position, `\`${key}\` has a quote that is not closed`);
-  }
-  return split;
 }
 
 /** In the spelling `SIGTERM`; numbers stay numbers. */

@@ -1,3 +1,4 @@
+import { reservedEquipmentKeys } from "./equipment-keys.ts";
 import {
   boolean,
   bytes,
@@ -5,7 +6,6 @@ import {
   cpus,
   duration,
   integer,
-  notYet,
   pairs,
   type SectionRules,
   section,
@@ -135,7 +135,7 @@ export const limitsKeys: SectionRules = {
   cpus: supported(
     cpus,
     '"0.5"',
-    "CPU time, in CPUs; beyond it the container is slowed. Default: no limit.",
+    "CPU time, in CPUs; beyond it the container is slowed. A machine gives at least 0.01, and at most what it has. Default: no limit.",
   ),
   memory: supported(
     bytes(minMemoryLimitBytes),
@@ -148,8 +148,7 @@ export const limitsKeys: SectionRules = {
 export const reservationsKeys: SectionRules = {
   cpus: supported(cpus, '"0.25"', "CPUs kept free on the node. Default none."),
   memory: supported(bytes(), "128M", "Memory kept free on the node. Default none."),
-  devices: notYet("Devices such as GPUs."),
-  generic_resources: notYet("Resources that an administrator counts."),
+  ...reservedEquipmentKeys,
 };
 
 export const placementKeys: SectionRules = {

@@ -1,14 +1,19 @@
+import { genericResourcesOf } from "./equipment.ts";
 import { mountsAsWritten } from "./local-mounts.ts";
 import { mountsOf } from "./pod.ts";
 import type { FailoverSpec, TaskTemplate } from "./service-spec.ts";
 
-type Holding = Pick<TaskTemplate, "mounts" | "hostPorts" | "pod" | "networkMode">;
+type Holding = Pick<
+  TaskTemplate,
+  "mounts" | "hostPorts" | "pod" | "networkMode" | "genericResources"
+>;
 
-/** Whether a task holds what two cannot share: a named volume, or a port of its node. */
+/** Whether a task holds what two cannot share: a named volume, or a port or resource of its node. */
 function isExclusive(template: Holding): boolean {
   const { hostPorts, networkMode } = template;
   return (
     networkMode === "host" ||
+    genericResourcesOf(template).length > 0 ||
     mountsAsWritten(mountsOf(template)).some(
       (mount) => mount.kind === "volume" && mount.source !== undefined,
     ) ||

@@ -13,7 +13,6 @@ const withoutLoss: Readonly<Record<string, string>> = {
 const notYetKeys: Readonly<Record<string, string>> = {
   build: "Building an image. Build and push it first, and name it in `image`.",
   credential_spec: "Credentials of managed accounts.",
-  gpus: "GPUs.",
   mac_address: "A fixed MAC address.",
   models: "AI models.",
   provider: "Services that another program provides.",
@@ -27,10 +26,8 @@ const notYetKeys: Readonly<Record<string, string>> = {
 const protectiveKeys: Readonly<Record<string, string>> = {
   configs: "Configuration files. Use `environment`, or a bind mount of a file of the nodes.",
   driver_opts: "Options of a driver.",
-  post_start: "Commands to run after the start. Let the image's entrypoint do it.",
   pre_start:
     "Commands to run before the start. A container of the same pod may run first: `depends_on`.",
-  pre_stop: "Commands to run before the stop. Let the program do it when it gets `stop_signal`.",
   secrets: "Secrets as files. Use a bind mount of a file of the nodes.",
   "x-caddy": "Settings that uncloud hands to Caddy.",
 };

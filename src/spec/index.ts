@@ -15,10 +15,12 @@ export { parseCron } from "./cron.ts";
 export { lastDueMs, nextDueMs } from "./cron-time.ts";
 export { formatProblem } from "./diagnostics.ts";
 export { readDotEnvFiles } from "./dot-env.ts";
+export { countOfKind, type Equipment, genericResourcesOf, sumResources } from "./equipment.ts";
 export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";
 export { fillTemplate, type TemplateFacts } from "./fill-template.ts";
 export { asFirstSpec, newerSetting } from "./first-spec.ts";
 export { manifestSchema } from "./json-schema.ts";
+export { cpuLimitOn } from "./limits.ts";
 export { type LintedManifest, lintManifest } from "./lint.ts";
 export { isLocalMount } from "./local-mounts.ts";
 export type { UnreadableFile } from "./named-file.ts";
@@ -40,9 +42,12 @@ export { tmpfsOptionsOf } from "./render-mounts.ts";
 export type {
   Amounts,
   DependencySpec,
+  DeviceRequest,
   EngineOptions,
   FailoverSpec,
+  GenericResource,
   HealthCheckSpec,
+  HookSpec,
   IngressRule,
   Json,
   Manifest,

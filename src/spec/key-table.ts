@@ -19,7 +19,9 @@ import {
   xPlacementKeys,
   xScheduleKeys,
 } from "./deploy-keys.ts";
+import { deviceRequestKeys, discreteResourceKeys, genericResourceKeys } from "./equipment-keys.ts";
 import { xFailoverKeys } from "./failover-keys.ts";
+import { hookKeys } from "./hook-keys.ts";
 import {
   neverIgnored,
   noEffect,
@@ -193,6 +195,10 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   resources: resourcesKeys,
   limits: limitsKeys,
   reservations: reservationsKeys,
+  device_request: deviceRequestKeys,
+  generic_resource: genericResourceKeys,
+  discrete_resource: discreteResourceKeys,
+  hook: hookKeys,
   placement: placementKeys,
   preference: preferenceKeys,
   "x-placement": xPlacementKeys,

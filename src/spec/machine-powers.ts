@@ -46,16 +46,26 @@ export function noticePowers(
 }
 
 type Power = {
-  readonly key: "privileged" | "cap_add" | "pid" | "devices" | "device_cgroup_rules" | "volumes";
+  readonly key:
+    | "privileged"
+    | "cap_add"
+    | "pid"
+    | "devices"
+    | "device_cgroup_rules"
+    | "volumes"
+    | "post_start"
+    | "pre_stop";
   readonly words: string;
 };
 
-function powersOf({ engine, mounts, capAdd }: TaskTemplate): readonly Power[] {
+function powersOf({ engine, mounts, capAdd, postStart, preStop }: TaskTemplate): readonly Power[] {
   const capabilities = capAdd.filter((name) => powerfulCapabilities.includes(name));
   const devices = engine?.devices?.filter(({ source }) => rulingDevice.test(source)) ?? [];
   const rules = engine?.deviceRules?.filter((rule) => /^[ab]\b/.test(rule)) ?? [];
   return [
     ...(engine?.privileged ? [{ key: "privileged", words: "`privileged`" } as const] : []),
+    ...hookPowers("post_start", postStart),
+    ...hookPowers("pre_stop", preStop),
     ...capabilities.map((name) => ({ key: "cap_add", words: `\`cap_add: ${name}\`` }) as const),
     ...(engine?.pid === "host" ? [{ key: "pid", words: "`pid: host`" } as const] : []),
     ...devices.map(
@@ -78,6 +88,12 @@ function powersOf({ engine, mounts, capAdd }: TaskTemplate): readonly Power[] {
 function asBind(mount: MountSpec): MountSpec {
   if (storageKind(mount.driver) !== "directory") return mount;
   return { ...mount, kind: "bind", source: mount.driver?.options["device"] };
+}
+
+function hookPowers(key: Power["key"], hooks: TaskTemplate["preStop"]): readonly Power[] {
+  return hooks?.some(({ privileged }) => privileged)
+    ? [{ key, words: `a privileged \`${key}\`` }]
+    : [];
 }
 
 function isRuling({ kind, source = "", readOnly }: MountSpec): boolean {

@@ -50,9 +50,16 @@ export function reservationOf(template: TaskTemplate): Amounts {
 }
 
 /** How long a task may take to stop: that with the network of all is stopped last. */
-export function stopTimeMs({ stopGracePeriodMs, pod }: TaskTemplate): number {
-  const others = (pod?.others ?? []).map((each) => each.stopGracePeriodMs);
-  return stopGracePeriodMs + Math.max(0, ...others);
+export function stopTimeMs(template: TaskTemplate): number {
+  return ownStopTimeMs(template) + Math.max(0, ...(template.pod?.others ?? []).map(ownStopTimeMs));
+}
+
+/** Hooks have a grace period of their own. */
+function ownStopTimeMs({
+  stopGracePeriodMs,
+  preStop,
+}: Pick<TaskTemplate, "stopGracePeriodMs" | "preStop">): number {
+  return preStop === undefined ? stopGracePeriodMs : 2 * stopGracePeriodMs;
 }
 
 /** However short its grace period is, a task's requests have so long to end. */

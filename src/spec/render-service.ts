@@ -1,6 +1,8 @@
 import { isJobMode } from "./compile-job.ts";
 import { withExtensions } from "./extensions.ts";
 import { renderEngine } from "./render-engine.ts";
+import { renderEquipment } from "./render-equipment.ts";
+import { renderHooks } from "./render-hooks.ts";
 import { renderJob, renderMode, renderRetries } from "./render-job.ts";
 import type { RenderedVolumes } from "./render-mounts.ts";
 import { renderFailover, renderRollback, renderStrategy, renderUpdate } from "./render-rollout.ts";
@@ -35,6 +37,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     cap_drop: template.capDrop,
     ...renderHealthCheck(template),
     ...renderEngine(template.engine),
+    ...renderHooks(template),
     stop_signal: template.stopSignal,
     stop_grace_period: unless(template.stopGracePeriodMs, 10_000, duration),
     restart: isJobMode(spec.mode) ? undefined : plainRestart(template.restart),
@@ -55,7 +58,7 @@ function renderDeploy(spec: ServiceSpec): Keys {
   const { mode, template, placement } = spec;
   const resources = present({
     limits: renderAmounts(template.limits),
-    reservations: renderAmounts(template.reservations),
+    reservations: { ...renderAmounts(template.reservations), ...renderEquipment(template) },
   });
   return present({
     ...renderMode(mode),

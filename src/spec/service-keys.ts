@@ -1,5 +1,7 @@
 import { containerKeys } from "./container-keys.ts";
 import { maxReplicas, minMemoryLimitBytes } from "./deploy-keys.ts";
+import { serviceEquipmentKeys } from "./equipment-keys.ts";
+import { serviceHookKeys } from "./hook-keys.ts";
 import { idleServiceKeys } from "./idle-keys.ts";
 import {
   boolean,
@@ -207,6 +209,8 @@ const supportedServiceKeys: SectionRules = {
   cap_add: supported(texts, "[NET_ADMIN]", "Linux capabilities to add."),
   cap_drop: supported(texts, "[ALL]", "Linux capabilities to take away."),
   ...containerKeys,
+  ...serviceHookKeys,
+  ...serviceEquipmentKeys,
   platform: supported(
     optionalText,
     "linux/arm64",

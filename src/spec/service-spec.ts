@@ -177,6 +177,28 @@ const engineOptions = z.strictObject({
   storageOptions: stringMap.optional(),
 });
 
+/** A command that is run in a container after its start, or before its stop. */
+const hookSpec = z.strictObject({
+  command: argv.min(1),
+  environment: stringMap,
+  user: optionalText,
+  workingDirectory: optionalText,
+  privileged: optionalTrue,
+});
+const optionalHooks = z.array(hookSpec).optional();
+
+/** Devices that a driver of the engine hands out; without `count` and `ids`, all that it has. */
+const deviceRequest = z.strictObject({
+  capabilities: texts,
+  driver: optionalText,
+  count: optionalPositive,
+  ids: optionalTexts,
+  options: stringMap.optional(),
+});
+
+/** So many of something that the administrator of an engine counts. */
+const genericResource = z.strictObject({ kind: text, count: positive });
+
 const containerFields = {
   image: z.string().min(1),
   entrypoint: argv.optional(),
@@ -210,6 +232,10 @@ const containerFields = {
   isHealthCheckDisabled: optionalTrue,
   limits: amounts,
   reservations: amounts,
+  deviceRequests: z.array(deviceRequest).optional(),
+  genericResources: z.array(genericResource).optional(),
+  postStart: optionalHooks,
+  preStop: optionalHooks,
   restart: z.strictObject({
     condition: z.enum(["none", "on-failure", "any"]),
     delayMs: natural,
@@ -425,6 +451,9 @@ function textsWithNul(value: unknown, path: readonly string[]): readonly (readon
 }
 
 export type Amounts = z.infer<typeof amounts>;
+export type HookSpec = z.infer<typeof hookSpec>;
+export type DeviceRequest = z.infer<typeof deviceRequest>;
+export type GenericResource = z.infer<typeof genericResource>;
 export type HealthCheckSpec = z.infer<typeof healthCheckSpec>;
 export type PortSpec = z.infer<typeof portSpec>;
 export type VolumeCare = z.infer<typeof volumeCare>;

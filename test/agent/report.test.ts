@@ -148,11 +148,11 @@ t.test("volumes and a pause of any container count for its own task alone", asyn
   });
   const message = "paused by somebody, and left alone; it serves again after: docker unpause log";
   t.strictSame(reportOf([up, paused, { ...up, taskId: t2 }]), [
-    { ...running, health: "starting", holdsVolumes: true, message },
+    { ...running, health: "starting", holdsVolumes: true, isPaused: true, message },
     { ...running, taskId: t2 },
   ]);
   t.strictSame(reportOf([up, paused], { tasks: stopped }), [
-    { ...stopping, holdsVolumes: true, message },
+    { ...stopping, holdsVolumes: true, isPaused: true, message },
   ]);
 });
 

@@ -80,7 +80,7 @@ export class Rig implements AsyncDisposable {
     this.isSettled = new Cell(isSettled);
   }
 
-  async start(more: Pick<AgentOptions, "lookAtSockets" | "observations"> = {}) {
+  async start(more: Partial<AgentOptions> = {}) {
     const runtime = new SlowRuntime(this);
     const agent = await startAgent({
       self,

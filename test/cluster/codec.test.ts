@@ -206,6 +206,11 @@ t.test("a report reads back with all that a node can say", async (t) => {
   } as const;
   const full: Required<NodeReport> = {
     ...report,
+    equipment: {
+      drivers: ["cdi"],
+      devices: ["a.test/b=0"],
+      resources: [{ kind: "ssd", count: 2 }],
+    },
     usage: { cpuMillis: 0, memoryBytes: 1, diskBytes: 2, diskCapacityBytes: 3 },
     feeder: nodeId("n2"),
     awaited: [taskId("t2")],

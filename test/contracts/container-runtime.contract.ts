@@ -136,7 +136,7 @@ export async function whenContainer(
 ): Promise<Container | undefined> {
   for (;;) {
     const event = Promise.withResolvers<void>();
-    const undo = runtime.subscribe(event.resolve); // Before the look, so that no change is missed.
+    const undo = runtime.subscribe(() => event.resolve()); // Before the look, so that no change is missed.
     const abort = () => event.reject(new Error("the container did not come to fit in time"));
     signal.addEventListener("abort", abort, { once: true });
     try {

@@ -27,6 +27,24 @@ t.test("what an engine says of itself is told from what it says of the request",
   }
 });
 
+t.test("the port that is taken is the machine's, in the words of each engine", async (t) => {
+  for (const words of [
+    "Bind for 0.0.0.0:8080 failed: port is already allocated",
+    "Bind for :::8080 failed: port is already allocated",
+    "Error starting userland proxy: listen tcp4 0.0.0.0:8080: bind: address already in use",
+    "failed to bind host port for 0.0.0.0:8080:172.17.0.2:80/tcp: address already in use",
+    "failed to bind host port for [::]:8080:[fd00::2]:80/tcp: address already in use",
+    "failed to bind host port 127.0.0.1:8080/udp: address already in use",
+  ]) {
+    const reason = `driver failed programming external connectivity on endpoint web-1 (0123): ${words}`;
+    t.match(
+      explainRunFailure(request, answer(500, reason)),
+      { code: "port_in_use", message: /^The port 8080 of/ },
+      words,
+    );
+  }
+});
+
 t.test("who needs an image of a private registry is told how it gets here", async (t) => {
   const said = (reason: string) => notFound("r.test/a:1", reason, undefined).message;
   t.match(said("no basic auth credentials"), /each machine: docker pull r\.test\/a:1$/);

@@ -544,7 +544,7 @@ t.test(
     proxy.cut();
     await t.rejects(runtime.list({ signal }), { code: "engine_unreachable" });
     const heard = Promise.withResolvers<void>();
-    const undo = runtime.subscribe(heard.resolve);
+    const undo = runtime.subscribe(() => heard.resolve());
     await docker("kill", id);
     proxy.mend();
     await heard.promise;

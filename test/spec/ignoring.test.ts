@@ -22,7 +22,7 @@ t.test("What protects data or access is refused, also where all may be ignored",
     ["a profile of system calls", "security_opt: ['seccomp=./strict.json']"],
     ["the network of a VPN's container", "network_mode: container:vpn"],
     ["another isolation", "isolation: hyperv"],
-    ["what is done before the stop", "pre_stop: [{command: ./flush.sh}]"],
+    ["what is done before the start", "pre_start: [{command: ./prepare.sh}]"],
   ];
   for (const [why, lines, rest] of cases) {
     t.test(why, async (t) => {
@@ -83,7 +83,7 @@ t.test("What nobody misses is accepted, with a notice and without an option", as
 t.test("Without these a service is another one: refused, unless somebody asks", async (t) => {
   const cases: readonly (readonly [lines: string, what: string])[] = [
     ["build: .", "`build`"],
-    ["gpus: all", "`gpus`"],
+    ["use_api_socket: true", "`use_api_socket`"],
     ["pull_policy: always", "`pull_policy: always`"],
     ["pull_policy: every_12h", "`pull_policy: every_12h`"],
     ["pid: service:db", "`pid: service:db`"],

@@ -74,6 +74,14 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   resources: (values) => service({ deploy: { resources: values } }),
   limits: (values) => service({ deploy: { resources: { limits: values } } }),
   reservations: (values) => service({ deploy: { resources: { reservations: values } } }),
+  device_request: (values) => service({ gpus: [values] }),
+  generic_resource: (values) =>
+    manifests.reservations({
+      generic_resources: [{ discrete_resource_spec: { kind: "gpu", value: 1 }, ...values }],
+    }),
+  discrete_resource: (values) =>
+    manifests.generic_resource({ discrete_resource_spec: { kind: "gpu", value: 1, ...values } }),
+  hook: (values) => service({ pre_stop: [{ command: "true", ...values }] }),
   placement: (values) => service({ deploy: { placement: values } }),
   preference: (values) =>
     service({

@@ -82,17 +82,21 @@ function taskText(
     `  started   ${task.reason}`,
     ...(task.placement === "" ? [] : [`  there     ${task.placement}`]),
     ...restartLines(task),
+    ...(task.throttledPercent === undefined
+      ? []
+      : [`  throttled ${task.throttledPercent} % of the time, by its CPU limit`]),
     ...(task.stopReason === "" ? [] : [`  stopped   ${task.stopReason}`]),
   ];
   const history = historyLines(own.slice(-maxTold), nowMs);
   return [...lines.map((line) => `${line}\n`), ...history].join("");
 }
 
-function restartLines({ restarts, message, exitCode: code }: TaskView): readonly string[] {
+function restartLines({ restarts, message, exitCode: code, status }: TaskView): readonly string[] {
   const last = message === "" ? "" : ` Last: ${message}`;
   const times = restarts === 1 ? "once" : `${restarts} times`;
   if (restarts > 0) return [`  restarted ${times}.${last}`];
   if (message === "" && code === null) return [];
+  if (status === "running") return [`  now       ${message}`];
   return [`  ended     ${message || `exit code ${code}`}`];
 }
 

@@ -201,15 +201,21 @@ function taskTable(
     task.name,
     statusWord(task) + readyText(task),
     task.phase,
-    task.health === "none" ? "-" : task.health,
+    task.health === "none" || task.isPaused ? "-" : task.health,
     String(task.restarts),
     task.node,
     task.address ?? "-",
     task.ports.join(","),
     age(task.createdAt, nowMs),
-    task.message,
+    messageText(task),
   ]);
   return table(headings, [...rows, ...services.flatMap((each) => unplacedRows(each, tasks))]);
+}
+
+function messageText({ throttledPercent, message }: TaskView): string {
+  return throttledPercent === undefined
+    ? message
+    : `CPU throttled ${throttledPercent} %. ${message}`.trimEnd();
 }
 
 /** What waits for room has no task yet; whoever looks for it looks here. */
@@ -230,7 +236,8 @@ function unplacedRows(service: ServiceView, tasks: readonly TaskView[]): readonl
   ];
 }
 
-export function statusWord({ desired, status, run, isStandby }: TaskView): string {
+export function statusWord({ desired, status, run, isStandby, isPaused }: TaskView): string {
+  if (isPaused && status === "running") return "paused";
   if (desired === "stopped" && status === "running") return "draining";
   if (isStandby && status === "running") return "standby";
   // What a job is there for; of others it only says that they ended.

@@ -29,7 +29,14 @@ type ReportOptions = {
   readonly self: NodeId;
   readonly fixed: Pick<
     NodeReport,
-    "skeinVersion" | "rules" | "runtime" | "runtimeVersion" | "platform" | "capacity" | "httpPort"
+    | "skeinVersion"
+    | "rules"
+    | "runtime"
+    | "runtimeVersion"
+    | "platform"
+    | "capacity"
+    | "equipment"
+    | "httpPort"
   >;
   readonly state: ReadableCell<ClusterState>;
   readonly statuses: ReadableCell<readonly TaskStatus[]>;

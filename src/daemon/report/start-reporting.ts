@@ -100,6 +100,7 @@ export async function startReporting(
         runtimeVersion: info.version,
         platform: { os: info.os, arch: info.arch },
         capacity: { cpuMillis: info.cpuMillis, memoryBytes: info.memoryBytes },
+        ...(info.equipment && { equipment: info.equipment }),
         httpPort: settings.httpPort,
       },
       state: store.state,

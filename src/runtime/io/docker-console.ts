@@ -45,6 +45,7 @@ export async function openDockerExec(
         Env: Object.entries(environment).map(([name, value]) => `${name}=${value}`),
         ...(workingDirectory === undefined ? {} : { WorkingDir: workingDirectory }),
         ...(user === undefined ? {} : { User: user }),
+        ...(request.privileged && { Privileged: true }),
         Tty: tty,
         AttachStdin: stdin,
         AttachStdout: true,

@@ -5,6 +5,7 @@ import { containerLabels, mergeContainerLabels } from "../container-labels.ts";
 import type { ContainerRequest } from "../container-runtime.ts";
 import { namesEnvironment } from "../name-settings.ts";
 import { configOf, hostConfigOf } from "./docker-engine-options.ts";
+import { deviceRequestsOf } from "./docker-equipment.ts";
 import { type LogLimits, withLogLimits } from "./docker-log-limits.ts";
 import { mountSettings, tmpfsSettings } from "./docker-mounts.ts";
 import { dnsSettingsOf } from "./docker-names.ts";
@@ -91,6 +92,7 @@ export function createOptionsOf(
       // Skein restarts by itself: only it knows whether this node should still run the task.
       RestartPolicy: { Name: "no" },
       ...amountsOf(template),
+      ...deviceRequestsOf(template),
       ...hostConfigOf(template.engine),
       ...dns,
       ...withLogLimits(template.engine?.logging, logLimits),

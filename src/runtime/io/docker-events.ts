@@ -1,5 +1,7 @@
 import { z } from "zod";
-import { type Clock, type Logger, messageOf } from "../../kernel/index.ts";
+import { type Clock, type Logger, messageOf, taskId } from "../../kernel/index.ts";
+import { containerLabels, labelsOfNamed } from "../container-labels.ts";
+import type { MemoryAlarm } from "../container-runtime.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { readLines } from "./docker-lines.ts";
 
@@ -16,13 +18,18 @@ const events = [
   "health_status", // Another result than before, not every check.
 ];
 
-const eventSchema = z.object({ Actor: z.object({ ID: z.string() }) });
+const eventSchema = z.object({
+  Action: z.string().default(""),
+  timeNano: z.number().default(0),
+  /** Its attributes are the name and the labels of the container. */
+  Actor: z.object({ ID: z.string(), Attributes: z.record(z.string(), z.string()).nullish() }),
+});
 
 /** Who is told; see {@link followEvents}. */
 export type EventListener = {
   /** Something may have been missed before. */
   onConnect(): void;
-  onEvent(containerId: string): void;
+  onEvent(containerId: string, alarm?: MemoryAlarm): void;
   onDisconnect(): void;
 };
 
@@ -39,6 +46,8 @@ export async function followEvents(
 ): Promise<void> {
   const { labels, listener, clock, logger, signal } = options;
   let failures = 0;
+  // A new stream repeats what the last one, or the last daemon, has heard.
+  let lastAlarmNanos = clock.now() * 1e6;
   while (!signal.aborted) {
     try {
       const stream = await engine.stream(
@@ -54,8 +63,12 @@ export async function followEvents(
       if (failures > 0) logger.info({}, "container engine answers again");
       failures = 0;
       listener.onConnect();
+      const heardNanos = lastAlarmNanos;
       for await (const line of readLines(stream)) {
-        listener.onEvent(eventSchema.parse(JSON.parse(line)).Actor.ID);
+        const { Action, Actor, timeNano } = eventSchema.parse(JSON.parse(line));
+        const isAlarm = Action === "oom" && timeNano > heardNanos;
+        if (isAlarm) lastAlarmNanos = timeNano;
+        listener.onEvent(Actor.ID, isAlarm ? alarmOf(Actor) : undefined);
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -66,4 +79,13 @@ export async function followEvents(
     failures += 1;
     await clock.sleep(retryInMs, { signal }).catch(() => undefined);
   }
+}
+
+function alarmOf({
+  ID,
+  Attributes,
+}: z.infer<typeof eventSchema>["Actor"]): MemoryAlarm | undefined {
+  const labels = labelsOfNamed(Attributes?.["name"] ?? "", Attributes ?? {});
+  const task = labels[containerLabels.taskId];
+  return task === undefined ? undefined : { id: ID, taskId: taskId(task), labels };
 }

@@ -36,7 +36,8 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
     return notFound(template.image, "it has not been pulled", error);
   }
   if (/port is already allocated|address already in use/i.test(reason)) {
-    const port = /:(\d+)(?=[^\d]*(?:port is already|bind: address|failed|: ))/.exec(reason)?.[1];
+    // The first address is the machine's; Docker 28 names the container's after it.
+    const port = /(?:\d+\.\d+\.\d+\.\d+|\]|\s(?:::)?):(\d+)\b/.exec(reason)?.[1];
     const wanted = template.hostPorts.map(({ published }) => published).join(", ");
     return new RuntimeError(
       "port_in_use",

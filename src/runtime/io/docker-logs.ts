@@ -1,8 +1,11 @@
 import type { Readable } from "node:stream";
+import { StringDecoder } from "node:string_decoder";
 import type { LogLine, LogOptions } from "../container-runtime.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 
-/** The engine cuts a line into pieces of 16 KiB; a line longer than this arrives as several. */
+/** The engine cuts a line into pieces of this size. */
+const pieceBytes = 16 * 1024;
+/** A line longer than this arrives as several. */
 const maxLineBytes = 256 * 1024;
 /** A frame that claims more is no frame: the stream is out of step. */
 const maxFrameBytes = 4 * 1024 * 1024;
@@ -80,37 +83,36 @@ function takeLines(bytes: Buffer): { readonly lines: readonly Buffer[]; readonly
   return { lines, rest: bytes.subarray(start) };
 }
 
-type Piece = { timeMs: number; text: string };
+type Line = { readonly timeMs: number; readonly text: string };
 
 /**
  * Puts lines together. Every frame starts with a timestamp, also those that carry on a
- * line which the engine had to cut.
+ * line which the engine had to cut; and it cuts by bytes, also through a character.
  */
 export async function* readLogLines(frames: AsyncIterable<LogFrame>): AsyncGenerator<LogLine> {
-  const open: Record<LogLine["stream"], Piece | undefined> = {
-    stdout: undefined,
-    stderr: undefined,
-  };
+  const open = new Map<LogLine["stream"], Line>();
+  const decoders = { stdout: new StringDecoder(), stderr: new StringDecoder() };
   for await (const { stream, payload } of frames) {
-    const { timeMs, text } = splitTimestamp(payload.toString("utf8"));
-    const piece = open[stream];
-    const line: Piece = { timeMs: piece?.timeMs ?? timeMs, text: (piece?.text ?? "") + text };
-    if (!line.text.endsWith("\n") && line.text.length < maxLineBytes) {
-      open[stream] = line;
+    const { timeMs, bytes } = splitTimestamp(payload);
+    const before = open.get(stream);
+    // The driver `local` of older engines leaves the end of the line out of its last piece.
+    const isLast = bytes.at(-1) === 10 || (before !== undefined && bytes.length < pieceBytes);
+    const text = (before?.text ?? "") + decoders[stream][isLast ? "end" : "write"](bytes);
+    const line = { timeMs: before?.timeMs ?? timeMs, text };
+    if (!isLast && text.length < maxLineBytes) {
+      open.set(stream, line);
       continue;
     }
-    open[stream] = undefined;
-    yield { stream, timeMs: line.timeMs, text: line.text.replace(/\r?\n$/, "") };
+    open.delete(stream);
+    yield { stream, timeMs: line.timeMs, text: text.replace(/\r?\n$/, "") };
   }
-  for (const stream of ["stdout", "stderr"] as const) {
-    const rest = open[stream];
-    if (rest !== undefined) yield { stream, timeMs: rest.timeMs, text: rest.text };
-  }
+  for (const [stream, { timeMs, text }] of open)
+    yield { stream, timeMs, text: text + decoders[stream].end() };
 }
 
-function splitTimestamp(text: string): Piece {
-  const space = text.indexOf(" ");
-  const timeMs = Date.parse(text.slice(0, space));
-  if (Number.isNaN(timeMs)) return { timeMs: 0, text };
-  return { timeMs, text: text.slice(space + 1) };
+function splitTimestamp(payload: Buffer): { readonly timeMs: number; readonly bytes: Buffer } {
+  const space = payload.indexOf(32);
+  const timeMs = Date.parse(payload.toString("latin1", 0, space));
+  if (Number.isNaN(timeMs)) return { timeMs: 0, bytes: payload };
+  return { timeMs, bytes: payload.subarray(space + 1) };
 }

@@ -10,6 +10,7 @@ import type {
   ContainerRuntime,
   LogLine,
   LogOptions,
+  MemoryAlarm,
   RemoveOptions,
   RuntimeInfo,
 } from "../container-runtime.ts";
@@ -19,6 +20,7 @@ import { attachToDocker } from "./docker-attach.ts";
 import { openDockerExec } from "./docker-console.ts";
 import { createdContainerOf } from "./docker-container.ts";
 import { DockerEngine, engineSocketPath } from "./docker-engine.ts";
+import { equipmentOf } from "./docker-equipment.ts";
 import { followEvents } from "./docker-events.ts";
 import { execInDocker } from "./docker-exec.ts";
 import { DockerImages } from "./docker-images.ts";
@@ -95,7 +97,7 @@ class DockerRuntime implements ContainerRuntime {
   readonly #sign: Disposable;
   readonly #clock: Clock;
   readonly #ownLabels: readonly string[];
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Set<(alarm?: MemoryAlarm) => void>();
   readonly #closing = new AbortController();
   readonly #following: Promise<void>;
   #lastListing: Listing | undefined;
@@ -140,9 +142,9 @@ class DockerRuntime implements ContainerRuntime {
           void this.#leftovers.report({ signal: this.#closing.signal });
           this.#changed();
         },
-        onEvent: (containerId) => {
+        onEvent: (containerId, alarm) => {
           this.#inspections.hear(containerId);
-          this.#changed();
+          this.#changed(alarm);
         },
         onDisconnect: () => {
           this.#inspections.setHearing(false);
@@ -161,6 +163,7 @@ class DockerRuntime implements ContainerRuntime {
       () => this.#engine.docker.info(),
       { signal },
     );
+    const equipment = equipmentOf(info);
     return {
       kind: "docker",
       version: String(info.ServerVersion),
@@ -168,6 +171,7 @@ class DockerRuntime implements ContainerRuntime {
       arch: platformArchitecture(String(info.Architecture)),
       cpuMillis: Number(info.NCPU) * 1000,
       memoryBytes: Number(info.MemTotal),
+      ...(equipment && { equipment }),
     };
   }
 
@@ -312,7 +316,7 @@ class DockerRuntime implements ContainerRuntime {
     }
   }
 
-  subscribe(listener: () => void): () => void {
+  subscribe(listener: (alarm?: MemoryAlarm) => void): () => void {
     this.#listeners.add(listener);
     return () => {
       this.#listeners.delete(listener);
@@ -360,8 +364,8 @@ class DockerRuntime implements ContainerRuntime {
     }
   }
 
-  #changed(): void {
-    for (const listener of [...this.#listeners]) listener();
+  #changed(alarm?: MemoryAlarm): void {
+    for (const listener of [...this.#listeners]) listener(alarm);
   }
 }
 

@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 7:11 devices
+# verdict: accepted
 services:
   trainer:
     image: example/trainer:4

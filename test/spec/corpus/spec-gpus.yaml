@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 4:5 gpus
+# verdict: accepted
 services:
   model:
     image: example/model:1

@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 4:5 post_start, 7:5 pre_stop
+# verdict: accepted
 services:
   test:
     image: example/app:1

@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 8:11 generic_resources
+# verdict: accepted
 version: "3.8"
 services:
   gpu:

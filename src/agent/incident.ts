@@ -1,0 +1,8 @@
+import type { TaskId } from "../kernel/index.ts";
+
+/** What has happened to a task that its status does not show. */
+export type Incident = {
+  readonly taskId: TaskId;
+  readonly reason: "HookFailed" | "OOMKilled";
+  readonly message: string;
+};

@@ -1,0 +1,99 @@
+import { codeOf, messageOf } from "../kernel/index.ts";
+import type { Container } from "../runtime/index.ts";
+import type { HookSpec } from "../spec/index.ts";
+import { type ContainerHealth, startingHealth } from "./health.ts";
+import { type HookTools, hookText, runHook } from "./hooks.ts";
+import { keepNotesOf, lifeOf, type Notes } from "./notes.ts";
+
+const timeoutMs = 600_000;
+/** A hook ends with its container, whose own end is then what counts: that is heard of by then. */
+const doubtMs = 2_000;
+/** For an engine that does not answer. */
+const retryMs = 5_000;
+
+type StartHooksOptions = HookTools & {
+  /** How many of a container's hooks have ended well. */
+  readonly notes: Notes;
+  readonly onChange: () => void;
+};
+
+type Attempt = { readonly stopping: AbortController; failure?: string };
+
+/**
+ * Runs the `post_start` hooks of containers, one after the other. One that was under way when a
+ * daemon ended is run again by the next.
+ */
+export class StartHooks implements Disposable {
+  readonly #options: StartHooksOptions;
+  readonly #attempts = new Map<string, Attempt>();
+  #unready: ReadonlyMap<string, ContainerHealth> = new Map();
+
+  constructor(options: StartHooksOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined unless hooks kept the container from serving when it was last watched. */
+  healthOf(containerId: string): ContainerHealth | undefined {
+    return this.#unready.get(containerId);
+  }
+
+  watch(
+    containers: readonly Container[],
+    hooksOf: (container: Container) => readonly HookSpec[] | undefined,
+  ): void {
+    const { notes } = this.#options;
+    keepNotesOf(notes, containers);
+    const unready = new Map<string, ContainerHealth>();
+    const due = new Set<string>();
+    for (const container of containers) {
+      const { id, state } = container;
+      const life = lifeOf(container);
+      const index = notes.get(life) ?? 0;
+      const hook = hooksOf(container)?.[index];
+      if (hook === undefined || state.kind !== "running") continue;
+      due.add(life);
+      if (!this.#attempts.has(life) && !state.isPaused) void this.#attempt(container, hook, index);
+      unready.set(id, healthDuring(hookText("post_start", index, hook), this.#attempts.get(life)));
+    }
+    this.#unready = unready;
+    this.#keepOnly(due);
+  }
+
+  [Symbol.dispose](): void {
+    this.#keepOnly(new Set());
+  }
+
+  #keepOnly(lives: ReadonlySet<string>): void {
+    for (const [life, { stopping }] of this.#attempts) {
+      if (lives.has(life)) continue;
+      stopping.abort();
+      this.#attempts.delete(life);
+    }
+  }
+
+  /** Never rejects. */
+  async #attempt(container: Container, hook: HookSpec, index: number): Promise<void> {
+    const { notes, clock, onChange } = this.#options;
+    const life = lifeOf(container);
+    const attempt: Attempt = { stopping: new AbortController() };
+    const { signal } = attempt.stopping;
+    this.#attempts.set(life, attempt);
+    try {
+      await runHook(this.#options, container.id, hook, { timeoutMs, signal });
+      notes.set(life, index + 1);
+    } catch (error) {
+      const isOfEngine = codeOf(error) === "engine_unreachable";
+      await clock.sleep(isOfEngine ? retryMs : doubtMs, { signal }).catch(() => undefined);
+      if (!isOfEngine) attempt.failure = messageOf(error);
+    }
+    if (signal.aborted) return;
+    if (attempt.failure === undefined) this.#attempts.delete(life);
+    onChange();
+  }
+}
+
+function healthDuring(hook: string, attempt: Attempt | undefined): ContainerHealth {
+  if (attempt?.failure === undefined) return { ...startingHealth, message: `Its ${hook} runs.` };
+  const message = `Its ${hook} failed: ${attempt.failure}`;
+  return { ...startingHealth, health: "unhealthy", message, isForGood: true };
+}

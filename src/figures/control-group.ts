@@ -1,0 +1,59 @@
+/** The kernel's counters of one container since its start; undefined once it has ended. */
+export interface ControlGroup {
+  /** Processes that were killed for lack of memory. */
+  oomKills(): number | undefined;
+  /** For how long it had work and was not let run, summed over the CPUs. */
+  throttledMs(): number | undefined;
+}
+
+/** The text of a file; undefined where it cannot be read. */
+type Read = (path: string) => string | undefined;
+
+const root = "/sys/fs/cgroup";
+
+/**
+ * That of a container, by one of its processes; of cgroup v1 and v2. Undefined where the process
+ * is in no group of the container's own: the counters of any other would be of strangers too.
+ */
+export function controlGroupOf(
+  { id, pid }: { readonly id: string; readonly pid: number },
+  read: Read,
+): ControlGroup | undefined {
+  const folders = foldersOf(read(`/proc/${pid}/cgroup`) ?? "", id);
+  if (folders.size === 0) return undefined;
+  const counter = (controller: string, file: string, name: string, unit = 1) => {
+    const folder = folders.get(controller);
+    const line = new RegExp(`^${name} (\\d+)$`, "m");
+    return () => {
+      const value = folder && line.exec(read(`${folder}/${file}`) ?? "")?.[1];
+      return value ? Number(value) / unit : undefined;
+    };
+  };
+  // A machine may have both versions: a controller is of the second unless the first has it.
+  return {
+    oomKills: folders.has("memory")
+      ? counter("memory", "memory.oom_control", "oom_kill")
+      : counter("", "memory.events", "oom_kill"),
+    throttledMs: folders.has("cpu")
+      ? counter("cpu", "cpu.stat", "throttled_time", 1e6)
+      : counter("", "cpu.stat", "throttled_usec", 1e3),
+  };
+}
+
+/** By controller, from lines such as `4:cpu,cpuacct:/docker/ID`; version 2 names none. */
+function foldersOf(memberships: string, containerId: string): ReadonlyMap<string, string> {
+  const folders = new Map<string, string>();
+  for (const [, controllers = "", path = ""] of memberships.matchAll(/^\d+:([^:]*):\/(.*)$/gm)) {
+    const steps = path.split("/");
+    // An init system in the container moves itself further down; the limits stay above.
+    const depth = steps.findIndex((step) => step.includes(containerId));
+    if (depth < 0) continue;
+    for (const controller of controllers.split(",")) {
+      folders.set(
+        controller,
+        [root, controller, ...steps.slice(0, depth + 1)].filter(Boolean).join("/"),
+      );
+    }
+  }
+  return folders;
+}

@@ -1,0 +1,99 @@
+import t from "tap";
+import type { Incident } from "../../src/agent/incident.ts";
+import { isServing } from "../../src/cluster/index.ts";
+import type { MemoryCommand } from "../../src/runtime/index.ts";
+import type { TaskTemplate } from "../../src/spec/index.ts";
+import { task } from "../builders.ts";
+import { matchWhole } from "../match-whole.ts";
+import { noRestart } from "./containers.ts";
+import { only, Rig } from "./rig.ts";
+
+const hooks = ["first", "second"].map((name) => ({ command: [name, "hunter2"], environment: {} }));
+
+/** A node whose hooks run until the test ends them. */
+function nodeWith(template: Partial<TaskTemplate>) {
+  const commands: MemoryCommand[] = [];
+  const rig = new Rig({ template, machine: { command: (each) => void commands.push(each) } });
+  return Object.assign(rig, {
+    begun: () => commands.map(({ request }) => request.argv[0]).join(" "),
+    async end(exitCode: number, output = "") {
+      await commands.at(-1)?.print("stderr", output);
+      commands.at(-1)?.exit(exitCode);
+      await rig.clock.advance(0);
+    },
+  });
+}
+
+t.test("a container serves once its hooks have ended, after each of its starts", async (t) => {
+  await using rig = nodeWith({ postStart: hooks });
+  const { statuses } = await rig.start();
+  t.equal(rig.begun(), "first");
+  await rig.end(0);
+  t.match(only(statuses.get()), {
+    health: "starting",
+    message: "Its post_start hook 2 (second) runs.",
+  });
+  await rig.end(0);
+  t.ok(isServing(only(statuses.get())));
+  rig.crash();
+  await rig.clock.advance(0);
+  t.equal(rig.begun(), "first second first");
+  t.notOk(isServing(only(statuses.get())));
+});
+
+t.test("the next daemon runs only the hooks that had not ended", async (t) => {
+  await using rig = nodeWith({ postStart: hooks });
+  const notes = { hooks: new Map(), kills: new Map() };
+  const first = await rig.start({ notes });
+  await rig.end(0);
+  await first[Symbol.asyncDispose]();
+  await rig.start({ notes });
+  t.equal(rig.begun(), "first second second");
+  rig.setTasks();
+  await rig.clock.advance(0);
+  t.equal(notes.hooks.size, 0);
+});
+
+t.test("a hook that fails, or never ends, fails its container", async (t) => {
+  await using rig = nodeWith({ postStart: hooks });
+  const { statuses } = await rig.start();
+  await rig.end(2, "no\ndatabase");
+  await rig.clock.advance(2_000);
+  t.match(only(statuses.get()), {
+    restarts: 1,
+    message: /1 \(first\) failed.* status 2.*"no database"/,
+  });
+
+  await using once = nodeWith({ postStart: hooks, restart: noRestart });
+  const agent = await once.start();
+  await once.clock.advance(602_000);
+  t.match(only(agent.statuses.get()), { phase: "failed", message: /longer than 600 s/ });
+});
+
+t.test("a hook that ends with its container is not why that has ended", async (t) => {
+  await using rig = nodeWith({ postStart: hooks, restart: noRestart });
+  const { statuses } = await rig.start();
+  await rig.end(137);
+  rig.crash(0);
+  await rig.clock.advance(5_000);
+  t.equal(only(statuses.get()).phase, "completed");
+});
+
+t.test("hooks before a stop come after the last request, and have one grace period", async (t) => {
+  await using rig = nodeWith({ preStop: hooks, stopGracePeriodMs: 4_000 });
+  const incidents: Incident[] = [];
+  await rig.start({ onIncident: (each) => incidents.push(each) });
+  rig.setTasks(task({ desired: "stopped" }));
+  await rig.clock.advance(1_000);
+  t.equal(rig.begun(), "");
+  rig.drained.set(new Set([task().id]));
+  await rig.clock.advance(3_000);
+  await rig.end(0);
+  await rig.clock.advance(999);
+  t.equal(rig.running.length, 1);
+  await rig.clock.advance(1);
+  t.equal(rig.running.length, 0);
+  matchWhole(t, incidents, [
+    { reason: "HookFailed", message: /2 \(second\).*4 s\. Raise stop_grace/ },
+  ]);
+});
