@@ -7,6 +7,7 @@ const mayImport = {
   content: ["kernel", "network"],
   spec: ["kernel"],
   cluster: ["kernel", "spec"],
+  secrets: ["kernel", "network", "spec", "cluster"],
   intents: ["kernel", "cluster"],
   scheduler: ["kernel", "spec", "cluster"],
   runtime: ["kernel", "spec"],
@@ -16,7 +17,7 @@ const mayImport = {
   proxy: ["kernel", "spec", "cluster", "names"],
   events: ["kernel", "spec", "cluster"],
   api: ["kernel", "content", "spec", "cluster", "names"],
-  cli: ["kernel", "network", "content", "spec", "cluster", "api"],
+  cli: ["kernel", "network", "content", "spec", "cluster", "secrets", "api"],
   daemon: [
     "kernel",
     "network",
@@ -25,6 +26,7 @@ const mayImport = {
     "content",
     "spec",
     "cluster",
+    "secrets",
     "intents",
     "scheduler",
     "runtime",
@@ -40,9 +42,10 @@ const mayImport = {
 // Ways into a folder beside its index.ts. A command that starts, asks and ends loads only what it
 // needs: the API's own half, and of other folders these files, which import next to nothing.
 const leaves =
-  "api/quota|cluster/names|cluster/voter-counts|content/piece|network/token|spec/limits|spec/network-spec|spec/service-name|spec/service-spec|spec/values";
+  "api/quota|cluster/names|cluster/voter-counts|content/piece|network/token|spec/limits|spec/network-spec|spec/service-name|spec/service-spec|spec/value-spec|spec/values";
 // The proxy process is where the adapters of names run: it plugs them in, and carries their calls.
-const doors = `([^/]+/index|names/io/(carrier|switchboard)|api/(console|server)|${leaves})\\.ts$`;
+// Secrets are sealed as the cluster key is.
+const doors = `([^/]+/index|names/io/(carrier|switchboard)|network/io/seal|api/(console|server)|${leaves})\\.ts$`;
 
 const layers = Object.entries(mayImport).map(([folder, allowed]) => ({
   name: `layer-${folder}`,

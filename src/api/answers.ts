@@ -13,6 +13,7 @@ const node = () => import("./node-views.ts");
 const planning = () => import("./planning-views.ts");
 const service = () => import("./service-views.ts");
 const task = () => import("./task-views.ts");
+const value = () => import("./value-views.ts");
 
 const decided = async () => (await change()).decidedSchema;
 const applied = async () => (await change()).appliedSchema;
@@ -66,6 +67,11 @@ export const answers = {
   revokeToken: decided,
   missingContent: async () => z.array(z.string()),
   spreadContent: async () => z.object({}),
+  listValues: async () => z.array((await value()).valueViewSchema),
+  getValue: async () => (await value()).valueViewSchema,
+  putValue: async () => (await value()).storedValueSchema,
+  removeValue: decided,
+  backupValue: async () => (await value()).envelopeSchema,
   backup: async () => (await backup()).backupSchema,
   recovery: async () => (await cluster()).recoveryViewSchema,
   recover: decided,

@@ -15,6 +15,7 @@ import {
 import { namespaceRoutes } from "./namespace-routes.ts";
 import { networkRoutes } from "./network-routes.ts";
 import { nodeRoutes } from "./node-routes.ts";
+import { valueRoutes } from "./value-routes.ts";
 
 const namespaceQuery = z.object({ namespace: namespaceName.optional() });
 const nothing = z.object({});
@@ -24,6 +25,7 @@ const valuesQuery = z.object({ values: z.enum(["true", "false"]).default("false"
 /** Answered by the parts of a daemon that supply containers, each by itself. */
 const supplyRoutes = {
   ...contentRoutes,
+  ...valueRoutes,
 } as const;
 
 /**

@@ -6,6 +6,8 @@ import {
   type Outcome,
   type Service,
   sameValue,
+  supposedValues,
+  withValueVersions,
 } from "../cluster/index.ts";
 import { codeOf, type ServiceKey, serviceKey } from "../kernel/index.ts";
 import type { ServiceSpec } from "../spec/index.ts";
@@ -103,13 +105,16 @@ export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHa
 
   /** What would come of a command by what is agreed now; nobody hears of it. */
   function tried(command: Command): Outcome {
-    const { state } = backend.facts();
+    let { state } = backend.facts();
+    const values = command.kind === "put_services" ? supposedValues(state, command.specs) : [];
+    for (const value of values) ({ state } = apply(state, state.index + 1, value));
     return apply(state, state.index + 1, command).outcome;
   }
 
   async function pinned(specs: readonly ServiceSpec[], signal: AbortSignal) {
     const { pinImage: pin } = backend;
-    return await withPinnedImages(specs, backend.facts().state, { pin, signal });
+    const withImages = await withPinnedImages(specs, backend.facts().state, { pin, signal });
+    return withImages.map((spec) => withValueVersions(backend.facts().state, spec));
   }
 
   /** What a client follows is the revision that it made, not one that has come after it since. */
@@ -213,6 +218,7 @@ export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHa
         return { service, replicas, before: spec };
       });
       const commands: Command[] = [
+        ...supposedValues(backend.facts().state, specs),
         ...(specs.length === 0 ? [] : [{ kind: "put_services", specs, nowMs } as const]),
         ...scaled.map(
           ({ service, replicas }) => ({ kind: "scale_service", service, replicas, nowMs }) as const,
@@ -261,7 +267,8 @@ export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHa
         throw new ApiError("conflict", `${what} Run the command again.`);
       }
       const target = backend.facts().state.services.get(serviceKey(to, params.name));
-      const spec = promotedSpec(source, target, { namespace: to, isWhole });
+      const promoted = promotedSpec(source, target, { namespace: to, isWhole });
+      const spec = withValueVersions(backend.facts().state, promoted);
       const changes = [changeOf(target, spec)];
       const { image } = spec.template;
       const shown = { changes, version: source.version, image, isPinned: isPinned(image) };

@@ -27,3 +27,4 @@ export { ApiError, type ProblemCode } from "./problem.ts";
 export type { JobView, RunView, ServiceView } from "./service-views.ts";
 export type { LogEntry, TaskView } from "./task-views.ts";
 export { timeText } from "./time-text.ts";
+export type { ValueView } from "./value-views.ts";

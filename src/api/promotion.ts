@@ -1,5 +1,5 @@
 import type { Service } from "../cluster/index.ts";
-import type { ServiceSpec } from "../spec/index.ts";
+import { mapValueUses, type ServiceSpec } from "../spec/index.ts";
 import { ApiError } from "./problem.ts";
 
 type PromotionOptions = {
@@ -39,7 +39,8 @@ export function promotedSpec(
     ingress: target.spec.ingress,
   };
   const { network } = (target ?? source).spec;
-  return { ...withVolumesOf(spec, namespace), ...own, ...(network && { network }), namespace };
+  const moved = withValuesOf(withVolumesOf(spec, namespace), namespace);
+  return { ...moved, ...own, ...(network && { network }), namespace };
 }
 
 /** Volumes that were named after the one namespace are those of the other. */
@@ -55,4 +56,13 @@ function withVolumesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
   const cares = Object.entries(spec.volumes ?? {}).map(([name, care]) => [renamed(name), care]);
   const volumes = spec.volumes && { volumes: Object.fromEntries(cares) };
   return { ...spec, ...volumes, template: { ...spec.template, mounts } };
+}
+
+/** So are configs and secrets, in their current versions: no password of a test goes along. */
+function withValuesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
+  const prefix = `${spec.namespace}_`;
+  return mapValueUses(spec, ({ version: _version, name, ...use }) => ({
+    ...use,
+    name: name.startsWith(prefix) ? `${namespace}_${name.slice(prefix.length)}` : name,
+  }));
 }

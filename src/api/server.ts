@@ -1,6 +1,7 @@
 /** The side of the HTTP contract that answers: only a daemon needs it. */
 
 export type { ApiAccess } from "./access.ts";
+export { changeOf, withRevision } from "./changes.ts";
 export type { SupplyHandlers } from "./contract.ts";
 export type { EventsBackend } from "./event-handlers.ts";
 export { type ApiBackend, makeHandlers } from "./handlers.ts";

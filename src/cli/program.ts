@@ -13,6 +13,7 @@ import { addPromotion, addRollouts } from "./groups/rollouts.ts";
 import { addRunning } from "./groups/running.ts";
 import { addSeeing } from "./groups/seeing.ts";
 import { addTokens } from "./groups/tokens.ts";
+import { addValues } from "./groups/values.ts";
 import { outputOf, type Shared } from "./process-session.ts";
 import { type Asked, typedHere } from "./typed-here.ts";
 import { visible } from "./visible.ts";
@@ -35,6 +36,7 @@ export function makeProgram(version: string): Command {
   addChanging(program);
   addQueue(program);
   addNamespaces(program);
+  addValues(program);
   addTokens(program);
   addManifests(program);
   addExplaining(program);

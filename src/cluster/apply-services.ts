@@ -38,7 +38,7 @@ export function putServices(
   return accepted({ ...state, services });
 }
 
-function nextService(
+export function nextService(
   before: Service | undefined,
   spec: ServiceSpec,
   { index, nowMs }: { readonly index: number; readonly nowMs: number },

@@ -19,6 +19,7 @@ import { steerRollout } from "./apply-rollout.ts";
 import { putServices, removeServices, scaleService } from "./apply-services.ts";
 import { steerService } from "./apply-steering.ts";
 import { updateTasks } from "./apply-tasks.ts";
+import { putValue, removeValue, withValuesSettled } from "./apply-values.ts";
 import { type Authority, endOfAccess } from "./authority.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Command } from "./command.ts";
@@ -31,7 +32,8 @@ import { rulesOf } from "./rules.ts";
  * input. A rejected command changes nothing but the index.
  */
 export function apply(before: ClusterState, index: number, command: Command): Applied {
-  return withAddresses(before, command, applyCommand({ ...before, index }, command));
+  const applied = withValuesSettled(before, command, applyCommand({ ...before, index }, command));
+  return withAddresses(before, command, applied);
 }
 
 function applyCommand(state: ClusterState, command: Command): Applied {
@@ -66,6 +68,10 @@ function applyCommand(state: ClusterState, command: Command): Applied {
       return removeNamespace(state, command);
     case "set_quota":
       return setQuota(state, command);
+    case "put_value":
+      return putValue(state, command);
+    case "remove_value":
+      return removeValue(state, command);
     case "update_tasks":
       return updateTasks(state, command);
     case "roll_back_service":

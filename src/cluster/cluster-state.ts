@@ -8,6 +8,7 @@ import {
 import type { AddressBook } from "./address-book.ts";
 import type { JobRun } from "./job-run.ts";
 import type { Task } from "./task.ts";
+import type { Values } from "./values.ts";
 import type { VolumeHomes } from "./volume-homes.ts";
 
 /** A machine that was admitted. Its liveness and capacity are observed, not here. */
@@ -133,6 +134,8 @@ export type ClusterState = {
   readonly rules?: number;
   /** Absent under rules that know none. */
   readonly addresses?: AddressBook;
+  /** Configs, secrets and logins; absent while there are none. */
+  readonly values?: Values;
 };
 
 export const defaultMaxVoters = 5;

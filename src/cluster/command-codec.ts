@@ -6,6 +6,7 @@ import { rangeProblem } from "./address-range.ts";
 import type { Authority } from "./authority.ts";
 import type { Command } from "./command.ts";
 import { namespaceProblem, serviceNameProblem } from "./names.ts";
+import { valueCommandSchemas } from "./value-codec.ts";
 import { voterCounts } from "./voter-counts.ts";
 
 /** Records of msgpackr would make the bytes depend on what was encoded before: plain maps only. */
@@ -220,6 +221,7 @@ const commandSchema = z.discriminatedUnion("kind", [
     action: z.enum(["pause", "resume"]),
     nowMs: z.number(),
   }),
+  ...valueCommandSchemas,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),
   z.object({
     kind: z.literal("suspend_schedule"),

@@ -3,6 +3,7 @@ import type { ServiceSpec } from "../spec/index.ts";
 import type { ClusterNode, PauseCause, Quota, RolloutState, Token } from "./cluster-state.ts";
 import type { RunChange, TaskResult } from "./job-run.ts";
 import type { Task } from "./task.ts";
+import type { ValueBody, ValueName } from "./values.ts";
 
 /**
  * The only ways to change the agreed state. A command carries what `apply` must not look
@@ -85,6 +86,23 @@ export type Command =
     }
   /** What a namespace may have from now on; an empty one takes the quota away. */
   | { readonly kind: "set_quota"; readonly namespace: string; readonly quota: Quota }
+  /** A version of a config, secret or login becomes the current one, and all its users roll. */
+  | {
+      readonly kind: "put_value";
+      readonly value: ValueName;
+      readonly version: number;
+      /** Absent: that version is there already. */
+      readonly body?: ValueBody;
+      readonly isTemplate?: true;
+      /** Absent: as they are. */
+      readonly labels?: Readonly<Record<string, string>>;
+      /** It is only stored, until a service names it. */
+      readonly isStaged?: true;
+      /** Counts while every command about the value has said so. */
+      readonly goesWithUsers?: true;
+      readonly nowMs: number;
+    }
+  | { readonly kind: "remove_value"; readonly value: ValueName }
   /** The scheduler's decisions. Rejected as stale when a named service has changed since. */
   | {
       readonly kind: "update_tasks";

@@ -113,5 +113,19 @@ export {
 export { factsOfTask } from "./task-facts.ts";
 export { fullTaskName, nodeName, taskName } from "./task-name.ts";
 export { getsTraffic, hadTraffic, hasMoved } from "./traffic.ts";
+export { referencesOf, supposedValues, valueUsers, withValueVersions } from "./value-uses.ts";
+export {
+  type Envelope,
+  findValue,
+  findVersion,
+  lastVersion,
+  missingValueText,
+  type StoredValue,
+  type ValueBody,
+  type ValueName,
+  type ValueReference,
+  type ValueVersion,
+  valueKey,
+} from "./values.ts";
 export { boundVolumes, type VolumeHomes, volumeName } from "./volume-homes.ts";
 export { voterCounts } from "./voter-counts.ts";

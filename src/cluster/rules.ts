@@ -56,6 +56,11 @@ const novelties: readonly {
     name: "What `networks`, `x-network`, `x-external` and other names of services mean",
     isIn: inSomeService(({ network }) => network !== undefined),
   },
+  {
+    rules: 3,
+    name: "What configs, secrets and logins are",
+    isIn: ({ kind }) => kind === "put_value" || kind === "remove_value",
+  },
 ];
 
 function inSomeService(has: (spec: ServiceSpec) => boolean): (command: Command) => boolean {

@@ -4,6 +4,7 @@ import type { AddressBook } from "./address-book.ts";
 import type { ClusterState, Service } from "./cluster-state.ts";
 import { knownRules, rulesOf } from "./rules.ts";
 import type { StoredDigest } from "./state-digest.ts";
+import type { Values } from "./values.ts";
 
 const packr = new Packr({ useRecords: false });
 
@@ -37,6 +38,7 @@ type Stored = {
   readonly addresses?: Omit<AddressBook, "services"> & {
     readonly services: Entries<AddressBook["services"]>;
   };
+  readonly values?: Entries<Values>;
   /** Absent in what is digested itself, and in snapshots from before there were digests. */
   readonly digest?: StoredDigest;
 };
@@ -61,6 +63,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.addresses && {
       addresses: { ...state.addresses, services: [...state.addresses.services] },
     }),
+    ...(state.values && { values: [...state.values] }),
     ...(digest === undefined ? {} : { digest }),
   };
   return packr.pack(stored);
@@ -99,6 +102,7 @@ export function decodeState(bytes: Uint8Array): {
     volumeHomes: new Map(stored.volumeHomes ?? []),
     quotas: new Map(stored.quotas ?? []),
     ...(rules === rulesOf({}) ? {} : { rules }),
+    ...(stored.values && { values: new Map(stored.values) }),
     ...(stored.addresses && {
       addresses: { ...stored.addresses, services: new Map(stored.addresses.services) },
     }),

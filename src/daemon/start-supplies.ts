@@ -4,6 +4,7 @@ import type { ContainerRuntime } from "../runtime/index.ts";
 import type { Base } from "./base.ts";
 import { contentHandlers } from "./content/content-handlers.ts";
 import { startContent } from "./content/start-content.ts";
+import { startValues } from "./secrets/start-values.ts";
 import type { Preparation, SupplyParts } from "./supply.ts";
 
 export type Supplies = {
@@ -20,12 +21,14 @@ export async function startSupplies(
   given: Omit<SupplyParts, "content">,
 ): Promise<Supplies> {
   const parts: SupplyParts = { ...given, content: await startContent(base, given) };
+  const values = startValues(base, parts);
   return {
     content: parts.content,
-    preparations: [],
+    preparations: [values.prepare],
     ensureImage: (image, wanted) => parts.runtime.ensureImage(image, wanted),
     handlers: {
       ...contentHandlers(parts.content),
+      ...values.handlers,
     },
   };
 }

@@ -2,6 +2,7 @@ import { nodeEvents } from "./agreed-node-events.ts";
 import { serviceEvents } from "./agreed-service-events.ts";
 import type { AgreedStep } from "./agreed-step.ts";
 import { taskEvents } from "./agreed-task-events.ts";
+import { valueEvents } from "./agreed-value-events.ts";
 import { type ClusterEvent, clusterObject, type EventDraft, eventOf } from "./event.ts";
 
 /** More of one entry are not told one by one. */
@@ -25,7 +26,13 @@ export function agreedEvents(
 }
 
 function draftsOf(step: AgreedStep): EventDraft[] {
-  return [...clusterEvents(step), ...nodeEvents(step), ...serviceEvents(step), ...taskEvents(step)];
+  return [
+    ...clusterEvents(step),
+    ...nodeEvents(step),
+    ...valueEvents(step),
+    ...serviceEvents(step),
+    ...taskEvents(step),
+  ];
 }
 
 function clusterEvents({ before, after }: AgreedStep): readonly EventDraft[] {

@@ -78,6 +78,8 @@ export const eventReasons = {
   QuorumRegained: normal("A node hears of a majority of the voters again."),
   TokenCreated: normal("A token was made."),
   TokenRevoked: normal("A token was revoked."),
+  ValueSet: normal("A config, a secret or a login has another current version."),
+  ValueRemoved: normal("A config, a secret or a login was removed."),
   IntentQueued: warning("A change was asked for without a quorum; it waits on one node."),
   IntentAgreed: normal("A queued change was agreed."),
   IntentRefused: warning("A queued change did not fit any more when its turn came."),

@@ -197,7 +197,7 @@ function containerFacts(
   container: Omit<TaskTemplate, "pod">,
 ): void {
   const { image: _image, exposedPorts: _exposed, hostPorts: _ports, ...said } = container;
-  const { mounts, environment, labels, volumesFrom = [], ...rest } = said;
+  const { mounts, environment, labels, volumesFrom = [], values = [], ...rest } = said;
   each(facts, `${prefix}environment`, Object.entries(environment));
   each(facts, `${prefix}label`, Object.entries(labels));
   each(
@@ -219,6 +219,11 @@ function containerFacts(
     `${prefix}mounts of`,
     volumesFrom.map((each) => [each.container, each.readOnly ? "read-only" : "writable"]),
   );
+  for (const { kind, name, version, target, mode, ...owner } of values) {
+    const file = `${prefix}${kind} ${target}`;
+    facts.set(file, version === undefined ? name : `${name} v${version}`);
+    flatten(facts, file, { ...owner, mode: mode?.toString(8).padStart(4, "0") });
+  }
   flatten(facts, prefix.trimEnd(), rest);
 }
 

@@ -1,44 +1,61 @@
+import { compileLabels } from "./compile-environment.ts";
 import { readExternal } from "./external.ts";
 import type { Section } from "./section.ts";
 import type { FileSpec } from "./service-spec.ts";
+import type { ValueUse } from "./value-spec.ts";
 
-/** The top-level `configs` or `secrets`. */
-export function compileFiles(
-  top: Section,
-  group: "configs" | "secrets",
-  namespace: string,
-): readonly FileSpec[] {
-  const word = group === "configs" ? "config" : "secret";
-  return top
-    .named(group, (key) => `in ${word} \`${key}\``)
-    .flatMap(({ name: key, section }) => {
-      const { isExternal, name } = readExternal(section);
-      const sources = sourcesOf(section, { group, isExternal });
-      const [source, ...others] = sources;
-      if (source === undefined || others.length > 0) {
-        const words =
-          group === "configs" ? "`file`, `environment`, `content`" : "`file`, `environment`";
-        section.diagnostics.problem(
-          section.position,
-          `the ${word} \`${key}\` must have one of ${words} or \`external: true\``,
-        );
-        return [];
-      }
-      return [{ key, name: name ?? (isExternal ? key : `${namespace}_${key}`), source }];
-    });
+type Kind = ValueUse["kind"];
+
+/** The top-level `configs` and `secrets`. */
+export type DeclaredFiles = Readonly<Record<`${Kind}s`, readonly FileSpec[]>>;
+
+export function compileFiles(top: Section, namespace: string): DeclaredFiles {
+  const compile = (kind: Kind) =>
+    top
+      .named(`${kind}s`, (key) => `in ${kind} \`${key}\``)
+      .map(({ name: key, section }) => compileFile(section, { kind, key, namespace }));
+  return { configs: compile("config"), secrets: compile("secret") };
 }
 
-function sourcesOf(
+function compileFile(
   section: Section,
-  { group, isExternal }: { readonly group: "configs" | "secrets"; readonly isExternal: boolean },
-): readonly FileSpec["source"][] {
+  of: { readonly kind: Kind; readonly key: string; readonly namespace: string },
+): FileSpec {
+  const { kind, key, namespace } = of;
+  const { isExternal, name } = readExternal(section);
+  const sources = [...sourcesOf(section, kind), ...(isExternal ? [external] : [])];
+  if (sources.length !== 1) {
+    const words = kind === "config" ? "`file`, `environment`, `content`" : "`file`, `environment`";
+    section.diagnostics.problem(
+      section.position,
+      `the ${kind} \`${key}\` must have one of ${words} or \`external: true\``,
+    );
+  }
+  const labels = compileLabels(section, section.diagnostics);
+  return {
+    key,
+    name: name ?? (isExternal ? key : `${namespace}_${key}`),
+    source: sources[0] ?? external,
+    ...(Object.keys(labels).length > 0 && { labels }),
+    ...(section.choice("template_driver", ["golang"]) && { isTemplate: true }),
+  };
+}
+
+const external = { kind: "external" } as const;
+
+function sourcesOf(section: Section, kind: Kind): readonly FileSpec["source"][] {
   const path = section.text("file");
   const variable = section.text("environment");
-  const content = group === "configs" ? section.text("content") : undefined;
+  const content = kind === "config" ? contentOf(section) : undefined;
   return [
     ...(path === undefined ? [] : [{ kind: "file", path } as const]),
     ...(variable === undefined ? [] : [{ kind: "environment", variable } as const]),
     ...(content === undefined ? [] : [{ kind: "content", text: content } as const]),
-    ...(isExternal ? [{ kind: "external" } as const] : []),
   ];
+}
+
+/** It may be empty: that is how a file of the image is blanked. */
+function contentOf(section: Section): string | undefined {
+  const tree = section.tree("content");
+  return tree?.kind === "scalar" && tree.type !== "null" ? tree.text : section.text("content");
 }

@@ -13,6 +13,7 @@ import {
   compileLabels,
   type EnvironmentContext,
 } from "./compile-environment.ts";
+import type { DeclaredFiles } from "./compile-files.ts";
 import { compileHealthCheck } from "./compile-health.ts";
 import { compileHooks } from "./compile-hooks.ts";
 import type { PlacedRule } from "./compile-ingress.ts";
@@ -22,6 +23,7 @@ import { compileMachines, compilePlatform } from "./compile-nodes.ts";
 import type { PlacedPort } from "./compile-ports.ts";
 import { compileResources } from "./compile-resources.ts";
 import { compileRolling } from "./compile-rolling.ts";
+import { compileValueUses } from "./compile-value-uses.ts";
 import { compileStorage, type Volumes } from "./compile-volumes.ts";
 import { compileWords } from "./compile-words.ts";
 import type { Diagnostics } from "./diagnostics.ts";
@@ -38,6 +40,8 @@ const maxPathLength = 1_024;
 export type ServiceContext = EnvironmentContext & {
   readonly namespace: string;
   readonly volumes: Volumes;
+  /** Undefined for a service that is left out: another file may declare what it uses. */
+  readonly declaredFiles: DeclaredFiles | undefined;
   /** Whether other services wait for this one to complete. */
   readonly isAwaited: boolean;
   /** That of its whole pod. */
@@ -82,6 +86,8 @@ export function compileService(
   const { restart, retries } = compileRestarts(section, deploy, { kind, diagnostics });
   const template: TaskTemplate = {
     ...container,
+    ...(context.declaredFiles &&
+      compileValueUses(section, context.declaredFiles, container.mounts)),
     exposedPorts: sortedNumbers([...ownPorts, ...rulePorts, ...checkedPort]),
     hostPorts: ports.map(({ port }) => port).filter((port) => port.mode === "host"),
     ...compileResources(section, deploy, diagnostics),

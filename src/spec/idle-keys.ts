@@ -24,11 +24,9 @@ const notYetKeys: Readonly<Record<string, string>> = {
 
 /** Without these data is lost, or somebody gets in who should not. */
 const protectiveKeys: Readonly<Record<string, string>> = {
-  configs: "Configuration files. Use `environment`, or a bind mount of a file of the nodes.",
   driver_opts: "Options of a driver.",
   pre_start:
     "Commands to run before the start. A container of the same pod may run first: `depends_on`.",
-  secrets: "Secrets as files. Use a bind mount of a file of the nodes.",
   "x-caddy": "Settings that uncloud hands to Caddy.",
 };
 

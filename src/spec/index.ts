@@ -45,6 +45,7 @@ export type {
   DeviceRequest,
   EngineOptions,
   FailoverSpec,
+  FileSpec,
   GenericResource,
   HealthCheckSpec,
   HookSpec,
@@ -67,6 +68,7 @@ export type {
 export { filledIn, filledText, holdsSwarmTemplate } from "./swarm-templates.ts";
 export { templateFacts } from "./template-facts.ts";
 export type { ManifestFile } from "./tree-builder.ts";
+export { mapValueUses, valuePath, valueUsesOf } from "./value-uses.ts";
 export {
   driverText,
   isSharedVolume,

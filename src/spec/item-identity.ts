@@ -11,6 +11,7 @@ export function itemIdentity(item: Tree, type: ValueType): string {
   if (item.kind === "scalar") {
     if (type.kind === "hosts") return item.text.split(/[:=]/, 1).join();
     if (identity === "port") return portText(item.text);
+    if (identity === "file") return fileOf(item.text);
     return identity === "target" ? targetOf(item.text) : item.text;
   }
   const field = (name: string): string => {
@@ -22,6 +23,7 @@ export function itemIdentity(item: Tree, type: ValueType): string {
     return `${published}>${field("target")}/${field("protocol") || "tcp"}`;
   }
   if (identity === "target") return trimmed(field("target"));
+  if (identity === "file") return fileOf(field("target") || field("source"));
   const path = field("path");
   return path === "" ? JSON.stringify(plainOf(item)) : path;
 }
@@ -37,6 +39,11 @@ function portText(text: string): string {
 function targetOf(text: string): string {
   const [first = "", second] = text.split(":");
   return trimmed(second?.startsWith("/") ? second : first);
+}
+
+/** The target of a config or secret, without the directory that it has anyway. */
+function fileOf(target: string): string {
+  return target.replace(/^\/(?:run\/secrets\/)?/, "");
 }
 
 function trimmed(path: string): string {

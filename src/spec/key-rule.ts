@@ -50,6 +50,7 @@ export type SectionName =
   | "external"
   | "volume"
   | "x-export"
+  | "value_use"
   | "config"
   | "secret";
 
@@ -104,7 +105,7 @@ export type ValueType =
       readonly shape: string;
       readonly isPath?: true;
       /** What makes two items of two files the same one; by default their whole text. */
-      readonly identity?: "port" | "target";
+      readonly identity?: "port" | "target" | "file";
     }
   | { readonly kind: "any" };
 

@@ -50,6 +50,7 @@ import {
   portKeys,
   serviceKeys,
 } from "./service-keys.ts";
+import { configKeys, secretKeys, valueUseKeys } from "./value-keys.ts";
 import { mountImageKeys, volumeKeys, xExportKeys } from "./volume-keys.ts";
 
 const topKeys: SectionRules = {
@@ -79,18 +80,22 @@ const topKeys: SectionRules = {
     "shop",
     "The same as `name`, for files that tools read which do not know `name`.",
   ),
-  configs: noEffect("Configuration files. They are not brought to containers yet.", {
-    type: { kind: "named", section: "config" },
-  }),
+  configs: supported(
+    { kind: "named", section: "config" },
+    "{motd: {content: hello}}",
+    "Files that the cluster keeps for containers, at most 2 MiB each. A change rolls their users.",
+  ),
   models: notYet("AI models."),
   networks: supported(
     { kind: "named", section: "network" },
     "{default: {internal: true}}",
     "Which services reach each other. `default` need not be declared.",
   ),
-  secrets: noEffect("Secrets. They are not brought to containers yet.", {
-    type: { kind: "named", section: "secret" },
-  }),
+  secrets: supported(
+    { kind: "named", section: "secret" },
+    "{motd: {environment: MOTD}}",
+    "The same, encrypted, at most 500 KiB each.",
+  ),
   "x-context": neverIgnored("The cluster that the manifest is for."),
   "x-external": supported(
     pairs,
@@ -122,15 +127,6 @@ const includeKeys: SectionRules = {
     "./other.env",
     "Variables for it. Default: the file `.env` of its directory.",
   ),
-};
-
-const contentKeys: SectionRules = {
-  file: supported(path, "./motd", "A file beside the manifest."),
-  environment: supported(text, "MOTD", "A variable of the command that reads the manifest."),
-  external: supported(externally, "true", "Whether it is somebody else's, and there already."),
-  name: supported(text, "motd-1", "Its own name. Default: `NAMESPACE_KEY`."),
-  labels: noEffect("Labels."),
-  template_driver: noEffect("Templates inside."),
 };
 
 /**
@@ -212,10 +208,7 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   external: externalKeys,
   volume: volumeKeys,
   "x-export": xExportKeys,
-  config: { ...contentKeys, content: supported(text, "hello", "The text itself.") },
-  secret: {
-    ...contentKeys,
-    driver: noEffect("Where it is kept."),
-    driver_opts: noEffect("Options of the driver."),
-  },
+  value_use: valueUseKeys,
+  config: configKeys,
+  secret: secretKeys,
 });

@@ -83,6 +83,7 @@ export function compileManifest(
   if (top === undefined) return undefined;
   const namespace = chooseNamespace(top, options);
   const volumes = compileVolumes(top, namespace);
+  const declaredFiles = compileFiles(top, namespace);
   const profiles = new Set(options.profiles);
   const leftOut = new Diagnostics({ allowIgnored: true, isLeftOut: true });
   const diagnosticsFor = (service: Tree) => (isWanted(service, profiles) ? diagnostics : leftOut);
@@ -103,6 +104,7 @@ export function compileManifest(
     const isAwaited = awaited.has(service.name);
     const context = {
       ...{ namespace, volumes, isAwaited, readFile, projectPath },
+      declaredFiles: service.diagnostics === leftOut ? undefined : declaredFiles,
       networkMode: memberships.get(service.name)?.mode,
       diagnostics: service.diagnostics,
       environment: loaded.environments.get(service.name) ?? environment,
@@ -135,8 +137,7 @@ export function compileManifest(
   return {
     namespace,
     services,
-    configs: compileFiles(top, "configs", namespace),
-    secrets: compileFiles(top, "secrets", namespace),
+    ...declaredFiles,
     extensions: top.extensions(),
     profiles: [...profileNames],
   };

@@ -1,11 +1,12 @@
 import { Document, visit } from "yaml";
+import { filesToRender, renderFiles } from "./render-files.ts";
 import { RenderedVolumes } from "./render-mounts.ts";
 import { RenderedNetworks } from "./render-networks.ts";
 import { renderServices } from "./render-pod.ts";
 import type { Json, Manifest } from "./service-spec.ts";
 
 export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
-  Partial<Pick<Manifest, "extensions">>;
+  Partial<Pick<Manifest, "extensions" | "configs" | "secrets">>;
 
 /**
  * The Compose file that means the same: parsed again, it gives equal services. It keeps to
@@ -15,17 +16,19 @@ export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
 export function renderManifest(manifest: RenderedManifest): Readonly<Record<string, Json>> {
   const { namespace, services, extensions = {} } = manifest;
   const volumes = new RenderedVolumes(namespace, services);
+  const files = filesToRender(manifest);
   const networks = new RenderedNetworks(namespace, services);
   return {
     "x-namespace": namespace,
     ...escapedAll(extensions),
     services: Object.fromEntries(
       services
-        .flatMap((spec) => renderServices(spec, services, { volumes, networks }))
+        .flatMap((spec) => renderServices(spec, services, { volumes, networks, files }))
         .map(([name, keys]) => [name, escapedAll(keys)]),
     ),
     ...escapedAll(networks.topLevel()),
     ...escapedAll(volumes.topLevel()),
+    ...escapedAll(renderFiles(files, namespace)),
   };
 }
 

@@ -1,7 +1,9 @@
+import type { DeclaredFiles } from "./compile-files.ts";
 import { isJobMode } from "./compile-job.ts";
 import { withExtensions } from "./extensions.ts";
 import { renderEngine } from "./render-engine.ts";
 import { renderEquipment } from "./render-equipment.ts";
+import { renderValueUses } from "./render-files.ts";
 import { renderHooks } from "./render-hooks.ts";
 import { renderJob, renderMode, renderRetries } from "./render-job.ts";
 import type { RenderedVolumes } from "./render-mounts.ts";
@@ -10,7 +12,10 @@ import { bytes, duration, present, unless } from "./render-values.ts";
 import type { Amounts, Json, PortSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
 type Keys = Readonly<Record<string, Json>>;
-export type RenderContext = { readonly volumes: RenderedVolumes };
+export type RenderContext = {
+  readonly files: DeclaredFiles;
+  readonly volumes: RenderedVolumes;
+};
 
 /** One service with one container as the keys of a manifest; what is the default is left out. */
 export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
@@ -28,6 +33,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     ports: [...spec.ports, ...template.hostPorts].map(renderPort),
     expose: renderExpose(spec),
     ...context.volumes.mountsOf(spec),
+    ...renderValueUses(template.values ?? [], context.files),
     volumes_from: template.volumesFrom?.map(
       ({ container, readOnly }) => `${container}${readOnly ? ":ro" : ""}`,
     ),

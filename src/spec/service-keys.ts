@@ -25,6 +25,7 @@ import {
 } from "./key-rule.ts";
 import { maxPriority } from "./limits.ts";
 import { serviceNetworkKeys } from "./network-keys.ts";
+import { serviceValueKeys } from "./value-keys.ts";
 
 export const protocols = ["tcp", "udp"] as const;
 export const portModes = ["ingress", "host"] as const;
@@ -234,7 +235,11 @@ const supportedServiceKeys: SectionRules = {
   ),
 };
 
-export const serviceKeys: SectionRules = { ...supportedServiceKeys, ...idleServiceKeys };
+export const serviceKeys: SectionRules = {
+  ...supportedServiceKeys,
+  ...serviceValueKeys,
+  ...idleServiceKeys,
+};
 
 export const envFileKeys: SectionRules = {
   path: supported(path, "./other.env", "The file, seen from the manifest. Required."),

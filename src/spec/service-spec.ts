@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { maxPodContainers, maxPriority } from "./limits.ts";
 import { networkSpec } from "./network-spec.ts";
+import { valueUseSpec } from "./value-spec.ts";
 
 /**
  * The one internal form of a service. Compose files, the API and the command line all
@@ -213,6 +214,8 @@ const containerFields = {
   exposedPorts: z.array(port),
   hostPorts: z.array(portSpec),
   mounts: z.array(mountSpec),
+  /** Its configs and secrets. */
+  values: z.array(valueUseSpec).optional(),
   init: flag,
   readOnlyRoot: flag,
   capAdd: texts,
@@ -473,7 +476,6 @@ export type ServiceSpec = z.infer<typeof serviceSpecSchema>;
 export type Manifest = {
   readonly namespace: string;
   readonly services: readonly ServiceSpec[];
-  /** Not delivered to containers yet. */
   readonly configs: readonly FileSpec[];
   readonly secrets: readonly FileSpec[];
   /** Keys at the top level that start with `x-` and mean nothing to Skein. */
@@ -490,6 +492,8 @@ export type FileSpec = {
     | { readonly kind: "environment"; readonly variable: string }
     | { readonly kind: "content"; readonly text: string }
     | { readonly kind: "external" };
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly isTemplate?: true;
 };
 
 /** A value as JSON knows it. */

@@ -48,8 +48,9 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["external", "`external` of a network, volume, config or secret"],
   ["volume", "Volumes: `volumes.NAME`"],
   ["x-export", "`x-export` of a volume"],
-  ["config", "Configs: `configs.NAME` (read, but a service that names one is refused)"],
-  ["secret", "Secrets: `secrets.NAME` (read, but a service that names one is refused)"],
+  ["value_use", "Entries of `configs` and `secrets` of a service"],
+  ["config", "Configs: `configs.NAME`"],
+  ["secret", "Secrets: `secrets.NAME`"],
 ];
 
 const preface = `# The manifest

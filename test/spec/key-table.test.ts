@@ -8,7 +8,9 @@ type Values = Readonly<Record<string, unknown>>;
 
 function service(values: Values): Values {
   const web = { image: "web:1", ...values };
-  return { services: { api: { image: "api:1" }, web }, volumes: { data: {} } };
+  const files = { first: { external: true }, motd: { external: true } };
+  const declared = { volumes: { data: {} }, configs: files, secrets: files };
+  return { services: { api: { image: "api:1" }, web }, ...declared };
 }
 
 /** Around the keys of each section: the least that makes a valid manifest. */
@@ -111,6 +113,7 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
     services: { web: { image: "web:1", volumes: ["data:/data"] } },
     volumes: { data: values },
   }),
+  value_use: (values) => service({ secrets: [{ source: "first", ...values }] }),
   config: (values) => ({ ...service({}), configs: { motd: source(values) } }),
   secret: (values) => ({ ...service({}), secrets: { motd: source(values) } }),
 };
@@ -144,12 +147,6 @@ const envFiles: Readonly<Record<string, string>> = {
     "services: {base: {image: 'base:2', command: there}, other: {image: 'other:2', command: there}, inner: {image: 'inner:${A:-0}', env_file: [{path: a.env, required: false}]}}",
   "./other.yaml": "services: {inner: {image: 'inner:3'}}",
   "elsewhere/a.env": "A=5",
-};
-
-/** Of these it is said once that they have no effect: where they are named. */
-const toldBy: Partial<Record<SectionName, readonly string[]>> = {
-  config: ["configs"],
-  secret: ["secrets"],
 };
 
 function parsed(section: SectionName, values: Values, allowIgnored = false): ParsedManifest {
@@ -214,13 +211,10 @@ t.test("The key table", async (t) => {
         }
         const accepted = rule.status === "no-effect" ? strict : lenient;
         t.strictSame(problemsOf(accepted), []);
-        const told = toldBy[section] ?? [];
-        const isTold = rule.status === "no-effect" && told.length > 0;
         const notices = accepted.notices.map(({ message }) => message);
-        t.equal(notices.length, told.length + (isTold ? 0 : 1), notices.join("\n"));
-        const words = isTold ? `${told[0]}\` has no effect` : `${key}\``;
-        t.ok(notices.some((message) => message.includes(words)));
-        if (!isTold) t.ok(notices.some((message) => message.endsWith(end)));
+        t.equal(notices.length, 1, notices.join("\n"));
+        t.ok(notices.some((message) => message.includes(`${key}\``)));
+        t.ok(notices.some((message) => message.endsWith(end)));
       });
     }
   }

@@ -49,8 +49,10 @@ const chapters: Readonly<Record<string, string>> = {
   "services.*.x-network": "`x-network`",
   "networks.*": "Networks: `networks.NAME`",
   "volumes.*": "Volumes: `volumes.NAME`",
-  "configs.*": "Configs: `configs.NAME` (read, but a service that names one is refused)",
-  "secrets.*": "Secrets: `secrets.NAME` (read, but a service that names one is refused)",
+  "services.*.configs[]": "Entries of `configs` and `secrets` of a service",
+  "services.*.secrets[]": "Entries of `configs` and `secrets` of a service",
+  "configs.*": "Configs: `configs.NAME`",
+  "secrets.*": "Secrets: `secrets.NAME`",
 };
 
 type Verdict = "used" | "ignored" | "refused";

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { Change, NamespaceView } from "../../api/index.ts";
 import { voterCounts } from "../../cluster/voter-counts.ts";
-import { counted, messageOf } from "../../kernel/index.ts";
+import { counted } from "../../kernel/index.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import {
   type BackupContent,
@@ -12,7 +12,7 @@ import {
 } from "../backup-file.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
-import { followRollout } from "../follow.ts";
+import { followNamespaces } from "../follow-namespaces.ts";
 import type { Session } from "../session.ts";
 import { visible } from "../visible.ts";
 
@@ -72,28 +72,8 @@ export async function restore(
     changes.push(...applied.changes);
   }
   await restoreSettings(session, { quotas, maxVoters: content.maxVoters });
-  if (detach) return;
-  const namespaces = Map.groupBy(services, ({ namespace }) => namespace);
-  const failures: unknown[] = [];
-  for (const [namespace, members] of namespaces) {
-    const names = new Set(members.map(({ name }) => name));
-    const own = changes.filter((each) => each.namespace === namespace);
-    try {
-      await followRollout(session, names, { namespace, isUpdate: true, changes: own });
-    } catch (error) {
-      failures.push(error);
-      // The others are worth to wait for all the same, unless nobody can say how they are.
-      const isOfServices = error instanceof CliError && !ended.has(error.code);
-      if (!isOfServices || session.signal.aborted) break;
-    }
-  }
-  const last = failures.pop();
-  for (const failure of failures) session.note(`${messageOf(failure)}\n`);
-  if (last !== undefined) throw last;
+  if (!detach) await followNamespaces(session, changes);
 }
-
-/** Errors after which there is no more news of any service. */
-const ended = new Set<CliError["code"]>(["interrupted", "unreachable"]);
 
 /** The jobs that would run at once. @throws CliError where a service runs in another form. */
 async function checkServices(

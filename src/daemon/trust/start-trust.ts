@@ -20,6 +20,8 @@ export type Trust = {
   warnings(): readonly string[];
   /** As they are now: certificates are renewed. */
   readonly credentials: ReadableCell<Credentials>;
+  /** While this node votes. */
+  readonly clusterKey: ReadableCell<ClusterKey | undefined>;
   /** Whether these nodes hold the cluster key: one of the voters has to, for ever. */
   readonly mayVote: Parameters<typeof startVoterLoop>[0]["mayVote"];
 };
@@ -83,6 +85,7 @@ export function startTrust(
   return {
     warnings: () => [...twin.warnings(), ...keyLoop.warnings(), ...certificateLoop.warnings()],
     credentials,
+    clusterKey,
     mayVote: async (nodes, { signal }) => {
       // A leader that has lost the key itself must not keep others from voting.
       if (clusterKey.get() === undefined) return true;

@@ -1,0 +1,142 @@
+import { isUtf8 } from "node:buffer";
+import { buffer } from "node:stream/consumers";
+import type { ValueView } from "../../api/index.ts";
+import type { ValueName } from "../../cluster/index.ts";
+import { maxValueBytes, type ValueKind } from "../../spec/value-spec.ts";
+import { describeChanges } from "../changes-text.ts";
+import { CliError } from "../cli-error.ts";
+import { followNamespaces } from "../follow-namespaces.ts";
+import { type Session, show, warnWithoutQuorum } from "../session.ts";
+import { age, bytes, table } from "../table.ts";
+import { readValueBytes } from "../value-bytes.ts";
+
+type SetOptions = {
+  readonly file: string | undefined;
+  readonly label?: readonly string[];
+  readonly templateDriver?: string;
+  readonly dryRun?: boolean;
+  readonly detach?: boolean;
+};
+
+/** `skein secret|config-file set`. The value is no argument: everybody would read it in `ps`. */
+export async function setValue(
+  session: Session,
+  value: ValueName,
+  options: SetOptions,
+): Promise<void> {
+  const { file = "-", label, templateDriver, dryRun = false, detach } = options;
+  const it = `${value.kind} ${value.name}`;
+  const settings = {
+    ...(label && { labels: Object.fromEntries(label.map(labelOf)) }),
+    ...(templateDriver !== undefined && { isTemplate: isTemplating(templateDriver) }),
+  };
+  if (file === "-" && process.stdin.isTTY) {
+    throw new CliError("usage", `Name the file that holds the ${it}, or pipe its value in.`);
+  }
+  const reading = { what: `the ${it}`, maxBytes: maxValueBytes[value.kind] };
+  const data = (await readValueBytes(session, file, reading)).toString("base64");
+  // The command before the pipe has failed, most likely; all users would be rolled to nothing.
+  if (file === "-" && data === "") {
+    throw new CliError("usage", `Nothing came in for the ${it}. To empty it, name /dev/null.`);
+  }
+  const { client, signal } = session;
+  const body = { data, ...settings, dryRun };
+  const stored = await client.call("putValue", { params: value, body, signal });
+  show(session, stored, ({ version, isNew, changes }) =>
+    [
+      `${it}: version ${version}${isNew ? "" : " holds that already"}\n`,
+      changes.length > 0 ? describeChanges(stored, false) : "",
+      dryRun ? "nothing was changed (dry run)\n" : "",
+    ].join(""),
+  );
+  if (!dryRun && !detach) await followNamespaces(session, stored.changes);
+}
+
+function labelOf(text: string): readonly [string, string] {
+  const [key = "", ...rest] = text.split("=");
+  if (key === "") throw new CliError("usage", `--label takes KEY=VALUE, not "${text}"`);
+  return [key, rest.join("=")];
+}
+
+function isTemplating(driver: string): boolean {
+  if (driver === "golang" || driver === "none") return driver === "golang";
+  throw new CliError("usage", `--template-driver takes golang or none, not "${driver}"`);
+}
+
+export async function listValues(session: Session, kind: ValueKind): Promise<void> {
+  const { client, signal, namespace } = session;
+  const all = await client.call("listValues", { query: { kind }, signal });
+  const isWanted = ({ name, usedBy }: ValueView) =>
+    namespace === undefined ||
+    name.startsWith(`${namespace}_`) ||
+    usedBy.some((service) => service.startsWith(`${namespace}/`));
+  const rowOf = (view: ValueView) => {
+    const current = currentOf(view);
+    const since = current === undefined ? "-" : age(current.createdAt, session.now());
+    return [view.name, String(current?.version ?? "staged"), since, listed(view.usedBy)];
+  };
+  show(session, all.filter(isWanted), (views) =>
+    table(["NAME", "VERSION", "AGE", "USED BY"], views.map(rowOf)),
+  );
+  await warnWithoutQuorum(session);
+}
+
+export async function inspectValue(
+  session: Session,
+  value: ValueName,
+  { content }: { readonly content?: boolean },
+): Promise<void> {
+  const { client, signal } = session;
+  const view = await client.call("getValue", { params: value, signal });
+  const shown = currentOf(view) ?? view.versions.at(-1);
+  if (content && shown?.piece !== undefined) {
+    const data = await buffer(client.download(shown.piece, { signal }));
+    if (session.output === "json")
+      session.print(`${JSON.stringify({ data: data.toString("base64") })}\n`);
+    else if (isUtf8(data)) session.print(data.toString(), { asItStands: true });
+    else throw new CliError("usage", `The config ${value.name} is no text. For base64, add --json`);
+    return;
+  }
+  const rows = [
+    ["version", `${shown?.version} (${shown?.state}), of ${shown?.createdAt}`],
+    ...(shown?.piece ? [["content", `${bytes(shown.piece.size)}, ${shown.piece.digest}`]] : []),
+    ...(shown?.isTemplate ? [["template", "golang"]] : []),
+    ["labels", listed(Object.entries(view.labels).map((pair) => pair.join("=")))],
+    ["used by", listed(view.usedBy)],
+    ["stays", view.goesWithUsers ? "as long as its users" : "until it is removed"],
+  ];
+  show(session, view, () => table([view.kind, view.name], rows));
+}
+
+export async function valueHistory(session: Session, value: ValueName): Promise<void> {
+  const { client, signal } = session;
+  const { versions } = await client.call("getValue", { params: value, signal });
+  const rows = versions.map(({ version, createdAt, state, usedBy }) => [
+    String(version),
+    age(createdAt, session.now()),
+    state,
+    listed(usedBy),
+  ]);
+  show(session, versions, () => table(["VERSION", "AGE", "STATE", "USED BY"], rows));
+}
+
+export async function removeValues(
+  session: Session,
+  kind: ValueKind,
+  names: readonly string[],
+): Promise<void> {
+  const removed = [...new Set(names)];
+  for (const name of removed) {
+    await session.client.call("removeValue", { params: { kind, name }, signal: session.signal });
+    if (session.output !== "json") session.print(`removed ${kind} ${name}\n`);
+  }
+  show(session, { removed }, () => "");
+}
+
+function currentOf({ versions }: ValueView) {
+  return versions.find(({ state }) => state === "current");
+}
+
+function listed(items: readonly string[]): string {
+  return items.join(", ") || "-";
+}

@@ -1,0 +1,27 @@
+import type { Change } from "../api/index.ts";
+import { messageOf } from "../kernel/index.ts";
+import { CliError } from "./cli-error.ts";
+import { followRollout } from "./follow.ts";
+import type { Session } from "./session.ts";
+
+/** Errors after which there is no more news of any service. */
+const ended = new Set<CliError["code"]>(["interrupted", "unreachable"]);
+
+/** Follows the roll-outs of one change that concerns several namespaces. */
+export async function followNamespaces(session: Session, all: readonly Change[]): Promise<void> {
+  const failures: unknown[] = [];
+  for (const [namespace, changes] of Map.groupBy(all, (change) => change.namespace)) {
+    const names = new Set(changes.map(({ name }) => name));
+    try {
+      await followRollout(session, names, { namespace, isUpdate: true, changes });
+    } catch (error) {
+      failures.push(error);
+      // The others are worth to wait for all the same, unless nobody can say how they are.
+      const isOfServices = error instanceof CliError && !ended.has(error.code);
+      if (!isOfServices || session.signal.aborted) break;
+    }
+  }
+  const last = failures.pop();
+  for (const failure of failures) session.note(`${messageOf(failure)}\n`);
+  if (last !== undefined) throw last;
+}

@@ -1,0 +1,52 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+import { collect, text, texts } from "./arguments.ts";
+
+const load = () => import("../commands/values.ts");
+
+/** `skein config` shows a manifest, so configs go by another word. */
+export function addValues(program: Command): void {
+  addKind(program.command("secret").description("passwords and keys for containers"), "secret");
+  addKind(program.command("config-file").description("configs: files for containers"), "config");
+}
+
+function addKind(group: Command, kind: "config" | "secret"): void {
+  group.exitOverride();
+  client(
+    group
+      .command("set")
+      .description(`make or change a ${kind}, and roll the services that use it`)
+      .argument("<NAME>")
+      .argument("[FILE]", "holds the value, byte for byte (default: standard input)")
+      .option(
+        "-l, --label <KEY=VALUE>",
+        "instead of its labels; may be given several times",
+        collect,
+      )
+      .option("--template-driver <NAME>", "golang or none (default: as before)")
+      .option("--dry-run", "show what would change")
+      .option("-d, --detach", "return when it is accepted"),
+    async (session, [name, file], options) =>
+      (await load()).setValue(
+        session,
+        { kind, name: String(name) },
+        { ...options, file: text(file) },
+      ),
+  );
+  client(group.command("ls").description(`list the ${kind}s and their users`), async (session) =>
+    (await load()).listValues(session, kind),
+  );
+  const inspect = group.command("inspect").description(`describe a ${kind}`).argument("<NAME>");
+  if (kind === "config") inspect.option("--content", "print what it holds instead");
+  client(inspect, async (session, [name], options) =>
+    (await load()).inspectValue(session, { kind, name: String(name) }, options),
+  );
+  client(
+    group.command("history").description("list its versions").argument("<NAME>"),
+    async (session, [name]) => (await load()).valueHistory(session, { kind, name: String(name) }),
+  );
+  client(
+    group.command("rm").description(`remove ${kind}s that nothing uses`).argument("<NAME...>"),
+    async (session, [names]) => (await load()).removeValues(session, kind, texts(names)),
+  );
+}

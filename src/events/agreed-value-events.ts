@@ -1,0 +1,22 @@
+import type { AgreedStep } from "./agreed-step.ts";
+import { clusterObject, type EventDraft } from "./event.ts";
+
+/** What became of configs, secrets and logins: their names and versions, nothing else. */
+export function valueEvents({ before, after }: AgreedStep): readonly EventDraft[] {
+  if (before.values === after.values) return [];
+  const drafts: EventDraft[] = [];
+  for (const [key, { current }] of after.values ?? []) {
+    if (current === (before.values?.get(key)?.current ?? 0)) continue;
+    const message = `The ${key} is at version ${current}.`;
+    drafts.push({ reason: "ValueSet", object: clusterObject, message });
+  }
+  for (const key of before.values?.keys() ?? []) {
+    if (after.values?.has(key)) continue;
+    drafts.push({
+      reason: "ValueRemoved",
+      object: clusterObject,
+      message: `The ${key} was removed.`,
+    });
+  }
+  return drafts;
+}

@@ -1,0 +1,33 @@
+import {
+  type ClusterState,
+  findVersion,
+  referencesOf,
+  type Task,
+  templateOf,
+} from "../cluster/index.ts";
+import type { NodeId } from "../kernel/index.ts";
+
+/** Whether a container of it may still be started. */
+export function isAtWork(task: Task | undefined): boolean {
+  return task?.desired === "running" && task.result === undefined;
+}
+
+/** The keys, as the log has them, of all envelopes that a node may open without being a voter. */
+export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<string> {
+  const keys = new Set<string>();
+  for (const task of state.tasks.values()) {
+    if (task.nodeId !== node || !isAtWork(task)) continue;
+    const spec = state.services.get(task.service)?.spec;
+    const template = templateOf(state, task);
+    if (spec === undefined || template === undefined) continue;
+    // The image of a successor is pulled before that has a task.
+    const ahead = referencesOf(spec.namespace, spec.template).filter(
+      ({ kind }) => kind === "login",
+    );
+    for (const reference of [...referencesOf(spec.namespace, template), ...ahead]) {
+      const body = findVersion(state, reference)?.body;
+      if (body?.kind === "sealed") keys.add(body.key);
+    }
+  }
+  return keys;
+}

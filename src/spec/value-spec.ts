@@ -1,0 +1,45 @@
+import { z } from "zod";
+
+/** What the cluster keeps by name and version. A login is for a registry, and in no container. */
+export const valueKinds = ["config", "secret", "login"] as const;
+export type ValueKind = (typeof valueKinds)[number];
+
+/** What is sealed has to fit into one entry of the log, a config into one request. */
+export const maxValueBytes: Readonly<Record<ValueKind, number>> = {
+  config: 2_048 * 1024,
+  secret: 500 * 1024,
+  login: 64 * 1024,
+};
+
+/** The command that looks after each kind. */
+export const valueCommands: Readonly<Record<ValueKind, string>> = {
+  config: "skein config-file",
+  secret: "skein secret",
+  login: "skein registry",
+};
+
+export const valueNameRule = "at most 200 letters, digits, `_`, `.` and `-`, not dots alone";
+
+export function isValueName(kind: ValueKind, name: string): boolean {
+  return (kind === "login" ? /^[!-~]{1,400}$/ : /^(?!\.+$)[\w.-]{1,200}$/).test(name);
+}
+
+export const usualValueMode = 0o444;
+export const maxOwnerId = 2 ** 32 - 2;
+const ownerId = z.int().min(0).max(maxOwnerId).optional();
+
+/** A config or a secret as a file of a container. */
+export const valueUseSpec = z.strictObject({
+  kind: z.enum(["config", "secret"]),
+  name: z.string(),
+  /** Absent only in what is submitted: the one that is current then. */
+  version: z.int().positive().optional(),
+  target: z.string().startsWith("/"),
+  /** Absent: everybody in the container reads it. */
+  mode: z.int().min(0).max(0o777).optional(),
+  /** Absent: those of `user`, where that is a number, else root's. */
+  uid: ownerId,
+  gid: ownerId,
+});
+
+export type ValueUse = z.infer<typeof valueUseSpec>;
