@@ -5,5 +5,6 @@
 export { type Agent, type AgentOptions, startAgent } from "./agent-loop.ts";
 export type { ProbeResult, Probes } from "./health.ts";
 export { type ImagesAhead, startImagesAhead } from "./images-ahead.ts";
+export { Slots } from "./slots.ts";
 export type { Listener, SocketLook, SocketOwner } from "./sockets.ts";
 export { firstClientPort } from "./task-network.ts";

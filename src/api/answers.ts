@@ -65,6 +65,8 @@ export const answers = {
   createToken: async () => (await cluster()).createdTokenSchema,
   listTokens: async () => z.array((await cluster()).tokenViewSchema),
   revokeToken: decided,
+  listDeliveries: async () => (await import("./delivery-views.ts")).deliveriesViewSchema,
+  checkDelivery: async () => (await import("./delivery-views.ts")).checkedDeliverySchema,
   missingContent: async () => z.array(z.string()),
   spreadContent: async () => z.object({}),
   listValues: async () => z.array((await value()).valueViewSchema),

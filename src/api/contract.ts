@@ -2,6 +2,7 @@ import { z } from "zod";
 import { voterCounts } from "../cluster/voter-counts.ts";
 import type { RouteResponse } from "./answers.ts";
 import { contentRoutes } from "./content-routes.ts";
+import { deliveryRoutes } from "./delivery-routes.ts";
 import type { RouteName } from "./endpoints.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { intentRoutes, queueQuery } from "./intent-routes.ts";
@@ -26,6 +27,7 @@ const valuesQuery = z.object({ values: z.enum(["true", "false"]).default("false"
 const supplyRoutes = {
   ...contentRoutes,
   ...valueRoutes,
+  ...deliveryRoutes,
 } as const;
 
 /**

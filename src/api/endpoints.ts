@@ -47,6 +47,8 @@ const endpoints = {
   createToken: "POST /v1/tokens",
   listTokens: "GET /v1/tokens",
   revokeToken: "DELETE /v1/tokens/:id",
+  listDeliveries: "GET /v1/namespaces/:namespace/deliveries",
+  checkDelivery: "POST /v1/deliveries/check",
   missingContent: "POST /v1/content/missing",
   spreadContent: "POST /v1/content/spread",
   listValues: "GET /v1/values",

@@ -9,6 +9,7 @@ export type { AppliedChanges, Change } from "./change-views.ts";
 export { ApiClient, type ApiTransport } from "./client.ts";
 export type { CreatedToken, RecoveryView, StatusView, TokenView } from "./cluster-views.ts";
 export type { Handlers, RouteName } from "./contract.ts";
+export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
 export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
 export type { IntentView } from "./intent-views.ts";
 export type { KeptVolume, NamespaceView, Removed } from "./namespace-views.ts";

@@ -1,5 +1,5 @@
 import type { Service } from "../cluster/index.ts";
-import { mapValueUses, type ServiceSpec } from "../spec/index.ts";
+import { type MountSpec, mapValueUses, type ServiceSpec } from "../spec/index.ts";
 import { ApiError } from "./problem.ts";
 
 type PromotionOptions = {
@@ -48,14 +48,18 @@ function withVolumesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
   const prefix = `${spec.namespace}_`;
   const renamed = (name: string) =>
     name.startsWith(prefix) ? `${namespace}_${name.slice(prefix.length)}` : name;
-  const mounts = spec.template.mounts.map((mount) =>
-    mount.kind === "volume" && mount.source !== undefined
-      ? { ...mount, source: renamed(mount.source) }
-      : mount,
-  );
+  const moved = (mounts: readonly MountSpec[]) =>
+    mounts.map((mount) =>
+      mount.kind === "volume" && mount.source !== undefined
+        ? { ...mount, source: renamed(mount.source) }
+        : mount,
+    );
   const cares = Object.entries(spec.volumes ?? {}).map(([name, care]) => [renamed(name), care]);
   const volumes = spec.volumes && { volumes: Object.fromEntries(cares) };
-  return { ...spec, ...volumes, template: { ...spec.template, mounts } };
+  const { mounts, pod } = spec.template;
+  const others = pod?.others.map((each) => ({ ...each, mounts: moved(each.mounts) })) ?? [];
+  const own = { mounts: moved(mounts), ...(pod && { pod: { ...pod, others } }) };
+  return { ...spec, ...volumes, template: { ...spec.template, ...own } };
 }
 
 /** So are configs and secrets, in their current versions: no password of a test goes along. */

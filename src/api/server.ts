@@ -3,6 +3,8 @@
 export type { ApiAccess } from "./access.ts";
 export { changeOf, withRevision } from "./changes.ts";
 export type { SupplyHandlers } from "./contract.ts";
+export { type DeliveryCheck, deliveryCheckSchema } from "./delivery-routes.ts";
+export { obstaclesSchema } from "./delivery-views.ts";
 export type { EventsBackend } from "./event-handlers.ts";
 export { type ApiBackend, makeHandlers } from "./handlers.ts";
 export type { LogOptions } from "./log-handlers.ts";

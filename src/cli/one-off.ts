@@ -1,5 +1,6 @@
-import { parseManifest, type ServiceSpec } from "../spec/index.ts";
+import { type ParseManifestOptions, parseManifest, type ServiceSpec } from "../spec/index.ts";
 import { CliError } from "./cli-error.ts";
+import { deliverFiles } from "./deliveries/step.ts";
 import { fittedToDaemon } from "./first-daemons.ts";
 import type { Session } from "./session.ts";
 import { readGivenFiles } from "./text-file.ts";
@@ -74,12 +75,13 @@ export async function oneOffSpec(
   // What is written on the command line stands for itself; in a manifest `$` begins a variable.
   const text = JSON.stringify(manifest).replaceAll("$", "$$$$");
   const envFiles = await readGivenFiles(session, options.envFile ?? []);
-  const parsed = parseManifest({
+  const files: ParseManifestOptions = {
     files: [{ name: "skein run", text }],
     environment: {},
     projectName: namespace,
     readFile: (path) => envFiles.find(({ name }) => name === path)?.text,
-  });
+  };
+  const parsed = parseManifest(files);
   if (parsed.kind === "invalid") {
     // Where it stands in a file that nobody sees is of no use.
     const problems = parsed.problems.map(({ message, hint }) => [message, hint].join("; "));
@@ -88,7 +90,8 @@ export async function oneOffSpec(
   for (const { message, hint } of parsed.notices) {
     session.note(`notice: ${message}${hint === undefined ? "" : `; ${hint}`}\n`);
   }
-  const [spec] = await fittedToDaemon(session, parsed.manifest.services);
+  const delivered = await deliverFiles(session, parsed.manifest, { isDryRun: false, files });
+  const [spec] = await fittedToDaemon(session, delivered.services);
   if (spec === undefined) throw new CliError("failed", "There is nothing to run.");
   return {
     ...spec,

@@ -4,6 +4,8 @@ import type { Session } from "./session.ts";
 export type SubmissionOptions = {
   /** Nothing is changed, here or in the cluster. */
   readonly isDryRun: boolean;
+  /** Whose version counts of a delivered file that the application has changed too. */
+  readonly onConflict?: "keep" | "overwrite" | undefined;
   /** What the manifest was read from: its directory, its variables. */
   readonly files: ParseManifestOptions;
 };

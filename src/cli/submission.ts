@@ -1,10 +1,11 @@
 import type { Manifest, ServiceSpec } from "../spec/index.ts";
+import { deliverFiles } from "./deliveries/step.ts";
 import { fittedToDaemon } from "./first-daemons.ts";
 import type { Session } from "./session.ts";
 import { storeValues } from "./store-values.ts";
 import type { SubmissionOptions, SubmissionStep } from "./submission-step.ts";
 
-const steps: readonly SubmissionStep[] = [storeValues];
+const steps: readonly SubmissionStep[] = [deliverFiles, storeValues];
 
 /** Hands the cluster what only this machine has, and gives the services that name it. */
 export async function servicesToSubmit(

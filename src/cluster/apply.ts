@@ -23,6 +23,7 @@ import { putValue, removeValue, withValuesSettled } from "./apply-values.ts";
 import { type Authority, endOfAccess } from "./authority.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Command } from "./command.ts";
+import { bindVolume } from "./delivered-volumes.ts";
 import { setQuota } from "./quota.ts";
 import { rulesOf } from "./rules.ts";
 
@@ -72,6 +73,8 @@ function applyCommand(state: ClusterState, command: Command): Applied {
       return putValue(state, command);
     case "remove_value":
       return removeValue(state, command);
+    case "bind_volume":
+      return bindVolume(state, command);
     case "update_tasks":
       return updateTasks(state, command);
     case "roll_back_service":

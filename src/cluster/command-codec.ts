@@ -162,6 +162,7 @@ const commandSchema = z.discriminatedUnion("kind", [
     namespace: namespaceSchema,
     expected: expectedSchema,
   }),
+  z.object({ kind: z.literal("bind_volume"), taskId: taskIdSchema, volume: z.string() }),
   z.object({
     kind: z.literal("set_quota"),
     namespace: namespaceSchema,

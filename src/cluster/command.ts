@@ -103,6 +103,8 @@ export type Command =
       readonly nowMs: number;
     }
   | { readonly kind: "remove_value"; readonly value: ValueName }
+  /** Said by its node: the task has written to a volume of delivered files, which stays there. */
+  | { readonly kind: "bind_volume"; readonly taskId: TaskId; readonly volume: string }
   /** The scheduler's decisions. Rejected as stale when a named service has changed since. */
   | {
       readonly kind: "update_tasks";

@@ -2,6 +2,7 @@ import type { NodeId } from "../kernel/index.ts";
 import { containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
 import { isAlike } from "./alike.ts";
 import { type ClusterState, rolloutOf, templateOf } from "./cluster-state.ts";
+import { writesDeliveries } from "./delivered-volumes.ts";
 import { staticHostPorts } from "./held.ts";
 import type { Task, TaskStatus } from "./task.ts";
 
@@ -24,6 +25,7 @@ export function imagesAhead(
   const stopsFirst =
     rolloutOf(service).order === "stop-first" ||
     status?.holdsVolumes === true ||
+    writesDeliveries(state, task) ||
     staticHostPorts(template).length > 0;
   if (!stopsFirst || isAlike(service, task.revision, service.revision)) return [];
   const known = imagesOf(before);

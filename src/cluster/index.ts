@@ -50,6 +50,7 @@ export type {
   TrafficMove,
 } from "./command.ts";
 export { decodeCommand, encodeCommand } from "./command-codec.ts";
+export { isRoaming, writesDeliveries } from "./delivered-volumes.ts";
 export { heldBy, heldOf, staticHostPorts } from "./held.ts";
 export { imagesAhead, imagesAheadOn } from "./images-ahead.ts";
 export {

@@ -43,6 +43,11 @@ const novelties: readonly {
   },
   {
     rules: namesRules,
+    name: "A volume of delivered files",
+    isIn: ({ kind }) => kind === "bind_volume",
+  },
+  {
+    rules: namesRules,
     name: "A `network_mode` of `host` or `none`",
     isIn: inSomeService(({ template }) => template.networkMode !== undefined),
   },

@@ -34,15 +34,16 @@ export function boundVolumes(
   spec: ServiceSpec,
   template: TaskTemplate,
   slot: number,
-): readonly { readonly volume: string; readonly key: string }[] {
+): readonly { readonly volume: string; readonly key: string; readonly isRoaming: boolean }[] {
   if (runsPerNode(spec.mode)) return [];
   return mountsOf(template)
     .filter(tiesToMachine)
-    .flatMap(({ kind, source }) => {
+    .flatMap(({ kind, source, delivery }) => {
       if (kind !== "volume" || source === undefined) return [];
       const volume = volumeName(source, spec, { slot });
+      const isRoaming = delivery?.isRoaming === true;
       // No later task has a use for one that is named after its task.
-      return volume.includes(".Task.ID}}") ? [] : [{ volume, key: `${volume}#${slot}` }];
+      return volume.includes(".Task.ID}}") ? [] : [{ volume, key: `${volume}#${slot}`, isRoaming }];
     });
 }
 
@@ -55,13 +56,24 @@ export function withNewHomes(
     readonly template: TaskTemplate;
   }[],
 ): VolumeHomes {
+  const found = created.flatMap(({ task, spec, template }) =>
+    boundVolumes(spec, template, task.slot)
+      .filter(({ isRoaming }) => !isRoaming)
+      .map(({ key }) => [key, task.nodeId] as const),
+  );
+  return withHomes(homes, found);
+}
+
+/** The same for homes that are given by their keys. */
+export function withHomes(
+  homes: VolumeHomes,
+  found: readonly (readonly [string, NodeId])[],
+): VolumeHomes {
   let next: Map<string, NodeId> | undefined;
-  for (const { task, spec, template } of created) {
-    for (const { key } of boundVolumes(spec, template, task.slot)) {
-      if ((next ?? homes).has(key)) continue;
-      next ??= new Map(homes);
-      next.set(key, task.nodeId);
-    }
+  for (const [key, node] of found) {
+    if ((next ?? homes).has(key)) continue;
+    next ??= new Map(homes);
+    next.set(key, node);
   }
   if (next === undefined) return homes;
   return next.size <= maxVolumeHomes ? next : new Map([...next].slice(-maxVolumeHomes));

@@ -8,6 +8,7 @@ export type Paths = {
   readonly events: string;
   readonly containers: string;
   readonly content: string;
+  readonly deliveries: string;
   /** Sockets: under /run where the data directory is the system's, else beside the data. */
   readonly run: string;
   /** The API for this machine's root, or whoever owns the data directory. */
@@ -45,6 +46,7 @@ export function pathsOf(dataDirectory: string): Paths {
     events: join(dataDirectory, "events"),
     containers: join(dataDirectory, "processes"),
     content: join(dataDirectory, "content"),
+    deliveries: join(dataDirectory, "deliveries"),
     intents: join(dataDirectory, "intents"),
     hookNotes: join(dataDirectory, "hooks.json"),
     killNotes: join(dataDirectory, "kills.json"),

@@ -4,6 +4,7 @@ import type { ContainerRuntime } from "../runtime/index.ts";
 import type { Base } from "./base.ts";
 import { contentHandlers } from "./content/content-handlers.ts";
 import { startContent } from "./content/start-content.ts";
+import { startDeliveries } from "./deliveries/start-deliveries.ts";
 import { startValues } from "./secrets/start-values.ts";
 import type { Preparation, SupplyParts } from "./supply.ts";
 
@@ -22,12 +23,14 @@ export async function startSupplies(
 ): Promise<Supplies> {
   const parts: SupplyParts = { ...given, content: await startContent(base, given) };
   const values = startValues(base, parts);
+  const deliveries = startDeliveries(base, parts);
   return {
     content: parts.content,
-    preparations: [values.prepare],
+    preparations: [deliveries.prepare, values.prepare],
     ensureImage: (image, wanted) => parts.runtime.ensureImage(image, wanted),
     handlers: {
       ...contentHandlers(parts.content),
+      ...deliveries.handlers,
       ...values.handlers,
     },
   };

@@ -26,6 +26,9 @@ export const eventReasons = {
   TrafficMoved: normal("Tasks of other revisions have the traffic from now on."),
   RolledBack: warning("New tasks failed; the revision before was brought back."),
   RollbackRequested: normal("Somebody brought an earlier revision back."),
+  FilesKept: warning(
+    "A delivery left files of a volume as they were: the application has changed them too, or the daemon cannot remove them.",
+  ),
   CallsRefused: warning(
     "Networks or `x-network.allow` kept calls from a service; counted with the questions for its name, and told by a machine once a minute for each pair at the most.",
   ),

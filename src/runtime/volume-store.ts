@@ -16,6 +16,8 @@ export type Volume = {
   readonly driver: string;
   readonly options: Texts;
   readonly labels: Texts;
+  /** Its directory, as the engine sees the machine; empty where it has none. */
+  readonly mountpoint: string;
 };
 
 /** A container, of whomever, that mounts a volume. */

@@ -147,6 +147,7 @@ export class Draft {
     this.#create.push(task);
     this.#put(task);
     this.usages.add(task, heldBy(template));
+    this.usages.addVolumes(task, template);
     this.#touched.add(task.service);
     return task;
   }

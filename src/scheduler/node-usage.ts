@@ -1,5 +1,6 @@
-import { type Held, heldOf, type Task } from "../cluster/index.ts";
+import { boundVolumes, type ClusterState, type Held, heldOf, type Task } from "../cluster/index.ts";
 import type { NodeId, TaskId } from "../kernel/index.ts";
+import type { TaskTemplate } from "../spec/index.ts";
 import { type GenericResource, sumResources } from "../spec/index.ts";
 import type { Facts } from "./facts.ts";
 
@@ -24,8 +25,11 @@ const noUsage: NodeUsage = {
 export class NodeUsages {
   readonly #usages = new Map<NodeId, NodeUsage>();
   readonly #counted = new Set<TaskId>();
+  readonly #state: ClusterState;
+  readonly #newHomes = new Map<string, NodeId>();
 
   constructor(facts: Facts) {
+    this.#state = facts.state;
     for (const task of facts.state.tasks.values()) {
       if (occupies(task, facts)) this.add(task, heldOf(facts.state, task));
     }
@@ -33,6 +37,18 @@ export class NodeUsages {
 
   of(nodeId: NodeId): NodeUsage {
     return this.#usages.get(nodeId) ?? noUsage;
+  }
+
+  /** Where a volume lies, or will once the plan is applied. */
+  homeOf(key: string): NodeId | undefined {
+    return this.#state.volumeHomes.get(key) ?? this.#newHomes.get(key);
+  }
+
+  addVolumes({ service, slot, nodeId }: Task, template: TaskTemplate): void {
+    const spec = this.#state.services.get(service)?.spec;
+    for (const { key, isRoaming } of spec ? boundVolumes(spec, template, slot) : []) {
+      if (!isRoaming) this.#newHomes.getOrInsert(key, nodeId);
+    }
   }
 
   add(

@@ -6,6 +6,7 @@ import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { needsOf, refusalOf } from "./refusal.ts";
+import { objectionsOfSharers } from "./shared-volumes.ts";
 
 export type Placement =
   | {
@@ -20,7 +21,8 @@ export type Placement =
 type Ranked = { readonly node: NodeFacts; readonly rank: readonly number[] };
 
 /**
- * Chooses the node for one more replica: not where it failed lately, then where its
+ * Chooses the node for one more replica: where those who share its volumes can follow, then
+ * not where it failed lately, then where its
  * predecessor made room for it, then by the service's preferences, then where the fewest siblings are, so that losing a node costs the fewest
  * replicas, then the fewest tasks, then the most free memory. With `pack` it is the fullest
  * node instead. Equal candidates are ordered by node id, so every leader decides alike.
@@ -28,7 +30,7 @@ type Ranked = { readonly node: NodeFacts; readonly rank: readonly number[] };
 export function place(facts: Facts, usages: NodeUsages, request: PlacementRequest): Placement {
   const refusals: Refusal[] = [];
   const rankOf = ranking(facts, usages, request);
-  const needs = needsOf(facts, request);
+  const needs = needsOf(usages, request);
   let best: Ranked | undefined;
   let second: Ranked | undefined;
   let fitting = 0;
@@ -106,8 +108,10 @@ const noCapacity = { cpuMillis: 0, memoryBytes: 0 };
 function ranking(
   facts: Facts,
   usages: NodeUsages,
-  { service, siblings, failures, home }: PlacementRequest,
+  request: PlacementRequest,
 ): (node: NodeFacts) => readonly number[] {
+  const { service, siblings, failures, home } = request;
+  const objections = objectionsOfSharers(facts, usages, request);
   const { preferences = [], strategy } = service.spec.placement;
   const crowds = preferences.map(({ spread }) => crowdsBy(facts, siblings, spread));
   const isPlain = preferences.length === 0 && strategy === undefined;
@@ -120,7 +124,7 @@ function ranking(
     if (isPlain) {
       // Most services; half a million such lists are made for one large plan.
       const free = usage.memoryBytes - capacity.memoryBytes;
-      return [failed, away, siblings.get(id) ?? 0, usage.tasks, free];
+      return [objections(candidate), failed, away, siblings.get(id) ?? 0, usage.tasks, free];
     }
     const preferred = preferences.map(
       ({ spread }, i) => crowds[i]?.get(attributeOf(candidate, spread)) ?? 0,
@@ -129,7 +133,7 @@ function ranking(
       strategy === "pack"
         ? [-shareOf(usage, capacity), -usage.tasks]
         : [siblings.get(id) ?? 0, usage.tasks, usage.memoryBytes - capacity.memoryBytes];
-    return [failed, away, ...preferred, ...load];
+    return [objections(candidate), failed, away, ...preferred, ...load];
   };
 }
 

@@ -22,7 +22,7 @@ export function refusalOf(
   usages: NodeUsages,
   request: PlacementRequest,
   candidate: NodeFacts,
-  needs: Needs = needsOf(facts, request),
+  needs: Needs = needsOf(usages, request),
 ): Refusal | undefined {
   const { node, status, report } = candidate;
   const refuse = (code: RefusalCode, message: string): Refusal => ({
@@ -91,10 +91,10 @@ export type Needs = {
   readonly equipment: EquipmentNeeds;
 };
 
-export function needsOf({ state }: Facts, request: PlacementRequest): Needs {
+export function needsOf(usages: NodeUsages, request: PlacementRequest): Needs {
   const { service, template, slot } = request;
   const homes = boundVolumes(service.spec, template, slot).flatMap(({ volume, key }) => {
-    const home = state.volumeHomes.get(key);
+    const home = usages.homeOf(key);
     return home === undefined ? [] : [{ volume, home }];
   });
   return { homes, ports: staticHostPorts(template), equipment: equipmentNeedsOf(template) };

@@ -1,4 +1,4 @@
-import { rolloutOf, type Service, type Task } from "../cluster/index.ts";
+import { rolloutOf, type Service, type Task, writesDeliveries } from "../cluster/index.ts";
 import type { Draft } from "./draft.ts";
 import type { Position } from "./positions.ts";
 import { leftVolumes } from "./reasons.ts";
@@ -8,7 +8,9 @@ export function stopsFirst(draft: Draft, service: Service, leaving: Position["le
   return (
     rolloutOf(service).order === "stop-first" ||
     // Of these no manifest knows, so that none says that two must not write to them.
-    leaving.some(({ task }) => holdsVolumes(draft, task))
+    leaving.some(
+      ({ task }) => holdsVolumes(draft, task) || writesDeliveries(draft.facts.state, task),
+    )
   );
 }
 

@@ -214,6 +214,10 @@ function containerFacts(
     each(facts, `${prefix}volume options at ${target}`, Object.entries(driver?.options ?? {}));
     each(facts, `${prefix}volume labels at ${target}`, Object.entries(volumeLabels));
   }
+  for (const { delivery } of mounts) {
+    const digest = delivery?.pieces[0]?.digest.slice("sha256:".length).slice(0, 12);
+    if (delivery !== undefined) facts.set(`${prefix}files ${delivery.path}`, digest ?? "(none)");
+  }
   each(
     facts,
     `${prefix}mounts of`,

@@ -79,7 +79,7 @@ const deliverySpec = z.strictObject({
   pieces: z.array(z.strictObject({ digest: text.regex(/^sha256:[0-9a-f]{64}$/), size: natural })),
   /** Of a volume: where the path lies in it; absent: it is the whole. */
   within: optionalText,
-  /** Of a volume: it holds this one file. */
+  /** One file, which has a volume to itself. */
   isFile: optionalTrue,
   /** Of a volume: it ties a replica to its node only once something has been written to it. */
   isRoaming: optionalTrue,

@@ -8,16 +8,18 @@ import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { findService, type Session, show } from "../session.ts";
 import { servicesToSubmit } from "../submission.ts";
+import type { SubmissionOptions } from "../submission-step.ts";
 import { parsePair } from "./change.ts";
 import { pendingText } from "./planning.ts";
 
-type PlanOptions = ManifestFlags & {
-  readonly kill?: readonly string[];
-  readonly addNode?: readonly string[];
-  readonly scale?: readonly string[];
-  readonly exitCode?: boolean;
-  readonly values?: boolean;
-};
+type PlanOptions = ManifestFlags &
+  Pick<SubmissionOptions, "onConflict"> & {
+    readonly kill?: readonly string[];
+    readonly addNode?: readonly string[];
+    readonly scale?: readonly string[];
+    readonly exitCode?: boolean;
+    readonly values?: boolean;
+  };
 
 /** `skein plan`: what a file, or an event, would change. Changes nothing. */
 export async function plan(session: Session, options: PlanOptions): Promise<void> {
@@ -28,6 +30,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   const services = files
     ? await servicesToSubmit(session, readManifest(session, options, files), {
         isDryRun: true,
+        onConflict: options.onConflict,
         files,
       })
     : [];

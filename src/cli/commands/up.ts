@@ -7,9 +7,11 @@ import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-f
 import { refusedStarts } from "../refused-starts.ts";
 import type { Session } from "../session.ts";
 import { servicesToSubmit } from "../submission.ts";
+import type { SubmissionOptions } from "../submission-step.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 
 type UpOptions = ManifestFlags &
+  Pick<SubmissionOptions, "onConflict"> &
   QueueFlags & {
     readonly detach?: boolean;
     readonly dryRun?: boolean;
@@ -21,6 +23,7 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
   const manifest = readManifest(session, options, files);
   const specs = await servicesToSubmit(session, manifest, {
     isDryRun: options.dryRun ?? false,
+    onConflict: options.onConflict,
     files,
   });
   const since = new Date(session.now());

@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 export const noQueue = [
   "--no-queue",
@@ -24,4 +24,9 @@ export function text(value: unknown): string | undefined {
 
 export function texts(value: unknown): readonly string[] {
   return Array.isArray(value) ? value : [];
+}
+
+export function onConflict(): Option {
+  const what = "what becomes of a file that the application has changed too";
+  return new Option("--on-conflict <HOW>", what).choices(["keep", "overwrite"]);
 }

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { files, noQueue, texts } from "./arguments.ts";
+import { files, noQueue, onConflict, texts } from "./arguments.ts";
 
 const load = {
   change: () => import("../commands/change.ts"),
@@ -14,6 +14,7 @@ export function addChanging(program: Command): void {
     files(program.command("up").description("run what a Compose file describes"))
       .option("-d, --detach", "return when it is accepted")
       .option("--dry-run", "only show what would change")
+      .addOption(onConflict())
       .option(...noQueue),
     async (session, _, options) => (await load.up()).up(session, options),
   );

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { client } from "../client-command.ts";
-import { collect, files, noQueue } from "./arguments.ts";
+import { collect, files, noQueue, onConflict } from "./arguments.ts";
 
 const load = {
   past: () => import("../commands/past.ts"),
@@ -45,6 +45,7 @@ export function addExplaining(program: Command): void {
       .option("--add-node <SIZE>", "suppose another machine, such as 4cpu/8g", collect)
       .option("--scale <SERVICE=N>", "suppose another number of replicas", collect)
       .option("--exit-code", "exit with 10 when something would change")
+      .addOption(onConflict())
       .option(...values),
     async (session, _, options) => (await load.plan()).plan(session, options),
   );

@@ -24,6 +24,7 @@ const volumeSchema = z.object({
   Driver: z.string(),
   Options: texts,
   Labels: texts,
+  Mountpoint: z.string().default(""),
 });
 const usageSchema = z.object({
   Volumes: z.array(z.object({ Name: z.string(), UsageData: z.object({ Size: z.number() }) })),
@@ -180,6 +181,6 @@ export class DockerVolumeStore implements VolumeStore {
 }
 
 function volumeOf(answer: unknown): Volume {
-  const { Name, Driver, Options, Labels } = volumeSchema.parse(answer);
-  return { name: Name, driver: Driver, options: Options ?? {}, labels: Labels ?? {} };
+  const { Name, Driver, Options, Labels, Mountpoint: mountpoint } = volumeSchema.parse(answer);
+  return { name: Name, driver: Driver, options: Options ?? {}, labels: Labels ?? {}, mountpoint };
 }

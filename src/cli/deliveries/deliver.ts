@@ -1,0 +1,60 @@
+import { realpathSync } from "node:fs";
+import { homedir } from "node:os";
+import type { DeliveriesView } from "../../api/index.ts";
+import { codeOf } from "../../kernel/index.ts";
+import type { ServiceSpec } from "../../spec/index.ts";
+import { CliError } from "../cli-error.ts";
+import type { Session } from "../session.ts";
+import type { SubmissionOptions } from "../submission-step.ts";
+import { bytes } from "../table.ts";
+import { settleConflicts } from "./conflicts.ts";
+import { type Project, shipmentsOf, withShipments } from "./shipments.ts";
+import { describeShipments } from "./shipments-text.ts";
+import { upload } from "./upload.ts";
+
+/** Sends what the services mount from `project`, and gives them as they name it in the cluster. */
+export async function deliver(
+  session: Session,
+  manifest: Project,
+  options: Pick<SubmissionOptions, "isDryRun" | "onConflict"> & { readonly project: string },
+): Promise<ServiceSpec[]> {
+  const { client, signal, environment } = session;
+  const known = await knownDeliveries(session, manifest.namespace);
+  const origin = { project: realpathSync(options.project), home: environment["HOME"] || homedir() };
+  const shipments = shipmentsOf(manifest, origin, known);
+  const changed = shipments.filter(({ mount: { source, delivery } }) =>
+    known.mounts.every(
+      ({ mount }) =>
+        mount.source !== source ||
+        mount.delivery?.path !== delivery.path ||
+        mount.delivery.pieces[0]?.digest !== delivery.pieces[0]?.digest,
+    ),
+  );
+  await settleConflicts(session, changed, options);
+  for (const line of describeShipments(shipments, changed, known)) session.note(`${line}\n`);
+  if (!options.isDryRun) {
+    // Also what has not changed, which a cluster that has lost it gets back this way.
+    const sent = await upload(
+      session,
+      shipments.flatMap(({ load }) => load?.pieces ?? []),
+    );
+    const pieces = changed.flatMap(({ mount }) => mount.delivery.pieces);
+    if (pieces.length > 0) await client.call("spreadContent", { body: { pieces }, signal });
+    if (sent > 0) session.note(`files: sent ${bytes(sent)}\n`);
+  }
+  return manifest.services.map((spec) => withShipments(spec, shipments));
+}
+
+async function knownDeliveries(
+  { client, signal }: Session,
+  namespace: string,
+): Promise<DeliveriesView> {
+  try {
+    return await client.call("listDeliveries", { params: { namespace }, signal });
+  } catch (cause) {
+    if (codeOf(cause) !== "not_found") throw cause;
+    const message =
+      "The daemon is too old to take files that lie beside the manifest. Upgrade it, or mount absolute paths of the nodes.";
+    throw new CliError("conflict", message, { cause });
+  }
+}

@@ -1,0 +1,17 @@
+/**
+ * Files that lie beside a manifest, on their way into containers: which paths become which volumes,
+ * what they hold, and how a change is merged with what the application has written since.
+ */
+export { DeliveryError } from "./errors.ts";
+export type { Folder } from "./folder.ts";
+export { Layout, mountPointsOf, type Place, placeIn, sharersOf, type Use } from "./layout.ts";
+export {
+  decodeListing,
+  type Entries,
+  type Entry,
+  encodeListing,
+  placedAt,
+  plainDirectory,
+} from "./listing.ts";
+export { isWritten, merge, pathsToLookAt } from "./merge.ts";
+export { ancestorsOf, below, inside, isInnerPath } from "./paths.ts";

@@ -1,0 +1,17 @@
+import { createHash, hash } from "node:crypto";
+
+export function digestOf(bytes: Uint8Array | string): string {
+  return `sha256:${hash("sha256", bytes)}`;
+}
+
+export async function digestOfStream(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+  const sum = createHash("sha256");
+  for await (const chunk of chunks) sum.update(chunk);
+  return `sha256:${sum.digest("hex")}`;
+}
+
+/** With a digest, as neither `./a-b` nor a declared volume may get the name of `./a/b`. */
+export function volumeNameOf(namespace: string, path: string): string {
+  const words = path.match(/[A-Za-z0-9]+/g)?.join("-") ?? "files";
+  return `${namespace}_${words.slice(0, 60)}-${digestOf(path).slice(-8)}`;
+}

@@ -1,0 +1,146 @@
+import { type Entries, type Entry, plainDirectory } from "./listing.ts";
+import { ancestorsOf, parentOf } from "./paths.ts";
+
+/** What lies at a path of a volume now. */
+export type Found = Pick<Entry, "content" | "mode" | "uid" | "gid"> & {
+  readonly kind: Entry["kind"] | "other";
+  /** How many names a directory holds, where that is known. */
+  readonly children?: number;
+};
+
+export type Step = {
+  /**
+   * - `remove`: it goes, with all that it holds.
+   * - `put`: it takes the place of whatever is there.
+   * - `adjust`: what is there gets its mode and owner.
+   */
+  readonly kind: "remove" | "put" | "adjust";
+  readonly entry: Entry;
+};
+
+type Sides = {
+  /** What was delivered last. */
+  readonly base: Entries;
+  readonly wanted: Entries;
+  /** At the paths of {@link pathsToLookAt}. */
+  readonly found: ReadonlyMap<string, Found>;
+};
+
+export type Merge = {
+  /** In order. Where they are cut short, merging again gives the rest. */
+  readonly steps: readonly Step[];
+  /** Both sides have changed these, and no step touches them. */
+  readonly conflicts: readonly string[];
+};
+
+/** Only what the local side has changed matters, however much else a volume holds. */
+export function pathsToLookAt(sides: Omit<Sides, "found">): readonly string[] {
+  return [...new Set(changedPaths(sides).flatMap((path) => [...ancestorsOf(path), path]))].sort();
+}
+
+/**
+ * Brings to a volume what has changed locally, and leaves what the application has changed.
+ * `yields`: whether the application's side is given up at a path that both have changed.
+ */
+export function merge(sides: Sides, yields: (path: string) => boolean): Merge {
+  const merging = new Merging(sides, yields);
+  const changed = changedPaths(sides);
+  for (const path of changed.toReversed()) merging.takeAway(path);
+  // A database that began with local files would not survive with just those that it has changed.
+  const isEmptied = !sides.wanted.values().some(({ bytes }) => bytes !== undefined);
+  if (isEmptied && merging.conflicts.length > 0) merging.steps.length = 0;
+  for (const path of changed) merging.bring(path);
+  return { steps: merging.steps, conflicts: merging.conflicts.sort() };
+}
+
+/** Whether anything was added, changed or removed. Many images `chown` what they only read. */
+export function isWritten({ base, found }: Omit<Sides, "wanted">): boolean {
+  const inner = base.keys().filter((path) => path !== "");
+  const children = Map.groupBy(inner, parentOf);
+  return base.values().some((entry) => {
+    const now = found.get(entry.path);
+    return !isSame(entry, now) || (now?.children ?? 0) > (children.get(entry.path)?.length ?? 0);
+  });
+}
+
+class Merging {
+  readonly steps: Step[] = [];
+  readonly conflicts: string[] = [];
+  readonly #sides: Sides;
+  readonly #yields: (path: string) => boolean;
+  /** The volume as the steps so far leave it. */
+  readonly #found: Map<string, Found>;
+
+  constructor(sides: Sides, yields: (path: string) => boolean) {
+    this.#sides = sides;
+    this.#yields = yields;
+    this.#found = new Map(sides.found);
+  }
+
+  takeAway(path: string): void {
+    const [base, found] = [this.#sides.base.get(path), this.#found.get(path)];
+    if (this.#sides.wanted.has(path) || base === undefined || found === undefined) return;
+    // A directory stays for what the application has put into it.
+    if (isSame(base, found) ? holdsSomething(found) : this.#isRefused(path)) return;
+    this.steps.push({ kind: "remove", entry: base });
+    const parent = this.#found.get(parentOf(path));
+    if (parent?.children === undefined) return;
+    this.#found.set(parentOf(path), { ...parent, children: parent.children - 1 });
+  }
+
+  bring(path: string): void {
+    const [base, found] = [this.#sides.base.get(path), this.#found.get(path)];
+    const wanted = this.#sides.wanted.get(path);
+    if (wanted === undefined) return;
+    const entry = withAttributesMerged(wanted, base ?? plainDirectory(path), found);
+    if (isSame(wanted, base) || isSame(wanted, found)) {
+      if (found?.kind !== wanted.kind || hasSameAttributes(entry, found)) return;
+      this.steps.push({ kind: "adjust", entry: { ...entry, content: found.content } });
+      return;
+    }
+    const lacking = ancestorsOf(path).filter((each) => this.#found.get(each)?.kind !== "directory");
+    const isBlocked = holdsSomething(found) || lacking.some((each) => this.#found.has(each));
+    if ((isBlocked || !isSame(base, found)) && this.#isRefused(path)) return;
+    for (const each of lacking) this.#put(this.#sides.wanted.get(each) ?? plainDirectory(each));
+    this.#put(base === undefined ? wanted : entry);
+  }
+
+  #put(entry: Entry): void {
+    this.steps.push({ kind: "put", entry });
+    this.#found.set(entry.path, entry);
+  }
+
+  #isRefused(path: string): boolean {
+    if (this.#yields(path)) return false;
+    this.conflicts.push(path);
+    return true;
+  }
+}
+
+/** Directories come before what they hold. */
+function changedPaths({ base, wanted }: Omit<Sides, "found">): readonly string[] {
+  const isChanged = (path: string) => {
+    const [before, after] = [base.get(path), wanted.get(path)];
+    return !(before && after && isSame(before, after) && hasSameAttributes(before, after));
+  };
+  return [...new Set([...base.keys(), ...wanted.keys()])].filter(isChanged).sort();
+}
+
+/** A mode or an owner that the application has set is one that it needs: that is no conflict. */
+function withAttributesMerged(wanted: Entry, base: Entry, found: Found | undefined): Entry {
+  if (found?.kind !== wanted.kind) return wanted;
+  const merged = (key: "mode" | "uid" | "gid") => (found[key] === base[key] ? wanted : found)[key];
+  return { ...wanted, mode: merged("mode"), uid: merged("uid"), gid: merged("gid") };
+}
+
+function holdsSomething(found: Found | undefined): boolean {
+  return found?.kind === "directory" && found.children !== 0;
+}
+
+function isSame(left: Found | undefined, right: Found | undefined): boolean {
+  return left?.kind === right?.kind && left?.content === right?.content;
+}
+
+function hasSameAttributes(left: Found, right: Found): boolean {
+  return left.mode === right.mode && left.uid === right.uid && left.gid === right.gid;
+}

@@ -1,0 +1,47 @@
+import { boundVolumes, type ClusterState, unmetConstraint } from "../cluster/index.ts";
+import type { ServiceSpec } from "../spec/index.ts";
+import type { Facts, NodeFacts } from "./facts.ts";
+import type { NodeUsages } from "./node-usage.ts";
+import type { PlacementRequest } from "./placement-request.ts";
+
+const usersByServices = new WeakMap<object, ReadonlyMap<string, readonly ServiceSpec[]>>();
+
+/**
+ * The first task of a volume chooses the node for every service that shares it, and for those that
+ * share with these in turn. Gives how many of their constraints and volumes speak against a node.
+ */
+export function objectionsOfSharers(
+  { state }: Facts,
+  usages: NodeUsages,
+  { service, slot }: PlacementRequest,
+): (node: NodeFacts) => number {
+  const group = new Set([service.spec]);
+  for (const spec of group) {
+    for (const { volume } of tyingVolumes(spec, 1)) {
+      for (const other of usersOf(state).get(volume) ?? []) group.add(other);
+    }
+  }
+  group.delete(service.spec);
+  if (group.size === 0) return () => 0;
+  const others = [...group].filter(({ mode }) => slot <= ("replicas" in mode ? mode.replicas : 1));
+  const homes = others.flatMap((spec) =>
+    tyingVolumes(spec, slot).flatMap(({ key }) => usages.homeOf(key) ?? []),
+  );
+  return (node) =>
+    homes.filter((home) => home !== node.node.id).length +
+    others.filter((spec) => unmetConstraint(spec, node) !== undefined).length;
+}
+
+function tyingVolumes(spec: ServiceSpec, slot: number) {
+  return boundVolumes(spec, spec.template, slot).filter(({ isRoaming }) => !isRoaming);
+}
+
+function usersOf({ services }: ClusterState): ReadonlyMap<string, readonly ServiceSpec[]> {
+  return usersByServices.getOrInsertComputed(services, () => {
+    const users = new Map<string, ServiceSpec[]>();
+    for (const { spec } of services.values()) {
+      for (const { volume } of tyingVolumes(spec, 1)) users.getOrInsert(volume, []).push(spec);
+    }
+    return users;
+  });
+}
