@@ -20,7 +20,6 @@ export class Guest {
   readonly #ring: Ring;
   /** Of his own, so that runs without him stay as they were. */
   readonly #random: Random;
-  #isSentAway = false;
 
   constructor(ring: Ring, seed: number) {
     this.#ring = ring;
@@ -31,11 +30,13 @@ export class Guest {
   /** Who asks next, at this node. */
   authorAt(host: Host): string {
     if (!this.isThere) return authorOf(undefined);
-    const isHeeded = rulesOf(this.#ring.agreed) >= 2;
-    if (isHeeded && !this.#isSentAway && this.#random.next() < 0.2) {
-      this.#isSentAway = true;
-      this.#ring.submit(host, { kind: "revoke_token", tokenId: guestToken.id });
+    const { agreed, leader = host } = this.#ring;
+    // What such a node keeps for him must not be done later: left to chance, that hardly comes up.
+    const isCutOff = host.daemon?.raft.status.get().hasQuorum === false;
+    const isRevocable = rulesOf(agreed) >= 2 && agreed.tokens.has(guestToken.id);
+    if (isRevocable && (isCutOff || this.#random.next() < 0.5)) {
+      this.#ring.submit(leader, { kind: "revoke_token", tokenId: guestToken.id });
     }
-    return authorOf(this.#random.next() < 0.5 ? guestToken.id : undefined);
+    return authorOf(isCutOff || this.#random.next() < 0.5 ? guestToken.id : undefined);
   }
 }
