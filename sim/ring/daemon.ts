@@ -218,6 +218,7 @@ export async function startDaemon(
     eventsHead: new Cell(0),
     log: raft.status,
     isDialOutOnly: new Cell(false),
+    portAddresses: new Cell(undefined),
     portProblems: new Cell([]),
     warnings: () => [],
     isEngineSilent: agent.isEngineSilent,

@@ -28,12 +28,18 @@ export const statusViewSchema = z.object({
       z.object({
         node: z.string(),
         port: z.number(),
+        /** Absent: TCP. */
+        protocol: z.literal("udp").optional(),
+        /** Of a port that is published on one address. */
+        address: z.string().optional(),
         /** Whether host names are served there. */
         isHttp: z.boolean(),
         message: z.string(),
       }),
     )
     .default([]),
+  /** The machines that have each address on which ports are published, once all have looked. */
+  portAddresses: z.record(z.string(), z.array(z.string())).optional(),
   term: z.number(),
   commitIndex: z.number(),
   appliedIndex: z.number(),

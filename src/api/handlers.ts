@@ -26,7 +26,7 @@ import { type Asked, type Asking, namespaceHandlers } from "./namespace-handlers
 import { type NamesBackend, networkHandlers } from "./network-handlers.ts";
 import { nodeHandlers } from "./node-handlers.ts";
 import type { DoctorView } from "./node-views.ts";
-import { ownPortConflict } from "./own-ports.ts";
+import { type IsPortTaken, withSettledPorts } from "./own-ports.ts";
 import { isPinned, type PinImage, withPinnedImages } from "./pin-images.ts";
 import type { WhatIfView, WhyView } from "./planning-views.ts";
 import { ApiError, rejectionError } from "./problem.ts";
@@ -74,6 +74,7 @@ export interface ApiBackend extends EventsBackend, LogsBackend {
   /** What this node's engine knows of the digest of an image. */
   readonly pinImage: PinImage;
   readonly isMadeOf: IsMadeOf;
+  readonly isPortTaken: IsPortTaken;
   /** The proposer's wall clock, ms. */
   now(): number;
   /** By which tokens end, ms. */
@@ -111,7 +112,9 @@ export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHa
     return apply(state, state.index + 1, command).outcome;
   }
 
-  async function pinned(specs: readonly ServiceSpec[], signal: AbortSignal) {
+  /** With what files leave open: the digests of images, and free ports. */
+  async function pinned(wanted: readonly ServiceSpec[], signal: AbortSignal) {
+    const specs = await withSettledPorts(wanted, backend.facts(), backend.isPortTaken);
     const { pinImage: pin } = backend;
     const withImages = await withPinnedImages(specs, backend.facts().state, { pin, signal });
     return withImages.map((spec) => withValueVersions(backend.facts().state, spec));
@@ -172,8 +175,6 @@ export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHa
       ];
       const before = backend.facts().state.services;
       const changes = specs.map((spec) => changeOf(before.get(keyOf(spec)), spec));
-      const conflict = ownPortConflict(backend.facts(), specs);
-      if (conflict !== undefined) throw new ApiError("port_taken", conflict);
       const isDone =
         changes.every(({ action }) => action === "none") &&
         // What is so now may be about to change by what was asked for before.

@@ -1,29 +1,73 @@
-import { compareText } from "../cluster/index.ts";
-import type { ServiceSpec } from "../spec/index.ts";
+import { compareText, keyOf, noFreePort, splitAddress, withChosenPorts } from "../cluster/index.ts";
+import { covers, type PortSpec, portFault, portText, type ServiceSpec } from "../spec/index.ts";
+import { ApiError } from "./problem.ts";
 import type { Facts } from "./views-of-state.ts";
 
+/** Whether a program of this machine has the port. */
+export type IsPortTaken = (port: PortSpec) => Promise<boolean>;
+
+/** After so many ports that other programs had, the next is taken untried. */
+const maxRounds = 200;
+
 /**
- * Why a service cannot be published on a port that some node needs for itself; undefined
- * when all are free. Nodes may differ, and a published port has to answer on each of them.
+ * The services with the ports that they will have. The log chooses again, should another service
+ * have been faster; it knows nothing of what else runs on machines.
+ * @throws ApiError `invalid`, `port_taken`
  */
-export function ownPortConflict(
-  { state, observations }: Facts,
-  specs: readonly ServiceSpec[],
-): string | undefined {
-  const nodes = [...state.nodes.values()].sort((a, b) => compareText(a.name, b.name));
-  for (const { namespace, name, ports } of specs) {
-    for (const { published, protocol } of ports) {
-      if (published === undefined || protocol !== "tcp") continue;
-      const text = `Service ${namespace}/${name} cannot be published on port ${published}: `;
-      for (const node of nodes) {
-        if (observations.reports.get(node.id)?.httpPort === published) {
-          return `${text}${node.name} serves host names there. Publish another port; or use x-ingress; or start the daemons with another --http-port.`;
-        }
-        if (node.address.endsWith(`:${published}`)) {
-          return `${text}it is the cluster's own port of ${node.name}. Publish another port.`;
-        }
-      }
+export async function withSettledPorts(
+  wanted: readonly ServiceSpec[],
+  facts: Facts,
+  isTaken: IsPortTaken,
+): Promise<readonly ServiceSpec[]> {
+  const own = ownPorts(facts);
+  for (const spec of wanted) checkPorts(spec, own);
+  const avoided = new Set(own.map(({ number }) => number));
+  const present = wanted.flatMap((spec) => facts.state.services.get(keyOf(spec))?.spec.ports ?? []);
+  const isNew = ({ among, published }: PortSpec) =>
+    among !== undefined &&
+    published !== undefined &&
+    !present.some((port) => covers(port, published));
+  for (let round = 0; ; round += 1) {
+    const specs = withChosenPorts(wanted, facts.state, avoided);
+    const before = avoided.size;
+    for (const port of specs.flatMap(({ ports }) => ports).filter(isNew)) {
+      if (await isTaken(port)) avoided.add(port.published ?? 0);
     }
+    if (avoided.size > before && round < maxRounds) continue;
+    const refusal = noFreePort(specs);
+    if (refusal !== undefined) throw new ApiError("port_taken", refusal);
+    return specs;
   }
-  return undefined;
+}
+
+type OwnPort = { readonly number: number; readonly node: string; readonly isHttp: boolean };
+
+/** Nodes may differ, and a published port has to answer on each of them. */
+function ownPorts({ state, observations }: Facts): readonly OwnPort[] {
+  return [...state.nodes.values()]
+    .sort((a, b) => compareText(a.name, b.name))
+    .flatMap(({ id, name: node, address }) => [
+      { node, number: observations.reports.get(id)?.httpPort ?? 0, isHttp: true },
+      { node, number: splitAddress(address)?.port ?? 0, isHttp: false },
+    ]);
+}
+
+function checkPorts(spec: ServiceSpec, own: readonly OwnPort[]): void {
+  for (const port of [...spec.ports, ...spec.template.hostPorts]) {
+    const fault = portFault(port);
+    if (fault !== undefined)
+      throw new ApiError("invalid", `Port ${portText(port)} of service ${keyOf(spec)}: ${fault}.`);
+  }
+  for (const port of spec.ports.filter(({ protocol, among }) => protocol === "tcp" && !among)) {
+    // The HTTP port is shared with a service, but long ranges are not read.
+    const needed = own.find(
+      ({ number, isHttp }) => covers(port, number) && (!isHttp || port.count),
+    );
+    if (needed === undefined) continue;
+    const why = needed.isHttp
+      ? `${needed.node} serves host names there. Publish it apart from its range.`
+      : `it is the cluster's own port of ${needed.node}. Publish another port.`;
+    const what = `Service ${keyOf(spec)} cannot be published on port ${needed.number}`;
+    throw new ApiError("port_taken", `${what}: ${why}`);
+  }
 }

@@ -66,6 +66,7 @@ export function statusView(facts: Facts): StatusView {
       ...fullDisks(facts),
     ],
     closedPorts: closed,
+    ...portAddresses(facts),
     unsettled: unsettledServices(facts),
     certificateExpiresAt:
       facts.certificateExpiresAtMs === undefined ? null : timeText(facts.certificateExpiresAtMs),
@@ -136,13 +137,23 @@ function othersWarnings(facts: Facts): string[] {
 
 function closedPorts(facts: Facts): StatusView["closedPorts"] {
   return reporting(facts).flatMap(({ name, report }) =>
-    (report.portProblems ?? []).map(({ port, message }) => ({
+    (report.portProblems ?? []).map((problem) => ({
       node: name,
-      port,
-      isHttp: port === report.httpPort,
-      message,
+      ...problem,
+      isHttp: problem.port === report.httpPort && !problem.protocol && !problem.address,
     })),
   );
+}
+
+function portAddresses(facts: Facts): Pick<StatusView, "portAddresses"> {
+  const nodes = reporting(facts).map(({ name, report }) => ({
+    name,
+    has: report.portAddresses ?? {},
+  }));
+  const known = Object.keys(nodes[0]?.has ?? {})
+    .filter((address) => nodes.every(({ has }) => address in has))
+    .map((address) => [address, nodes.flatMap(({ name, has }) => (has[address] ? name : []))]);
+  return known.length === 0 ? {} : { portAddresses: Object.fromEntries(known) };
 }
 
 /** Members that are there, by name. What others said last may be true no more. */

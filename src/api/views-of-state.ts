@@ -20,7 +20,8 @@ import {
   unmetConstraint,
 } from "../cluster/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../kernel/index.ts";
-import { containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
+import { containersOf, endpointText, isJobMode, type TaskTemplate } from "../spec/index.ts";
+import { hostPortTexts } from "./host-ports.ts";
 import { jobView } from "./job-view.ts";
 import type { ServiceView } from "./service-views.ts";
 import { taskNetworkView } from "./task-network.ts";
@@ -101,9 +102,7 @@ function desiredCount({ state, observations }: Facts, { spec }: Service): number
 }
 
 function endpointsOf(facts: Facts, { spec }: Service): string[] {
-  const ports = spec.ports.map(
-    ({ published, target, protocol }) => `:${published ?? "?"}->${target}/${protocol}`,
-  );
+  const ports = spec.ports.map(endpointText);
   const hosts = spec.ingress.flatMap(({ host, path }) =>
     httpPorts(facts).map((port) => {
       const authority = port === defaultHttpPort ? host : `${host}:${port}`;
@@ -188,8 +187,10 @@ export function taskView(facts: Facts, task: Task): TaskView {
     containerId: status?.containerId ?? null,
     containers: containerViews(templateOf(state, task), status),
     ...taskNetworkView(state, task, isReachable ? status?.network : undefined),
-    ports: (status?.hostPorts ?? []).map(
-      ({ hostPort, target, protocol }) => `${hostPort}->${target}/${protocol}`,
+    ports: hostPortTexts(
+      templateOf(state, task),
+      status,
+      facts.observations.reports.get(task.nodeId),
     ),
     exitCode: task.result?.exitCode ?? status?.exitCode ?? null,
     message: messageText(facts, task, isReachable ? status : undefined),

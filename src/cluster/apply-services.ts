@@ -3,6 +3,7 @@ import type { ServiceSpec } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, stopped, withEntry } from "./applied.ts";
 import { dueAfterChange, isOtherWork } from "./apply-jobs.ts";
 import { withRevision } from "./apply-rollback.ts";
+import { noFreePort, withChosenPorts } from "./chosen-ports.ts";
 import { type ClusterState, keyOf, type Service } from "./cluster-state.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 import { heldOf } from "./held.ts";
@@ -23,7 +24,8 @@ export function putServices(
     return rejected(state, "conflict", message);
   }
   const services = new Map<ServiceKey, Service>(state.services);
-  for (const spec of specs) {
+  const settled = withChosenPorts(specs, state);
+  for (const spec of settled) {
     const key = keyOf(spec);
     const before = services.get(key);
     const next = nextService(before, spec, { index: state.index, nowMs });
@@ -31,7 +33,7 @@ export function putServices(
     if (changed !== undefined) return rejected(state, "conflict", changed);
     services.set(key, next);
   }
-  const conflict = findRouteConflict(services, new Set(specs.map(keyOf)));
+  const conflict = noFreePort(settled) ?? findRouteConflict(services, new Set(specs.map(keyOf)));
   if (conflict !== undefined) return rejected(state, "port_taken", conflict);
   const refusal = quotaRefusal(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);

@@ -1,22 +1,19 @@
-import { genericResourcesOf, reservationOf, type TaskTemplate } from "../spec/index.ts";
+import { claimText, genericResourcesOf, reservationOf, type TaskTemplate } from "../spec/index.ts";
 import { type ClusterState, templateOf } from "./cluster-state.ts";
 import type { Held, Task } from "./task.ts";
 
-/** `8080/tcp`: what two tasks on one node cannot both have. */
-export function hostPortKey(port: {
-  readonly published: number;
-  readonly protocol: string;
-}): string {
-  return `${port.published}/${port.protocol}`;
+/** The host ports that a template fixes, as `[ADDRESS:]8080/tcp`; those left to chance never clash. */
+export function staticHostPorts({ hostPorts }: TaskTemplate): readonly string[] {
+  return hostPorts.filter(({ published }) => published !== undefined).map(claimText);
 }
 
-/** The host ports that a template fixes; those left to chance never clash. */
-export function staticHostPorts(template: TaskTemplate): readonly string[] {
-  const keys: string[] = [];
-  for (const { published, protocol } of template.hostPorts) {
-    if (published !== undefined) keys.push(hostPortKey({ published, protocol }));
-  }
-  return keys;
+/** Who is in the way of one of {@link staticHostPorts}: two addresses have a port each. */
+export function holdersOf<Holder>(held: ReadonlyMap<string, Holder>, port: string): Holder[] {
+  const everywhere = port.slice(port.lastIndexOf(":") + 1);
+  const exact = held.get(port) ?? held.get(everywhere);
+  if (exact !== undefined) return [exact];
+  if (port !== everywhere) return [];
+  return [...held].filter(([key]) => key.endsWith(`:${port}`)).map(([, holder]) => holder);
 }
 
 export function heldBy(template: TaskTemplate): Held {

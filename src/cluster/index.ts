@@ -16,6 +16,7 @@ export { apply } from "./apply.ts";
 export { servicesIn } from "./apply-namespaces.ts";
 export { refusalOf } from "./apply-nodes.ts";
 export { authorOf, endOfAccess, tokenIdOf } from "./authority.ts";
+export { noFreePort, withChosenPorts } from "./chosen-ports.ts";
 export {
   type ClusterNode,
   type ClusterState,
@@ -51,7 +52,7 @@ export type {
 } from "./command.ts";
 export { decodeCommand, encodeCommand } from "./command-codec.ts";
 export { isRoaming, writesDeliveries } from "./delivered-volumes.ts";
-export { heldBy, heldOf, staticHostPorts } from "./held.ts";
+export { heldBy, heldOf, holdersOf, staticHostPorts } from "./held.ts";
 export { imagesAhead, imagesAheadOn } from "./images-ahead.ts";
 export {
   countResults,

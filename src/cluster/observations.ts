@@ -42,6 +42,8 @@ export type NodeReport = {
   readonly eventsHead?: number;
   /** Ports that users were promised and that its proxy cannot open. The first ones only. */
   readonly portProblems?: readonly PortProblem[];
+  /** The addresses on which services publish ports, and whether this machine has each. */
+  readonly portAddresses?: Readonly<Record<string, boolean>>;
   /** What a person has to look at on this machine, in sentences. The first ones only. */
   readonly warnings?: readonly string[];
   /** Of the leader: why services are not as they should be, in sentences. The first ones only. */
@@ -73,7 +75,14 @@ export type PendingService = {
   readonly reasons: readonly string[];
 };
 
-export type PortProblem = { readonly port: number; readonly message: string };
+export type PortProblem = {
+  readonly port: number;
+  /** Absent: TCP. */
+  readonly protocol?: "udp" | undefined;
+  /** Of a port that is published on one address. */
+  readonly address?: string | undefined;
+  readonly message: string;
+};
 
 /** With as many as this, there may be more. */
 export const maxAwaitedTasks = 100;

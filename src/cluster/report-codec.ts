@@ -129,8 +129,16 @@ const reportSchema = z.object({
     .optional(),
   tasks: z.array(statusSchema).max(maxTasksPerNode),
   eventsHead: z.int().nonnegative().optional(),
+  portAddresses: z.record(z.string().max(64), z.boolean()).optional(),
   portProblems: z
-    .array(z.object({ port, message: z.string().max(maxReasonLength) }))
+    .array(
+      z.object({
+        port,
+        protocol: z.literal("udp").optional(),
+        address: z.string().max(64).optional(),
+        message: z.string().max(maxReasonLength),
+      }),
+    )
     .max(maxPortProblems)
     .optional(),
   warnings: z.array(z.string().max(maxReasonLength)).max(maxWarnings).optional(),

@@ -11,6 +11,7 @@ import type { ClusterEvents } from "./history/cluster-events.ts";
 import { eventsBackend, lately } from "./history/events-backend.ts";
 import { whatIfView, whyView } from "./planning.ts";
 import type { TaskLogs } from "./streams/task-logs.ts";
+import { isPortTaken } from "./traffic/machine-ports.ts";
 import { newSecret } from "./trust/tokens.ts";
 
 /** Watchers see a burst of changes as one. */
@@ -76,6 +77,7 @@ export function makeBackend(options: BackendOptions): ApiBackend {
     names: options.names,
     pinImage: options.pinImage,
     isMadeOf: options.isMadeOf,
+    isPortTaken,
     now: () => clock.now(),
     tokenNow: options.tokenNow,
     ...eventsBackend({ events: options.events, facts }),

@@ -155,6 +155,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   });
   const routes = starting.use(
     startRouteLoop({
+      httpPort: base.settings.httpPort,
       gate,
       self: base.self,
       state: base.store.state,

@@ -7,6 +7,7 @@ import { startContent } from "./content/start-content.ts";
 import { startDeliveries } from "./deliveries/start-deliveries.ts";
 import { startValues } from "./secrets/start-values.ts";
 import type { Preparation, SupplyParts } from "./supply.ts";
+import { withoutHttpPort } from "./traffic/machine-ports.ts";
 
 export type Supplies = {
   readonly content: Content;
@@ -26,7 +27,7 @@ export async function startSupplies(
   const deliveries = startDeliveries(base, parts);
   return {
     content: parts.content,
-    preparations: [deliveries.prepare, values.prepare],
+    preparations: [deliveries.prepare, values.prepare, async (request) => withoutHttpPort(request, base.settings.httpPort)],
     ensureImage: (image, wanted) => parts.runtime.ensureImage(image, wanted),
     handlers: {
       ...contentHandlers(parts.content),

@@ -8,6 +8,7 @@ import {
   type Protocol,
   ranks,
 } from "./name-table.ts";
+import { isPublished } from "./openings.ts";
 import { type Barrier, barrierBetween } from "./reach.ts";
 
 /** What a fixed address stands for: a service, or one of its places. */
@@ -106,7 +107,17 @@ export function callable({ tasks, place }: Entry): readonly NamedTask[] {
 
 /** Those that get the calls to one of its ports. */
 export function takers(entry: Entry, protocol: Protocol, port: number): readonly NamedTask[] {
-  return best(callable(entry).filter((task) => task[protocol].includes(port)));
+  return best(listeners(entry, protocol, port));
+}
+
+/**
+ * Those that are seen to listen there. A published port that nobody is seen at may be anybody's:
+ * servers for media and FTP open one for each client, who calls it the next moment.
+ */
+export function listeners(entry: Entry, protocol: Protocol, port: number): readonly NamedTask[] {
+  const tasks = callable(entry);
+  const seen = tasks.filter((task) => task[protocol].includes(port));
+  return seen.length === 0 && isPublished(entry.service, protocol, port) ? tasks : seen;
 }
 
 export function best(tasks: readonly NamedTask[]): readonly NamedTask[] {

@@ -21,6 +21,7 @@ export {
   type Refusal,
   refusalsSchema,
 } from "./names-status.ts";
+export { isAbsentAddress } from "./openings.ts";
 export { planNames } from "./plan-names.ts";
 export { withoutTasks } from "./plan-wiring.ts";
 export { barrierBetween, commonNetworks } from "./reach.ts";

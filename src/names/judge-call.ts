@@ -3,6 +3,7 @@ import type { Call, Destination } from "./call.ts";
 import { type Directory, takers } from "./directory.ts";
 import type { NamedService, NamedTask, Protocol } from "./name-table.ts";
 import type { Refusal } from "./names-status.ts";
+import { isPublished } from "./openings.ts";
 import { barrierBetween } from "./reach.ts";
 
 export type Verdict =
@@ -42,10 +43,8 @@ function refusalOf(
   const refused = (from: string, why: Refusal["why"] | undefined) =>
     why && ({ kind: "refused", from, to: to.key, why } as const);
   switch (caller.kind) {
-    case "outside": {
-      const isPublished = protocol === "udp" && to.published?.some(({ target }) => target === port);
-      return isPublished ? undefined : { kind: "absent" };
-    }
+    case "outside":
+      return isPublished(to, protocol, port) ? undefined : { kind: "absent" };
     case "machine": {
       const isLetIn = nodes.some((node) => directory.barrierForMachine(node, to) === undefined);
       return isLetIn

@@ -40,6 +40,15 @@ const taskSchema = z.object({
     .optional(),
 });
 
+/** `count` published ports in a row, on one address or on all. */
+const openingSchema = z.object({
+  protocol,
+  address: text.optional(),
+  port,
+  target: port,
+  count: port,
+});
+
 const serviceSchema = z.object({
   key: id<ServiceKey>(),
   address,
@@ -59,6 +68,8 @@ const serviceSchema = z.object({
     .array(z.object({ port, target: port }))
     .readonly()
     .optional(),
+  /** Those on one address, and long ranges. Apart, so that an older proxy opens none of them. */
+  openings: z.array(openingSchema).readonly().optional(),
   /** Named by slot, or by node. */
   places: z.array(z.object({ name: text, address })).readonly(),
   tasks: z.array(taskSchema).readonly(),
@@ -86,6 +97,7 @@ export const nameTableSchema = z.object({
 });
 
 export type Protocol = z.infer<typeof protocol>;
+export type Opening = Readonly<z.infer<typeof openingSchema>>;
 export type NamedTask = Readonly<z.infer<typeof taskSchema>>;
 export type NamedService = Readonly<z.infer<typeof serviceSchema>>;
 export type NodeRoute = Readonly<z.infer<typeof nodeSchema>>;

@@ -8,6 +8,7 @@ import {
   usualAttachment,
 } from "../spec/index.ts";
 import type { NamedService } from "./name-table.ts";
+import { planOpenings } from "./openings.ts";
 
 /** What is agreed of a service's names and networks. */
 export type Described = Omit<NamedService, "address" | "places" | "tasks">;
@@ -80,15 +81,15 @@ function keyBeside(own: ServiceKey, name: string): ServiceKey {
     : serviceKey(first, second);
 }
 
-function ofSpec({ template, ports }: ServiceSpec): Pick<Described, "dnsServers" | "published"> {
+function ofSpec({
+  template,
+  ports,
+}: ServiceSpec): Pick<Described, "dnsServers" | "published" | "openings"> {
   // Those mean the container itself, or the resolver of its engine; the proxy would ask the machine.
   const dnsServers =
     template.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
-  const published = ports.flatMap(({ mode, protocol, published: port, target }) =>
-    mode === "ingress" && protocol === "udp" && port !== undefined ? { port, target } : [],
-  );
   return {
     ...(dnsServers.length > 0 && { dnsServers }),
-    ...(published.length > 0 && { published }),
+    ...planOpenings(ports),
   };
 }

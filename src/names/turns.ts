@@ -1,5 +1,5 @@
 import { type Random, randomBelow } from "../kernel/index.ts";
-import { callable, type Entry, takers } from "./directory.ts";
+import { type Entry, listeners, takers } from "./directory.ts";
 import { type NamedTask, type Protocol, ranks } from "./name-table.ts";
 
 export type Wanted = {
@@ -30,10 +30,8 @@ export class Turns {
     yield first;
     // Not from its successor on, which would get two shares.
     const start = randomBelow(this.#random, tasks.length);
-    const spare = callable(entry).filter(
-      (task) =>
-        (task.rank ?? 0) <= ((first.rank ?? 0) | ranks.unattended) &&
-        task[wanted.protocol].includes(wanted.port),
+    const spare = listeners(entry, wanted.protocol, wanted.port).filter(
+      (task) => (task.rank ?? 0) <= ((first.rank ?? 0) | ranks.unattended),
     );
     const others = new Set([...tasks.slice(start), ...tasks, ...spare]);
     others.delete(first);

@@ -13,7 +13,7 @@ import type { RouteTable } from "./route-table.ts";
 export const controlProtocolVersion = 1;
 
 /** Counts up with each release that changes what a proxy does: one that runs outlives an upgrade. */
-export const proxyRevision = 3;
+export const proxyRevision = 4;
 
 /** A table of some 100,000 endpoints. */
 export const controlFrameMaxBytes = 32 * 1024 * 1024;
@@ -69,12 +69,20 @@ const endpointSchema = z.object({
 
 const backendSchema = z.object({ service, endpoints: z.array(endpointSchema).readonly() });
 
+const publishedSchema = z.object({
+  port,
+  appProtocol: z.enum(["auto", "http", "tcp"]),
+  backend: backendSchema,
+});
+
 const tableSchema = z.object({
   version: z.number().int().positive(),
   stateIndex: z.number().int().nonnegative(),
-  publishedPorts: z
-    .array(z.object({ port, appProtocol: z.enum(["auto", "http", "tcp"]), backend: backendSchema }))
-    .readonly(),
+  publishedPorts: z.array(publishedSchema).readonly(),
+  narrowPorts: z
+    .array(publishedSchema.extend({ address: text.optional() }))
+    .readonly()
+    .optional(),
   hostRoutes: z.array(z.object({ host: text, path: text, backend: backendSchema })).readonly(),
   local: z.array(z.object({ taskId: task, target: port, address: text, port })).readonly(),
   silentNodes: z.array(z.object({ nodeId: node, isLost: z.boolean() })).readonly(),
@@ -101,7 +109,12 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
 
 export type ControlRequest = z.infer<typeof controlRequestSchema>;
 
-const problemSchema = z.object({ port: z.number(), message: z.string() });
+const problemSchema = z.object({
+  port: z.number(),
+  protocol: z.literal("udp").optional(),
+  address: text.optional(),
+  message: z.string(),
+});
 
 /** A port that could not be bound. It is tried again until it can, or is no longer wanted. */
 export type PortProblem = z.infer<typeof problemSchema>;

@@ -10,17 +10,28 @@ import {
   standings,
   statusOf,
   type Task,
+  templateOf,
   wayToNode,
 } from "../cluster/index.ts";
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import { planNames } from "../names/index.ts";
-import type { Backend, Endpoint, HostRoute, PublishedPort, RoutePlan } from "./route-table.ts";
+import { atAddress, isHttpPort, isLoopback, type PortSpec } from "../spec/index.ts";
+import {
+  type Backend,
+  type Endpoint,
+  type HostRoute,
+  type NarrowPort,
+  portsOf,
+  type RoutePlan,
+} from "./route-table.ts";
 
 export type RoutingFacts = {
   readonly state: ClusterState;
   readonly observations: Observations;
   /** The node whose proxy the table is for. */
   readonly self: NodeId;
+  /** Where it serves host names. */
+  readonly httpPort?: number | undefined;
   /**
    * What the proxy did when this daemon found it. A daemon that starts has heard of nobody yet: of a
    * node that has said nothing since, the replicas count as they did before.
@@ -42,29 +53,33 @@ type Candidate = {
  */
 export function planRoutes(facts: RoutingFacts): RoutePlan {
   const candidates = candidatesByService(facts);
-  const publishedPorts = new Map<number, PublishedPort>();
+  const ports = new Map<string, NarrowPort>();
   const hostRoutes = new Map<string, HostRoute>();
   const services = [...facts.state.services].sort(([a], [b]) => compareText(a, b));
   for (const [service, { spec }] of services) {
+    const byTarget = Map.groupBy(candidates.get(service) ?? [], ({ endpoint }) => endpoint.target);
     const backendOf = (target: number): Backend => ({
       service,
-      endpoints: preferred(candidates.get(service) ?? [], target),
+      endpoints: preferred(byTarget.get(target) ?? []),
     });
-    for (const { mode, protocol, published, target, appProtocol } of spec.ports) {
-      if (mode !== "ingress" || protocol !== "tcp" || published === undefined) continue;
+    for (const port of spec.ports.filter(isRoutedPort)) {
+      const route = routeOf(port, backendOf(port.target));
+      const key = atAddress(route.address, route.port);
       // The cluster refuses a second claim; should one exist, all nodes obey the same one.
-      if (publishedPorts.has(published)) continue;
-      publishedPorts.set(published, { port: published, appProtocol, backend: backendOf(target) });
+      if (!ports.has(key)) ports.set(key, route);
     }
     for (const { host, path, port } of spec.ingress) {
       const key = `${host}${path}`;
       if (!hostRoutes.has(key)) hostRoutes.set(key, { host, path, backend: backendOf(port) });
     }
   }
+  const sorted = [...ports.values()].sort((a, b) => a.port - b.port);
+  const narrowPorts = [...sorted.filter(({ address }) => address), ...httpPortOfTasks(facts)];
   const names = planNames({ ...facts, found: facts.found?.names });
   return {
     stateIndex: facts.state.index,
-    publishedPorts: [...publishedPorts.values()].sort((a, b) => a.port - b.port),
+    publishedPorts: sorted.filter(({ address }) => address === undefined),
+    ...(narrowPorts.length > 0 && { narrowPorts }),
     hostRoutes: [...hostRoutes.values()].sort(
       (a, b) => compareText(a.host, b.host) || compareText(a.path, b.path),
     ),
@@ -73,6 +88,39 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
     ...removals(facts),
     ...(names && { names }),
   };
+}
+
+/** Datagrams and long ranges travel as calls do, by the table of names. */
+function isRoutedPort({ mode, protocol, published, count }: PortSpec): boolean {
+  return mode === "ingress" && protocol === "tcp" && published !== undefined && count === undefined;
+}
+
+function routeOf({ published = 0, address, appProtocol }: PortSpec, backend: Backend): NarrowPort {
+  // Who calls there is often the machine's own web server, whose X-Forwarded-For has to arrive.
+  const isUnread = appProtocol === "auto" && isLoopback(address);
+  return {
+    port: published,
+    ...(address && { address }),
+    appProtocol: isUnread ? "tcp" : appProtocol,
+    backend,
+  };
+}
+
+/** For tasks of this node that publish it in mode `host`: their engine cannot have it. */
+function httpPortOfTasks(facts: RoutingFacts): readonly NarrowPort[] {
+  const { state, self, httpPort } = facts;
+  const isHere = ({ nodeId, desired, result }: Task) =>
+    nodeId === self && desired === "running" && result === undefined;
+  return tasksById(state.tasks, isHere).flatMap((task) =>
+    (templateOf(state, task)?.hostPorts ?? [])
+      .filter((port) => isHttpPort(port, httpPort))
+      .map((port) => {
+        const endpoints = candidatesOf(task, facts, foundEndpoints(facts))
+          .map(({ endpoint }) => endpoint)
+          .filter(({ target }) => target === port.target);
+        return routeOf(port, { service: task.service, endpoints });
+      }),
+  );
 }
 
 function candidatesByService(facts: RoutingFacts): ReadonlyMap<ServiceKey, readonly Candidate[]> {
@@ -99,7 +147,7 @@ function foundEndpoints({
 }: RoutingFacts): ReadonlyMap<TaskId, ReadonlyMap<number, Endpoint>> {
   const endpoints = new Map<TaskId, Map<number, Endpoint>>();
   if (found === undefined) return endpoints;
-  for (const { backend } of [...found.publishedPorts, ...found.hostRoutes]) {
+  for (const { backend } of [...portsOf(found), ...found.hostRoutes]) {
     for (const endpoint of backend.endpoints) {
       const node = state.tasks.get(endpoint.taskId)?.nodeId;
       if (node === undefined || observations.reports.has(node)) continue;
@@ -144,8 +192,7 @@ function candidatesOf(
   }));
 }
 
-function preferred(candidates: readonly Candidate[], target: number): readonly Endpoint[] {
-  const all = candidates.filter(({ endpoint }) => endpoint.target === target);
+function preferred(all: readonly Candidate[]): readonly Endpoint[] {
   // A node that knows none of those who get the traffic sends it to what it knows, not nowhere.
   const chosen = all.filter(({ isStandby }) => !isStandby);
   const fitting = chosen.length > 0 ? chosen : all;

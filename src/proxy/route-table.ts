@@ -32,6 +32,9 @@ export type PublishedPort = {
   readonly backend: Backend;
 };
 
+/** One that answers on one address only, or for the tasks of this node only. */
+export type NarrowPort = PublishedPort & { readonly address?: string | undefined };
+
 export type HostRoute = {
   /** Lower-case host name, or `*.` and a suffix. */
   readonly host: string;
@@ -45,6 +48,8 @@ export type RouteTable = {
   /** Index of the agreed state that it was made from. */
   readonly stateIndex: number;
   readonly publishedPorts: readonly PublishedPort[];
+  /** Apart, since an older proxy skips what it does not know: an address, and it would open all. */
+  readonly narrowPorts?: readonly NarrowPort[] | undefined;
   readonly hostRoutes: readonly HostRoute[];
   /**
    * Endpoints on this machine that other nodes' proxies may ask for. Draining ones are
@@ -83,18 +88,22 @@ export const emptyRouteTable: RouteTable = {
   silentNodes: [],
 };
 
+export function portsOf({ publishedPorts, narrowPorts = [] }: RoutePlan): readonly NarrowPort[] {
+  return [...publishedPorts, ...narrowPorts];
+}
+
 /**
  * The endpoints that may answer in the place of one that its asker still believes in: those of
  * the same service and container port, on this machine if there are any. None while this node
  * routes to the wanted one as well: then it only failed, and the asker has others to try.
  */
 export function standIns(
-  { publishedPorts, hostRoutes }: RouteTable,
+  table: RouteTable,
   wanted: Pick<Endpoint, "taskId" | "target"> & { readonly service?: ServiceKey | undefined },
 ): readonly Endpoint[] {
   const isWanted = ({ service, endpoints: [first] }: Backend) =>
     service === wanted.service && first?.target === wanted.target;
-  const backends = [...publishedPorts, ...hostRoutes].map(({ backend }) => backend);
+  const backends = [...portsOf(table), ...table.hostRoutes].map(({ backend }) => backend);
   const endpoints = backends.find(isWanted)?.endpoints ?? [];
   if (endpoints.some(({ taskId }) => taskId === wanted.taskId)) return [];
   const local = endpoints.filter(({ via }) => via.kind === "local");
@@ -111,6 +120,7 @@ export function withoutNodes(table: RouteTable, nodes: readonly NodeId[]): Route
   return {
     ...table,
     publishedPorts: table.publishedPorts.map(rid),
+    ...(table.narrowPorts && { narrowPorts: table.narrowPorts.map(rid) }),
     hostRoutes: table.hostRoutes.map(rid),
     removedNodes: [...new Set([...(table.removedNodes ?? []), ...nodes])],
     ...(table.names && {

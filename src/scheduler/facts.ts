@@ -14,7 +14,7 @@ import {
   type TaskStatus,
 } from "../cluster/index.ts";
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
-import { fenceNoticeMs } from "../spec/index.ts";
+import { fenceNoticeMs, PortClaims } from "../spec/index.ts";
 
 export type SchedulerSettings = {
   /** How long a node must have been failed before its tasks are replaced. */
@@ -70,7 +70,7 @@ export class Facts {
   /** By id, so that equal candidates are always met in the same order. */
   readonly nodesInOrder: readonly NodeFacts[];
   /** Which service publishes a port on every node, where no task can have it as host port. */
-  readonly publishedPorts: ReadonlyMap<string, ServiceKey>;
+  readonly publishedPorts: PortClaims<ServiceKey>;
   /** Of all services; nobody has to make room where all are equal. */
   readonly lowestPriority: number;
   readonly #statuses: ReadonlyMap<TaskId, TaskStatus>;
@@ -264,12 +264,10 @@ function lowestPriorityOf({ services }: ClusterState): number {
   return lowest;
 }
 
-function publishedPortsOf(state: ClusterState): ReadonlyMap<string, ServiceKey> {
-  const ports = new Map<string, ServiceKey>();
+function publishedPortsOf(state: ClusterState): PortClaims<ServiceKey> {
+  const ports = new PortClaims<ServiceKey>();
   for (const [key, { spec }] of state.services) {
-    for (const { published, protocol } of spec.ports) {
-      if (published !== undefined) ports.set(`${published}/${protocol}`, key);
-    }
+    for (const port of spec.ports) ports.add(port, key);
   }
   return ports;
 }

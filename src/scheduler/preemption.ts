@@ -1,4 +1,11 @@
-import { fullTaskName, heldBy, heldOf, keyOf, staticHostPorts } from "../cluster/index.ts";
+import {
+  fullTaskName,
+  heldBy,
+  heldOf,
+  holdersOf,
+  keyOf,
+  staticHostPorts,
+} from "../cluster/index.ts";
 import { type NodeId, taskId } from "../kernel/index.ts";
 import { reservationOf } from "../spec/index.ts";
 import type { Draft } from "./draft.ts";
@@ -74,12 +81,12 @@ function roomOn(draft: Draft, request: PlacementRequest, nodeId: NodeId): Room |
   if (node?.report === undefined) return undefined;
   const { capacity } = node.report;
   const ports = staticHostPorts(request.template);
-  if (ports.some((port) => facts.publishedPorts.has(port))) return undefined;
+  if (request.template.hostPorts.some((port) => facts.publishedPorts.rivalsOf(port).length > 0))
+    return undefined;
   const usage = usages.of(nodeId);
   const holders = new Set<string>();
   for (const port of ports) {
-    const holder = usage.hostPorts.get(port);
-    if (holder !== undefined) holders.add(holder.id);
+    for (const holder of holdersOf(usage.hostPorts, port)) holders.add(holder.id);
   }
   const candidates: Candidate[] = [];
   let stoppingCpu = 0;

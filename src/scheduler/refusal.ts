@@ -2,12 +2,13 @@ import {
   boundVolumes,
   describeUnmet,
   fullTaskName,
+  holdersOf,
   type NodeReport,
   staticHostPorts,
   unmetConstraint,
 } from "../cluster/index.ts";
 import { counted, type NodeId } from "../kernel/index.ts";
-import { reservationOf } from "../spec/index.ts";
+import { claimText, isLoopback, reservationOf } from "../spec/index.ts";
 import { type EquipmentNeeds, equipmentNeedsOf, missingEquipment } from "./equipment.ts";
 import { cpus, memory, type Refusal, type RefusalCode } from "./explain.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
@@ -42,6 +43,9 @@ export function refusalOf(
     return refuse("no_report", "the node has not reported its capacity yet");
   if (report.isEngineSilent === true)
     return refuse("engine_silent", "its container engine does not answer");
+  const lacking = lackingAddress(request, report);
+  if (lacking !== undefined)
+    return refuse("constraint", `it does not have the address ${lacking} of a host port`);
 
   const siblings = request.siblings.get(node.id) ?? 0;
   const most = request.service.spec.placement.maxReplicasPerNode;
@@ -60,7 +64,7 @@ export function refusalOf(
     return { ...refuse(code, message), ...amounts };
   }
   if (needs.ports.length === 0) return undefined;
-  const port = takenPort(facts, usages, { ...needs, leaving: request.leaving }, node.id);
+  const port = takenPort(facts, usages, { ...request, ...needs }, node.id);
   return port === undefined ? undefined : refuse("host_port_in_use", port);
 }
 
@@ -160,19 +164,28 @@ function tooSmall(
   return { tooSmall: { needs: { cpuMillis, memoryBytes }, capacity } };
 }
 
+function lackingAddress({ template }: PlacementRequest, { portAddresses }: NodeReport) {
+  return template.hostPorts.find(
+    ({ address }) => address !== undefined && !(portAddresses?.[address] ?? isLoopback(address)),
+  )?.address;
+}
+
 function takenPort(
   facts: Facts,
   usages: NodeUsages,
-  { ports, leaving }: Pick<Needs, "ports"> & Pick<PlacementRequest, "leaving">,
+  { ports, leaving, template }: Needs & PlacementRequest,
   nodeId: NodeId,
 ): string | undefined {
   for (const key of ports) {
-    const holder = usages.of(nodeId).hostPorts.get(key);
-    if (holder !== undefined && !leaving.has(holder.id)) {
+    const holder = holdersOf(usages.of(nodeId).hostPorts, key).find(({ id }) => !leaving.has(id));
+    if (holder !== undefined) {
       return `host port ${key} is in use by ${fullTaskName(facts.state, holder)}`;
     }
-    const publisher = facts.publishedPorts.get(key);
-    if (publisher !== undefined) return `port ${key} is published on every node by ${publisher}`;
+  }
+  for (const port of template.hostPorts) {
+    const [publisher] = facts.publishedPorts.rivalsOf(port);
+    if (publisher !== undefined)
+      return `port ${claimText(port)} is published on every node by ${publisher}`;
   }
   return undefined;
 }

@@ -1,4 +1,5 @@
 import { networkName, usualAttachment } from "./network-names.ts";
+import { portText } from "./port-claims.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
 /**
@@ -125,7 +126,7 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
     facts,
     "port",
     [...spec.ports, ...template.hostPorts].map((port) => [
-      `${port.published ?? ""}:${port.target}/${port.protocol}`,
+      portText(port),
       `${port.mode} ${port.appProtocol}`,
     ]),
   );

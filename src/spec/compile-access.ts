@@ -5,7 +5,7 @@ import type { TaskTemplate } from "./service-spec.ts";
 
 type Access = {
   readonly ports: readonly PlacedPort[];
-  /** Those of the container that `ports` and `expose` name. */
+  /** Those of the container that `ports` and `expose` name, but for long ranges. */
   readonly ownPorts: readonly number[];
   readonly rules: readonly PlacedRule[];
 };
@@ -16,7 +16,7 @@ export function compileAccess(section: Section, mode: TaskTemplate["networkMode"
   const ports = compilePorts(section, diagnostics);
   const exposed = compileExpose(section, diagnostics);
   const withExposed = (some: readonly PlacedPort[]) => [
-    ...some.map(({ port }) => port.target),
+    ...some.flatMap(({ port }) => (port.count === undefined ? port.target : [])),
     ...exposed,
   ];
   const tcpPorts = withExposed(ports.filter(({ port }) => port.protocol === "tcp"));

@@ -1,56 +1,98 @@
 import type { Diagnostics } from "./diagnostics.ts";
+import { anyAddress, readAddress } from "./port-address.ts";
+import { portText } from "./port-claims.ts";
 import { type Placed, Section } from "./section.ts";
-import {
-  allAddresses,
-  appProtocols,
-  oneAddressRemedy,
-  portModes,
-  protocols,
-} from "./service-keys.ts";
+import { appProtocols, portModes, protocols } from "./service-keys.ts";
 import type { PortSpec, Position } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
 import { readPort, readPortRange } from "./values.ts";
 
-/** Ranges could otherwise ask for all 65535 ports, each of them a listener on every node. */
+/** Each of these stands by itself in the template, in every report of a task and in the routes. */
 const maxPorts = 1_000;
+/** Each of these is a socket on every node. */
+const maxRangePorts = 20_000;
 
 export type PlacedPort = { readonly port: PortSpec; readonly position: Position };
 
 type Range = { readonly first: number; readonly last: number };
 
-/** The `ports` of a service, ranges taken apart. */
+/** The `ports` of a service. Ranges are taken apart, the shortest first, while there is room. */
 export function compilePorts(service: Section, diagnostics: Diagnostics): readonly PlacedPort[] {
-  const ports = new Map<string, PlacedPort>();
-  for (const item of service.items("ports")) {
-    if (ports.size > maxPorts) break;
-    const compiled =
-      item instanceof Section ? longPort(item, diagnostics) : shortPort(item, diagnostics);
-    for (const port of compiled) {
-      const { target, published, protocol, mode } = port;
-      // The same port named in two files is one port; the later words on it count.
-      ports.set([published, target, protocol, mode].join("/"), { port, position: item.position });
-    }
-  }
-  if (ports.size > maxPorts) {
-    const position = service.positionOf("ports");
-    diagnostics.problem(position, `\`ports\` names more than ${maxPorts} ports`);
+  const written = writtenPorts(service, diagnostics);
+  const whole = rangesLeftWhole(written.map(({ port }) => port));
+  const position = service.positionOf("ports");
+  const hint = "give it `network_mode: host`, and it has all ports of its machine";
+  if (whole.values().some(({ mode, count }) => mode === "host" || count === undefined)) {
+    const what = `\`ports\` names more than ${maxPorts} ports`;
+    const remedy = `more are allowed in ranges such as \`10000-20000:10000-20000\`; or ${hint}`;
+    diagnostics.problem(position, what, remedy);
     return [];
   }
-  for (const item of service.items("x-ports")) {
-    if (item instanceof Section || !item.text.endsWith("@host")) continue;
-    const plain = { ...item, text: item.text.slice(0, -"@host".length) };
-    for (const port of shortPort(plain, diagnostics, "host")) {
-      const { target, published, protocol } = port;
-      ports.set([published, target, protocol, "host"].join("/"), { port, position: item.position });
-    }
+  const total = whole.values().reduce((sum, { count = 1 }) => sum + count, 0);
+  if (total > maxRangePorts) {
+    const what = `the ranges of \`ports\` name ${total} ports; at most ${maxRangePorts} are allowed`;
+    diagnostics.problem(position, what, hint);
+    return [];
+  }
+  // The same port named in two files is one port; the later words on it count.
+  const ports = new Map<string, PlacedPort>();
+  for (const each of written) {
+    const parts = whole.has(identityOf(each.port)) ? [each.port] : takenApart(each.port);
+    for (const port of parts) ports.set(identityOf(port), { ...each, port });
   }
   return [...ports.values()].sort(
     ({ port: left }, { port: right }) =>
       left.target - right.target ||
       (left.published ?? 0) - (right.published ?? 0) ||
-      (left.protocol < right.protocol ? -1 : 1),
+      (portText(left) < portText(right) ? -1 : 1),
   );
 }
+
+function writtenPorts(service: Section, diagnostics: Diagnostics): readonly PlacedPort[] {
+  const placed = (ports: readonly PortSpec[], { position }: Placed | Section) =>
+    ports.map((port) => ({ port, position }));
+  const usual = service
+    .items("ports")
+    .flatMap((item) =>
+      placed(
+        item instanceof Section ? longPort(item, diagnostics) : shortPort(item, diagnostics),
+        item,
+      ),
+    );
+  const onHost = service.items("x-ports").flatMap((item) => {
+    if (item instanceof Section || !item.text.endsWith("@host")) return [];
+    const plain = { ...item, text: item.text.slice(0, -"@host".length) };
+    return placed(shortPort(plain, diagnostics, "host"), item);
+  });
+  return [...usual, ...onHost];
+}
+
+function identityOf(port: PortSpec): string {
+  return `${portText(port)} ${port.mode}`;
+}
+
+/** Those for whose parts there is no room, by their identity. An engine needs its ports one by one. */
+function rangesLeftWhole(ports: readonly PortSpec[]): ReadonlyMap<string, PortSpec> {
+  const turnOf = ({ mode, count = 1 }: PortSpec) => (mode === "host" ? 0 : count);
+  const whole = new Map<string, PortSpec>();
+  const parts = new Set<string>();
+  for (const port of ports.toSorted((a, b) => turnOf(a) - turnOf(b))) {
+    const mayFit = whole.size === 0 && (port.count ?? 1) <= maxPorts;
+    if (mayFit) for (const part of takenApart(port)) parts.add(identityOf(part));
+    if (!mayFit || parts.size > maxPorts) whole.set(identityOf(port), port);
+  }
+  return whole;
+}
+
+function takenApart({ count = 1, ...port }: PortSpec): readonly PortSpec[] {
+  return Array.from({ length: count }, (_, index) => ({
+    ...port,
+    target: port.target + index,
+    ...(port.published !== undefined && { published: port.published + index }),
+  }));
+}
+
+const addressHint = "write one such as `127.0.0.1` or `[::1]`, or none for all";
 
 /** The address of `ADDRESS:[PUBLISHED:]TARGET`, where there is one; without brackets, if both follow. */
 const leadingAddress =
@@ -71,10 +113,10 @@ function shortPort(
     return [];
   }
   const [prefix = "", ...found] = leadingAddress.exec(addresses) ?? [];
-  const address = found.find((text) => text !== undefined);
-  if (address !== undefined && !allAddresses.includes(address)) {
-    const what = `\`${shortened(text)}\` binds to one address, which is not supported yet`;
-    diagnostics.neverIgnored(position, what, oneAddressRemedy);
+  const address = readAddress(found.find((text) => text !== undefined) ?? "");
+  if (address === undefined || /^[a-z[].*:.*:/i.test(addresses.slice(prefix.length))) {
+    diagnostics.problem(position, `\`${shortened(text)}\` begins with no IP address`, addressHint);
+    return [];
   }
   // An address that is a variable may be empty, and so stand for all.
   const numbers = addresses.slice(prefix.length).replace(/^:(?=[^:]+:)/, "");
@@ -91,7 +133,11 @@ function shortPort(
     return [];
   }
   const mode = givenMode ?? (published === undefined ? "host" : "ingress");
-  return pairUp({ targets, published, protocol, mode, appProtocol: "auto" }, item, diagnostics);
+  return pairUp(
+    { targets, published, address, protocol, mode, appProtocol: "auto" },
+    item,
+    diagnostics,
+  );
 }
 
 function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] {
@@ -103,7 +149,9 @@ function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] 
   if (!item.has("target")) {
     diagnostics.problem(item.position, "the port has no `target`", "name the container's port");
   }
-  if (target === undefined) return [];
+  const address = readAddress(item.text("host_ip") ?? "");
+  if (address === undefined) item.reject("host_ip", "an IP address", addressHint);
+  if (target === undefined || address === undefined) return [];
   const isDynamic = publishedText === undefined || publishedText === "0";
   const published = isDynamic ? undefined : readPortRange(publishedText);
   if (!isDynamic && published === undefined) {
@@ -121,42 +169,32 @@ function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] 
   }
   const mode = givenMode ?? (isDynamic ? "host" : "ingress");
   const targets = { first: target, last: target };
-  return pairUp({ targets, published, protocol, mode, appProtocol }, item, diagnostics);
+  return pairUp({ targets, published, address, protocol, mode, appProtocol }, item, diagnostics);
 }
 
 function pairUp(
   ports: Pick<PortSpec, "protocol" | "mode" | "appProtocol"> & {
+    readonly address: string;
     readonly targets: Range;
     readonly published: Range | undefined;
   },
   at: { readonly position: Position },
   diagnostics: Diagnostics,
 ): readonly PortSpec[] {
-  const { targets, published, ...rest } = ports;
+  const { targets, published, address, ...kind } = ports;
+  const rest = { ...(address !== anyAddress && { address }), ...kind };
   const count = targets.last - targets.first + 1;
-  if (count > maxPorts) {
-    const what = `the range ${targets.first}-${targets.last} names ${count} ports; at most ${maxPorts} are allowed`;
-    diagnostics.problem(at.position, what);
-    return [];
+  if (published === undefined || published.last - published.first + 1 === count) {
+    const fixed = published && { published: published.first };
+    return [{ target: targets.first, ...fixed, ...(count > 1 && { count }), ...rest }];
   }
-  if (published !== undefined && published.last - published.first + 1 !== count) {
-    const isChoice = count === 1;
-    diagnostics.problem(
-      at.position,
-      isChoice
-        ? `a free port among ${published.first}-${published.last} is not chosen`
-        : `the range ${published.first}-${published.last} is not as long as that of the container's ports`,
-      isChoice
-        ? "name one port, or leave it out for a free one of the node"
-        : "both sides of a port range must be equally long",
-    );
-    return [];
-  }
-  return Array.from({ length: count }, (_, index) => ({
-    target: targets.first + index,
-    ...(published !== undefined && { published: published.first + index }),
-    ...rest,
-  }));
+  if (count === 1) return [{ target: targets.first, among: published, ...rest }];
+  diagnostics.problem(
+    at.position,
+    `the range ${published.first}-${published.last} is not as long as that of the container's ports`,
+    "both sides of a port range must be equally long",
+  );
+  return [];
 }
 
 /** The ports of `expose`. */
@@ -169,7 +207,8 @@ export function compileExpose(service: Section, diagnostics: Diagnostics): reado
       return [];
     }
     if (range.last - range.first >= maxPorts) {
-      diagnostics.problem(position, `\`${text}\` names more than ${maxPorts} ports`);
+      const what = `\`${text}\` names more than ${maxPorts} ports, and is left out`;
+      diagnostics.notice(position, what, "other services reach the ports on which it listens");
       return [];
     }
     const length = range.last - range.first + 1;

@@ -6,6 +6,7 @@ import { didYouMean } from "./nearest.ts";
 import { networksOf } from "./network-names.ts";
 import type { NetworkSpec } from "./network-spec.ts";
 import type { PodGroup } from "./pod-groups.ts";
+import { isLoopback } from "./port-address.ts";
 import type { Placed, Section } from "./section.ts";
 import { servicePattern } from "./service-name.ts";
 import { shortened } from "./tree.ts";
@@ -127,7 +128,7 @@ function noticeOpenings({ spec, section, ports }: CompiledService): void {
     const what = `\`${spec.name}\` listens on its machine's own addresses, which \`x-network.allow\` does not close`;
     diagnostics.notice(section.positionOf("x-network"), what, "use the machine's firewall");
   }
-  const [port] = ports;
+  const port = ports.find((each) => !isLoopback(each.port.address));
   const isInternal = attachments?.every((on) => on.isInternal) ?? false;
   if (port === undefined || (allow === undefined && !isInternal)) return;
   diagnostics.notice(

@@ -37,6 +37,16 @@ export {
   stopTimeMs,
   type TaskContainer,
 } from "./pod.ts";
+export { atAddress, endpointText, isLoopback, portsText, readAddress } from "./port-address.ts";
+export {
+  askedText,
+  claimText,
+  covers,
+  isHttpPort,
+  PortClaims,
+  portFault,
+  portText,
+} from "./port-claims.ts";
 export { type RenderedManifest, renderManifest, renderManifestText } from "./render-manifest.ts";
 export { tmpfsOptionsOf } from "./render-mounts.ts";
 export type {

@@ -1,4 +1,5 @@
 import { checkNetworkKeys } from "./check-network-keys.ts";
+import { checkUnique } from "./check-unique.ts";
 import { compileFiles } from "./compile-files.ts";
 import { compileMemberships, compileNetworks } from "./compile-networks.ts";
 import { compileRelations } from "./compile-relations.ts";
@@ -226,42 +227,4 @@ function normalise(name: string): string {
     .replace(/[^a-z0-9_-]/g, "")
     .replace(/^[_-]+/, "")
     .slice(0, maxNamespaceLength);
-}
-
-/** A port of all nodes, and a route, can belong to one service only. */
-function checkUnique(services: readonly CompiledService[], diagnostics: Diagnostics): void {
-  const claims = services.flatMap(({ spec, ports, rules }) => [
-    ...ports.flatMap(({ port, position }) =>
-      port.published === undefined
-        ? []
-        : [
-            {
-              key: `port ${port.published}/${port.protocol}`,
-              position,
-              owner: spec.name,
-              // Tasks of two services may bind the same port on different nodes.
-              isShareable: port.mode === "host",
-            },
-          ],
-    ),
-    ...rules.map(({ rule, position }) => ({
-      key: `route ${rule.host}${rule.path}`,
-      position,
-      owner: spec.name,
-      isShareable: false,
-    })),
-  ]);
-  const first = new Map<string, (typeof claims)[number]>();
-  for (const claim of claims) {
-    const other = first.get(claim.key);
-    if (other === undefined) {
-      first.set(claim.key, claim);
-    } else if (claim.owner === other.owner || !claim.isShareable || !other.isShareable) {
-      const { file, line } = other.position;
-      diagnostics.problem(
-        claim.position,
-        `the ${claim.key} is taken already by \`${other.owner}\`, at ${file}:${line}`,
-      );
-    }
-  }
 }

@@ -1,6 +1,7 @@
 import type { DeclaredFiles } from "./compile-files.ts";
 import { isJobMode } from "./compile-job.ts";
 import { withExtensions } from "./extensions.ts";
+import { askedText, portText } from "./port-claims.ts";
 import { renderEngine } from "./render-engine.ts";
 import { renderEquipment } from "./render-equipment.ts";
 import { renderValueUses } from "./render-files.ts";
@@ -115,10 +116,14 @@ function renderAmounts({ cpuMillis, memoryBytes }: Amounts): Keys {
   });
 }
 
-function renderPort({ target, published, protocol, mode, appProtocol }: PortSpec): Json {
+function renderPort(port: PortSpec): Json {
+  const { target, published, among, count, address, protocol, mode, appProtocol } = port;
+  // The long form has no range of targets.
+  if (count !== undefined) return portText(port);
   return present({
     target,
-    published,
+    published: among === undefined ? published : askedText(port),
+    host_ip: address,
     protocol: unless(protocol, "tcp"),
     mode,
     "x-app-protocol": unless(appProtocol, "auto"),
@@ -129,7 +134,7 @@ function renderPort({ target, published, protocol, mode, appProtocol }: PortSpec
 function renderExpose({ template, ports, ingress }: ServiceSpec): readonly string[] {
   const test = template.healthCheck?.test;
   const named = new Set([
-    ...[...ports, ...template.hostPorts].map(({ target }) => target),
+    ...[...ports, ...template.hostPorts].flatMap(({ target, count }) => (count ? [] : target)),
     ...ingress.map(({ port }) => port),
     ...(test === undefined || test.kind === "command" ? [] : [test.port]),
   ]);

@@ -91,7 +91,7 @@ const supportedServiceKeys: SectionRules = {
       identity: "port",
     },
     '["8080:80"]',
-    "`8080:80` answers on port 8080 of every node and is balanced over all tasks. `80` alone gives each task a free port of its own node. Ranges (`8000-8002:80-82`) are allowed.",
+    "`8080:80` answers on port 8080 of every node and is balanced over all tasks. `80` alone gives each task a free port of its own node. Ranges (`8000-8002:80-82`) are allowed, and `8000-8010:80` takes a free one. `127.0.0.1:8080:80` answers on that address only. See [publish ports](../how-to/publish-ports.md).",
   ),
   expose: supported(
     texts,
@@ -251,17 +251,12 @@ export const envFileKeys: SectionRules = {
   ),
 };
 
-/** Addresses that stand for all that a node has; an empty one comes of a variable that is not set. */
-export const allAddresses = ["0.0.0.0", "::", ""];
-export const oneAddressRemedy =
-  "leave out the address, and the port answers on every one of every machine, or the port, and it is closed";
-
 export const portKeys: SectionRules = {
   target: supported(integer(1, 65_535), "81", "The port of the container. Required."),
   published: supported(
     text,
     '"8081"',
-    "The port that answers; 0 means a free one. Default: a free port of the task's node.",
+    "The port that answers; 0 means a free one, a range a free one of these. Default: a free port of the task's node.",
   ),
   protocol: supported(choice(protocols), "udp", "Default `tcp`."),
   mode: supported(
@@ -275,9 +270,11 @@ export const portKeys: SectionRules = {
     "What travels. Default `auto`: who speaks first on a connection tells, and one on which nobody does for a minute is closed.",
   ),
   name: noEffect("A name for people."),
-  host_ip: neverIgnored(`Binding to one address; ${oneAddressRemedy}.`, {
-    defaults: allAddresses,
-  }),
+  host_ip: supported(
+    text,
+    "127.0.0.1",
+    "The only address on which it answers, on the machines that have it. Default: all.",
+  ),
 };
 
 export const mountKeys: SectionRules = {

@@ -65,6 +65,12 @@ const healthCheckSpec = z.strictObject({
 const portSpec = z.strictObject({
   target: port,
   published: optionalPort,
+  /** The only one on which it answers; absent: all of a machine. */
+  address: z.union([z.ipv4(), z.ipv6()]).optional(),
+  /** Any free one of these will do. In mode `ingress`, `published` is the one that was chosen. */
+  among: z.strictObject({ first: port, last: port }).optional(),
+  /** Of a range that is too long to be taken apart: so many, from `published` and `target` on. */
+  count: optionalPort,
   protocol: z.enum(["tcp", "udp"]),
   mode: z.enum(["ingress", "host"]),
   /** What travels: `auto` looks at the first bytes of each connection. */

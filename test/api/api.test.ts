@@ -116,6 +116,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     },
     now: () => 1_000,
     tokenNow: () => 1_000,
+    isPortTaken: async () => false,
     isMadeOf: async (containerId) => containerId !== "old",
     pinImage: async (image) => {
       asked.push(image);

@@ -234,6 +234,7 @@ t.test("a report reads back with all that a node can say", async (t) => {
       }),
     ],
     eventsHead: 3,
+    portAddresses: { "10.0.0.5": true, "fd00::5": false },
     portProblems: [{ port: 80, message: "taken" }],
     warnings: ["The disk is full."],
     pending: [{ service: serviceKey("shop", "web"), reasons: ["no room"] }],

@@ -1,4 +1,5 @@
 import type { NetworkView, ServiceView, TaskView } from "../../api/index.ts";
+import { shortEndpoints } from "../addresses-text.ts";
 import { findNamed, findTask } from "../find-task.ts";
 import { type Session, show, warnWithoutQuorum } from "../session.ts";
 import { shortImage, table } from "../table.ts";
@@ -39,7 +40,7 @@ function serviceText({ service, network, tasks }: Inspected): string {
     ["image", shortImage(service.image)],
     ["replicas", `${replicasText(service)}, ${service.mode}`],
     ...service.pending.map((reason) => ["pending", reason] as const),
-    ["published", service.endpoints.join(", ")],
+    ["published", shortEndpoints(service).join(", ")],
     ["address", network?.address ?? noAddress],
     ["names", network?.names.join(", ") ?? ""],
     ["all healthy", network?.names.length ? `tasks.${service.name}` : ""],

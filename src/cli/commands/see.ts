@@ -1,5 +1,6 @@
 import type { NodeView, ServiceView, StatusView, TaskView } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
+import { shortEndpoints } from "../addresses-text.ts";
 import { findService, type Session, show, warnWithoutQuorum, withoutQuorum } from "../session.ts";
 import { age, bytes, cores, shortImage, table } from "../table.ts";
 import { showQueued } from "./queue.ts";
@@ -145,7 +146,7 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
       String(service.updated),
       shortImage(service.image),
       service.address ?? "-",
-      service.endpoints.join(","),
+      shortEndpoints(service).join(","),
       age(service.createdAt, nowMs),
     ]),
   );

@@ -1,5 +1,5 @@
-import type { ServiceView, StatusView } from "../../api/index.ts";
 import { codeOf } from "../../kernel/index.ts";
+import { describeAddresses, portWarnings } from "../addresses-text.ts";
 import { describeChanges } from "../changes-text.ts";
 import { followRollout } from "../follow.ts";
 import { noteLeftOver } from "../left-over.ts";
@@ -56,9 +56,7 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
   if (isJson) session.print(`${JSON.stringify({ ...applied, services }, undefined, 2)}\n`);
   else session.print(describeAddresses(services, status));
   // The tasks run all the same, so that this is no failure.
-  for (const { node, message } of closedFor(services, status)) {
-    session.note(`warning: ${node}: ${message}\n`);
-  }
+  for (const warning of portWarnings(services, status)) session.note(`warning: ${warning}\n`);
   for (const { node, service, message } of await refusedStarts(session, services, since)) {
     session.note(`warning: ${node} could not start ${service}, others run it: ${message}\n`);
   }
@@ -69,47 +67,4 @@ async function noteNameless({ client, signal, note }: Session, namespace: string
   // An older daemon does not know the question, and what was submitted stands without the answer.
   const notices = await client.call("nameless", { params: { namespace }, signal }).catch(() => []);
   for (const notice of notices) note(`warning: ${notice}\n`);
-}
-
-type ClosedPort = StatusView["closedPorts"][number];
-
-/** Ports on which these services do not answer, such as one that another program has. */
-function closedFor(services: readonly ServiceView[], status: StatusView): readonly ClosedPort[] {
-  const endpoints = services.flatMap((service) => service.endpoints);
-  return status.closedPorts.filter((closed) =>
-    endpoints.some((endpoint) => isServedBy(endpoint, closed)),
-  );
-}
-
-/** Host names are served on one port of each node, which may be another one on each. */
-function isServedBy(endpoint: string, { port, isHttp }: ClosedPort): boolean {
-  const published = publishedPort(endpoint);
-  return published === undefined ? isHttp : published === port && !isUdp(endpoint);
-}
-
-function isUdp(endpoint: string): boolean {
-  return endpoint.endsWith("/udp");
-}
-
-/** Of a published port; undefined for a host name. */
-function publishedPort(endpoint: string): number | undefined {
-  const port = /^:(\d+)->/.exec(endpoint)?.[1];
-  return port === undefined ? undefined : Number(port);
-}
-
-function describeAddresses(services: readonly ServiceView[], { closedPorts }: StatusView): string {
-  const lines = services.flatMap(({ name, endpoints }) =>
-    endpoints.map((endpoint) => {
-      const port = publishedPort(endpoint);
-      const without = closedPorts.filter((closed) => isServedBy(endpoint, closed));
-      const nodes = [...new Set(without.map(({ node }) => node))].join(", ");
-      const every =
-        port === undefined
-          ? endpoint
-          : `${isUdp(endpoint) ? "UDP " : ""}port ${port} of every node`;
-      const but = port === undefined ? ", not by way of" : " but";
-      return `${name}: ${every}${nodes === "" ? "" : `${but} ${nodes}`}\n`;
-    }),
-  );
-  return lines.join("");
 }

@@ -62,6 +62,7 @@ type ReportOptions = {
   readonly images: ReadableCell<readonly ImageAhead[]>;
   readonly digest: () => NodeReport["digest"];
   readonly portProblems: ReadableCell<readonly PortProblem[]>;
+  readonly portAddresses: ReadableCell<NodeReport["portAddresses"]>;
   /** What a person has to look at on this machine. */
   readonly warnings: () => readonly string[];
   readonly eventsHead: ReadableCell<number>;
@@ -93,6 +94,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     isDialOutOnly,
     isEngineSilent,
     portProblems,
+    portAddresses,
     warnings,
     eventsHead,
     publish,
@@ -104,6 +106,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
 
   function current(): NodeReport {
     const digested = digest();
+    const addresses = portAddresses.get();
     const used = usage.get();
     const { appliedIndex, feeder } = log.get();
     return {
@@ -119,6 +122,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...(used === undefined ? {} : { usage: used }),
       ...(digested === undefined ? {} : { digest: digested }),
       ...optional("portProblems", portProblems.get().slice(0, maxPortProblems).map(shortProblem)),
+      ...(addresses && { portAddresses: addresses }),
       ...optional("warnings", warnings().slice(0, maxWarnings).map(shortText)),
       ...optional("images", images.get().slice(0, maxImagesAhead).map(shortImage)),
       tasks: statuses.get(),
@@ -144,6 +148,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       report.isDialOutOnly !== last.isDialOutOnly ||
       report.isEngineSilent !== last.isEngineSilent ||
       !sameValue(report.portProblems, last.portProblems) ||
+      !sameValue(report.portAddresses, last.portAddresses) ||
       isAwaited(state.get(), last) ||
       isAwaitedHere(state.get(), last.routesIndex)
     ) {
@@ -172,6 +177,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     eventsHead,
     isEngineSilent,
     portProblems,
+    portAddresses,
   ];
   const stop = onChange(changing, look, {
     delayMs: coalesceMs,
@@ -209,8 +215,8 @@ function shortImage({ message, ...image }: ImageAhead): ImageAhead {
   return message === undefined ? image : { ...image, message: shortText(message) };
 }
 
-function shortProblem({ port, message }: PortProblem): PortProblem {
-  return { port, message: shortText(message) };
+function shortProblem({ message, ...port }: PortProblem): PortProblem {
+  return { ...port, message: shortText(message) };
 }
 
 function shortened(pending: ReadonlyMap<ServiceKey, readonly string[]>): readonly PendingService[] {

@@ -11,6 +11,7 @@ import type { Base } from "../base.ts";
 import { clockWarnings } from "../doctor/clock-warning.ts";
 import { namesWarnings, ownNames } from "../names/own-names.ts";
 import type { startNodeAgent, startRuntime } from "../start-agent.ts";
+import { watchPortAddresses } from "../traffic/machine-ports.ts";
 import type { Trust } from "../trust/start-trust.ts";
 import type { TokenTime } from "../trust/token-time.ts";
 import { diskWarnings } from "./disk-warning.ts";
@@ -113,6 +114,7 @@ export async function startReporting(
       log: raft.status,
       isDialOutOnly: others.isDialOutOnly,
       portProblems,
+      portAddresses: watchPortAddresses(store.state, { clock, signal: measuring.signal }),
       warnings,
       usage: watchUsage({
         meter: machineMeter(paths.data),

@@ -30,6 +30,7 @@ interface RouteSink {
 
 type RouteLoopOptions = {
   readonly self: NodeId;
+  readonly httpPort?: number;
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
   readonly proxy: RouteSink;
@@ -54,7 +55,7 @@ export type RouteLoop = AsyncDisposable & {
 
 /** Keeps the proxy's route table as the facts say. */
 export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
-  const { self, state, observations, proxy, isReady, gate, clock, logger } = options;
+  const { self, httpPort, state, observations, proxy, isReady, gate, clock, logger } = options;
   const routesIndex = new Cell(0);
   const awaited = new Cell<readonly TaskId[]>([]);
   const wakeup = new Wakeup();
@@ -85,7 +86,13 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       reconcile: async ({ signal }) => {
         if (!isReady.get()) return;
         const { found } = proxy;
-        const facts = { state: state.get(), observations: observations.get(), self, found };
+        const facts = {
+          state: state.get(),
+          observations: observations.get(),
+          self,
+          httpPort,
+          found,
+        };
         const coming = starting.get();
         const from = [coming, ...routedFacts(facts)];
         // Most changes are of no route: with many nodes, planning for each would cost the most.

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { NodeId, Random, ReadableCell, TaskId } from "../../kernel/index.ts";
 import type { Caller, CallFailure, Way } from "../call.ts";
-import { callable, type Directory, type Entry, type Party } from "../directory.ts";
+import { type Directory, type Entry, listeners, type Party } from "../directory.ts";
 import { destinationOf, judgeCall, type Verdict } from "../judge-call.ts";
 import { type NamedTask, ranks } from "../name-table.ts";
 import { mayTakeShortcut } from "../plan-wiring.ts";
@@ -169,16 +169,11 @@ export class Calls {
     const directory = this.#options.directory.get();
     const entry = directory?.entries.get(door.address);
     if (directory === undefined || entry === undefined) return false;
-    const task = callable(entry).find(({ id }) => id === before.id);
+    const task = listeners(entry, "udp", door.port).find(({ id }) => id === before.id);
     if (task === undefined || task.here?.pid !== before.here?.pid) return false;
     const isWorse = (task.rank ?? 0) > ((before.rank ?? 0) | ranks.unattended);
     const caller = typeof origin === "string" ? origin : directory.tasks.get(origin.task.id);
-    return (
-      !isWorse &&
-      task.udp.includes(door.port) &&
-      caller !== undefined &&
-      this.#isAllowed(directory, caller, entry)
-    );
+    return !isWorse && caller !== undefined && this.#isAllowed(directory, caller, entry);
   }
 
   /** The connections of a container are counted in its own network, the kernel's among them. */

@@ -11,6 +11,9 @@ import { seatPort } from "./seat.ts";
  */
 const listenerPorts = { first: seatPort + 1, count: 997, tries: 16 };
 
+/** Where the ports that the proxy needs for calls between services begin, and where they are over. */
+export const doorPorts = { first: seatPort, end: listenerPorts.first + listenerPorts.count };
+
 export type Datagram = {
   readonly socket: DatagramSocket;
   readonly message: Buffer;
@@ -27,7 +30,11 @@ type Listener = { readonly port: number; readonly socket: Server | DatagramSocke
 
 export type Opened = {
   readonly doors: Wiring["doors"];
-  readonly failures: readonly { readonly door: Door; readonly reason: string }[];
+  readonly failures: readonly {
+    readonly door: Door;
+    readonly reason: string;
+    readonly error: unknown;
+  }[];
   /** Closes those that are wanted no more: once no rule leads to them. */
   readonly closeOthers: () => void;
 };
@@ -56,7 +63,7 @@ export class Doors implements Disposable {
         this.#listeners.set(key, listener);
         doors.push({ ...door, listener: listener.port });
       } catch (error) {
-        failures.push({ door, reason: reasonOf(error) });
+        failures.push({ door, reason: reasonOf(error), error });
       }
     }
     return { doors, failures, closeOthers: () => this.#closeBut(keys) };

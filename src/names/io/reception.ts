@@ -81,6 +81,11 @@ export class Reception implements DoorKeeper, Disposable {
     );
   };
 
+  /** All from outside count as one caller: they leave room for the calls between services. */
+  readonly onPublishedConnection = (socket: Socket, door: Door): void => {
+    void this.#connect(socket.on("error", ignore), "outside", door);
+  };
+
   /** Whether a connection to any port of the proxy was meant for a service. */
   isCall({ localAddress }: Socket): boolean {
     const directory = this.#options.wired.get();
@@ -100,7 +105,8 @@ export class Reception implements DoorKeeper, Disposable {
     const hasRoom =
       this.#count(source, 1) <= connectionsPerCallerMax && this.connections.get() <= connectionsMax;
     const leave = () => void this.#count(source, -1);
-    const origin = hasRoom ? await this.#originOf(source) : undefined;
+    const find = () => (source === "outside" ? source : this.#originOf(source));
+    const origin = hasRoom ? await find() : undefined;
     if (origin !== undefined && (await this.#options.calls.connect(socket, origin, door, leave)))
       return;
     leave();

@@ -12,7 +12,7 @@ import type { Admit } from "./carrier.ts";
 import { asSet, explainNoRoute, removeOtherWays } from "./choose-way.ts";
 import { hasEnded } from "./known-names.ts";
 import { Plumbing } from "./plumbing.ts";
-import { PublishedUdp } from "./published-udp.ts";
+import { PublishedDoors } from "./published-doors.ts";
 import { Reception } from "./reception.ts";
 import { notedResolver } from "./seat.ts";
 
@@ -45,7 +45,7 @@ export class Switchboard {
   readonly #wired = new Cell<Directory | undefined>(undefined);
   readonly #refusals = new RefusalCounts();
   readonly #reception: Reception;
-  readonly #published: PublishedUdp;
+  readonly #published: PublishedDoors;
   #settings: SwitchboardSettings | undefined;
   #plumbing: Plumbing | undefined;
   /** Why there is no plumbing. */
@@ -64,7 +64,7 @@ export class Switchboard {
     const calls = new Calls({ ...options, ...shared, directory: this.#directory });
     this.admit = calls.admit;
     this.#reception = new Reception({ ...shared, calls, wired: this.#wired });
-    this.#published = new PublishedUdp(this.#reception.onPublished);
+    this.#published = new PublishedDoors(this.#reception);
   }
 
   /** Undefined before the first table. */

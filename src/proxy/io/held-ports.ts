@@ -4,6 +4,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf } from "../../kernel/index.ts";
 import { bind } from "./bind.ts";
+import type { Asked, Binding } from "./bindings.ts";
 import { absorbErrors } from "./connect-tcp.ts";
 import { clientConnectionsMax } from "./limits.ts";
 
@@ -13,7 +14,7 @@ const bindPauseMs = 2;
 
 /** What accompanies each handle; `done` ends them. */
 export type Handover =
-  | { readonly kind: "listener" | "connection"; readonly port: number }
+  | ({ readonly kind: "listener" | "connection" } & Asked)
   | { readonly kind: "done" };
 
 /**
@@ -21,12 +22,12 @@ export type Handover =
  * connect meanwhile wait, and are not refused.
  */
 export class HeldPorts implements Disposable {
-  readonly #servers = new Map<number, Server>();
-  readonly #waiting = new Map<Socket, number>();
+  readonly #servers = new Map<Asked, Server>();
+  readonly #waiting = new Map<Socket, Asked>();
 
   /** Resolves when all ports are held that can be. */
-  async hold(host: string, ports: readonly number[]): Promise<void> {
-    await Promise.all(ports.map((port) => this.#hold(host, port)));
+  async hold(ports: readonly Binding[]): Promise<void> {
+    await Promise.all(ports.map((port) => this.#hold(port)));
   }
 
   /** Resolves when the new proxy has all of them; rejects when `signal` ends the wait. */
@@ -36,12 +37,12 @@ export class HeldPorts implements Disposable {
     // It says so once it listens to messages.
     await once(proxy, "message", { signal });
     for (const [port, server] of this.#servers) {
-      await send(proxy, { kind: "listener", port }, server);
+      await send(proxy, { kind: "listener", ...port }, server);
       // Shared by now: what comes next is the new proxy's to accept.
       server.close();
     }
     for (const [socket, port] of this.#waiting) {
-      if (!socket.destroyed) await send(proxy, { kind: "connection", port }, socket);
+      if (!socket.destroyed) await send(proxy, { kind: "connection", ...port }, socket);
     }
     const taken = once(proxy, "message", { signal });
     await send(proxy, { kind: "done" });
@@ -57,17 +58,17 @@ export class HeldPorts implements Disposable {
     this.#waiting.clear();
   }
 
-  async #hold(host: string, port: number): Promise<void> {
+  async #hold({ host, ...asked }: Binding): Promise<void> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
       absorbErrors(socket);
       if (this.#waiting.size >= clientConnectionsMax) socket.destroy();
-      else this.#waiting.set(socket, port);
+      else this.#waiting.set(socket, asked);
     });
     for (let i = 0; i < bindTries; i += 1) {
       try {
-        await bind(server, host, port);
+        await bind(server, host, asked.port);
         absorbErrors(server);
-        this.#servers.set(port, server);
+        this.#servers.set(asked, server);
         return;
       } catch (error) {
         if (codeOf(error) !== "EADDRINUSE") return;

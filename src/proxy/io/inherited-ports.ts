@@ -1,4 +1,5 @@
 import { Server, Socket } from "node:net";
+import { keyOfPort } from "./bindings.ts";
 import type { Handover } from "./held-ports.ts";
 
 const handoverTimeoutMs = 5_000;
@@ -10,8 +11,8 @@ export type InheritedPort = { readonly server: Server; readonly waiting: Socket[
  * Takes over the ports that a daemon has held since the last proxy died; none when no daemon
  * started this process. Resolves when there are no more to come.
  */
-export async function inheritPorts(): Promise<Map<number, InheritedPort>> {
-  const ports = new Map<number, InheritedPort>();
+export async function inheritPorts(): Promise<Map<string, InheritedPort>> {
+  const ports = new Map<string, InheritedPort>();
   const { promise, resolve } = Promise.withResolvers<void>();
   const send = process.send?.bind(process);
   if (send === undefined) return ports;
@@ -24,9 +25,9 @@ export async function inheritPorts(): Promise<Map<number, InheritedPort>> {
     } else if (message.kind === "listener" && handle instanceof Server) {
       const waiting: Socket[] = [];
       handle.on("connection", (socket) => waiting.push(socket));
-      ports.set(message.port, { server: handle, waiting });
+      ports.set(keyOfPort(message), { server: handle, waiting });
     } else if (message.kind === "connection" && handle instanceof Socket) {
-      ports.get(message.port)?.waiting.push(handle);
+      ports.get(keyOfPort(message))?.waiting.push(handle);
     }
   };
   process.on("message", onMessage);

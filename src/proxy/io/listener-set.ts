@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, messageOf } from "../../kernel/index.ts";
+import { isAbsentAddress } from "../../names/index.ts";
 import type { PortProblem } from "../index.ts";
 import { everyAddress } from "./bind.ts";
+import { type Binding, keyOfPort } from "./bindings.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { lastDrainTimeoutMs } from "./limits.ts";
 import { type ConnectionLimit, type ServeSocket, TcpListener } from "./tcp-listener.ts";
 
 /** A port that should be open. `use` tells uses of one port apart and names it in problems. */
-export type WantedListener = {
-  readonly host: string;
-  readonly port: number;
+export type WantedListener = Binding & {
   readonly use: string;
   readonly serve: ServeSocket;
 };
@@ -25,22 +25,28 @@ type OpenListener = { readonly wanted: WantedListener; readonly listener: TcpLis
  */
 export class ListenerSet implements AsyncDisposable {
   readonly #limit: ConnectionLimit;
-  readonly #open = new Map<number, OpenListener>();
+  readonly #open = new Map<string, OpenListener>();
   readonly #draining = new Set<TcpListener>();
+  /** Addresses of published ports that this machine does not have, and may get. */
+  readonly #absent = new Set<string>();
   #wanted: readonly WantedListener[] = [];
   #problems: readonly PortProblem[] = [];
   #pass: Promise<void> = Promise.resolve();
 
   /** Ports that were open before this process was, and that nobody has wanted yet. */
-  readonly #inherited: Map<number, InheritedPort>;
+  readonly #inherited: Map<string, InheritedPort>;
 
-  constructor(limit: ConnectionLimit, inherited: Map<number, InheritedPort>) {
+  constructor(limit: ConnectionLimit, inherited: Map<string, InheritedPort>) {
     this.#limit = limit;
     this.#inherited = inherited;
   }
 
   get problems(): readonly PortProblem[] {
     return this.#problems;
+  }
+
+  get areAllOpen(): boolean {
+    return this.#problems.length + this.#absent.size === 0;
   }
 
   /** Resolves once every wanted port is open or has a problem. */
@@ -96,22 +102,23 @@ export class ListenerSet implements AsyncDisposable {
   }
 
   async #reconcile(): Promise<void> {
-    const wantedByPort = new Map<number, WantedListener>();
+    const wantedByPort = new Map<string, WantedListener>();
     const problems: PortProblem[] = [];
     for (const wanted of this.#wanted) {
-      const other = wantedByPort.get(wanted.port);
-      if (other === undefined) wantedByPort.set(wanted.port, wanted);
+      const other = wantedByPort.get(keyOfPort(wanted));
+      if (other === undefined) wantedByPort.set(keyOfPort(wanted), wanted);
       else problems.push(takenTwice(wanted, other));
     }
-    for (const [port, { wanted, listener }] of this.#open) {
-      const now = wantedByPort.get(port);
+    for (const [key, { wanted, listener }] of this.#open) {
+      const now = wantedByPort.get(key);
       if (now?.use === wanted.use && now.host === wanted.host) continue;
-      this.#open.delete(port);
+      this.#open.delete(key);
       this.#draining.add(listener);
       listener.drain();
     }
-    for (const wanted of wantedByPort.values()) {
-      if (this.#open.has(wanted.port)) continue;
+    this.#absent.clear();
+    for (const [key, wanted] of wantedByPort) {
+      if (this.#open.has(key) || this.#absent.has(wanted.host)) continue;
       const problem = await this.#bind(wanted);
       if (problem !== undefined) problems.push(problem);
     }
@@ -119,16 +126,20 @@ export class ListenerSet implements AsyncDisposable {
   }
 
   async #bind(wanted: WantedListener): Promise<PortProblem | undefined> {
-    const { host, port, serve } = wanted;
+    const { host, port, address, serve } = wanted;
+    const key = keyOfPort(wanted);
     try {
-      const inherited = this.#inherited.get(port);
-      this.#inherited.delete(port);
+      const inherited = this.#inherited.get(key);
+      this.#inherited.delete(key);
       const limit = this.#limit;
       const listener = await TcpListener.open({ host, port, serve, limit, inherited });
-      this.#open.set(port, { wanted, listener });
+      this.#open.set(key, { wanted, listener });
       return undefined;
     } catch (error) {
-      return { port, message: explain(wanted, error) };
+      if (address === undefined || !isAbsentAddress(error))
+        return { port, ...(address && { address }), message: explain(wanted, error) };
+      this.#absent.add(address);
+      return undefined;
     }
   }
 }

@@ -19,7 +19,8 @@ import type {
   RouteTable,
   TableAck,
 } from "../index.ts";
-import { everyAddress } from "./bind.ts";
+import { portsUnknownTo } from "../older-proxy.ts";
+import { allBindings } from "./bindings.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { HeldPorts } from "./held-ports.ts";
 import { spawnProxy } from "./spawn-proxy.ts";
@@ -51,8 +52,8 @@ type Session = {
   readonly problems: readonly PortProblem[];
   /** What it went by when it was attached to. */
   readonly table: RouteTable | undefined;
-  /** Whether it was started before an upgrade. */
-  readonly isOlder: boolean;
+  /** Lower than this release's, where it was started before an upgrade. */
+  readonly revision: number;
 };
 
 /** A table that was sent, by its place in the order of `setTable` calls. */
@@ -111,7 +112,7 @@ export class ProxyClient implements AsyncDisposable {
 
   /** What a person has to look at: when connections may be cut is not for a daemon to choose. */
   warnings(): readonly string[] {
-    if (this.#session.get()?.isOlder !== true) return [];
+    if ((this.#session.get()?.revision ?? proxyRevision) >= proxyRevision) return [];
     return [
       `the proxy of this machine runs since before the upgrade, and lacks what that has mended. To have it replaced, which cuts its open connections, run there: skein proxy --stop --socket ${this.#options.socketPath}`,
     ];
@@ -168,7 +169,11 @@ export class ProxyClient implements AsyncDisposable {
 
   /** Ports that cannot be served at the moment; the proxy tries them again by itself. */
   async problems(options: { readonly signal: AbortSignal }): Promise<readonly PortProblem[]> {
-    return (await this.stats(options)).problems ?? [];
+    return this.#withUnknown(this.#attached(), (await this.stats(options)).problems ?? []);
+  }
+
+  #withUnknown({ revision }: Session, told: readonly PortProblem[]): readonly PortProblem[] {
+    return [...told, ...portsUnknownTo({ ...this.#options, revision }, this.#wanted?.plan)];
   }
 
   /** Undefined until it has a table with names; for ever, where it is older than they are. */
@@ -243,11 +248,8 @@ export class ProxyClient implements AsyncDisposable {
 
   /** Clients wait for the next proxy instead of being refused. */
   async #holdPorts(): Promise<HeldPorts> {
-    const { listenAddress, isEverywhere, edgePort, httpPort } = this.#configuration;
-    const published = this.#wanted?.plan.publishedPorts.map(({ port }) => port) ?? [];
     const held = new HeldPorts();
-    const ports = new Set([edgePort, httpPort, ...published]);
-    await held.hold(isEverywhere === true ? everyAddress : listenAddress, [...ports]);
+    await held.hold(allBindings(this.#configuration, this.#wanted?.plan));
     return held;
   }
 
@@ -317,8 +319,8 @@ export class ProxyClient implements AsyncDisposable {
       if (problems.length > 0) logger.warn({ problems }, "some ports cannot be served");
       const table = hello.tableVersion > 0 ? await readTable(connection, signal) : undefined;
       logger.info({ pid: hello.pid, tableVersion: hello.tableVersion }, "proxy attached");
-      const isOlder = (hello.revision ?? 1) < proxyRevision;
-      return { connection, version: hello.tableVersion, problems, table, isOlder };
+      const { revision = 1 } = hello;
+      return { connection, version: hello.tableVersion, problems, table, revision };
     } catch (error) {
       connection[Symbol.dispose]();
       throw error;
@@ -356,7 +358,10 @@ export class ProxyClient implements AsyncDisposable {
         session.version = version;
         this.#noteNames(names);
         sent = sequence;
-        this.#acknowledged.set({ sequence, ack: { version, problems } });
+        this.#acknowledged.set({
+          sequence,
+          ack: { version, problems: this.#withUnknown(session, problems) },
+        });
       }
     } catch (error) {
       if (this.#stopping.signal.aborted) return;

@@ -8,31 +8,28 @@ import {
 } from "../../kernel/index.ts";
 import { Balancer } from "../balancer.ts";
 import type { PortProblem, ProxyConfiguration, ProxyStats } from "../control-protocol.ts";
-import { HostRouter } from "../host-router.ts";
 import type { Preamble } from "../preamble.ts";
 import {
   type Backend,
   emptyRouteTable,
-  type PublishedPort,
   type RouteTable,
   standIns,
   withoutNodes,
 } from "../route-table.ts";
-import { everyAddress } from "./bind.ts";
+import { bindingOf } from "./bindings.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { tlsIdentity } from "./data-path.ts";
 import { Dialer } from "./dialer.ts";
 import { Edge } from "./edge.ts";
+import { Entrances, type SecureHosts } from "./entrances.ts";
 import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { clientConnectionsMax, sweepIntervalMs } from "./limits.ts";
 import { ListenerSet, type WantedListener } from "./listener-set.ts";
 import { LocalUsage } from "./local-usage.ts";
-import { serveHttp, UndecidedConnection } from "./published-port.ts";
 import { RemovalTeller } from "./removal-teller.ts";
 import { ServiceCalls } from "./service-calls.ts";
-import { ConnectionLimit, type ServeSocket } from "./tcp-listener.ts";
-import { RelayedConnection } from "./tcp-relay.ts";
+import { ConnectionLimit } from "./tcp-listener.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
 
 /** Divided by the number of endpoints when it is used. */
@@ -44,7 +41,9 @@ export type ProxyEngineOptions = {
   readonly isDaemonAttached: () => boolean;
   readonly logger?: Logger;
   /** Ports that are open already. */
-  readonly inherited?: Map<number, InheritedPort>;
+  readonly inherited?: Map<string, InheritedPort>;
+  /** Absent: who publishes a port gets every server name there. */
+  readonly secureHosts?: SecureHosts | undefined;
 };
 
 /**
@@ -65,6 +64,7 @@ export class ProxyEngine implements AsyncDisposable {
   });
   readonly #timer: NodeJS.Timeout;
   readonly #context: ProxyContext;
+  readonly #entrances: Entrances;
   #configuration: ProxyConfiguration | undefined;
   #edge: Edge | undefined;
   #table: RouteTable = emptyRouteTable;
@@ -74,7 +74,6 @@ export class ProxyEngine implements AsyncDisposable {
   /** Those that left the table while something was still using them. */
   readonly #retired = new Set<UpstreamEndpoint>();
   #backends = new Map<string, LiveBackend>();
-  #hosts = new HostRouter<LiveBackend>([]);
   #local = new Map<string, RouteTable["local"][number]>();
 
   constructor(options: ProxyEngineOptions) {
@@ -86,6 +85,7 @@ export class ProxyEngine implements AsyncDisposable {
       usage: this.#usage,
       counters: this.#counters,
     };
+    this.#entrances = new Entrances(this.#context, options.secureHosts);
     this.calls = new ServiceCalls({ logger: silentLogger, ...options, ...this.#context });
     this.#timer = setInterval(() => this.#sweep(), sweepIntervalMs);
   }
@@ -155,15 +155,8 @@ export class ProxyEngine implements AsyncDisposable {
     const backendsBefore = this.#backends;
     this.#endpoints = new Map();
     this.#backends = new Map();
-    for (const { port, backend } of table.publishedPorts) {
-      this.#keepBackend(`${port}`, backend, { before, backendsBefore });
-    }
-    this.#hosts = new HostRouter(
-      table.hostRoutes.map(({ host, path, backend }) => ({
-        host,
-        path,
-        value: this.#keepBackend(`${host}${path}`, backend, { before, backendsBefore }),
-      })),
+    this.#entrances.goBy(table, (key, backend) =>
+      this.#keepBackend(key, backend, { before, backendsBefore }),
     );
     this.#retireMissing(before);
     this.#edge?.refuse(table.removedNodes ?? []);
@@ -254,45 +247,14 @@ export class ProxyEngine implements AsyncDisposable {
     const configuration = this.#configuration;
     const edge = this.#edge;
     if (configuration === undefined || edge === undefined) return [];
-    const { listenAddress, isEverywhere, edgePort, httpPort } = configuration;
-    const host = isEverywhere === true ? everyAddress : listenAddress;
-    const byHost: ServeSocket = (socket) =>
-      serveHttp(socket, (name, target) => this.#hosts.find(name, target), this.#context);
     const cluster = {
-      host,
-      port: edgePort,
+      ...bindingOf(configuration, { port: configuration.edgePort }),
       use: "the cluster",
-      serve: this.calls.before(edge.serve),
+      serve: edge.serve,
     };
     // Who is refused tries another machine; who is told that nothing is there does not.
-    if (this.table === undefined) return [cluster];
-    return [
-      cluster,
-      { host, port: httpPort, use: "the HTTP routes", serve: this.calls.before(byHost) },
-      ...this.#table.publishedPorts.map((published) => this.#publish(host, published)),
-    ];
-  }
-
-  #publish(host: string, { port, appProtocol, backend }: PublishedPort): WantedListener {
-    const current = () => this.#backends.get(`${port}`);
-    const use = `service ${backend.service} (${appProtocol})`;
-    const serve = this.calls.before((socket) => this.#servePort(socket, appProtocol, current));
-    return { host, port, use, serve };
-  }
-
-  #servePort(
-    socket: Parameters<ServeSocket>[0],
-    appProtocol: PublishedPort["appProtocol"],
-    current: () => LiveBackend | undefined,
-  ): ReturnType<ServeSocket> {
-    switch (appProtocol) {
-      case "http":
-        return serveHttp(socket, current, this.#context);
-      case "tcp":
-        return new RelayedConnection(socket, current, { context: this.#context });
-      case "auto":
-        return new UndecidedConnection(socket, current, this.#context);
-    }
+    const others = this.table === undefined ? [] : this.#entrances.listeners(configuration);
+    return [cluster, ...others].map((each) => ({ ...each, serve: this.calls.before(each.serve) }));
   }
 
   /** All that has to be seen to from time to time, at once: each time wakes an idle machine. */
@@ -303,6 +265,6 @@ export class ProxyEngine implements AsyncDisposable {
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
     this.#teller.retry();
     this.calls.sweep(nowMs);
-    if (this.#listeners.problems.length > 0) void this.#listeners.retry();
+    if (!this.#listeners.areAllOpen) void this.#listeners.retry();
   }
 }

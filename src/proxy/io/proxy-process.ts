@@ -47,7 +47,7 @@ type ProxyServer = AsyncDisposable & {
 };
 
 type ProxyServerOptions = Required<ProxyProcessOptions> & {
-  readonly inherited?: Map<number, InheritedPort>;
+  readonly inherited?: Map<string, InheritedPort>;
 };
 
 /** Engine and control socket together. */

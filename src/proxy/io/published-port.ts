@@ -18,6 +18,13 @@ export function serveHttp(
   return connection;
 }
 
+/** Of a port that a service shares with host names. */
+type Shared = {
+  readonly route: RouteRequest;
+  /** Who is silent may yet ask for one of them, and must not depend on the service's replicas. */
+  readonly hasHosts: boolean;
+};
+
 type FirstOctets = { readonly first?: Buffer | undefined; readonly mayBecomeHttp?: boolean };
 
 /** Hangs up on a client whose first line turns out to be that of a request while it is relayed. */
@@ -40,22 +47,29 @@ function refuseLateRequest(socket: Socket, first: Buffer): void {
 export class UndecidedConnection implements ServedConnection {
   readonly #socket: Socket;
   readonly #backend: () => LiveBackend | undefined;
+  readonly #route: RouteRequest;
   readonly #context: ProxyContext;
   readonly #deadlineMs: number;
-  readonly #listenTimer: NodeJS.Timeout;
+  readonly #listenTimer: NodeJS.Timeout | undefined;
   /** The one that may speak first. Nothing was sent to it, so its task may stop at any time. */
   #replica: FoundEndpoint | undefined;
   #listensSinceMs = 0;
   #decided: ServedConnection | undefined;
 
-  constructor(socket: Socket, backend: () => LiveBackend | undefined, context: ProxyContext) {
+  constructor(
+    socket: Socket,
+    backend: () => LiveBackend | undefined,
+    context: ProxyContext,
+    shared?: Shared,
+  ) {
+    this.#route = shared?.route ?? backend;
     this.#socket = socket;
     this.#backend = backend;
     this.#context = context;
     this.#deadlineMs = context.nowMs() + clientIdleTimeoutMs;
     // What has arrived is read before: a busy process may be late, and not the client.
     const listen = () => setImmediate(() => void this.#listenFirst());
-    this.#listenTimer = setTimeout(listen, sniffTimeoutMs);
+    this.#listenTimer = shared?.hasHosts ? undefined : setTimeout(listen, sniffTimeoutMs);
     socket.once("data", this.#onClient);
     socket.once("end", this.#onClient);
     socket.once("close", this.#onClose);
@@ -111,7 +125,7 @@ export class UndecidedConnection implements ServedConnection {
   /** Each request finds its own replica; the one that was listened to has never been used. */
   #serveHttp(first?: Buffer): void {
     this.#stopWaiting()?.socket.destroy();
-    this.#decided = serveHttp(this.#socket, this.#backend, this.#context, first);
+    this.#decided = serveHttp(this.#socket, this.#route, this.#context, first);
   }
 
   #relay({ first, mayBecomeHttp = false }: FirstOctets = {}): void {

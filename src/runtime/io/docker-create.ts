@@ -1,6 +1,7 @@
 import type { ContainerCreateOptions } from "dockerode";
 import type { NodeId } from "../../kernel/index.ts";
 import type { TaskTemplate } from "../../spec/index.ts";
+import { askedText } from "../../spec/index.ts";
 import { containerLabels, mergeContainerLabels } from "../container-labels.ts";
 import type { ContainerRequest } from "../container-runtime.ts";
 import { namesEnvironment } from "../name-settings.ts";
@@ -119,11 +120,12 @@ function portsOf({ exposedPorts, hostPorts }: TaskTemplate): Record<string, obje
 
 function portBindingsOf({ hostPorts }: TaskTemplate, hostAddress: string) {
   const bindings: Record<string, { HostIp: string; HostPort: string }[]> = {};
-  for (const { target, protocol, published } of hostPorts) {
+  for (const port of hostPorts) {
+    const { target, protocol, address = hostAddress } = port;
     const key = `${target}/${protocol}`;
     bindings[key] ??= [];
-    // An empty port lets the engine choose a free one.
-    bindings[key].push({ HostIp: hostAddress, HostPort: published?.toString() ?? "" });
+    // An empty port, or a range, lets the engine choose a free one.
+    bindings[key].push({ HostIp: address, HostPort: askedText(port) ?? "" });
   }
   return bindings;
 }

@@ -1,4 +1,5 @@
 import { withoutPasswords } from "../../spec/index.ts";
+import { askedText } from "../../spec/index.ts";
 import type { ContainerRequest } from "../container-runtime.ts";
 import { RuntimeError } from "../errors.ts";
 import { engineReasonOf, engineStatusOf } from "./docker-engine.ts";
@@ -35,10 +36,10 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
   if (isImageMissing(error)) {
     return notFound(template.image, "it has not been pulled", error);
   }
-  if (/port is already allocated|address already in use/i.test(reason)) {
+  if (/port is already allocated|all ports are allocated|address already in use/i.test(reason)) {
     // The first address is the machine's; Docker 28 names the container's after it.
     const port = /(?:\d+\.\d+\.\d+\.\d+|\]|\s(?:::)?):(\d+)\b/.exec(reason)?.[1];
-    const wanted = template.hostPorts.map(({ published }) => published).join(", ");
+    const wanted = template.hostPorts.map(askedText).join(", ");
     return new RuntimeError(
       "port_in_use",
       `The port ${port ?? wanted} of this machine is taken, so the container ${name} cannot start: free it, or publish another.`,

@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
-import type { TaskTemplate } from "../../spec/index.ts";
+import { askedText, type PortSpec, portText, type TaskTemplate } from "../../spec/index.ts";
 import type { Container } from "../container-runtime.ts";
 import { RuntimeError } from "../errors.ts";
 
@@ -38,12 +38,13 @@ export class PortBook {
   async assign(containerId: string, template: TaskTemplate): Promise<AssignedPorts> {
     try {
       const hostPorts: { target: number; hostPort: number; protocol: "tcp" | "udp" }[] = [];
-      for (const { target, published, protocol } of template.hostPorts) {
-        const hostPort =
-          published === undefined
-            ? await this.#claimAny(containerId, this.#hostAddress, protocol)
-            : await this.#claimPublished(containerId, published, protocol);
-        hostPorts.push({ target, hostPort, protocol });
+      for (const port of template.hostPorts) {
+        const { target, protocol } = port;
+        hostPorts.push({
+          target,
+          hostPort: await this.#claimHostPort(containerId, port),
+          protocol,
+        });
       }
       const endpoints: { target: number; address: string; port: number }[] = [];
       for (const target of template.exposedPorts) {
@@ -70,15 +71,21 @@ export class PortBook {
     for (const [port, owner] of this.#taken) if (owner === containerId) this.#taken.delete(port);
   }
 
-  async #claimPublished(
-    containerId: string,
-    port: number,
-    protocol: "tcp" | "udp",
-  ): Promise<number> {
-    if (await this.#claim(containerId, port, this.#hostAddress, protocol)) return port;
+  async #claimHostPort(containerId: string, port: PortSpec): Promise<number> {
+    const { published, among, address, protocol } = port;
+    if (address !== undefined) {
+      const message = `A plain process cannot be held to the address of ${portText(port)}: publish it in mode \`ingress\`.`;
+      throw new RuntimeError("invalid_request", message);
+    }
+    const first = among?.first ?? published;
+    if (first === undefined) return await this.#claimAny(containerId, this.#hostAddress, protocol);
+    for (let number = first; number <= (among?.last ?? first); number += 1) {
+      if (among !== undefined && this.#taken.has(number)) continue;
+      if (await this.#claim(containerId, number, this.#hostAddress, protocol)) return number;
+    }
     throw new RuntimeError(
       "port_in_use",
-      `The port ${port} of this machine is taken: free it, or publish another.`,
+      `The port ${askedText(port)} of this machine is taken: free it, or publish another.`,
     );
   }
 

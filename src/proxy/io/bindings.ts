@@ -1,0 +1,43 @@
+import { atAddress } from "../../spec/port-address.ts";
+import type { ProxyConfiguration } from "../control-protocol.ts";
+import { type NarrowPort, portsOf, type RoutePlan } from "../route-table.ts";
+import { everyAddress } from "./bind.ts";
+
+/** A port as services ask for it: on one address, or wherever the node listens. */
+export type Asked = Pick<NarrowPort, "port" | "address">;
+/** With the host that is bound for it. */
+export type Binding = Asked & { readonly host: string };
+
+export function keyOfPort({ address, port }: Asked): string {
+  return atAddress(address, port);
+}
+
+export function bindingOf(
+  { listenAddress, isEverywhere }: ProxyConfiguration,
+  { port, address }: Asked,
+): Binding {
+  return { port, address, host: address ?? (isEverywhere === true ? everyAddress : listenAddress) };
+}
+
+/** Whether its connections arrive at the listener for host names, beside which it can have none. */
+export function sharesHttpPort(
+  configuration: ProxyConfiguration,
+  { port, address }: Asked,
+): boolean {
+  if (port !== configuration.httpPort) return false;
+  const { host } = bindingOf(configuration, { port });
+  if (address === undefined || [address, everyAddress, "::"].includes(host)) return true;
+  return host === "0.0.0.0" && !address.includes(":");
+}
+
+/** All that a proxy with these routes listens on. */
+export function allBindings(
+  configuration: ProxyConfiguration,
+  plan: RoutePlan | undefined,
+): readonly Binding[] {
+  const published = (plan ? portsOf(plan) : []).filter(
+    (port) => !sharesHttpPort(configuration, port),
+  );
+  const own = [{ port: configuration.edgePort }, { port: configuration.httpPort }];
+  return [...own, ...published].map((port) => bindingOf(configuration, port));
+}

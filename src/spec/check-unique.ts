@@ -1,0 +1,31 @@
+import type { CompiledService } from "./compile-service.ts";
+import type { Diagnostics } from "./diagnostics.ts";
+import { claimText, PortClaims } from "./port-claims.ts";
+import type { Position } from "./service-spec.ts";
+
+type Owner = { readonly name: string; readonly position: Position; readonly isOnHost?: boolean };
+
+/** A port of all nodes, and a route, can belong to one service only. */
+export function checkUnique(services: readonly CompiledService[], diagnostics: Diagnostics): void {
+  const claims = new PortClaims<Owner>();
+  const routes = new Map<string, Owner>();
+  const refuse = (at: Position, what: string, { name, position: { file, line } }: Owner) =>
+    diagnostics.problem(at, `the ${what} is taken already by \`${name}\`, at ${file}:${line}`);
+  for (const { spec, ports, rules } of services) {
+    const { name } = spec;
+    for (const { port, position } of ports) {
+      const isOnHost = port.mode === "host";
+      // Tasks of two services may bind the same port on different nodes.
+      const isInTheWay = (other: Owner) => other.name === name || !(isOnHost && other.isOnHost);
+      const rival = claims.rivalsOf(port).find(isInTheWay);
+      if (rival === undefined) claims.add(port, { name, position, isOnHost });
+      else refuse(position, `port ${claimText(port)}`, rival);
+    }
+    for (const { rule, position } of rules) {
+      const route = `route ${rule.host}${rule.path}`;
+      const rival = routes.get(route);
+      if (rival === undefined) routes.set(route, { name, position });
+      else refuse(position, route, rival);
+    }
+  }
+}
