@@ -7,6 +7,7 @@ import { keepsApart, planDoors, planWiring } from "../plan-wiring.ts";
 import type { Door } from "../wiring.ts";
 import { type Choice, chooseWay, removeOtherWays } from "./choose-way.ts";
 import { type DoorKeeper, Doors, type Opened } from "./doors.ts";
+import { EmbeddedResolver } from "./embedded-resolver.ts";
 import type { RefusedPackets } from "./firewall.ts";
 import { permitInput } from "./input-permit.ts";
 import { knock, machineRoutes, routeRange, unrouteRange } from "./local-range.ts";
@@ -31,6 +32,7 @@ export class Plumbing {
   readonly #seat: Seat;
   readonly #choice: Choice;
   readonly #doors: Doors;
+  readonly #embedded: EmbeddedResolver;
   #bridges: readonly MachineRoute[] = [];
   #problems: readonly string[] = [];
   #refusesAny = false;
@@ -59,6 +61,7 @@ export class Plumbing {
     this.#options = options;
     this.#seat = seat;
     this.#choice = choice;
+    this.#embedded = new EmbeddedResolver(choice.way, seat.resolver);
     this.#doors = new Doors(options.keeper, { areMoved: choice.firewall !== undefined });
   }
 
@@ -76,8 +79,8 @@ export class Plumbing {
 
   get status(): NamesStatus {
     const { firewall, ...way } = this.#choice;
-    const problems = [...(firewall?.problems ?? []), ...this.#problems].slice(0, problemsMax);
-    return { ...way, resolver: this.resolver, problems };
+    const problems = [...(firewall?.problems ?? []), ...this.#problems, ...this.#embedded.problems];
+    return { ...way, resolver: this.resolver, problems: problems.slice(0, problemsMax) };
   }
 
   /** The usual one also while an engine that starts has not made it yet. */
@@ -120,6 +123,7 @@ export class Plumbing {
     const fatal = opened.failures.find(({ door }) => door.address === resolver);
     if (fatal !== undefined)
       throw new Error(`the resolver cannot listen on port 53: ${fatal.reason}`);
+    this.#embedded.follow(directory);
     const before = this.#devices.join();
     this.#bridges = bridgesOf(machineRoutes(), [...directory.containers.keys()]);
     const bridges = this.#devices;
@@ -143,6 +147,7 @@ export class Plumbing {
   async isInPlace(): Promise<boolean> {
     const { range } = this.#options;
     const { firewall } = this.#choice;
+    void this.#embedded.work();
     if ((await knock(range, this.resolver)) && (await firewall?.isWhole()) !== false) {
       return this.#problems.length === 0;
     }
@@ -157,6 +162,7 @@ export class Plumbing {
 
   /** Lets go of the ports. The rules stay for the next proxy, and calls within the machine go on. */
   close(): void {
+    this.#embedded[Symbol.dispose]();
     this.#doors[Symbol.dispose]();
     this.#seat[Symbol.dispose]();
   }
