@@ -17,6 +17,7 @@ import type { CreatedToken, RecoveryView } from "./cluster-views.ts";
 import type { Handlers, SupplyHandlers } from "./contract.ts";
 import { type EventsBackend, eventHandlers } from "./event-handlers.ts";
 import { fittedToRules } from "./half-upgraded.ts";
+import { withSecretsRestored } from "./hidden-values.ts";
 import { historyView } from "./history-view.ts";
 import type { IntentView } from "./intent-views.ts";
 import { type LogsBackend, logHandlers } from "./log-handlers.ts";
@@ -112,9 +113,10 @@ export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHa
     return apply(state, state.index + 1, command).outcome;
   }
 
-  /** With what files leave open: the digests of images, and free ports. */
+  /** With what was left open: hidden values, free ports, the digests of images. */
   async function pinned(wanted: readonly ServiceSpec[], signal: AbortSignal) {
-    const specs = await withSettledPorts(wanted, backend.facts(), backend.isPortTaken);
+    const whole = withSecretsRestored(wanted, backend.facts().state);
+    const specs = await withSettledPorts(whole, backend.facts(), backend.isPortTaken);
     const { pinImage: pin } = backend;
     const withImages = await withPinnedImages(specs, backend.facts().state, { pin, signal });
     return withImages.map((spec) => withValueVersions(backend.facts().state, spec));

@@ -21,6 +21,7 @@ import {
 } from "../cluster/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../kernel/index.ts";
 import { containersOf, endpointText, isJobMode, type TaskTemplate } from "../spec/index.ts";
+import { withSecretsHidden } from "./hidden-values.ts";
 import { hostPortTexts } from "./host-ports.ts";
 import { jobView } from "./job-view.ts";
 import type { ServiceView } from "./service-views.ts";
@@ -87,7 +88,7 @@ export function serviceView(facts: Facts, key: ServiceKey, service: Service): Se
     createdAt: timeText(service.createdAtMs),
     updatedAt: timeText(service.updatedAtMs),
     job: jobView(service, tasks, facts.nowMs ?? 0),
-    spec,
+    spec: withSecretsHidden(spec),
   };
 }
 
