@@ -11,6 +11,8 @@ import { readPort, readPortRange } from "./values.ts";
 const maxPorts = 1_000;
 /** Each of these is a socket on every node. */
 const maxRangePorts = 20_000;
+/** For a port of every node that names no number, as in Swarm. */
+const usualChoice = { first: 30_000, last: 32_767 };
 
 export type PlacedPort = { readonly port: PortSpec; readonly position: Position };
 
@@ -144,7 +146,8 @@ function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] 
   const target = item.integer("target");
   const publishedText = item.text("published");
   const protocol = item.choice("protocol", protocols) ?? "tcp";
-  const appProtocol = item.choice("app_protocol", appProtocols) ?? "auto";
+  const spoken = item.text("app_protocol")?.toLowerCase() ?? "auto";
+  const appProtocol = appProtocols.find((word) => word === spoken) ?? "tcp";
   const givenMode = item.choice("mode", portModes);
   if (!item.has("target")) {
     diagnostics.problem(item.position, "the port has no `target`", "name the container's port");
@@ -159,17 +162,14 @@ function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] 
     return [];
   }
   if (item.has("published") && publishedText === undefined) return [];
-  if (isDynamic && givenMode === "ingress") {
-    diagnostics.problem(
-      item.positionOf("mode"),
-      "a port in mode `ingress` needs `published`",
-      "name the port that every node answers on, or write `mode: host` for a free port",
-    );
-    return [];
-  }
   const mode = givenMode ?? (isDynamic ? "host" : "ingress");
   const targets = { first: target, last: target };
-  return pairUp({ targets, published, address, protocol, mode, appProtocol }, item, diagnostics);
+  const asked = published ?? (mode === "ingress" ? usualChoice : undefined);
+  return pairUp(
+    { targets, published: asked, address, protocol, mode, appProtocol },
+    item,
+    diagnostics,
+  );
 }
 
 function pairUp(

@@ -265,9 +265,9 @@ export const portKeys: SectionRules = {
     "`ingress` (the default) answers on every node and is balanced; `host` is bound on the node of each task.",
   ),
   app_protocol: supported(
-    choice(appProtocols, ["https", "http2", "grpc"]),
+    text,
     "http",
-    "What travels. Default `auto`: who speaks first on a connection tells, and one on which nobody does for a minute is closed.",
+    "What travels: `http` is balanced by request; `tcp`, and any other word, is passed on unread. Default `auto`: who speaks first on a connection tells, and one on which nobody does for a minute is closed.",
   ),
   name: noEffect("A name for people."),
   host_ip: supported(

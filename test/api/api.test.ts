@@ -372,16 +372,10 @@ t.test("a port that a node needs for itself is refused, with the way out", async
         { target: 80, published: port, protocol: "tcp", mode: "ingress", appProtocol: "auto" },
       ],
     });
-  for (const [port, message] of [
-    [80, /n1 serves host names there.*x-ingress.*--http-port/],
-    [7946, /the cluster's own port of n1/],
-  ] as const) {
-    const body = { services: [published(port)], dryRun: true };
-    await t.rejects(client.call("applyServices", { body, signal }), {
-      code: "port_taken",
-      message,
-    });
-  }
+  const tried = (port: number) =>
+    client.call("applyServices", { body: { services: [published(port)], dryRun: true }, signal });
+  await t.rejects(tried(7946), { code: "port_taken", message: /the cluster's own port of n1/ });
+  await t.resolves(tried(80), "that of host names is shared");
   t.equal(state.get().services.size, 0);
   const body = { services: [published(8080)], dryRun: false };
   await client.call("applyServices", { body, signal });

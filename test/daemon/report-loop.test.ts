@@ -52,6 +52,7 @@ function startDaemon() {
     images: new Cell([]),
     isDialOutOnly: new Cell(false),
     portProblems,
+    portAddresses: new Cell(undefined),
     warnings: () => warnings,
     digest: () => undefined,
     eventsHead: new Cell(0),

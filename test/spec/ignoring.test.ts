@@ -10,12 +10,6 @@ function file(lines: string, rest = ""): string {
 
 t.test("What protects data or access is refused, also where all may be ignored", async (t) => {
   const cases: readonly (readonly [why: string, lines: string, rest?: string])[] = [
-    ["a port of the loopback address", 'ports: ["127.0.0.1:5432:5432"]'],
-    ["a port of an IPv6 address", 'ports: ["[::1]:5432:5432"]'],
-    [
-      "a port of one address, in the long form",
-      "ports: [{target: 1, published: 1, host_ip: 10.0.0.1}]",
-    ],
     ["a mount that would be left out", "volumes: [{type: cluster, source: a, target: /a}]"],
     ["a profile of system calls", "security_opt: ['seccomp=./strict.json']"],
     ["the network of a VPN's container", "network_mode: container:vpn"],

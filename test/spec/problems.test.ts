@@ -21,13 +21,6 @@ const cases: readonly {
     ],
   },
   {
-    name: "an address of IPv6 needs no brackets before two ports",
-    lines: 'ports: ["::1:6000:6000"]',
-    expected: [
-      "c.yaml:4:13: `::1:6000:6000` binds to one address, which is not supported yet; leave out the address, and the port answers on every one of every machine, or the port, and it is closed",
-    ],
-  },
-  {
     name: "a key in the wrong place is sent to the right one",
     lines: "replicas: 3",
     expected: [
@@ -202,15 +195,14 @@ const cases: readonly {
   },
   {
     name: "ports that are none",
-    lines: 'ports: ["abc", "80:", "70000", "80:80:80", "80/icmp", "8000-8001:80", 8.5]',
+    lines: 'ports: ["abc", "80:", "70000", "80:80:80", "80/icmp", 8.5]',
     expected: [
       "c.yaml:4:13: `abc` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
       "c.yaml:4:20: `80:` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
       "c.yaml:4:27: `70000` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
       "c.yaml:4:36: `80:80:80` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
       "c.yaml:4:48: `80/icmp` has no valid protocol; after the `/` stands `tcp` or `udp`",
-      "c.yaml:4:59: a free port among 8000-8001 is not chosen; name one port, or leave it out for a free one of the node",
-      "c.yaml:4:75: `8.5` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
+      "c.yaml:4:59: `8.5` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
     ],
   },
   {
@@ -236,12 +228,12 @@ const cases: readonly {
     ],
   },
   {
-    name: "ports bound to one address, which would otherwise be open to everybody",
-    lines: 'ports: ["127.0.0.1:80:80", "[::1]:80:80", {target: 80, host_ip: 127.0.0.1}]',
+    name: "addresses that are none, whose ports must not be open to everybody",
+    lines: 'ports: ["127.0.0.256:80:80", "localhost:80:80", {target: 80, host_ip: lo}]',
     expected: [
-      "c.yaml:4:13: `127.0.0.1:80:80` binds to one address, which is not supported yet; leave out the address, and the port answers on every one of every machine, or the port, and it is closed",
-      "c.yaml:4:32: `[::1]:80:80` binds to one address, which is not supported yet; leave out the address, and the port answers on every one of every machine, or the port, and it is closed",
-      "c.yaml:4:60: `ports.host_ip` is not supported yet; leave out the address, and the port answers on every one of every machine, or the port, and it is closed",
+      "c.yaml:4:13: `127.0.0.256:80:80` begins with no IP address; write one such as `127.0.0.1` or `[::1]`, or none for all",
+      "c.yaml:4:34: `localhost:80:80` begins with no IP address; write one such as `127.0.0.1` or `[::1]`, or none for all",
+      'c.yaml:4:75: `ports.host_ip` must be an IP address, not the text "lo"; write one such as `127.0.0.1` or `[::1]`, or none for all',
     ],
   },
   {
@@ -250,17 +242,15 @@ const cases: readonly {
       "ports:\n  - published: 80\n  - {target: 80, mode: ingress}\n  - {target: 80, published: x}\n  - {target: 80, protocl: tcp}",
     expected: [
       "c.yaml:5:9: the port has no `target`; name the container's port",
-      "c.yaml:6:28: a port in mode `ingress` needs `published`; name the port that every node answers on, or write `mode: host` for a free port",
       'c.yaml:7:33: `ports.published` must be a port from 1 to 65535, or 0 for a free one, not the text "x"',
       "c.yaml:8:22: unknown key `protocl` in `ports`; did you mean `protocol`?",
     ],
   },
   {
     name: "more ports than a service may have",
-    lines: 'ports: ["1000-3000:1000-3000"]\nexpose: ["1000-3000"]',
+    lines: 'ports: ["1000-30000:1000-30000"]',
     expected: [
-      "c.yaml:4:13: the range 1000-3000 names 2001 ports; at most 1000 are allowed",
-      "c.yaml:5:14: `1000-3000` names more than 1000 ports",
+      "c.yaml:4:12: the ranges of `ports` name 29001 ports; at most 20000 are allowed; give it `network_mode: host`, and it has all ports of its machine",
     ],
   },
   {

@@ -1,5 +1,4 @@
-import { withoutPasswords } from "../../spec/index.ts";
-import { askedText } from "../../spec/index.ts";
+import { askedText, withoutPasswords } from "../../spec/index.ts";
 import type { ContainerRequest } from "../container-runtime.ts";
 import { RuntimeError } from "../errors.ts";
 import { engineReasonOf, engineStatusOf } from "./docker-engine.ts";
