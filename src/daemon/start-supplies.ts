@@ -27,7 +27,11 @@ export async function startSupplies(
   const deliveries = startDeliveries(base, parts);
   return {
     content: parts.content,
-    preparations: [deliveries.prepare, values.prepare, async (request) => withoutHttpPort(request, base.settings.httpPort)],
+    preparations: [
+      deliveries.prepare,
+      values.prepare,
+      async (request) => withoutHttpPort(request, base.settings.httpPort),
+    ],
     ensureImage: (image, wanted) => parts.runtime.ensureImage(image, wanted),
     handlers: {
       ...contentHandlers(parts.content),

@@ -31,11 +31,7 @@ t.test(
     t.match(stdout, `web: port 18835 on ${other} of every node`);
     const inspected = (await one.node.skein("inspect", "web", "-o", "json")).stdout;
     const onHost = Number(/127\.0\.83\.2:(1883[67])->80/.exec(inspected)?.[1]);
-    const get = (host: string, port: number) =>
-      request({ host, port }).then(
-        ({ body }) => body,
-        ({ code }) => code,
-      );
+    const get = (host: string, port: number) => request({ host, port }).catch(({ code }) => code);
     for (const port of [8080, 18_831]) t.equal(await get(address, port), "web");
     for (const port of [18_835, onHost]) {
       t.equal(await get(other, port), "web");
