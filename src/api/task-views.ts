@@ -19,6 +19,8 @@ export const taskViewSchema = z.object({
   id: z.string(),
   /** `web.3`, or `web.n2` in a global service. */
   name: z.string(),
+  /** What its file calls its containers (`container_name`); numbered where there are several tasks. */
+  containerNames: z.array(z.string()).optional(),
   namespace: z.string(),
   service: z.string(),
   slot: z.number(),

@@ -2,6 +2,7 @@ import {
   type ClusterNode,
   type ClusterState,
   compareText,
+  containerNames,
   getsTraffic,
   isAlike,
   isServing,
@@ -167,6 +168,7 @@ export function taskView(facts: Facts, task: Task): TaskView {
   return {
     id: task.id,
     name: taskName(state, task),
+    ...(service?.spec.network?.aliases && { containerNames: containerNames(state, task) }),
     namespace,
     service: name,
     slot: task.slot,

@@ -86,6 +86,7 @@ export {
 } from "./observations.ts";
 export type { CommandLog, LogStatus, LogStatusCell, StateMachine, SubmitOptions } from "./ports.ts";
 export { type NamespaceUsage, usageOf } from "./quota.ts";
+export { withRealAddresses } from "./real-addresses.ts";
 export { decodeReport, encodeReport } from "./report-codec.ts";
 export {
   knownRules,
@@ -113,7 +114,7 @@ export {
   type TaskStatus,
 } from "./task.ts";
 export { factsOfTask } from "./task-facts.ts";
-export { fullTaskName, nodeName, taskName } from "./task-name.ts";
+export { containerNames, fullTaskName, nodeName, taskName } from "./task-name.ts";
 export { getsTraffic, hadTraffic, hasMoved } from "./traffic.ts";
 export { referencesOf, supposedValues, valueUsers, withValueVersions } from "./value-uses.ts";
 export {

@@ -18,6 +18,16 @@ export function taskName(state: ClusterState, task: Placed): string {
   return name.slice(name.indexOf("/") + 1);
 }
 
+/** By `container_name`: `front`, or `front-3` and `front-n2` where there are several tasks. */
+export function containerNames(state: ClusterState, { service, slot, nodeId }: Placed): string[] {
+  const spec = state.services.get(service)?.spec;
+  if (spec === undefined) return [];
+  const { mode, network } = spec;
+  const count = "replicas" in mode ? mode.replicas : "completions" in mode ? mode.completions : 2;
+  const place = runsPerNode(mode) ? nodeName(state, nodeId) : slot;
+  return (network?.aliases ?? []).map((name) => (count > 1 ? `${name}-${place}` : name));
+}
+
 export function nodeName(state: ClusterState, id: NodeId): string {
   return state.nodes.get(id)?.name ?? id;
 }

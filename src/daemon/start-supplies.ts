@@ -5,6 +5,7 @@ import type { Base } from "./base.ts";
 import { contentHandlers } from "./content/content-handlers.ts";
 import { startContent } from "./content/start-content.ts";
 import { startDeliveries } from "./deliveries/start-deliveries.ts";
+import { fillIn } from "./fill-in.ts";
 import { startValues } from "./secrets/start-values.ts";
 import type { Preparation, SupplyParts } from "./supply.ts";
 import { withoutHttpPort } from "./traffic/machine-ports.ts";
@@ -28,6 +29,7 @@ export async function startSupplies(
   return {
     content: parts.content,
     preparations: [
+      fillIn(base, parts),
       deliveries.prepare,
       values.prepare,
       async (request) => withoutHttpPort(request, base.settings.httpPort),

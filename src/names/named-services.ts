@@ -1,4 +1,4 @@
-import type { ClusterState } from "../cluster/index.ts";
+import { type ClusterState, withRealAddresses } from "../cluster/index.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../kernel/index.ts";
 import {
   holdsSwarmTemplate,
@@ -39,7 +39,7 @@ export function describeServices(state: ClusterState): readonly Described[] {
         ...(allow && { allow: allow.map((name) => keyBeside(key, name)) }),
         ...(links && { links: plainNames(links) }),
         ...(externals && { externals: plainNames(externals) }),
-        ...(spec === undefined ? { isRemoved: true } : ofSpec(spec)),
+        ...(spec === undefined ? { isRemoved: true } : ofSpec(state, spec)),
       };
     },
   );
@@ -81,13 +81,14 @@ function keyBeside(own: ServiceKey, name: string): ServiceKey {
     : serviceKey(first, second);
 }
 
-function ofSpec({
-  template,
-  ports,
-}: ServiceSpec): Pick<Described, "dnsServers" | "published" | "openings"> {
+function ofSpec(
+  state: ClusterState,
+  spec: ServiceSpec,
+): Pick<Described, "dnsServers" | "published" | "openings"> {
+  const { template, ports } = spec;
+  const told = template.engine?.dnsServers && withRealAddresses(state, spec, template);
   // Those mean the container itself, or the resolver of its engine; the proxy would ask the machine.
-  const dnsServers =
-    template.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
+  const dnsServers = told?.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
   return {
     ...(dnsServers.length > 0 && { dnsServers }),
     ...planOpenings(ports),

@@ -83,8 +83,6 @@ export function hintFor(type: ValueType, words: string): string | undefined {
   if (type.kind === "duration" && /^\d+(?:\.\d+)?$/.test(words)) {
     return `write the unit: \`${words}s\``;
   }
-  if (type.kind === "boolean" && /^(?:y|yes|on)$/i.test(words)) return "write `true`";
-  if (type.kind === "boolean" && /^(?:n|no|off)$/i.test(words)) return "write `false`";
   return type.kind === "choice" ? didYouMean(words, type.values) : undefined;
 }
 

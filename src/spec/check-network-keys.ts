@@ -1,9 +1,12 @@
 import { asksForNothing, ruleOf } from "./check-key.ts";
-import type { Networks } from "./compile-networks.ts";
+import { replaceAddresses, soleSubnet, withChosenAddresses } from "./chosen-addresses.ts";
+import type { Membership, Networks } from "./compile-networks.ts";
 import type { CompiledService } from "./compile-service.ts";
 import type { Section } from "./section.ts";
-import type { TaskTemplate } from "./service-spec.ts";
+import type { ServiceSpec, TaskTemplate } from "./service-spec.ts";
 import { shortened, type Tree } from "./tree.ts";
+
+type Memberships = ReadonlyMap<string, Membership>;
 
 const onTheLan = "publish its `ports`, or write `network_mode: host` at the service";
 /** Kinds of network that lead elsewhere than to other services, and what to do instead. */
@@ -40,16 +43,24 @@ const toldKeys = new Map([
 
 /**
  * A network is a rule of who reaches whom, with no driver or subnet. What a file says of those
- * gets a notice, or is refused where something can be seen to depend on it.
+ * gets a notice, or is refused where something can be seen to depend on it that cannot be
+ * replaced. Returns the memberships with what is replaced.
  */
-export function checkNetworkKeys(networks: Networks, services: readonly CompiledService[]): void {
+export function checkNetworkKeys(
+  networks: Networks,
+  services: readonly CompiledService[],
+  plain: Memberships,
+): Memberships {
+  const memberships = withChosenAddresses(plain, services, networks);
   const keys = [
     ...networks.values().flatMap(({ section }) => idleKeysOf(section, "network")),
     ...services
       .flatMap(({ section }) => section.references("networks"))
       .flatMap(({ section }) => idleKeysOf(section, "attachment")),
   ];
-  const mentions = mentionsIn(keys.some(({ key }) => toldKeys.has(key)) ? services : []);
+  const told = keys.some(({ key }) => toldKeys.has(key)) ? services : [];
+  const mentions = mentionsIn(told.map(({ spec }) => withoutReplaced(spec, memberships)));
+  const allMentions = mentionsIn(told.map(({ spec }) => spec));
   for (const { section, kind, key, keyPosition, value } of keys) {
     const { diagnostics } = section;
     const refusal = kind === "network" ? refusalOf(section, key) : undefined;
@@ -60,10 +71,27 @@ export function checkNetworkKeys(networks: Networks, services: readonly Compiled
     } else if (named) {
       const what = `${mentions.get(named)} relies on \`${shortened(named)}\`, but \`${key}\` is not supported`;
       diagnostics.notYet(value.position, what, hint);
+    } else if (hint && valuesIn(value).some((text) => allMentions.has(text))) {
+      diagnostics.notice(
+        keyPosition,
+        `where a service is told what \`${key}\` says, it is told the cluster's own in its place`,
+        "images and mounted files are not changed, and no program can listen on such an address",
+      );
     } else {
       diagnostics.notice(keyPosition, `\`${key}\` has no effect`, hint);
     }
   }
+  return memberships;
+}
+
+function withoutReplaced(spec: ServiceSpec, memberships: Memberships): ServiceSpec {
+  const isReplaced = (written: string) =>
+    written === soleSubnet(memberships.get(spec.name)?.attachments) ||
+    memberships
+      .values()
+      .some(({ attachments }) => attachments.some((on) => on.address === written));
+  const template = replaceAddresses(spec.template, (each) => (isReplaced(each) ? "" : each));
+  return { ...spec, template };
 }
 
 function idleKeysOf(section: Section, kind: "network" | "attachment") {
@@ -95,6 +123,8 @@ function refusalOf(network: Section, key: string) {
 
 /** Of a subnet its first address; the driver of `ipam` and its options are no addresses. */
 function valuesIn(tree: Tree): readonly string[] {
+  // No call comes from an IPv6 subnet, so it changes nothing that one is trusted.
+  if (tree.kind === "scalar" && /:.*\//.test(tree.text)) return [];
   if (tree.kind === "scalar") return [tree.text.replace(/\/\d+$/, "").toLowerCase()];
   if (tree.kind === "list") return tree.items.flatMap(valuesIn);
   return [...tree.entries].flatMap(([key, { value }]) =>
@@ -106,9 +136,9 @@ function valuesIn(tree: Tree): readonly string[] {
 const wordPatterns = [/\w+(?:\.\w+)*/g, /[\da-f:]{3,}/g];
 
 /** The words that programs are told, each with a place where it stands. */
-function mentionsIn(services: readonly CompiledService[]): ReadonlyMap<string, string> {
+function mentionsIn(specs: readonly ServiceSpec[]): ReadonlyMap<string, string> {
   const mentions = new Map<string, string>();
-  for (const { spec } of services) {
+  for (const spec of specs) {
     for (const [key, texts = []] of Object.entries(settingsOf(spec.template))) {
       const text = texts.join(" ").toLowerCase();
       const place = `\`${key}\` of \`${spec.name}\``;

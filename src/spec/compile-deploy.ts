@@ -53,7 +53,10 @@ export function compileMode(
   if (kind === "replicated-job") {
     return compileJobMode(service, { kind, replicas: replicas ?? scale, retries, diagnostics });
   }
-  if (replicas !== undefined || scale !== undefined) {
+  if ((replicas ?? scale) === 1) {
+    const what = `a number of replicas has no effect in mode \`${kind}\``;
+    diagnostics.notice(deploy?.positionOf("mode") ?? service.position, what);
+  } else if (replicas !== undefined || scale !== undefined) {
     diagnostics.problem(
       deploy?.positionOf("mode") ?? service.position,
       `a service in mode \`${kind}\` runs once on every node and has no number of replicas`,
@@ -181,8 +184,13 @@ function compilePreferences(
   for (const item of placement?.items("preferences") ?? []) {
     const spread =
       item instanceof Section ? item.text("spread") : /^spread=(.+)$/.exec(item.text)?.[1];
-    if (spread !== undefined && isNodeAttribute(spread)) preferences.push({ spread });
-    else if (item instanceof Section && item.has("spread")) {
+    const key = attributeKey(spread ?? "");
+    if (isNodeAttribute(key)) preferences.push({ spread: key });
+    else if (/^node\.role|[=!]=/.test(key)) {
+      // Swarm passes over these as well.
+      const what = `to spread over \`${shortened(key)}\` has no effect`;
+      diagnostics.notice(item.position, what, "write `spread: node.labels.NAME`");
+    } else if (item instanceof Section && item.has("spread")) {
       item.reject("spread", attributeWords);
     } else {
       const what = "a preference must name what to spread over";
@@ -223,12 +231,17 @@ function readConstraint(item: Placed, diagnostics: Diagnostics): Constraint | un
     );
     return undefined;
   }
+  if (/^engine\./i.test(written)) {
+    const what = `\`${shortened(written)}\` is read as \`${shortened(key)}\``;
+    // Until then no machine has the label, so that `!=` keeps the service away from none.
+    diagnostics.notice(item.position, what, "give the machines that label with `skein node label`");
+  }
   return { key, operator: operator === "==" ? "==" : "!=", value: platformWord(key, value) };
 }
 
 /** As in Swarm, letter case counts in a label's own name only. */
 function attributeKey(written: string): string {
-  const label = /^node\.labels\.(.+)$/i.exec(written)?.[1];
+  const label = /^(?:node|engine)\.labels\.(.+)$/i.exec(written)?.[1];
   return label === undefined ? written.toLowerCase() : `node.labels.${label}`;
 }
 
@@ -243,18 +256,16 @@ function checkRole(
 ): void {
   const constraint = `\`node.role ${operator} ${shortened(value)}\``;
   const hint = "to choose machines, label them and write `node.labels.NAME == value`";
-  if (value !== "manager" && value !== "worker") {
+  if (!/^(?:manager|worker)$/i.test(value)) {
     diagnostics.problem(
       position,
       `${constraint} names no role: there are \`manager\` and \`worker\``,
     );
-  } else if (operator === "==") {
+  } else {
     diagnostics.notice(
       position,
       `${constraint} holds on every machine, because all are equal`,
       hint,
     );
-  } else {
-    diagnostics.problem(position, `${constraint} holds on no machine, because all are equal`, hint);
   }
 }

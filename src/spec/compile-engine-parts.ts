@@ -10,10 +10,13 @@ export function compileExtraHosts(
   diagnostics: Diagnostics,
 ): EngineOptions["extraHosts"] {
   const hosts = service.hosts("extra_hosts").flatMap(({ text, position }) => {
-    const [, host = "", written = ""] = /^([^\s:=]+)[:=](.+)$/.exec(text) ?? [];
+    const [, host = "", written = ""] = /^([^\s:=][^\n:=]*)[:=] *(.+)$/.exec(text) ?? [];
     const address = written.replace(/^\[(.*)\]$/, "$1");
     if (/^(?:host-gateway|\d{1,3}(?:\.\d{1,3}){3}|[0-9a-f:.]*:[0-9a-f:.]*)$/i.test(address)) {
-      return [{ host, address }];
+      return host
+        .trim()
+        .split(/\s+/)
+        .map((name) => ({ host: name, address }));
     }
     const what = `\`${shortened(text)}\` is not a host and its address`;
     diagnostics.problem(position, what, "write for example `db.example.com=10.0.0.5`");

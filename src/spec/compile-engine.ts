@@ -8,8 +8,10 @@ import {
   compileSwap,
   compileUlimits,
 } from "./compile-engine-parts.ts";
+import { compileSecurityOptions } from "./compile-security.ts";
 import { cgroupModes, ipcModes } from "./container-keys.ts";
 import type { Diagnostics } from "./diagnostics.ts";
+import type { FileContext } from "./named-file.ts";
 import type { Section } from "./section.ts";
 import type { EngineOptions } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
@@ -17,7 +19,7 @@ import { shortened } from "./tree.ts";
 /** The keys that the engine acts on as they stand; `undefined` when there are none. */
 export function compileEngine(
   service: Section,
-  context: { readonly deploy: Section | undefined; readonly diagnostics: Diagnostics },
+  context: FileContext & { readonly deploy: Section | undefined },
 ): EngineOptions | undefined {
   const { diagnostics } = context;
   const blkio = service.child("blkio_config");
@@ -33,12 +35,12 @@ export function compileEngine(
     devices: compileDevices(service, diagnostics),
     deviceRules: list(service, "device_cgroup_rules"),
     privileged: service.boolean("privileged") || undefined,
-    securityOptions: securityOptions(service, diagnostics),
+    securityOptions: compileSecurityOptions(service, context),
     shmBytes: service.bytes("shm_size"),
     tty: service.boolean("tty") || undefined,
     openStdin: service.boolean("stdin_open") || undefined,
-    ipc: service.choice("ipc", ipcModes),
-    pid: service.choice("pid", ["host"]),
+    ipc: sharedWith(service, "ipc") ?? service.choice("ipc", ipcModes),
+    pid: sharedWith(service, "pid") ?? service.choice("pid", ["host"]),
     uts: service.choice("uts", ["host"]),
     userNamespace: service.choice("userns_mode", ["host"]),
     cgroupNamespace: service.choice("cgroup", cgroupModes),
@@ -92,21 +94,11 @@ function addresses(service: Section, diagnostics: Diagnostics): string[] | undef
   return list(service, "dns");
 }
 
-/** In whatever order they stand, they make the same container. */
-function securityOptions(service: Section, diagnostics: Diagnostics): string[] | undefined {
-  const isFile = (text: string) => /^seccomp[=:](?!(?:unconfined|builtin)$|\{)/.test(text);
-  for (const { text, position } of service.texts("security_opt")) {
-    if (!isFile(text)) continue;
-    // The engine wants what is in it; the name would fail every start.
-    const what = `the seccomp profile of \`${shortened(text)}\` is not brought to the machines yet`;
-    diagnostics.neverIgnored(
-      position,
-      what,
-      "write `seccomp=unconfined`, or leave it out for the engine's",
-    );
-  }
-  const texts = list(service, "security_opt")?.filter((text) => !isFile(text));
-  return texts === undefined || texts.length === 0 ? undefined : texts.sort();
+/** `service:NAME`: the processes, or the shared memory, of the main container of its pod. */
+function sharedWith(service: Section, key: "pid" | "ipc"): string | undefined {
+  const tree = service.tree(key);
+  const isOfPod = tree?.kind === "scalar" && tree.text === service.text("network_mode");
+  return isOfPod && tree.text.startsWith("service:") ? tree.text : undefined;
 }
 
 function list(service: Section, key: string): string[] | undefined {

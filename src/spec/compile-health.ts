@@ -48,7 +48,7 @@ function imageTiming(
 ): Pick<TaskTemplate, "imageHealthTiming"> {
   for (const key of ["start_interval", "x-keep-unhealthy"]) {
     if (!section.has(key)) continue;
-    diagnostics.problem(
+    diagnostics[key === "start_interval" ? "notice" : "problem"](
       section.positionOf(key),
       `\`${key}\` has no effect on the check of an image`,
       "write a `test` beside it, or leave it out",

@@ -103,7 +103,17 @@ function membershipOf(containers: readonly Member[], networks: Networks): Member
   return { mode, attachments: attachments.every(isUsual) ? [] : attachments };
 }
 
-function attachmentsOf({ section, diagnostics }: Member, networks: Networks): Attachment[] {
+function attachmentsOf(
+  { section, relations, diagnostics }: Member,
+  networks: Networks,
+): Attachment[] {
+  if (relations.network !== undefined) {
+    if (section.has("networks")) section.reject("network_mode", "left out beside `networks`");
+    const key = relations.network;
+    const what = `\`network_mode\` is read as the external network \`${shortened(key)}\``;
+    diagnostics.notice(section.positionOf("network_mode"), what);
+    return [{ key, name: key, isExternal: true }];
+  }
   return section.references("networks").map(({ name: key, position, section: entry }) => {
     if (key !== usualAttachment.key && !networks.has(key)) {
       const hint = () =>

@@ -17,7 +17,11 @@ export function platformWord(key: string, value: string): string {
 
 /** `platform: linux/arm64` as constraints: an image for one platform runs on no other. */
 export function compilePlatform(service: Section): readonly Constraint[] {
-  const platform = service.text("platform");
+  // An architecture alone is that of Linux.
+  const platform = service
+    .text("platform")
+    ?.toLowerCase()
+    .replace(/^(?=(?:amd|arm|aarch|x86_)64$)/, "linux/");
   if (platform === undefined) return [];
   const match = /^(linux|windows)(?:\/([a-z0-9_]+))?(?:\/v\d+)?$/.exec(platform);
   if (match === null) {

@@ -200,7 +200,8 @@ function pairUp(
 /** The ports of `expose`. */
 export function compileExpose(service: Section, diagnostics: Diagnostics): readonly number[] {
   return service.texts("expose").flatMap(({ text, position }) => {
-    const range = readPortRange(text.replace(/\/(?:tcp|udp)$/, ""));
+    // `8080:80`, left over from `ports`, publishes nothing under Compose either.
+    const range = readPortRange(text.replace(/^\d+:|\/(?:tcp|udp)$/g, ""));
     if (range === undefined) {
       const hint = "write a port such as `8080`, or a range such as `8080-8090`";
       diagnostics.problem(position, `\`${shortened(text)}\` is not a port`, hint);

@@ -15,6 +15,8 @@ export type Dependency = Omit<DependencySpec, "service"> & {
 export type MountSource = {
   readonly name: string;
   readonly readOnly: boolean;
+  /** Whether both become one pod for it, though the file does not say so. */
+  readonly makesPod: boolean;
   readonly position: Position;
 };
 
@@ -24,6 +26,8 @@ export type Relations = {
   /** The service on whose network it is. */
   readonly networkOf?: Placed;
   readonly networkMode?: TaskTemplate["networkMode"];
+  /** A network of another file that `network_mode` names. */
+  readonly network?: string;
   /** The pod that it belongs to. */
   readonly pod: Placed | undefined;
   readonly volumesFrom: readonly MountSource[];
@@ -37,7 +41,9 @@ const conditions: Readonly<
   service_completed_successfully: "completed",
 };
 
-export function compileRelations(section: Section): Relations {
+type Services = readonly { readonly name: string; readonly section: Section }[];
+
+export function compileRelations(section: Section, all: Services): Relations {
   return {
     dependsOn: section.references("depends_on").map(({ name, position, section: entry }) => ({
       name,
@@ -46,31 +52,42 @@ export function compileRelations(section: Section): Relations {
       isRequired: entry.boolean("required") ?? true,
       restart: entry.boolean("restart") ?? false,
     })),
-    ...compileNetworkMode(section),
+    ...compileNetworkMode(section, all),
     pod: compilePodName(section),
     volumesFrom: section.texts("volumes_from").flatMap((item) => {
-      const source = mountSourceOf(item, section);
+      const source = mountSourceOf(item, section, all);
       return source === undefined ? [] : [source];
     }),
   };
 }
 
-function compileNetworkMode(section: Section): Pick<Relations, "networkOf" | "networkMode"> {
+function compileNetworkMode(
+  section: Section,
+  all: Services,
+): Pick<Relations, "networkOf" | "networkMode" | "network"> {
   const text = section.text("network_mode");
   // The engine's own network is what a container has anyway.
   if (text === undefined || text === "bridge" || text === "default") return {};
   if (text === "host" || text === "none") return { networkMode: text };
   const position = section.positionOf("network_mode");
-  const name = /^service:(.+)$/.exec(text)?.[1];
-  if (name !== undefined) return { networkOf: { text: name, position } };
+  const [, kind, written = ""] = /^(service|container):(.+)$/.exec(text) ?? [];
+  const name = kind === "container" ? serviceCalled(written, all) : written;
+  if (name) return { networkOf: { text: name, position } };
+  const slip = didYouMean(text, ["host", "none", "bridge"]);
+  if (slip === undefined && /^\w[\w.-]*$/.test(text)) return { network: text };
   // It may be what keeps a container behind another's VPN.
   section.diagnostics.neverIgnored(
     position,
     `\`network_mode: ${shortened(text)}\` is not supported yet`,
-    didYouMean(text, ["host", "none", "bridge"]) ??
-      "write `service:NAME`, `host` or `none`, or use `networks`",
+    kind === "container"
+      ? "no service of this file has that `container_name`: put both into one file, or `include` the other"
+      : (slip ?? "write `service:NAME`, `host` or `none`, or use `networks`"),
   );
   return {};
+}
+
+function serviceCalled(container: string, all: Services): string | undefined {
+  return all.find(({ section }) => section.text("container_name") === container)?.name;
 }
 
 function compilePodName(section: Section): Placed | undefined {
@@ -78,13 +95,37 @@ function compilePodName(section: Section): Placed | undefined {
   return text === undefined ? undefined : { text, position: section.positionOf("x-pod") };
 }
 
-/** `NAME[:ro|rw]` */
-function mountSourceOf({ text, position }: Placed, section: Section): MountSource | undefined {
-  const [name = "", access = "rw", ...rest] = text.split(":");
-  if (name === "container" || rest.length > 0 || (access !== "ro" && access !== "rw")) {
+/** `[container:]NAME[:ro|rw]` */
+function mountSourceOf(
+  { text, position }: Placed,
+  section: Section,
+  all: Services,
+): MountSource | undefined {
+  const [written = "", access = "rw", ...rest] = text.replace(/^container:/, "").split(":");
+  const name = text.startsWith("container:") ? serviceCalled(written, all) : written;
+  if (name === undefined || rest.length > 0 || (access !== "ro" && access !== "rw")) {
     const what = `\`${shortened(text)}\` is not a container of the pod`;
     section.diagnostics.problem(position, what, "write `NAME` or `NAME:ro`");
     return undefined;
   }
-  return { name, readOnly: access === "ro", position };
+  const source = all.find((each) => each.name === name)?.section;
+  const makesPod = source !== undefined && suitOnePod(section, source);
+  return { name, readOnly: access === "ro", position, makesPod };
+}
+
+/** A pod must open no network to either, and ends with a container that only holds data. */
+function suitOnePod(user: Section, source: Section): boolean {
+  const networksOf = (each: Section) =>
+    each
+      .references("networks")
+      .map(({ name }) => name)
+      .sort()
+      .join();
+  const goesOn = (each: Section) =>
+    /^(?:always|unless-stopped)$/.test(each.text("restart") ?? "") ||
+    ["ports", "expose", "healthcheck"].some((key) => each.has(key));
+  return (
+    networksOf(user) === networksOf(source) &&
+    [user, source].every((each) => goesOn(each) && !each.has("x-pod"))
+  );
 }

@@ -71,7 +71,7 @@ export function compileService(
   const rulePorts = rules.map(({ rule }) => rule.port);
   const container = compileContainer(service, context);
   const checkedPort = checkPort(container);
-  const engine = compileEngine(section, { deploy, diagnostics });
+  const engine = compileEngine(section, { ...context, deploy });
   const placement = compilePlacement(section, deploy, diagnostics);
   const extensions = section.extensions();
   service.section.choice("pull_policy", pullPolicies);

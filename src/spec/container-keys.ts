@@ -83,7 +83,7 @@ export const containerKeys: SectionRules = {
   ipc: supported(
     choice(ipcModes, ["service:*", "container:*"]),
     "host",
-    "The IPC namespace. Default: the engine's.",
+    "The IPC namespace; also `service:NAME`, beside the same `network_mode`. Default: the engine's.",
   ),
   logging: supported(
     section("logging"),
@@ -113,7 +113,7 @@ export const containerKeys: SectionRules = {
   pid: supported(
     choice(hostOnly, ["service:*", "container:*"]),
     "host",
-    "`host` shows it the node's processes.",
+    "`host` shows it the node's processes; `service:NAME`, beside the same `network_mode`, those of that service.",
   ),
   pids_limit: supported(
     integer(-1, 2 ** 22),
@@ -122,7 +122,11 @@ export const containerKeys: SectionRules = {
   ),
   privileged: supported(boolean, "true", "Gives it all privileges of the node. Default false."),
   runtime: supported(text, "runc", "Another OCI runtime that the nodes' engines know."),
-  security_opt: supported(texts, '["no-new-privileges:true"]', "Security labels."),
+  security_opt: supported(
+    texts,
+    '["no-new-privileges:true"]',
+    "Security labels. The file of `seccomp=FILE` is read with the manifest.",
+  ),
   shm_size: supported(bytes(), "64m", "The size of `/dev/shm`. Default: the engine's, 64M."),
   stdin_open: supported(boolean, "true", "Keeps standard input open. Default false."),
   storage_opt: supported(pairs, "{size: 1G}", "Options of the engine's storage driver."),

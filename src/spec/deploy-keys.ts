@@ -101,7 +101,10 @@ export const updateKeys: SectionRules = {
 
 export const restartPolicyKeys: SectionRules = {
   condition: supported(
-    { ...choice(restartConditions), aliases: { always: "any", "unless-stopped": "any" } },
+    {
+      ...choice(restartConditions),
+      aliases: { always: "any", "unless-stopped": "any", no: "none" },
+    },
     "on-failure",
     "When to start it again. Default `any`.",
   ),
@@ -155,7 +158,7 @@ export const placementKeys: SectionRules = {
   constraints: supported(
     texts,
     '["node.labels.disk == ssd"]',
-    "All must hold. `key == value` or `key != value`, where key is `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`. `node.role == manager` and `worker` hold on every node: all are equal.",
+    "All must hold. `key == value` or `key != value`, where key is `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`. `engine.labels.NAME` is read as that. What is said of `node.role` holds on every node: all are equal.",
   ),
   max_replicas_per_node: supported(
     integer(1, maxReplicas),

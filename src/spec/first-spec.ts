@@ -1,4 +1,6 @@
+import { containersOf } from "./pod.ts";
 import type { ServiceSpec } from "./service-spec.ts";
+import { holdsSwarmTemplate } from "./swarm-templates.ts";
 
 /**
  * What version 0.1 knows of a service. It refuses any other field or word, so this outline never
@@ -101,9 +103,21 @@ export function newerSetting(
   isPassedOver: (path: string) => boolean = () => false,
 ): string | undefined {
   for (const spec of specs) {
-    const path = asFirstSpec(spec).newer.find((each) => !isPassedOver(each));
+    const path = asFirstSpec(spec).newer.find((each) => !isPassedOver(each)) ?? misread(spec);
     if (path !== undefined)
       return `The setting \`${path.replace(/^template\./, "")}\` of ${spec.name}`;
+  }
+  return undefined;
+}
+
+/** A field that version 0.1 knows, with a text that it would hand to the engine as it stands. */
+function misread(spec: ServiceSpec): string | undefined {
+  for (const { template } of containersOf(spec.template)) {
+    if (holdsSwarmTemplate(template.hostname ?? "")) return "hostname";
+    const shared = (["pid", "ipc"] as const).find((key) =>
+      template.engine?.[key]?.startsWith("service:"),
+    );
+    if (shared !== undefined) return shared;
   }
   return undefined;
 }

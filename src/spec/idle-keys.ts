@@ -1,21 +1,26 @@
 import { type KeyRule, neverIgnored, noEffect, notYet, type SectionRules } from "./key-rule.ts";
 
+export const modelsNote =
+  "AI models. They need Docker's Model Runner, which is no container that Skein could place: run a model server as a service.";
+
 /** Without these a service does what it should. */
 const withoutLoss: Readonly<Record<string, string>> = {
   annotations: "Annotations of the container.",
   attach: "Whether logs are shown by `up`. See `skein logs`.",
   cpu_count: "The number of usable CPUs on Windows. Use `cpus`.",
   cpu_percent: "A share of the usable CPUs on Windows. Use `cpus`.",
-  develop: "Watching files while developing.",
+  mac_address: "A fixed MAC address.",
 };
 
 /** Without these it is another service. */
 const notYetKeys: Readonly<Record<string, string>> = {
   build: "Building an image. Build and push it first, and name it in `image`.",
   credential_spec: "Credentials of managed accounts.",
-  mac_address: "A fixed MAC address.",
-  models: "AI models.",
-  provider: "Services that another program provides.",
+  develop:
+    "Watching files while developing. It needs a command that stays beside the sources and the containers: move it to a file that only `docker compose watch` reads.",
+  models: modelsNote,
+  provider:
+    "Services that another program provides. That is a plugin of Compose on one machine, which the cluster can neither start nor watch: run it yourself, and name its address in `x-external`.",
   pull_refresh_after: "How old an image may be before it is pulled again. Name a new tag.",
   use_api_socket: "The engine's API inside the container.",
   "x-autoscale": "Scaling by itself. Set `deploy.replicas`, or use `skein scale`.",

@@ -3,6 +3,8 @@
  * problems with file, line and column. The schema of the stored form is in `service-spec.ts`:
  * a command that only reads a manifest does without.
  */
+
+export { replaceAddresses, soleSubnet } from "./chosen-addresses.ts";
 export {
   type DifferenceOptions,
   describeDifference,

@@ -2,6 +2,7 @@ import type { KeyRule, SectionName, ValueType } from "./key-rule.ts";
 import { keyTable } from "./key-table.ts";
 import { servicePattern } from "./service-name.ts";
 import type { Json } from "./service-spec.ts";
+import { unsetValues } from "./unset-values.ts";
 import { decimalPattern } from "./values.ts";
 
 type Schema = { readonly [key: string]: Json };
@@ -39,7 +40,9 @@ const required: Partial<Record<SectionName, readonly string[]>> = {
 
 function sectionSchema(name: SectionName): Schema {
   const rules = keyTable[name];
-  const properties = Object.entries(rules).map(([key, rule]) => [key, ruleSchema(rule)] as const);
+  const properties = Object.entries(rules).map(
+    ([key, rule]) => [key, ruleSchema(rule, unsetValues(name, key))] as const,
+  );
   return {
     type: "object",
     properties: Object.fromEntries(properties),
@@ -51,10 +54,10 @@ function sectionSchema(name: SectionName): Schema {
   };
 }
 
-function ruleSchema(rule: KeyRule): Schema {
+function ruleSchema(rule: KeyRule, unset: readonly string[]): Schema {
   switch (rule.status) {
     case "supported":
-      return { ...typeSchema(rule.type), description: rule.note };
+      return { ...orUnset(typeSchema(rule.type), unset), description: rule.note };
     case "no-effect": {
       const description = `Has no effect. ${rule.note}`;
       // What is in there may be more than that.
@@ -69,6 +72,11 @@ function ruleSchema(rule: KeyRule): Schema {
         description: `Not supported yet. ${rule.note}`,
       };
   }
+}
+
+function orUnset(schema: Schema, unset: readonly string[]): Schema {
+  const values = unset.map((each) => (each === "" ? each : Number(each)));
+  return values.length === 0 ? schema : { anyOf: [schema, { enum: values }] };
 }
 
 const variable: Schema = { type: "string", pattern: "\\$" };
@@ -91,7 +99,11 @@ function typeSchema(type: ValueType): Schema {
       return {
         anyOf: [
           { type: "boolean" },
-          { type: "string", pattern: "^(?:true|false|True|False|TRUE|FALSE)$" },
+          {
+            type: "string",
+            pattern:
+              "^(?:true|false|True|False|TRUE|FALSE|[yY](?:es|ES)?|[nN][oO]?|[oO](?:n|N|ff|FF))$",
+          },
           variable,
         ],
       };
@@ -124,7 +136,11 @@ function typeSchema(type: ValueType): Schema {
       };
     case "choice":
       return {
-        anyOf: [{ enum: [...type.values, ...Object.keys(type.aliases ?? {})] }, variable],
+        anyOf: [
+          { enum: [...type.values, ...Object.keys(type.aliases ?? {})] },
+          variable,
+          ...(type.notYet.includes("service:*") ? [{ type: "string", pattern: "^service:" }] : []),
+        ],
       };
     case "command":
       return { anyOf: [scalar, { type: "array", items: scalar }, { type: "null" }] };

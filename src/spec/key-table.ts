@@ -22,6 +22,7 @@ import {
 import { deviceRequestKeys, discreteResourceKeys, genericResourceKeys } from "./equipment-keys.ts";
 import { xFailoverKeys } from "./failover-keys.ts";
 import { hookKeys } from "./hook-keys.ts";
+import { modelsNote } from "./idle-keys.ts";
 import {
   neverIgnored,
   noEffect,
@@ -85,7 +86,7 @@ const topKeys: SectionRules = {
     "{motd: {content: hello}}",
     "Files that the cluster keeps for containers, at most 2 MiB each. A change rolls their users.",
   ),
-  models: notYet("AI models."),
+  models: notYet(modelsNote),
   networks: supported(
     { kind: "named", section: "network" },
     "{default: {internal: true}}",

@@ -1,7 +1,6 @@
 import {
   boolean,
   noEffect,
-  notYet,
   optionalText,
   pairs,
   type SectionRules,
@@ -21,12 +20,12 @@ export const serviceNetworkKeys: SectionRules = {
   network_mode: supported(
     text,
     "service:api",
-    "`host`: the network of its machine, where `ports` have no effect and the old task stops first. `none`: no network. `service:NAME`: the container becomes part of the pod of that service. `bridge` and `default` are as good as no key.",
+    "`host`: the network of its machine, where `ports` have no effect and the old task stops first. `none`: no network. `service:NAME`, or `container:NAME` with a `container_name` of the file: the container becomes part of the pod of that service. `bridge` and `default` are as good as no key. Any other word names an external network.",
   ),
   container_name: supported(
     optionalText,
     "shop-front",
-    "One more name of the service, on all of its networks. Its containers are named by Skein.",
+    "One more name of the service, on all of its networks. `skein ps` shows it; several replicas are `NAME-1`, `NAME-2`, which resolve too. The engine has other names for the containers.",
   ),
   links: supported(
     texts,
@@ -82,7 +81,9 @@ export const networkKeys: SectionRules = {
   driver_opts: noEffect("Options of the driver. Those that close something are refused.", {
     type: pairs,
   }),
-  ipam: noEffect(`The addresses that it has. ${unlessNamed}`),
+  ipam: noEffect(
+    "The addresses that it has. A service on this network alone that names the subnet in its settings is told the cluster's range; other mentions are refused.",
+  ),
   enable_ipv4: noEffect("Services always have addresses of that kind.", { defaults: [true] }),
   enable_ipv6: noEffect("Services have no addresses of that kind.", { defaults: [false] }),
 };
@@ -90,12 +91,14 @@ export const networkKeys: SectionRules = {
 /** What a service says of a network that it is on. */
 export const attachmentKeys: SectionRules = {
   aliases: supported(texts, "[store]", "More names of the service, for those on this network."),
-  ipv4_address: noEffect(`An address of one's choice. ${unlessNamed}`),
+  ipv4_address: noEffect(
+    "An address of one's choice. In `environment`, `command`, `entrypoint`, `dns` and `extra_hosts` it is replaced by the one that the cluster gives.",
+  ),
   ipv6_address: noEffect(`An address of one's choice. ${unlessNamed}`),
   link_local_ips: noEffect(`More addresses. ${unlessNamed}`),
   interface_name: noEffect(`The name of the interface. ${unlessNamed}`, { defaults: ["eth0"] }),
   priority: noEffect("Which network comes first."),
   gw_priority: noEffect("Which network leads out."),
   driver_opts: noEffect("Options of the driver."),
-  mac_address: notYet("A fixed MAC address."),
+  mac_address: noEffect("A fixed MAC address."),
 };

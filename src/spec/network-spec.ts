@@ -13,6 +13,9 @@ const attachmentSpec = z.strictObject({
   name: text.optional(),
   /** More names of the service, for those on this network. */
   aliases: texts.optional(),
+  /** As its file chose them, where programs are told them: see `chosen-addresses.ts`. */
+  address: text.optional(),
+  subnet: text.optional(),
   /** It gives no way out of the cluster. */
   isInternal: optionalTrue,
   /** Another file describes it. */

@@ -93,7 +93,7 @@ export function compileManifest(
   if (named.length > maxServices) return undefined;
   const profileNames = new Set(named.flatMap(({ section }) => readProfiles(section)));
   const related = named.map((service) => {
-    const relations = compileRelations(service.section);
+    const relations = compileRelations(service.section, named);
     return { ...service, relations, diagnostics: service.section.diagnostics };
   });
   const wanted = related.filter((service) => service.diagnostics !== leftOut);
@@ -117,16 +117,23 @@ export function compileManifest(
     noticePowers(compiled, own);
     noticeRoutingLabels(compiled, own);
   }
-  checkNetworkKeys(
+  const addressed = checkNetworkKeys(
     networks,
     members.map((each) => each.compiled),
+    memberships,
   );
   const leftOutNames = new Set(
     related.flatMap(({ name, diagnostics: own }) => (own === leftOut ? [name] : [])),
   );
   const composed = composeServices(groups, members, { leftOut: leftOutNames, diagnostics });
   const sections = new Map(named.map(({ name, section }) => [name, section]));
-  const services = connectServices(composed, { top, namespace, groups, sections, memberships });
+  const services = connectServices(composed, {
+    top,
+    namespace,
+    groups,
+    sections,
+    memberships: addressed,
+  });
   for (const { position, message, hint } of leftOut.problems()) {
     diagnostics.problem(position, message, hint);
   }
@@ -203,16 +210,15 @@ function guessName({ files, projectName, directory, environment }: ParseManifest
 function chooseNamespace(top: Section, options: ParseManifestOptions): string {
   const key = top.has("name") ? "name" : "x-namespace";
   const written = top.text(key);
-  if (
-    written !== undefined &&
-    (normalise(written) !== written || written.length > maxNamespaceLength)
-  ) {
-    const better = normalise(written);
+  const better = normalise(written ?? "");
+  if (written !== undefined && (better === "" || written.length > maxNamespaceLength)) {
     top.reject(
       key,
       `at most ${maxNamespaceLength} lower-case letters, digits, \`-\` and \`_\``,
       better === "" ? undefined : `write \`${better}\``,
     );
+  } else if (written !== undefined && better !== written) {
+    top.diagnostics.notice(top.positionOf(key), `\`${key}\` is read as \`${better}\``);
   }
   for (const candidate of [options.projectName, written, options.directory]) {
     const name = normalise(candidate ?? "");

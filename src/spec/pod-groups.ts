@@ -25,7 +25,8 @@ const podName = new RegExp(servicePattern);
 
 /**
  * Which services of a file are containers of one pod: those that name the same pod, and those
- * on the network of another. The pod has the name that is said, or the name of the service
+ * on the network, or with the mounts, of another.
+ * The pod has the name that is said, or the name of the service
  * whose network it is.
  */
 export function groupPods(services: readonly Related[]): readonly PodGroup[] {
@@ -51,6 +52,14 @@ export function groupPods(services: readonly Related[]): readonly PodGroup[] {
     if (networkOf === undefined) continue;
     if (known.has(networkOf.text)) join(networkOf.text, name);
     else reportUnknown(networkOf, known.keys(), diagnostics);
+  }
+  for (const { name, relations, diagnostics } of services) {
+    for (const { name: source, makesPod, position } of relations.volumesFrom) {
+      if (!makesPod || !known.has(source) || groups.get(source) === groups.get(name)) continue;
+      const what = `for its mounts \`${name}\` becomes one pod with \`${source}\`: they start together, and cannot listen on the same port`;
+      diagnostics.notice(position, what);
+      join(source, name);
+    }
   }
   const order = new Map(services.map(({ name }, i) => [name, i]));
   return [...new Set(groups.values())].map((names) => {

@@ -1,5 +1,6 @@
 import type { CompiledService } from "./compile-service.ts";
 import type { Related } from "./pod-groups.ts";
+import { jsonOf, type Tree } from "./tree.ts";
 
 type Member = Related & { readonly compiled: CompiledService };
 
@@ -22,8 +23,13 @@ const networkKeys = ["hostname", "domainname", "dns", "dns_opt", "dns_search", "
 /** The one container at which the keys of the whole pod stand, if any does. */
 export function chooseHead(members: readonly Member[]): Member | undefined {
   const [head, ...others] = members.filter(({ compiled }) => keysOfPod(compiled).length > 0);
+  const said = new Map(
+    head && keysOfPod(head.compiled).map(({ key, value }) => [key, contentOf(value)]),
+  );
   for (const { compiled, diagnostics } of others) {
-    for (const { key, position } of keysOfPod(compiled)) {
+    for (const { key, position, value } of keysOfPod(compiled)) {
+      // As where both take their settings from one anchor.
+      if (said.get(key) === contentOf(value)) continue;
       const what = `\`${key}\` is said of the whole pod, whose other such keys stand at \`${head?.name}\``;
       diagnostics.problem(position, what, `move it there`);
     }
@@ -31,17 +37,25 @@ export function chooseHead(members: readonly Member[]): Member | undefined {
   return head;
 }
 
+function contentOf(tree: Tree | undefined): string {
+  return JSON.stringify(tree && jsonOf(tree));
+}
+
 function keysOfPod({ section }: CompiledService) {
   const plain = podKeys
     .filter((key) => section.has(key))
-    .map((key) => ({ key, position: section.positionOf(key) }));
+    .map((key) => ({ key, position: section.positionOf(key), value: section.tree(key) }));
   const deploy = section.tree("deploy");
   const inDeploy =
     deploy?.kind !== "map"
       ? []
       : [...deploy.entries]
           .filter(([key]) => !key.startsWith("x-") && !containerKeysOfDeploy.includes(key))
-          .map(([key, { keyPosition }]) => ({ key: `deploy.${key}`, position: keyPosition }));
+          .map(([key, { keyPosition, value }]) => ({
+            key: `deploy.${key}`,
+            position: keyPosition,
+            value,
+          }));
   return [...plain, ...inDeploy];
 }
 
@@ -52,6 +66,11 @@ export function checkGuest({ compiled, diagnostics }: Member, main: string): voi
     if (!section.has(key)) continue;
     const what = `\`${key}\` cannot be set here, because the network is that of \`${main}\``;
     diagnostics.problem(section.positionOf(key), what, "set it there");
+  }
+  for (const key of ["pid", "ipc"] as const) {
+    const mode = compiled.spec.template.engine?.[key];
+    if (!mode?.startsWith("service:") || mode === `service:${main}`) continue;
+    section.reject(key, `\`service:${main}\`, the main container of its pod`);
   }
   if (!/^on-failure:/.test(section.text("restart") ?? "")) return;
   const what = `the pod of \`${main}\` is started again as a whole, so a container has no attempts of its own`;

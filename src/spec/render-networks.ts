@@ -14,7 +14,9 @@ export class RenderedNetworks {
 
   constructor(namespace: string, services: readonly ServiceSpec[]) {
     this.#services = new Map(services.map((spec) => [spec.name, spec]));
-    for (const network of services.flatMap(attachmentsOf)) {
+    const all = services.flatMap(attachmentsOf);
+    const subnets = new Map(all.filter((on) => on.subnet).map((on) => [identityOf(on), on.subnet]));
+    for (const network of all) {
       if (this.#keys.has(identityOf(network))) continue;
       // Services that came in different files may mean different networks by one key.
       let { key } = network;
@@ -23,9 +25,11 @@ export class RenderedNetworks {
       const { isExternal: external, isInternal: internal, labels } = network;
       const name = networkName(namespace, network);
       const isUsual = name === (external ? key : networkName(namespace, { key }));
+      const subnet = subnets.get(identityOf(network));
+      const ipam = subnet && { config: [{ subnet }] };
       this.#declared.set(
         key,
-        present({ name: isUsual ? undefined : name, external, internal, labels }),
+        present({ name: isUsual ? undefined : name, external, internal, labels, ipam }),
       );
     }
   }
@@ -61,9 +65,12 @@ export class RenderedNetworks {
   #attachments(spec: ServiceSpec): Json | undefined {
     const attachments = attachmentsOf(spec);
     const keyOf = (on: Attachment) => this.#keys.get(identityOf(on)) ?? on.key;
-    if (attachments.some(({ aliases }) => aliases !== undefined)) {
+    if (attachments.some(({ aliases, address }) => aliases ?? address)) {
       return Object.fromEntries(
-        attachments.map((on) => [keyOf(on), present({ aliases: on.aliases })]),
+        attachments.map((on) => [
+          keyOf(on),
+          present({ aliases: on.aliases, ipv4_address: on.address }),
+        ]),
       );
     }
     const keys = attachments.map(keyOf);

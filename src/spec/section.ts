@@ -17,6 +17,7 @@ import {
   shortened,
   type Tree,
 } from "./tree.ts";
+import { meansUnset } from "./unset-values.ts";
 import {
   readBoolean,
   readBytes,
@@ -319,9 +320,10 @@ export class Section {
     const { entries } = this.#tree;
     const other = extensionName(this.#options.section, key);
     const entry = entries.get(key) ?? (other === undefined ? undefined : entries.get(other));
+    if (entry === undefined || meansUnset(this.#options.section, key, entry.value))
+      return undefined;
     const type = ruleOf(this.#options.section, key)?.type;
-    const isUnset =
-      type?.kind === "text" && type.mayBeEmpty && entry !== undefined && isEmptyText(entry.value);
+    const isUnset = type?.kind === "text" && type.mayBeEmpty && isEmptyText(entry.value);
     return isUnset ? undefined : entry;
   }
 

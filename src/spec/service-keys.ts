@@ -365,7 +365,7 @@ const timingKeys: SectionRules = {
   interval: supported(duration(1), "10s", "Between two checks. Default 30s."),
   timeout: supported(duration(1), "3s", "How long one check may take. Default 30s."),
   retries: supported(
-    integer(1, 1_000),
+    integer(1, 1_000_000),
     "5",
     "How many checks in a row must fail for the container to count as unhealthy. Default 3.",
   ),

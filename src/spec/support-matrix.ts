@@ -67,6 +67,7 @@ This page is generated from the table by which the parser reads a manifest.
 - Keys that start with \`x-\` are accepted everywhere. Those that this page does not name have no effect.
   \`skein config\` and \`skein export\` give back those of the top level, of a service, and of its
   \`deploy\` (with \`resources\`), \`healthcheck\` and \`logging\`; of others a notice says that they do not.
+- As for Docker, \`yes\`, \`no\`, \`on\` and \`off\` are truth values, and a limit or a health check's time of 0 is not set.
 - Anchors, aliases and \`<<\` work.
 - Files are UTF-8. A file is at most 1 MiB; a project is made of at most 100 files and 1000 services, and
   holds at most 100000 values once its aliases are followed and its services extended.

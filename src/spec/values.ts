@@ -62,9 +62,10 @@ export function readNumber(
   return value >= range.minimum && value <= range.maximum ? value : undefined;
 }
 
+/** With the words of YAML 1.1, as Compose takes them. */
 export function readBoolean(text: string): boolean | undefined {
-  if (/^true$/i.test(text)) return true;
-  return /^false$/i.test(text) ? false : undefined;
+  if (/^(?:true|yes|y|on)$/i.test(text)) return true;
+  return /^(?:false|no|n|off)$/i.test(text) ? false : undefined;
 }
 
 /** A port number of TCP or UDP. */

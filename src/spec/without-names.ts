@@ -20,7 +20,7 @@ export function withoutNames(specs: readonly ServiceSpec[]): ServiceSpec[] | und
 }
 
 function isClosed({ network: { allow, attachments = [] } = {} }: ServiceSpec): boolean {
-  return allow !== undefined || attachments.some(({ isInternal }) => isInternal);
+  return allow !== undefined || attachments.some(({ isInternal, subnet }) => isInternal || subnet);
 }
 
 function areSomeApart(specs: readonly ServiceSpec[]): boolean {

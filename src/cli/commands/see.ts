@@ -199,7 +199,7 @@ function taskTable(
     "MESSAGE",
   ];
   const rows = tasks.map((task) => [
-    task.name,
+    task.containerNames ? `${task.name} (${task.containerNames.join(", ")})` : task.name,
     statusWord(task) + readyText(task),
     task.phase,
     task.health === "none" || task.isPaused ? "-" : task.health,

@@ -95,6 +95,7 @@ export function createOptionsOf(
       ...amountsOf(template),
       ...deviceRequestsOf(template),
       ...hostConfigOf(template.engine),
+      ...sharedWithPod(request),
       ...dns,
       ...withLogLimits(template.engine?.logging, logLimits),
     },
@@ -106,6 +107,14 @@ function amountsOf({ limits, reservations }: TaskTemplate) {
     ...(limits.cpuMillis !== undefined && { NanoCpus: limits.cpuMillis * 1_000_000 }),
     ...(limits.memoryBytes !== undefined && { Memory: limits.memoryBytes }),
     ...(reservations.memoryBytes !== undefined && { MemoryReservation: reservations.memoryBytes }),
+  };
+}
+
+/** `service:NAME` is the container whose network it has. */
+function sharedWithPod({ template: { engine }, networkOf }: ContainerRequest) {
+  return {
+    ...(engine?.pid?.startsWith("service:") && { PidMode: `container:${networkOf}` }),
+    ...(engine?.ipc?.startsWith("service:") && { IpcMode: `container:${networkOf}` }),
   };
 }
 

@@ -1,0 +1,93 @@
+import type { Membership, Networks } from "./compile-networks.ts";
+import type { CompiledService } from "./compile-service.ts";
+import { usualAttachment } from "./network-names.ts";
+import type { Attachment } from "./network-spec.ts";
+import type { TaskTemplate } from "./service-spec.ts";
+import { fillTexts } from "./swarm-templates.ts";
+import type { Tree } from "./tree.ts";
+
+/**
+ * A file may choose addresses (`ipv4_address`, `ipam`) and tell them to its programs. The cluster
+ * gives out its own, which are as fixed: programs are told those in their place.
+ */
+
+const addressOrSubnet = /(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?:\/(?:[12]?\d|3[01])\b)?(?!\.?\w)/g;
+
+/** With other addresses and subnets, wherever a container is told any. */
+export function replaceAddresses(
+  template: TaskTemplate,
+  replace: (written: string) => string | undefined,
+): TaskTemplate {
+  const { environment, command, entrypoint, engine } = template;
+  const told = fillTexts({ environment, command, entrypoint, engine }, (text) =>
+    text.replace(addressOrSubnet, (written) => replace(written) ?? written),
+  );
+  return { ...template, ...told };
+}
+
+/** The memberships with the addresses and subnets that programs are told; no other is kept. */
+export function withChosenAddresses(
+  memberships: ReadonlyMap<string, Membership>,
+  services: readonly CompiledService[],
+  networks: Networks,
+): ReadonlyMap<string, Membership> {
+  // That of another file may be the LAN, whose addresses mean something to the world outside.
+  const ipamOf = (key: string) => {
+    const { network, section } = networks.get(key) ?? {};
+    return network?.isExternal ? undefined : section?.entries.get("ipam")?.value;
+  };
+  if (!networks.keys().some(ipamOf)) return memberships;
+  const toldAnybody = toldTo(services);
+  const chosen = new Map(memberships);
+  // The containers of a pod share their membership.
+  for (const [membership, pod] of Map.groupBy(services, ({ spec }) => memberships.get(spec.name))) {
+    if (membership === undefined || membership.mode !== undefined) continue;
+    const before = membership.attachments.length > 0 ? membership.attachments : [usualAttachment];
+    const told = toldTo(pod);
+    const attachments = before.map((on): Attachment => {
+      const subnet = subnetOf(ipamOf(on.key));
+      if (subnet === undefined) return on;
+      const address = addressOn(on.key, pod);
+      return {
+        ...on,
+        ...(address !== undefined && toldAnybody.has(address) && { subnet, address }),
+        ...(told.has(subnet) && { subnet }),
+      };
+    });
+    if (attachments.every(({ subnet }) => subnet === undefined)) continue;
+    for (const { spec } of pod) chosen.set(spec.name, { ...membership, attachments });
+  }
+  return chosen;
+}
+
+/**
+ * The subnet for which a service is told the cluster's range. It mostly says whom to trust, so
+ * that is the same only where nobody from another network can call.
+ */
+export function soleSubnet(attachments: readonly Attachment[] = []): string | undefined {
+  return attachments.length === 1 ? attachments[0]?.subnet : undefined;
+}
+
+function toldTo(services: readonly CompiledService[]): ReadonlySet<string> {
+  const told = new Set<string>();
+  for (const { spec } of services) replaceAddresses(spec.template, (each) => void told.add(each));
+  return told;
+}
+
+function addressOn(key: string, pod: readonly CompiledService[]): string | undefined {
+  const entries = pod.flatMap(({ section }) => section.references("networks"));
+  const value = entries
+    .find(({ name }) => name === key)
+    ?.section.entries.get("ipv4_address")?.value;
+  return value?.kind === "scalar" ? value.text : undefined;
+}
+
+function subnetOf(ipam: Tree | undefined): string | undefined {
+  const at = (tree: Tree | undefined, key: string) =>
+    tree?.kind === "map" ? tree.entries.get(key)?.value : undefined;
+  const config = at(ipam, "config");
+  return (config?.kind === "list" ? config.items : [])
+    .map((item) => at(item, "subnet"))
+    .flatMap((value) => (value?.kind === "scalar" ? value.text : []))
+    .find((text) => !text.includes(":"));
+}
