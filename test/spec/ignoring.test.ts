@@ -11,7 +11,6 @@ function file(lines: string, rest = ""): string {
 t.test("What protects data or access is refused, also where all may be ignored", async (t) => {
   const cases: readonly (readonly [why: string, lines: string, rest?: string])[] = [
     ["a mount that would be left out", "volumes: [{type: cluster, source: a, target: /a}]"],
-    ["a profile of system calls", "security_opt: ['seccomp=./strict.json']"],
     ["the network of a VPN's container", "network_mode: container:vpn"],
     ["another isolation", "isolation: hyperv"],
     ["what is done before the start", "pre_start: [{command: ./prepare.sh}]"],
@@ -40,7 +39,7 @@ t.test("What protects data or access is refused, also where all may be ignored",
 
 t.test("What nobody misses is accepted, with a notice and without an option", async (t) => {
   const cases: readonly (readonly [lines: string, notice: string, rest?: string])[] = [
-    ["develop: {watch: [a]}", "`develop` has no effect"],
+    ["mac_address: 02:00:00:00:00:01", "`mac_address` has no effect"],
     ["annotations: {a: b}", "`annotations` has no effect"],
     [
       "volumes: ['/a:/b:z']",

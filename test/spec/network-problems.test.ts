@@ -61,23 +61,26 @@ t.test("What cannot be, or would leave something open, is refused in any case", 
   check(t, cases, (text) => problemsOf(text, lenient));
 });
 
-t.test("An address that a service is told is refused, unless somebody asks", async (t) => {
-  const other = (keys: string) => `  a: {image: a, ${keys}}`;
-  const cases: readonly Case[] = [
-    [fixed, other("dns: 10.5.0.2"), /4:40: `dns` of `a` relies on `10.5.0.2`.* by name$/],
-    [fixed, other("environment: {A: 'http://u:p@10.5.0.2:80/'}"), /`environment` of `a` relies/],
-    [fixed, other("command: ping 10.5.0.2"), /`command` of `a` relies/],
-    [fixed, other("extra_hosts: ['w:10.5.0.2']"), /`extra_hosts` of `a` relies/],
-    [
-      "networks: {default: {ipv6_address: 'FD00::2'}}",
-      other("command: 'get [fd00::2]:80'"),
-      /relies on `fd00::2`/,
-    ],
-    ["environment: {TRUSTED: 10.5.0.0/16}", subnet, /relies on `10.5.0.0`, but `ipam`/],
-  ];
-  check(t, cases, problemsOf);
-  check(t, cases, (text) => valid(text, lenient).notices);
-});
+t.test(
+  "An address that a service is told and that cannot be replaced is refused, unless somebody asks",
+  async (t) => {
+    const other = (keys: string) => `  a: {image: a, ${keys}}`;
+    const cases: readonly Case[] = [
+      [fixed, other("dns: 10.5.0.2"), /4:40: `dns` of `a` relies on `10.5.0.2`.* by name$/],
+      [fixed, other("environment: {A: 'http://u:p@10.5.0.2:80/'}"), /`environment` of `a` relies/],
+      [fixed, other("command: ping 10.5.0.2"), /`command` of `a` relies/],
+      [fixed, other("extra_hosts: ['w:10.5.0.2']"), /`extra_hosts` of `a` relies/],
+      [
+        "networks: {default: {ipv6_address: 'FD00::2'}}",
+        other("command: 'get [fd00::2]:80'"),
+        /relies on `fd00::2`/,
+      ],
+      ["environment: {TRUSTED: 10.5.0.0/24}", subnet, /relies on `10.5.0.0`, but `ipam`/],
+    ];
+    check(t, cases, problemsOf);
+    check(t, cases, (text) => valid(text, lenient).notices);
+  },
+);
 
 t.test("What is otherwise than it looks gets a notice", async (t) => {
   const cases: readonly Case[] = [

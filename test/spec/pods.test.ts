@@ -247,7 +247,7 @@ t.test("What cannot be a pod is refused with its place", async (t) => {
     {
       services: "a: {image: w, network_mode: ^container:vpn}",
       problem:
-        "`network_mode: container:vpn` is not supported yet; write `service:NAME`, `host` or `none`, or use `networks`",
+        "`network_mode: container:vpn` is not supported yet; no service of this file has that `container_name`: put both into one file, or `include` the other",
     },
     {
       services:
@@ -260,7 +260,7 @@ t.test("What cannot be a pod is refused with its place", async (t) => {
     },
     {
       services:
-        "a: {image: w, deploy: {replicas: 2}}\n b: {image: w, network_mode: 'service:a', deploy: {^replicas: 2}}",
+        "a: {image: w, deploy: {replicas: 2}}\n b: {image: w, network_mode: 'service:a', deploy: {^replicas: 3}}",
       problem:
         "`deploy.replicas` is said of the whole pod, whose other such keys stand at `a`; move it there",
     },

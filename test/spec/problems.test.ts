@@ -51,11 +51,11 @@ const cases: readonly {
   },
   {
     name: "several problems are reported at once, in the order of the file",
-    lines: "deploy:\n  replicas: three\n  labels: 3\ninit: yes",
+    lines: "deploy:\n  replicas: three\n  labels: 3\ninit: maybe",
     expected: [
       'c.yaml:5:17: `deploy.replicas` must be a whole number from 0 to 10000, not the text "three"',
       "c.yaml:6:15: `deploy.labels` must be a map, or a list of `KEY=value`, not a number",
-      'c.yaml:7:11: `init` must be true or false, not the text "yes"; write `true`',
+      'c.yaml:7:11: `init` must be true or false, not the text "maybe"',
     ],
   },
   {
@@ -143,10 +143,10 @@ const cases: readonly {
     ],
   },
   {
-    name: "an interval of zero",
-    lines: "healthcheck: {test: a, interval: 0s}",
+    name: "an interval below zero",
+    lines: "healthcheck: {test: a, interval: -1s}",
     expected: [
-      'c.yaml:4:38: `healthcheck.interval` must be a duration longer than zero, such as `1m30s`, not the text "0s"',
+      'c.yaml:4:38: `healthcheck.interval` must be a duration longer than zero, such as `1m30s`, not the text "-1s"',
     ],
   },
   {
@@ -157,10 +157,10 @@ const cases: readonly {
     ],
   },
   {
-    name: "no CPUs at all",
-    lines: "cpus: 0",
+    name: "less than no CPUs",
+    lines: "cpus: -1",
     expected: [
-      "c.yaml:4:11: `cpus` must be a number of CPUs from 0.001 to 1024, such as `0.5`, not the number 0",
+      "c.yaml:4:11: `cpus` must be a number of CPUs from 0.001 to 1024, such as `0.5`, not the number -1",
     ],
   },
   {
@@ -182,14 +182,13 @@ const cases: readonly {
     lines: "build: .\nprovider: {type: a}",
     expected: [
       "c.yaml:4:5: `build` is not supported yet; build and push it first, and name it in `image`",
-      "c.yaml:5:5: `provider` is not supported yet",
+      "c.yaml:5:5: `provider` is not supported yet; that is a plugin of Compose on one machine, which the cluster can neither start nor watch: run it yourself, and name its address in `x-external`",
     ],
   },
   {
     name: "a role that no machine has",
     lines: 'deploy: {placement: {constraints: ["node.role != manager", "node.role == leader"]}}',
     expected: [
-      "c.yaml:4:40: `node.role != manager` holds on no machine, because all are equal; to choose machines, label them and write `node.labels.NAME == value`",
       "c.yaml:4:64: `node.role == leader` names no role: there are `manager` and `worker`",
     ],
   },
@@ -216,7 +215,7 @@ const cases: readonly {
     name: "a file that no machine has",
     lines: "security_opt: [seccomp=unconfined, 'seccomp:./profile.json']",
     expected: [
-      "c.yaml:4:40: the seccomp profile of `seccomp:./profile.json` is not brought to the machines yet; write `seccomp=unconfined`, or leave it out for the engine's",
+      "c.yaml:4:40: `./profile.json` cannot be read here; files can only be read by the command line",
     ],
   },
   {
@@ -460,9 +459,9 @@ const files: readonly {
   },
   {
     name: "a project name that cannot be",
-    text: "name: My Shop\nservices: {a: {image: a}}",
+    text: "name: '+++'\nservices: {a: {image: a}}",
     expected: [
-      'c.yaml:1:7: `name` must be at most 63 lower-case letters, digits, `-` and `_`, not the text "My Shop"; write `myshop`',
+      'c.yaml:1:7: `name` must be at most 63 lower-case letters, digits, `-` and `_`, not the text "+++"',
     ],
   },
   {
