@@ -43,9 +43,9 @@ export function refusalOf(
     return refuse("no_report", "the node has not reported its capacity yet");
   if (report.isEngineSilent === true)
     return refuse("engine_silent", "its container engine does not answer");
-  const lacking = lackingAddress(request, report);
-  if (lacking !== undefined)
-    return refuse("constraint", `it does not have the address ${lacking} of a host port`);
+  const address = lackingAddress(request, report);
+  if (address !== undefined)
+    return refuse("constraint", `it does not have the address ${address} of a host port`);
 
   const siblings = request.siblings.get(node.id) ?? 0;
   const most = request.service.spec.placement.maxReplicasPerNode;
