@@ -8,6 +8,7 @@ import {
   statusOf,
   tasksOf,
   usageOf,
+  volumeName,
 } from "../cluster/index.ts";
 import { type ServiceKey, serviceKey } from "../kernel/index.ts";
 import { mountsOf } from "../spec/index.ts";
@@ -95,17 +96,26 @@ function namespaceView(state: ClusterState, namespace: string): NamespaceView {
 /** The named volumes of services, and the nodes where their data lies or may lie. */
 function volumesOf(state: ClusterState, keys: readonly ServiceKey[]): KeptVolume[] {
   const nodes = new Map<string, Set<string>>();
+  const nodesOf = (volume: string) => {
+    const known = nodes.get(volume) ?? new Set<string>();
+    nodes.set(volume, known);
+    return known;
+  };
   for (const key of keys) {
-    const template = state.services.get(key)?.spec.template;
-    for (const { kind, source } of template === undefined ? [] : mountsOf(template)) {
+    const spec = state.services.get(key)?.spec;
+    if (spec === undefined) continue;
+    const tasks = tasksOf(state, key);
+    for (const { kind, source } of mountsOf(spec.template)) {
       if (kind !== "volume" || source === undefined) continue;
-      const known = nodes.get(source) ?? new Set<string>();
-      nodes.set(source, known);
-      for (const { nodeId } of tasksOf(state, key)) known.add(nodeName(state, nodeId));
-      for (const [place, nodeId] of state.volumeHomes) {
-        if (place.startsWith(`${source}#`)) known.add(nodeName(state, nodeId));
+      if (tasks.length === 0) nodesOf(volumeName(source, spec, { slot: 1 }));
+      for (const { id, slot, nodeId } of tasks) {
+        const where = { slot, taskId: id, node: state.nodes.get(nodeId) };
+        nodesOf(volumeName(source, spec, where)).add(nodeName(state, nodeId));
       }
     }
+  }
+  for (const [place, nodeId] of state.volumeHomes) {
+    nodes.get(place.replace(/#\d+$/, ""))?.add(nodeName(state, nodeId));
   }
   return [...nodes]
     .sort(([a], [b]) => compareText(a, b))

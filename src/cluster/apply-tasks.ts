@@ -6,6 +6,7 @@ import { keptToGoBack } from "./apply-rollback.ts";
 import { withRollout } from "./apply-rollout.ts";
 import { removeServices } from "./apply-services.ts";
 import type { ClusterState, Service } from "./cluster-state.ts";
+import { namesRules, rulesOf } from "./rules.ts";
 import type { Task } from "./task.ts";
 import { withNewHomes } from "./volume-homes.ts";
 
@@ -67,7 +68,7 @@ function homesAfter(state: ClusterState, created: readonly Task[]): ClusterState
     if (service === undefined || template === undefined) return [];
     return [{ task, spec: service.spec, template }];
   });
-  return withNewHomes(state.volumeHomes, bound);
+  return withNewHomes(state.volumeHomes, bound, { fillsNames: rulesOf(state) >= namesRules });
 }
 
 function tasksByService(

@@ -34,16 +34,19 @@ export function boundVolumes(
   spec: ServiceSpec,
   template: TaskTemplate,
   slot: number,
+  nameOf = volumeName,
 ): readonly { readonly volume: string; readonly key: string; readonly isRoaming: boolean }[] {
   if (runsPerNode(spec.mode)) return [];
   return mountsOf(template)
     .filter(tiesToMachine)
     .flatMap(({ kind, source, delivery }) => {
       if (kind !== "volume" || source === undefined) return [];
-      const volume = volumeName(source, spec, { slot });
+      const volume = nameOf(source, spec, { slot });
       const isRoaming = delivery?.isRoaming === true;
       // No later task has a use for one that is named after its task.
-      return volume.includes(".Task.ID}}") ? [] : [{ volume, key: `${volume}#${slot}`, isRoaming }];
+      return volume !== nameOf(source, spec, { slot, taskId: "0".repeat(12) })
+        ? []
+        : [{ volume, key: `${volume}#${slot}`, isRoaming }];
     });
 }
 
@@ -55,9 +58,11 @@ export function withNewHomes(
     readonly spec: ServiceSpec;
     readonly template: TaskTemplate;
   }[],
+  /** Version 0.1 fills in no templates, and all members have to come to the same. */
+  { fillsNames }: { readonly fillsNames: boolean },
 ): VolumeHomes {
   const found = created.flatMap(({ task, spec, template }) =>
-    boundVolumes(spec, template, task.slot)
+    boundVolumes(spec, template, task.slot, fillsNames ? volumeName : (source) => source)
       .filter(({ isRoaming }) => !isRoaming)
       .map(({ key }) => [key, task.nodeId] as const),
   );

@@ -114,6 +114,8 @@ export function newerSetting(
 function misread(spec: ServiceSpec): string | undefined {
   for (const { template } of containersOf(spec.template)) {
     if (holdsSwarmTemplate(template.hostname ?? "")) return "hostname";
+    const volumes = template.mounts.filter(({ kind }) => kind === "volume");
+    if (volumes.some(({ source = "" }) => holdsSwarmTemplate(source))) return "volumes";
     const shared = (["pid", "ipc"] as const).find((key) =>
       template.engine?.[key]?.startsWith("service:"),
     );

@@ -13,6 +13,7 @@ export {
 } from "./compare.ts";
 export { isJobMode, runsPerNode } from "./compile-job.ts";
 export { usualRollback } from "./compile-rollout.ts";
+export { type Conversion, convertManifest } from "./convert.ts";
 export { parseCron } from "./cron.ts";
 export { lastDueMs, nextDueMs } from "./cron-time.ts";
 export { formatProblem } from "./diagnostics.ts";

@@ -16,6 +16,8 @@ export function noticeRoutingLabels(
   diagnostics.notice(
     section.has(key) ? section.positionOf(key) : position,
     `Skein routes nothing to \`${spec.name}\` by its label \`${found}\``,
-    'write `x-ingress: ["HOST:PORT"]` to have it answer on every machine',
+    found.startsWith("traefik")
+      ? "`skein convert` writes the `x-ingress` that says the same"
+      : 'write `x-ingress: ["HOST:PORT"]` to have it answer on every machine',
   );
 }

@@ -1,6 +1,6 @@
 import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { open, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
@@ -349,4 +349,21 @@ t.test("skein lint", async (t) => {
   const strict = await skein(directory, ["lint", "--strict", "--json"]);
   t.equal(strict.status, 1);
   t.equal(JSON.parse(strict.stdout).length, plain.stdout.trim().split("\n").length);
+});
+
+t.test("skein convert sees what an override guards, and writes only when asked", async (t) => {
+  const service = (name: string) =>
+    `  ${name}:\n    image: a\n    expose: [80]\n    labels: ["traefik.http.routers.${name}.rule=Host(\`${name}.test\`)"]\n`;
+  const text = `services:\n${service("a")}${service("b")}`;
+  const directory = t.testdir({
+    "compose.yaml": text,
+    "compose.override.yaml": "services: {b: {labels: [traefik.http.routers.b.middlewares=sso]}}",
+  });
+  const onDisk = () => readFileSync(join(directory, "compose.yaml"), "utf8");
+  const { stdout, stderr } = await skein(directory, ["convert"]);
+  t.match(stderr, /^converted: a: a.test:80\nnot converted: b: .*`sso`/);
+  t.equal(onDisk(), text);
+  await skein(directory, ["convert", "--write"]);
+  t.equal(onDisk(), stdout);
+  t.strictSame(parse(stdout).services.a["x-ingress"], ["a.test:80"]);
 });

@@ -277,3 +277,20 @@ t.test("the only replica of a service can listen on its short names", async (t) 
   ]);
   t.strictSame(["web", "kafka"].map(seenBy("web1")), ["web", "kafka"]);
 });
+
+t.test("what Swarm's templates give, and a numbered container_name, are names", async (t) => {
+  const more = {
+    template: template({ hostname: "Disk{{.Task.Slot}}" }),
+    network: { aliases: ["box"] },
+  };
+  const town = new Town().add("web", ["n1", "n2"], more).add("blog/web", ["n1"], more).add("api");
+  means(t, town, "api", {
+    disk1: "web.1",
+    disk2: "web.2",
+    disk3: "(outside)",
+    "box-2": "web.2",
+    "tasks.shop_web": "web.1 web.2",
+    "shop_web.2.web2": "web.2",
+    "blog_web.1.blogweb1": "(outside)",
+  });
+});

@@ -3,6 +3,7 @@ import { client } from "../client-command.ts";
 import { files, text } from "./arguments.ts";
 
 const load = {
+  convert: () => import("../commands/convert.ts"),
   manifest: () => import("../commands/manifest.ts"),
 };
 
@@ -23,6 +24,12 @@ export function addManifests(program: Command): void {
       "end with status 1 where there is a warning",
     ),
     async (session, _, options) => (await load.manifest()).lint(session, options),
+  );
+  client(
+    files(
+      program.command("convert").description("add x-ingress where Traefik's labels say the same"),
+    ).option("--write", "change the file, instead of printing it"),
+    async (session, _, options) => (await load.convert()).convert(session, options),
   );
   client(
     program

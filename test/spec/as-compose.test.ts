@@ -1,0 +1,83 @@
+import t from "tap";
+import { renderManifestText } from "../../src/spec/index.ts";
+import { problemsOf, valid, web, webFile } from "./parse.ts";
+
+/** Spellings that Compose or Swarm take, each beside the plain one that means the same. */
+
+const constraint = (text: string) => `deploy: {placement: {constraints: ['${text}']}}`;
+
+t.test("another spelling makes the same service, with one notice at most", async (t) => {
+  const cases = [
+    ["annotations: {a: b}", ""],
+    ["attach: false", ""],
+    ["networks: {default: {mac_address: '02:00:00:00:00:01'}}", ""],
+    ["cpus: '0.0'\nmem_limit: 0g\nnetwork_mode: ''\ncpu_quota: -1", ""],
+    ["deploy: {resources: {limits: {memory: '0', pids: -1}}}", ""],
+    ["healthcheck: {test: a, interval: 0s, retries: 0}", "healthcheck: {test: a}"],
+    ["healthcheck: {test: [CMD-SHELL, a, -q]}", "healthcheck: {test: [CMD, /bin/sh, -c, a, -q]}"],
+    ["tty: yes\ninit: Off", "tty: true"],
+    ["!!merge <<: {tty: true}", "tty: true"],
+    ["expose: ['8080:80']", "expose: [80]"],
+    ["ports: ['${BIND:-}:8443:443']", "ports: ['8443:443']"],
+    ["platform: ARM64", "platform: linux/aarch64"],
+    ["extra_hosts: ['a b:10.0.0.1']", "extra_hosts: {a: 10.0.0.1, b: 10.0.0.1}"],
+    ["deploy: {mode: global, replicas: 1}", "deploy: {mode: global}"],
+    ["deploy: {restart_policy: {condition: always}}", ""],
+    ["deploy: {restart_policy: {condition: 'no'}}", "restart: 'no'"],
+    [
+      "deploy: {rollback_config: {failure_action: rollback}}",
+      "deploy: {rollback_config: {failure_action: pause}}",
+    ],
+    ["deploy: {placement: {preferences: [{spread: node.role}]}}", ""],
+    [constraint("node.platform.arch != x86_64"), constraint("node.platform.arch != amd64")],
+    [constraint("Node.Labels.Rack == a"), constraint("node.labels.Rack == a")],
+    [constraint("engine.labels.rack == a"), constraint("node.labels.rack == a")],
+    [constraint("node.role != Manager"), ""],
+  ] as const;
+  for (const [written, plain] of cases) {
+    t.strictSame(web(written), web(plain), written);
+    t.ok(valid(webFile(written)).notices.length <= 1);
+  }
+  t.equal(web("hostname: mail_relay").template.hostname, "mail_relay");
+  t.equal(valid(`name: My Shop\n${webFile("")}`).namespace, "myshop");
+});
+
+t.test("so it is of what services say of each other", async (t) => {
+  const file = (lines: string, other: string, rest = "") =>
+    `${webFile(lines)}  other: {image: a, container_name: box, ${other}}\n${rest}`;
+  const awaits = "depends_on: {other: {condition: service_completed_successfully}}";
+  const ends = (mode: string) => `deploy: {mode: ${mode}, restart_policy: {condition: none}}`;
+  const guest = "network_mode: service:other";
+  const cases = [
+    [file("network_mode: container:box", ""), file(guest, "")],
+    [file(`${guest}\nscale: 2`, "scale: 2"), file(guest, "scale: 2")],
+    [
+      file("network_mode: edge", ""),
+      file("networks: [edge]", "", "networks: {edge: {external: true}}"),
+    ],
+    [file(awaits, ends("replicated")), file(awaits, ends("replicated-job"))],
+    [
+      file("volumes_from: ['container:box:ro']\nexpose: [80]", "restart: always"),
+      file("volumes_from: ['other:ro']\nexpose: [80]\nx-pod: web", "x-pod: web"),
+    ],
+    [
+      file("volumes: ['v:/v']", "", "volumes: {v: {external: {name: kept}}}"),
+      file("volumes: ['v:/v']", "", "volumes: {v: {external: true, name: kept}}"),
+    ],
+  ] as const;
+  for (const [written, plain] of cases) {
+    const manifest = valid(written);
+    t.strictSame(manifest.services, valid(plain).services);
+    t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+  }
+  for (const other of ["command: 'true'", "restart: always, networks: [inner]"]) {
+    const text = file("volumes_from: [other]\nexpose: [80]", other, "networks: {inner: {}}");
+    t.match(problemsOf(text).join(), "not a container of the same pod", other);
+  }
+});
+
+t.test("what only Compose itself can do is refused with the reason", async (t) => {
+  t.match(problemsOf(webFile("develop: {watch: [a]}")).join(), "stays beside the sources");
+  t.match(problemsOf(webFile("models: [a]")).join(), "Model Runner");
+  t.match(problemsOf(webFile("provider: {type: a}")).join(), "plugin of Compose");
+});
