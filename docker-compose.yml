@@ -6,7 +6,8 @@
 #   docker compose exec n1 skein node ls
 #   docker compose exec n2 skein up -f /opt/skein/deploy/hello.yaml
 #
-# Each daemon touches only containers that carry its own node's label.
+# Each daemon touches only containers that carry its own node's label. Configs and secrets
+# lie in /dev/shm, which the engine has to see as the daemons do.
 version: "3.8"
 
 x-node: &node
@@ -22,19 +23,19 @@ services:
     hostname: n1
     command: ["first"]
     ports: ["127.0.0.1:8081:80", "127.0.0.1:18081:8080"]
-    volumes: ["/var/run/docker.sock:/var/run/docker.sock", "n1:/var/lib/skein", "token:/token"]
+    volumes: ["/var/run/docker.sock:/var/run/docker.sock", "n1:/var/lib/skein", "token:/token", "/dev/shm:/dev/shm"]
   n2:
     <<: *node
     hostname: n2
     command: ["join", "n1:7946"]
     ports: ["127.0.0.1:8082:80", "127.0.0.1:18082:8080"]
-    volumes: ["/var/run/docker.sock:/var/run/docker.sock", "n2:/var/lib/skein", "token:/token"]
+    volumes: ["/var/run/docker.sock:/var/run/docker.sock", "n2:/var/lib/skein", "token:/token", "/dev/shm:/dev/shm"]
   n3:
     <<: *node
     hostname: n3
     command: ["join", "n1:7946"]
     ports: ["127.0.0.1:8083:80", "127.0.0.1:18083:8080"]
-    volumes: ["/var/run/docker.sock:/var/run/docker.sock", "n3:/var/lib/skein", "token:/token"]
+    volumes: ["/var/run/docker.sock:/var/run/docker.sock", "n3:/var/lib/skein", "token:/token", "/dev/shm:/dev/shm"]
 
 networks:
   skein:

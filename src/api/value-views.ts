@@ -30,6 +30,8 @@ export const storedValueSchema = appliedSchema.extend({
   version: z.number(),
   /** Whether that version was made now. */
   isNew: z.boolean(),
+  /** As it was before; absent where there was none. */
+  before: valueViewSchema.optional(),
 });
 
 export const envelopeSchema = z.object({ key: z.string(), box: z.string() });

@@ -19,12 +19,13 @@ import { quotaSchema } from "../api/quota.ts";
 import { voterCounts } from "../cluster/voter-counts.ts";
 import { messageOf } from "../kernel/index.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../spec/service-spec.ts";
+import { type SavedValues, savedValuesSchema } from "./backup-values.ts";
 import { CliError } from "./cli-error.ts";
 import { openPipe, readPipe } from "./pipe.ts";
 import type { Session } from "./session.ts";
 
-/** The first format had no settings. */
-const newestFormat = 2;
+/** The first format had no settings, the second no configs and secrets. */
+const newestFormat = 3;
 /** Far above any real cluster's. */
 const maxFileBytes = 256 * 1024 * 1024;
 
@@ -32,7 +33,7 @@ const fileSchema = z.object({
   skeinBackup: z.int().positive(),
   checksum: z.string(),
 });
-const contentSchema = z.object({
+const contentSchema = savedValuesSchema.extend({
   services: z.array(z.unknown()),
   maxVoters: z.literal(voterCounts).nullable().default(null),
   quotas: z.record(z.string(), quotaSchema).default({}),
@@ -52,10 +53,11 @@ export function isLasting({ removedAtEnd, template }: ServiceSpec): boolean {
 }
 
 /** The text of a backup file. */
-export function backupText(backup: Backup): string {
-  const { clusterId, index, takenAt, services, maxVoters, quotas } = backup;
-  const about = { skeinBackup: newestFormat, clusterId, index, takenAt };
-  const content = { ...about, services, maxVoters, quotas };
+export function backupText(backup: Backup & SavedValues): string {
+  const { clusterId, index, takenAt, services, maxVoters, quotas, values, lock } = backup;
+  // Older versions go on reading what has nothing that they would miss.
+  const about = { skeinBackup: values === undefined ? 2 : newestFormat, clusterId, index, takenAt };
+  const content = { ...about, services, maxVoters, quotas, values, lock };
   return `${JSON.stringify({ ...content, checksum: checksumOf(content) }, undefined, 2)}\n`;
 }
 

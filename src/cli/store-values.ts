@@ -2,7 +2,7 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { messageOf } from "../kernel/index.ts";
 import { type FileSpec, mapValueUses, valueUsesOf } from "../spec/index.ts";
-import { maxValueBytes, type ValueUse } from "../spec/value-spec.ts";
+import { maxValueBytes, type ValueUse, valueKey } from "../spec/value-spec.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 import type { SubmissionOptions, SubmissionStep } from "./submission-step.ts";
@@ -15,34 +15,39 @@ type Declared = FileSpec & Pick<ValueUse, "kind">;
  * take effect with the services, so that a service rolls once for all that has changed.
  */
 export const storeValues: SubmissionStep = async (session, manifest, { files, isDryRun }) => {
-  const keyOf = ({ kind, name }: Declared | ValueUse) => `${kind} ${name}`;
   const used = new Set(
-    manifest.services.flatMap(({ template }) => valueUsesOf(template)).map(keyOf),
+    manifest.services.flatMap(({ template }) => valueUsesOf(template)).map(valueKey),
   );
   const declared = (["config", "secret"] as const)
     .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
-    .filter((file) => used.has(keyOf(file)));
+    .filter((file) => used.has(valueKey(file)));
   // All are read before any is stored.
-  const read = await Promise.allSettled(declared.map((file) => bytesOf(session, file, files)));
-  const problems = read.flatMap((each) =>
-    each.status === "rejected" ? messageOf(each.reason) : [],
-  );
+  const read = new Map<Declared, Buffer>();
+  const problems: string[] = [];
+  for (const file of declared) {
+    await bytesOf(session, file, files).then(
+      (bytes) => bytes && read.set(file, bytes),
+      (error: unknown) => problems.push(messageOf(error)),
+    );
+  }
   if (problems.length > 0) throw new CliError("usage", problems.join("\n"));
+  const own = new Set(manifest.services.map(({ namespace, name }) => `${namespace}/${name}`));
   const versions = new Map<string, number>();
-  for (const [place, file] of declared.entries()) {
+  for (const [file, bytes] of read) {
     const { kind, name, labels = {}, isTemplate = false } = file;
-    const bytes = read[place];
-    if (bytes?.status !== "fulfilled" || bytes.value === undefined) continue;
-    const data = bytes.value.toString("base64");
-    const { version } = await session.client.call("putValue", {
+    const data = bytes.toString("base64");
+    const { version, before } = await session.client.call("putValue", {
       params: { kind, name },
       body: { data, labels, isTemplate, isStaged: true, goesWithUsers: true, dryRun: isDryRun },
       signal: session.signal,
     });
-    versions.set(keyOf(file), version);
+    versions.set(valueKey(file), version);
+    const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
+    if (version === before?.version || others.length === 0) continue;
+    session.note(`notice: the ${valueKey(file)} changes, which rolls ${others.join(", ")} too\n`);
   }
   const withVersion = (use: ValueUse) => {
-    const version = versions.get(keyOf(use));
+    const version = versions.get(valueKey(use));
     return version === undefined ? use : { ...use, version };
   };
   return {

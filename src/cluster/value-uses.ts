@@ -56,7 +56,8 @@ export function supposedValues(state: ClusterState, specs: readonly ServiceSpec[
     .flatMap(({ template }) => valueUsesOf(template))
     .filter((use) => findVersion(state, use) === undefined)
     .flatMap(({ kind, name, version }) => (version === undefined ? [] : { kind, name, version }))
-    .sort((a, b) => a.version - b.version);
+    // A higher one would take the place of what was staged before it.
+    .sort((a, b) => b.version - a.version);
   const distinct = new Map(missing.map((each) => [`${valueKey(each)} ${each.version}`, each]));
   return [...distinct.values()].map(({ version, ...value }) => ({
     kind: "put_value",

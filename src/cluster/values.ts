@@ -1,4 +1,6 @@
-import { type ValueKind, valueCommands } from "../spec/value-spec.ts";
+import { type ValueName, valueCommands, valueKey } from "../spec/value-spec.ts";
+
+export { type ValueName, valueKey };
 
 /** Bytes encrypted with a key of their own, and that key sealed for the voters. Both base64. */
 export type Envelope = { readonly key: string; readonly box: string };
@@ -18,9 +20,6 @@ export type ValueVersion = {
   readonly body?: ValueBody;
 };
 
-/** Names hold in the whole cluster. */
-export type ValueName = { readonly kind: ValueKind; readonly name: string };
-
 /** Without a version: the current one. */
 export type ValueReference = ValueName & { readonly version?: number | undefined };
 
@@ -39,11 +38,6 @@ export type StoredValue = ValueName & {
 export type Values = ReadonlyMap<string, StoredValue>;
 
 type WithValues = { readonly values?: Values };
-
-/** Also how people read it: `secret shop_db`. */
-export function valueKey({ kind, name }: ValueName): string {
-  return `${kind} ${name}`;
-}
 
 export function findValue({ values }: WithValues, name: ValueName): StoredValue | undefined {
   return values?.get(valueKey(name));

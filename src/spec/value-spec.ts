@@ -4,6 +4,14 @@ import { z } from "zod";
 export const valueKinds = ["config", "secret", "login"] as const;
 export type ValueKind = (typeof valueKinds)[number];
 
+/** Names hold in the whole cluster. */
+export type ValueName = { readonly kind: ValueKind; readonly name: string };
+
+/** Also how people read it: `secret shop_db`. */
+export function valueKey({ kind, name }: ValueName): string {
+  return `${kind} ${name}`;
+}
+
 /** What is sealed has to fit into one entry of the log, a config into one request. */
 export const maxValueBytes: Readonly<Record<ValueKind, number>> = {
   config: 2_048 * 1024,

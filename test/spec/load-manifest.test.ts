@@ -385,7 +385,7 @@ t.test("Files of labels and raw variables", async (t) => {
   );
 });
 
-t.test("Configs and secrets are read, but a service that needs one is refused", async (t) => {
+t.test("Configs and secrets have one source each", async (t) => {
   const files =
     "configs: {c: {content: hi}, d: {file: ./d, name: own}}\nsecrets: {s: {environment: S}, e: {external: {name: old}}}";
   const { configs, secrets } = valid(`name: shop\nservices: {web: {image: 'w:1'}}\n${files}`);
@@ -397,13 +397,6 @@ t.test("Configs and secrets are read, but a service that needs one is refused", 
     { key: "s", name: "shop_s", source: { kind: "environment", variable: "S" } },
     { key: "e", name: "old", source: { kind: "external" } },
   ]);
-  const text = `services: {web: {image: 'w:1', configs: [c], secrets: [s]}}\n${files}`;
-  for (const allowIgnored of [false, true]) {
-    const problems = problemsOf(text, { allowIgnored });
-    t.equal(problems.length, 2);
-    t.match(problems[0], /^c\.yaml:1:32: `configs` is not supported yet/);
-    t.match(problems[1], /^c\.yaml:1:46: `secrets` is not supported yet/);
-  }
   const empty = problemsOf("services: {a: {image: a}}\nconfigs: {c: {}}");
   t.equal(empty.length, 1);
   t.match(empty[0], /must have one of/);

@@ -10,9 +10,11 @@ import {
   readBackup,
   writeBackup,
 } from "../backup-file.ts";
+import { type PassphraseFlags, type SavedValues, saveValues } from "../backup-values.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { followNamespaces } from "../follow-namespaces.ts";
+import { checkValues } from "../restore-values.ts";
 import type { Session } from "../session.ts";
 import { visible } from "../visible.ts";
 
@@ -25,9 +27,14 @@ type Quota = NamespaceView["quota"];
 const standardOutput = ["-", "/dev/stdout"];
 
 /** `skein backup FILE`: what the cluster agreed to run, at one index of the log. */
-export async function backup(session: Session, file: string): Promise<void> {
+export async function backup(
+  session: Session,
+  file: string,
+  flags: PassphraseFlags = {},
+): Promise<void> {
   const agreed = await session.client.call("backup", { signal: session.signal });
-  const taken = { ...agreed, services: agreed.services.filter(isLasting) };
+  const services = agreed.services.filter(isLasting);
+  const taken = { ...agreed, services, ...(await saveValues(session, services, flags)) };
   if (!taken.isConfirmed) {
     session.note(
       "degraded: no quorum confirmed that this node knows the newest state; the backup is what this node knows\n",
@@ -36,7 +43,7 @@ export async function backup(session: Session, file: string): Promise<void> {
   const isPrinted = standardOutput.includes(file);
   if (isPrinted) session.print(visible(backupText(taken)), { asItStands: true });
   else writeBackup(resolve(session.workingDirectory, file), backupText(taken));
-  const { services, index } = taken;
+  const { index } = taken;
   const say = isPrinted ? session.note : session.print;
   say(
     session.output === "json"
@@ -49,10 +56,11 @@ export async function backup(session: Session, file: string): Promise<void> {
 export async function restore(
   session: Session,
   file: string,
-  { detach }: { readonly detach?: boolean },
+  { detach, ...flags }: PassphraseFlags & { readonly detach?: boolean },
 ): Promise<void> {
   const content = await readBackup(session, file);
-  const { services } = content;
+  const values = await checkValues(session, content, flags);
+  const { services } = values;
   const isTable = session.output !== "json";
   if (services.length === 0 && isTable) session.print(`${file} holds no services.\n`);
   const batches = batchesOf(services);
@@ -62,6 +70,7 @@ export async function restore(
   const quotas = await newQuotas(session, content);
   // What they did once may be in a volume still, or may be gone with it: a backup cannot know.
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
+  await values.store();
   const changes: Change[] = [];
   for (const batch of batches) {
     const { client, signal } = session;
@@ -156,13 +165,19 @@ function amountsOf({
   services,
   quotas,
   maxVoters,
-}: {
+  values = [],
+}: SavedValues & {
   readonly services: readonly unknown[];
   readonly quotas: object;
   readonly maxVoters: number | null;
 }): string {
+  const kinds = Map.groupBy(
+    values.filter(({ isCurrent }) => isCurrent),
+    ({ kind }) => kind,
+  );
   const parts = [
     counted(services.length, "service"),
+    ...[...kinds].map(([kind, { length }]) => counted(length, kind)),
     ...(Object.keys(quotas).length > 0 ? [counted(Object.keys(quotas).length, "quota")] : []),
     ...(maxVoters === null ? [] : ["the number of voters"]),
   ];

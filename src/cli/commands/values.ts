@@ -49,6 +49,10 @@ export async function setValue(
       dryRun ? "nothing was changed (dry run)\n" : "",
     ].join(""),
   );
+  if (stored.isNew && stored.before?.goesWithUsers) {
+    const remedy = "change its source as well, or write `external: true`";
+    session.note(`notice: the next \`skein up\` of its manifest sets the ${it} again; ${remedy}\n`);
+  }
   if (!dryRun && !detach) await followNamespaces(session, stored.changes);
 }
 

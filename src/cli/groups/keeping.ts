@@ -8,6 +8,11 @@ const load = {
   voters: () => import("../commands/voters.ts"),
 };
 
+const passphrase = [
+  "--passphrase-file <FILE>",
+  "holds the passphrase for secrets and logins; or SKEIN_BACKUP_PASSPHRASE",
+] as const;
+
 /** What keeps the agreed state safe. */
 export function addKeeping(program: Command): void {
   client(
@@ -21,14 +26,17 @@ export function addKeeping(program: Command): void {
     program
       .command("backup")
       .description("write what the cluster agreed to run to a file")
-      .argument("<FILE>", "- for standard output"),
-    async (session, [file]) => (await load.backup()).backup(session, String(file)),
+      .argument("<FILE>", "- for standard output")
+      .option(...passphrase),
+    async (session, [file], options) =>
+      (await load.backup()).backup(session, String(file), options),
   );
   client(
     program
       .command("restore")
       .description("run in this cluster what a backup describes")
       .argument("<FILE>")
+      .option(...passphrase)
       .option("-d, --detach", "return when it is accepted"),
     async (session, [file], options) =>
       (await load.backup()).restore(session, String(file), options),

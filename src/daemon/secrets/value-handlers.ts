@@ -29,7 +29,11 @@ export function valueHandlers(parts: ValueParts): Pick<Handlers, Names> {
       if (value === undefined) throw new ApiError("not_found", missingValueText(params));
       return valueView(value, valueUsers(state.get()));
     },
-    putValue: (request) => storeValue(parts, request),
+    putValue: async (request) => {
+      const known = findValue(state.get(), request.params);
+      const before = known && valueView(known, valueUsers(state.get()));
+      return { ...(await storeValue(parts, request)), ...(before && { before }) };
+    },
     removeValue: async ({ params, author, signal }) => {
       const outcome = await submit({ kind: "remove_value", value: params }, { author, signal });
       if (outcome.kind === "rejected") throw rejectionError(outcome);

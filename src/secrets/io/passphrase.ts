@@ -1,0 +1,22 @@
+import { createPrivateKey, randomBytes, scryptSync } from "node:crypto";
+
+/** What a backup says of its passphrase. Both base64url. */
+export type Lock = { readonly salt: string; readonly publicKey: string };
+
+/** 128 MiB for each guess. */
+const cost = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 };
+/** PKCS #8 of an Ed25519 key, up to its seed. */
+const privatePrefix = Buffer.from("302e020100300506032b657004220420", "hex");
+
+/** A pair of keys, so that a daemon can seal for a passphrase that it is never told. */
+export function keysOfPassphrase(
+  passphrase: string,
+  salt: string = randomBytes(16).toString("base64url"),
+): { readonly lock: Lock; readonly seed: Uint8Array } {
+  const seed = scryptSync(passphrase.normalize("NFC"), Buffer.from(salt, "base64url"), 32, cost);
+  const key = Buffer.concat([privatePrefix, seed]);
+  const { x = "" } = createPrivateKey({ key, format: "der", type: "pkcs8" }).export({
+    format: "jwk",
+  });
+  return { lock: { salt, publicKey: x }, seed };
+}

@@ -1,0 +1,42 @@
+import { hash } from "node:crypto";
+import { cpSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Test } from "tap";
+import { codeOf } from "../../src/kernel/index.ts";
+import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
+import { shortDirectory } from "./directory.ts";
+
+/** As it is, in hexadecimal, anywhere within base64, or as its SHA-256. */
+export function holds(haystack: Uint8Array | string, secret: string): boolean {
+  const plain = Buffer.from(secret);
+  const forms = [plain, hash("sha256", plain, "buffer")].flatMap((bytes) => [
+    bytes,
+    bytes.toString("hex"),
+    ...[0, 1, 2].map((start) => bytes.toString("base64", start).slice(0, -4)),
+  ]);
+  const bytes = Buffer.from(haystack);
+  return forms.some((form) => bytes.includes(form));
+}
+
+export function filesHolding(directory: string, secret: string): readonly string[] {
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name))
+    .filter((path) => {
+      try {
+        return holds(readFileSync(path), secret);
+      } catch (error) {
+        if (codeOf(error) === "ENOENT") return false; // Its daemon runs.
+        throw error;
+      }
+    });
+}
+
+/** The log's files are masked, so a search of them finds nothing anyway: this reads a copy. */
+export async function logEntries(t: Test, dataDirectory: string): Promise<readonly Uint8Array[]> {
+  const directory = shortDirectory(t);
+  cpSync(join(dataDirectory, "raft"), directory, { recursive: true });
+  await using log = await openFileLogStorage({ directory, onFatal: (error) => t.error(error) });
+  const entries = log.entries({ from: 1, to: log.lastIndex(), maxBytes: 2 ** 30 });
+  return entries.flatMap((entry) => ("data" in entry ? [Buffer.from(entry.data)] : []));
+}
