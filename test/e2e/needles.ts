@@ -38,5 +38,5 @@ export async function logEntries(t: Test, dataDirectory: string): Promise<readon
   cpSync(join(dataDirectory, "raft"), directory, { recursive: true });
   await using log = await openFileLogStorage({ directory, onFatal: (error) => t.error(error) });
   const entries = log.entries({ from: 1, to: log.lastIndex(), maxBytes: 2 ** 30 });
-  return entries.flatMap((entry) => ("data" in entry ? [Buffer.from(entry.data)] : []));
+  return entries.map(({ data }) => Buffer.from(data));
 }

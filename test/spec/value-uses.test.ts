@@ -31,7 +31,7 @@ t.test("A mode is read in each of its spellings", async (t) => {
   for (const mode of ["0640", "0o640", '"0640"', '"640"', "416", "640"]) {
     t.equal(usesOf(`secrets: [{source: db, mode: ${mode}}]`)?.[0]?.mode, 0o640, mode);
   }
-  t.match(valid(file("secrets: [{source: db, mode: 400}]")).notices, ["write `0400`"]);
+  t.match(valid(file("secrets: [{source: db, mode: 400}]")).notices.join(), "write `0400`");
 });
 
 t.test("What cannot be meant is refused with the remedy", async (t) => {
