@@ -1,4 +1,5 @@
 import { checkTemplates } from "./check-templates.ts";
+import { builtImageName } from "./build-spec.ts";
 import { compileAccess } from "./compile-access.ts";
 import {
   compileMode,
@@ -28,8 +29,8 @@ import { compileStorage, type Volumes } from "./compile-volumes.ts";
 import { compileWords } from "./compile-words.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { isImageName, lowerCaseImageName } from "./image-name.ts";
+import { compilePullPolicy } from "./pull-policy.ts";
 import type { Section } from "./section.ts";
-import { pullPolicies } from "./service-keys.ts";
 import { serviceNameRule, servicePattern } from "./service-name.ts";
 import type { Position, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
@@ -74,7 +75,6 @@ export function compileService(
   const engine = compileEngine(section, { ...context, deploy });
   const placement = compilePlacement(section, deploy, diagnostics);
   const extensions = section.extensions();
-  service.section.choice("pull_policy", pullPolicies);
 
   const schedule = compileSchedule(section);
   const isScheduled = section.has("x-schedule");
@@ -171,7 +171,8 @@ function compileContainer(
   const hostname = section.text("hostname");
   const stopSignal = compileStopSignal(section);
   return {
-    image: compileImage(service, diagnostics),
+    image: compileImage(service, context),
+    ...compilePullPolicy(section),
     ...(entrypoint && { entrypoint: [...entrypoint] }),
     ...(command && { command: [...command] }),
     environment: compileEnvironment(section, context),
@@ -206,11 +207,12 @@ function checkName(name: string, position: Position, diagnostics: Diagnostics): 
 
 function compileImage(
   service: { readonly name: string; readonly position: Position; readonly section: Section },
-  diagnostics: Diagnostics,
+  { namespace, diagnostics }: ServiceContext,
 ): string {
   const { name, position, section } = service;
   const image = section.text("image");
   if (!section.has("image")) {
+    if (section.has("build")) return builtImageName(namespace, name);
     const what = `the service \`${shortened(name)}\` has no \`image\``;
     diagnostics.problem(position, what, "name the image to run");
     return "";

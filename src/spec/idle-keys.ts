@@ -14,14 +14,12 @@ const withoutLoss: Readonly<Record<string, string>> = {
 
 /** Without these it is another service. */
 const notYetKeys: Readonly<Record<string, string>> = {
-  build: "Building an image. Build and push it first, and name it in `image`.",
   credential_spec: "Credentials of managed accounts.",
   develop:
     "Watching files while developing. It needs a command that stays beside the sources and the containers: move it to a file that only `docker compose watch` reads.",
   models: modelsNote,
   provider:
     "Services that another program provides. That is a plugin of Compose on one machine, which the cluster can neither start nor watch: run it yourself, and name its address in `x-external`.",
-  pull_refresh_after: "How old an image may be before it is pulled again. Name a new tag.",
   use_api_socket: "The engine's API inside the container.",
   "x-autoscale": "Scaling by itself. Set `deploy.replicas`, or use `skein scale`.",
   "x-driver": "Another way to run tasks on some nodes.",

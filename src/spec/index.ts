@@ -5,6 +5,7 @@
  */
 
 export { replaceAddresses, soleSubnet } from "./chosen-addresses.ts";
+export { type BuildSpec, isLocalContext, serviceOfContext } from "./build-spec.ts";
 export {
   type DifferenceOptions,
   describeDifference,
@@ -22,6 +23,16 @@ export { countOfKind, type Equipment, genericResourcesOf, sumResources } from ".
 export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";
 export { fillTemplate, type TemplateFacts } from "./fill-template.ts";
 export { asFirstSpec, newerSetting } from "./first-spec.ts";
+export { isImageName } from "./image-name.ts";
+export {
+  engineTagOf,
+  fingerprintIn,
+  isPinned,
+  isPinTag,
+  pinnedByContent,
+  repositoryOf,
+  withoutPin,
+} from "./image-reference.ts";
 export { manifestSchema } from "./json-schema.ts";
 export { cpuLimitOn } from "./limits.ts";
 export { type LintedManifest, lintManifest } from "./lint.ts";
@@ -50,6 +61,7 @@ export {
   portFault,
   portText,
 } from "./port-claims.ts";
+export { neverPulls, refreshAfterMs } from "./pull-policy.ts";
 export { type RenderedManifest, renderManifest, renderManifestText } from "./render-manifest.ts";
 export { tmpfsOptionsOf } from "./render-mounts.ts";
 export type {

@@ -50,7 +50,9 @@ function sectionSchema(name: SectionName): Schema {
     additionalProperties: false,
     ...(required[name] && { required: [...(required[name] ?? [])] }),
     ...(name === "top" && { anyOf: [{ required: ["services"] }, { required: ["include"] }] }),
-    ...(name === "service" && { anyOf: [{ required: ["image"] }, { required: ["extends"] }] }),
+    ...(name === "service" && {
+      anyOf: [{ required: ["image"] }, { required: ["build"] }, { required: ["extends"] }],
+    }),
   };
 }
 

@@ -9,6 +9,8 @@ export type SectionName =
   | "include"
   | "service"
   | "extends"
+  | "build"
+  | "build_secret"
   | "env_file"
   | "port"
   | "mount"

@@ -1,3 +1,4 @@
+import { buildKeys, buildSecretKeys } from "./build-keys.ts";
 import {
   blkioKeys,
   blkioRateKeys,
@@ -137,6 +138,7 @@ const includeKeys: SectionRules = {
 const alsoExtensions: readonly (readonly [SectionName, string])[] = [
   ["service", "cgroup"],
   ["service", "uts"],
+  ["service", "pull_policy"],
   ["service", "depends_on"],
   ["port", "app_protocol"],
   ["healthcheck", "start_interval"],
@@ -168,6 +170,8 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   include: includeKeys,
   service: serviceKeys,
   extends: extendsKeys,
+  build: buildKeys,
+  build_secret: buildSecretKeys,
   env_file: envFileKeys,
   port: portKeys,
   mount: mountKeys,

@@ -44,9 +44,9 @@ const checks: readonly Check[] = [
   checkRollout,
 ];
 
-function checkImage({ spec }: CompiledService, warn: Warn): void {
+function checkImage({ spec, section }: CompiledService, warn: Warn): void {
   const { image } = spec.template;
-  if (image.startsWith("/") || image.includes("@")) return;
+  if (image.startsWith("/") || image.includes("@") || section.has("build")) return;
   const name = image.slice(image.lastIndexOf("/") + 1);
   if (name.includes(":") && !name.endsWith(":latest")) return;
   const what = `the image \`${image}\` is whatever was pushed last`;

@@ -1,3 +1,4 @@
+import { longBuild } from "./build-tree.ts";
 import { itemIdentity } from "./item-identity.ts";
 import type { SectionName, ValueType } from "./key-rule.ts";
 import { keyTable } from "./key-table.ts";
@@ -37,11 +38,14 @@ export class MergeBudget {
 export function mergeTrees(base: Tree, over: Tree, type: ValueType, budget: MergeBudget): Tree {
   if (over.tag === "override") return over;
   // A key that says nothing changes nothing; a command, and a variable, may be taken back so.
-  const isEmpty = over.kind === "scalar" && over.type === "null";
+  const isEmpty = over.kind === "scalar" && (over.type === "null" || over.isImplied);
   if (isEmpty && type.kind !== "command" && type.kind !== "any") return base;
   switch (type.kind) {
     case "section":
     case "short":
+      if (type.section === "build") {
+        return mergeMaps(longBuild(base), longBuild(over), (key) => ruleType("build", key), budget);
+      }
       // The options of one log driver mean nothing to another.
       if (type.section === "logging" && hasOtherDriver(base, over)) return over;
       return mergeMaps(base, over, (key) => ruleType(type.section, key), budget);

@@ -1,5 +1,6 @@
 import { checkNetworkKeys } from "./check-network-keys.ts";
 import { checkUnique } from "./check-unique.ts";
+import { compileBuilds } from "./compile-build.ts";
 import { compileFiles } from "./compile-files.ts";
 import { compileMemberships, compileNetworks } from "./compile-networks.ts";
 import { compileRelations } from "./compile-relations.ts";
@@ -110,7 +111,11 @@ export function compileManifest(
       diagnostics: service.diagnostics,
       environment: loaded.environments.get(service.name) ?? environment,
     };
-    return { ...service, compiled: compileService(service, context) };
+    return {
+      ...service,
+      environment: context.environment,
+      compiled: compileService(service, context),
+    };
   });
   const members = compiled.filter((service) => service.diagnostics !== leftOut);
   for (const { compiled, diagnostics: own } of members) {
@@ -142,10 +147,12 @@ export function compileManifest(
     diagnostics.problem(top.positionOf("services"), what, "name one with `--profile`");
   }
   checkUnique(services, diagnostics);
+  const builds = compileBuilds(members, { top, projectPath });
   return {
     namespace,
     services,
     ...declaredFiles,
+    ...(builds.length > 0 && { builds }),
     extensions: top.extensions(),
     profiles: [...profileNames],
   };

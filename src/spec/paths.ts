@@ -1,3 +1,4 @@
+import { rebaseBuild } from "./build-tree.ts";
 import type { SectionName, ValueType } from "./key-rule.ts";
 import { keyTable } from "./key-table.ts";
 import type { MapEntry, Tree } from "./tree.ts";
@@ -33,6 +34,9 @@ export function localPath(directory: string, path: string): string {
  */
 export function rebasePaths(tree: Tree, type: ValueType, directory: string): Tree {
   if (directory === "") return tree;
+  if (type.kind === "short" && type.section === "build") {
+    return rebaseBuild(tree, (path) => joinPath(directory, path));
+  }
   if ("isPath" in type && type.isPath && tree.kind === "scalar" && tree.type === "text") {
     return { ...tree, text: joinPath(directory, tree.text) };
   }

@@ -3,10 +3,12 @@ import { filesToRender, renderFiles } from "./render-files.ts";
 import { RenderedVolumes } from "./render-mounts.ts";
 import { RenderedNetworks } from "./render-networks.ts";
 import { renderServices } from "./render-pod.ts";
+import { present } from "./render-values.ts";
+
 import type { Json, Manifest } from "./service-spec.ts";
 
 export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
-  Partial<Pick<Manifest, "extensions" | "configs" | "secrets">>;
+  Partial<Pick<Manifest, "builds" | "extensions" | "configs" | "secrets">>;
 
 /**
  * The Compose file that means the same: parsed again, it gives equal services. It keeps to
@@ -24,12 +26,17 @@ export function renderManifest(manifest: RenderedManifest): Readonly<Record<stri
     services: Object.fromEntries(
       services
         .flatMap((spec) => renderServices(spec, services, { volumes, networks, files }))
-        .map(([name, keys]) => [name, escapedAll(keys)]),
+        .map(([name, keys]) => [name, escapedAll({ ...keys, ...renderBuild(manifest, name) })]),
     ),
     ...escapedAll(networks.topLevel()),
     ...escapedAll(volumes.topLevel()),
     ...escapedAll(renderFiles(files, namespace)),
   };
+}
+
+function renderBuild({ builds }: RenderedManifest, name: string): Record<string, Json> {
+  const build = builds?.find(({ service }) => service === name);
+  return build === undefined ? {} : { build: present(build.keys) };
 }
 
 /** What the writer leaves without quotes, or in a block, though readers of YAML 1.1 misread it. */

@@ -24,6 +24,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
   const deploy = renderDeploy(spec);
   const keys = present({
     image: template.image,
+    "x-pull-policy": template.pullPolicy,
     entrypoint: template.entrypoint,
     command: template.command,
     environment: template.environment,

@@ -1,3 +1,4 @@
+import { imageSourceKeys } from "./build-keys.ts";
 import { containerKeys } from "./container-keys.ts";
 import { maxReplicas, minMemoryLimitBytes } from "./deploy-keys.ts";
 import { serviceEquipmentKeys } from "./equipment-keys.ts";
@@ -30,7 +31,6 @@ import { serviceValueKeys } from "./value-keys.ts";
 export const protocols = ["tcp", "udp"] as const;
 export const portModes = ["ingress", "host"] as const;
 export const appProtocols = ["auto", "http", "tcp"] as const;
-export const pullPolicies = ["missing", "if_not_present"] as const;
 export const mountKinds = ["bind", "volume", "tmpfs", "image"] as const;
 export const recursions = ["enabled", "disabled", "writable", "readonly"] as const;
 
@@ -38,7 +38,7 @@ const supportedServiceKeys: SectionRules = {
   image: supported(
     text,
     "example/web:2",
-    "The image to run. Required. With the process runtime: a command or an absolute path of the machine.",
+    "The image to run. Required without `build`. With the process runtime: a command or an absolute path of the machine.",
   ),
   command: supported(
     command,
@@ -217,11 +217,7 @@ const supportedServiceKeys: SectionRules = {
     "linux/arm64",
     "`OS/ARCH`: the same as constraints on `node.platform.os` and `node.platform.arch`.",
   ),
-  pull_policy: supported(
-    choice(pullPolicies, ["always", "never", "build", "daily", "weekly", "refresh", "every_*"]),
-    "missing",
-    "An image is pulled when the node does not have it.",
-  ),
+  ...imageSourceKeys,
   cpus: supported(cpus, "0.5", "The same as `deploy.resources.limits.cpus`."),
   mem_limit: supported(
     bytes(minMemoryLimitBytes),

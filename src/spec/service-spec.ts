@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { BuildSpec } from "./build-spec.ts";
 import { maxPodContainers, maxPriority } from "./limits.ts";
 import { networkSpec } from "./network-spec.ts";
 import { valueUseSpec } from "./value-spec.ts";
@@ -208,6 +209,8 @@ const genericResource = z.strictObject({ kind: text, count: positive });
 
 const containerFields = {
   image: z.string().min(1),
+  /** In the words of Compose; absent: `missing`. It decides what `image` is pinned to. */
+  pullPolicy: optionalText,
   entrypoint: argv.optional(),
   command: argv.optional(),
   environment: stringMap,
@@ -482,6 +485,8 @@ export type ServiceSpec = z.infer<typeof serviceSpecSchema>;
 export type Manifest = {
   readonly namespace: string;
   readonly services: readonly ServiceSpec[];
+  /** In the order in which they are made; absent when there are none. */
+  readonly builds?: readonly BuildSpec[];
   readonly configs: readonly FileSpec[];
   readonly secrets: readonly FileSpec[];
   /** Keys at the top level that start with `x-` and mean nothing to Skein. */

@@ -15,6 +15,8 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["mount_image", "`image` of a mount"],
   ["mount_tmpfs", "`tmpfs` of a mount"],
   ["device", "Entries of `devices`"],
+  ["build", "`build`"],
+  ["build_secret", "Entries of `build.secrets`"],
   ["ulimit", "Entries of `ulimits`"],
   ["logging", "`logging`"],
   ["blkio_config", "`blkio_config`"],

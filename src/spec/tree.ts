@@ -19,6 +19,8 @@ export type ScalarTree = {
   readonly type: "text" | "number" | "boolean" | "null";
   /** As written (`1.10` stays `1.10`), with variables replaced; empty for null. */
   readonly text: string;
+  /** No file says it: it gives way to one that does. */
+  readonly isImplied?: true;
   readonly position: Position;
 };
 

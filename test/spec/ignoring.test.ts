@@ -73,10 +73,7 @@ t.test("What nobody misses is accepted, with a notice and without an option", as
 
 t.test("Without these a service is another one: refused, unless somebody asks", async (t) => {
   const cases: readonly (readonly [lines: string, what: string])[] = [
-    ["build: .", "`build`"],
     ["use_api_socket: true", "`use_api_socket`"],
-    ["pull_policy: always", "`pull_policy: always`"],
-    ["pull_policy: every_12h", "`pull_policy: every_12h`"],
     ["pid: service:db", "`pid: service:db`"],
   ];
   for (const [lines, what] of cases) {

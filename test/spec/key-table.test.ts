@@ -37,6 +37,11 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
       web: { image: "web:1", extends: { service: "other", ...values } },
     },
   }),
+  build: (values) => ({ ...service({ build: values }), secrets: { token: { environment: "A" } } }),
+  build_secret: (values) => ({
+    ...service({ build: { secrets: [{ source: "token", ...values }] } }),
+    secrets: { token: { environment: "A" }, other: { environment: "B" } },
+  }),
   env_file: (values) => service({ env_file: [{ path: "./base.env", ...values }] }),
   port: (values) => service({ ports: [{ target: 80, published: 8080, ...values }] }),
   mount: (values) => {
@@ -135,7 +140,6 @@ const onlyDefaults = [
   "deploy.endpoint_mode",
 
   "top.volumes",
-  "service.pull_policy",
 ];
 
 const envFiles: Readonly<Record<string, string>> = {

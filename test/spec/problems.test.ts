@@ -171,17 +171,17 @@ const cases: readonly {
     ],
   },
   {
-    name: "a word of the specification that is not supported yet",
-    lines: "pull_policy: never",
+    name: "a policy that there is not",
+    lines: "pull_policy: every_day",
     expected: [
-      "c.yaml:4:18: `pull_policy: never` is not supported yet; only `missing` or `if_not_present` is",
+      'c.yaml:4:18: `pull_policy` must be `missing`, `always`, `never`, `build`, `daily`, `weekly` or a time such as `every_12h`, not the text "every_day"',
     ],
   },
   {
     name: "a key of the specification that is not supported yet, with what to do instead",
-    lines: "build: .\nprovider: {type: a}",
+    lines: "x-autoscale: {}\nprovider: {type: a}",
     expected: [
-      "c.yaml:4:5: `build` is not supported yet; build and push it first, and name it in `image`",
+      "c.yaml:4:5: `x-autoscale` is not supported yet; set `deploy.replicas`, or use `skein scale`",
       "c.yaml:5:5: `provider` is not supported yet; that is a plugin of Compose on one machine, which the cluster can neither start nor watch: run it yourself, and name its address in `x-external`",
     ],
   },
