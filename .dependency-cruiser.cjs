@@ -5,26 +5,38 @@ const mayImport = {
   raft: ["kernel", "network"],
   gossip: ["kernel", "network"],
   content: ["kernel", "network"],
+  images: ["kernel", "content"],
   spec: ["kernel"],
   cluster: ["kernel", "spec"],
   secrets: ["kernel", "network", "spec", "cluster"],
   intents: ["kernel", "cluster"],
   scheduler: ["kernel", "spec", "cluster"],
-  runtime: ["kernel", "spec"],
+  runtime: ["kernel", "images", "spec"],
   figures: [],
   deliveries: ["kernel", "content", "spec", "runtime"],
   agent: ["kernel", "spec", "cluster", "runtime", "figures"],
   names: ["kernel", "spec", "cluster"],
   proxy: ["kernel", "spec", "cluster", "names"],
   events: ["kernel", "spec", "cluster"],
-  api: ["kernel", "content", "spec", "cluster", "names"],
-  cli: ["kernel", "network", "content", "spec", "cluster", "secrets", "deliveries", "api"],
+  api: ["kernel", "content", "images", "spec", "cluster", "names"],
+  cli: [
+    "kernel",
+    "network",
+    "content",
+    "images",
+    "spec",
+    "cluster",
+    "secrets",
+    "deliveries",
+    "api",
+  ],
   daemon: [
     "kernel",
     "network",
     "raft",
     "gossip",
     "content",
+    "images",
     "spec",
     "cluster",
     "secrets",
@@ -46,8 +58,8 @@ const mayImport = {
 const leaves =
   "api/quota|cluster/names|cluster/voter-counts|content/piece|network/token|spec/build-spec|spec/limits|spec/network-spec|spec/port-address|spec/service-name|spec/service-spec|spec/value-spec|spec/values";
 // The proxy process is where the adapters of names run: it plugs them in, and carries their calls.
-// Secrets are sealed as the cluster key is.
-const doors = `([^/]+/index|names/io/(carrier|switchboard)|network/io/seal|api/(console|server)|${leaves})\\.ts$`;
+// Secrets are sealed as the cluster key is. An engine and its command describe an image alike.
+const doors = `([^/]+/index|images/io/inspection|names/io/(carrier|switchboard)|network/io/seal|api/(console|server)|${leaves})\\.ts$`;
 
 const layers = Object.entries(mayImport).map(([folder, allowed]) => ({
   name: `layer-${folder}`,

@@ -8,3 +8,4 @@ export { type ImagesAhead, startImagesAhead } from "./images-ahead.ts";
 export { Slots } from "./slots.ts";
 export type { Listener, SocketLook, SocketOwner } from "./sockets.ts";
 export { firstClientPort } from "./task-network.ts";
+export { raceAbort } from "./with-timeout.ts";

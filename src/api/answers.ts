@@ -6,6 +6,7 @@ const backup = () => import("./backup-views.ts");
 const change = () => import("./change-views.ts");
 const cluster = () => import("./cluster-views.ts");
 const event = () => import("./event-views.ts");
+const image = () => import("./image-views.ts");
 const intent = () => import("./intent-views.ts");
 const namespace = () => import("./namespace-views.ts");
 const network = () => import("./network-views.ts");
@@ -55,6 +56,13 @@ export const answers = {
   nameless: async () => z.array(z.string()),
   whyThen: async () => (await event()).pastViewSchema,
   whatIf: async () => (await planning()).whatIfViewSchema,
+  listImages: async () => (await image()).imageListSchema,
+  imageTransfers: async () => z.array((await image()).imageTransferSchema),
+  isImageServed: async () => z.object({ isServed: z.boolean() }),
+  offerImage: async () => (await image()).offeredImageSchema,
+  loadImage: async () => (await image()).loadedImageSchema,
+  pushImage: async () => (await image()).pushedImageSchema,
+  pruneImages: async () => (await image()).prunedImagesSchema,
   listTasks: async () => z.array((await task()).taskViewSchema),
   logs: async () => (await task()).logEntrySchema,
   listEvents: async () => (await event()).eventsViewSchema,

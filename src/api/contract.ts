@@ -5,6 +5,7 @@ import { contentRoutes } from "./content-routes.ts";
 import { deliveryRoutes } from "./delivery-routes.ts";
 import type { RouteName } from "./endpoints.ts";
 import { eventRoutes } from "./event-routes.ts";
+import { imageRoutes } from "./image-routes.ts";
 import { intentRoutes, queueQuery } from "./intent-routes.ts";
 import {
   anyNamespace,
@@ -28,6 +29,7 @@ const supplyRoutes = {
   ...contentRoutes,
   ...valueRoutes,
   ...deliveryRoutes,
+  ...imageRoutes,
 } as const;
 
 /**
@@ -78,6 +80,8 @@ export const routes = {
       dryRun: z.boolean(),
       /** Refuse where one of them exists already. */
       onlyNew: z.boolean().optional(),
+      /** For this once, in place of their pull policies. */
+      pull: z.enum(["always", "missing", "never"]).optional(),
     }),
   },
   scaleService: {

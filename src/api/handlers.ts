@@ -10,7 +10,7 @@ import {
   withValueVersions,
 } from "../cluster/index.ts";
 import { codeOf, type ServiceKey, serviceKey } from "../kernel/index.ts";
-import type { ServiceSpec } from "../spec/index.ts";
+import { isPinned, type ServiceSpec } from "../spec/index.ts";
 import type { Change } from "./change-views.ts";
 import { changeOf, othersThan, withRevision } from "./changes.ts";
 import type { CreatedToken, RecoveryView } from "./cluster-views.ts";
@@ -28,7 +28,7 @@ import { type NamesBackend, networkHandlers } from "./network-handlers.ts";
 import { nodeHandlers } from "./node-handlers.ts";
 import type { DoctorView } from "./node-views.ts";
 import { type IsPortTaken, withSettledPorts } from "./own-ports.ts";
-import { isPinned, type PinImage, withPinnedImages } from "./pin-images.ts";
+import { type PinImage, type Pinning, withPinnedImages } from "./pin-images.ts";
 import type { WhatIfView, WhyView } from "./planning-views.ts";
 import { ApiError, rejectionError } from "./problem.ts";
 import { promotedSpec } from "./promotion.ts";
@@ -72,7 +72,6 @@ export interface ApiBackend extends EventsBackend, LogsBackend {
   /** Has every node test its links to the others, and itself. */
   doctor(options: { readonly signal: AbortSignal }): Promise<DoctorView>;
   readonly names: NamesBackend;
-  /** What this node's engine knows of the digest of an image. */
   readonly pinImage: PinImage;
   readonly isMadeOf: IsMadeOf;
   readonly isPortTaken: IsPortTaken;
@@ -114,11 +113,11 @@ export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHa
   }
 
   /** With what was left open: hidden values, free ports, the digests of images. */
-  async function pinned(wanted: readonly ServiceSpec[], signal: AbortSignal) {
+  async function pinned(wanted: readonly ServiceSpec[], how: Pinning) {
     const whole = withSecretsRestored(wanted, backend.facts().state);
     const specs = await withSettledPorts(whole, backend.facts(), backend.isPortTaken);
     const { pinImage: pin } = backend;
-    const withImages = await withPinnedImages(specs, backend.facts().state, { pin, signal });
+    const withImages = await withPinnedImages(specs, backend.facts().state, { pin, ...how });
     return withImages.map((spec) => withValueVersions(backend.facts().state, spec));
   }
 
@@ -165,13 +164,20 @@ export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHa
     applyServices: async (request) => {
       const { body, signal } = request;
       const fitted = fittedToRules(body.services, backend.facts());
-      const specs = await pinned(fitted.specs, signal);
+      const unrefreshed = new Set<string>();
+      const specs = await pinned(fitted.specs, {
+        policy: body.pull,
+        isDryRun: body.dryRun,
+        signal,
+        warn: (notice) => unrefreshed.add(notice),
+      });
       const moved = await noticeMovedImages(fitted.specs, specs, {
         ...{ facts: backend.facts(), pin: backend.pinImage },
         ...{ isMadeOf: backend.isMadeOf, signal },
       });
       const notices = [
         ...fitted.notices,
+        ...unrefreshed,
         ...moved,
         ...noticeLoneNetworks(specs, backend.facts().state),
       ];
@@ -213,7 +219,8 @@ export function makeHandlers(backend: ApiBackend): Omit<Handlers, keyof SupplyHa
     why: ({ params, signal }) => backend.why(serviceKey(params.namespace, params.name), { signal }),
     whatIf: async ({ body, query, signal }) => {
       const options = { hasValues: query.values === "true" };
-      const specs = await pinned(fittedToRules(body.services, backend.facts()).specs, signal);
+      const fitted = fittedToRules(body.services, backend.facts());
+      const specs = await pinned(fitted.specs, { isDryRun: true, signal });
       const nowMs = backend.now();
       const scaled = body.scale.map(({ namespace, name, replicas }) => {
         const service = serviceKey(namespace, name);

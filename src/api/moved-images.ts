@@ -6,8 +6,14 @@ import {
   type TaskStatus,
 } from "../cluster/index.ts";
 import type { NodeId } from "../kernel/index.ts";
-import { containersOf, type ServiceSpec, sameTemplate } from "../spec/index.ts";
-import { isPinned, type PinImage } from "./pin-images.ts";
+import {
+  containersOf,
+  fingerprintIn,
+  isPinned,
+  type ServiceSpec,
+  sameTemplate,
+} from "../spec/index.ts";
+import type { PinImage } from "./pin-images.ts";
 
 /** Whether a container of this node was made of what the name of an image stands for now. */
 export type IsMadeOf = (
@@ -64,8 +70,8 @@ async function noticeOf(
   context: Context,
 ): Promise<string | undefined> {
   const { pin, isMadeOf, signal, facts } = context;
-  // Who names a digest means just that.
-  if (isPinned(image)) return undefined;
+  // Who names a digest means just that, and what is known by content has followed its tag.
+  if (isPinned(image) || fingerprintIn(of.kept ?? "") !== undefined) return undefined;
   const containerId = containerOf(of, context);
   if (containerId === undefined || (await isMadeOf(containerId, image, { signal })))
     return undefined;
@@ -76,8 +82,7 @@ async function noticeOf(
   }
   const what = `On ${node} the tag ${image} stands for another image than the one that ${key} runs. To run that one`;
   if (of.kept === undefined || !isPinned(of.kept)) return `${what}: skein restart ${key}`;
-  // It is present, so that no registry is asked.
-  const now = await pin(image, { signal });
+  const now = await pin(image, { namespace: of.spec.namespace, isDryRun: true, signal });
   return now === undefined
     ? `${what}, give it a tag of its own and name that in the file.`
     : `${what}, name it in the file: ${now}`;

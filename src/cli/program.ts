@@ -4,6 +4,7 @@ import { addOptions, clientOptions, givenBefore, outputOptions, shared } from ".
 import { exitCode, exitCodeOf } from "./exit-code.ts";
 import { addChanging, addQueue } from "./groups/changing.ts";
 import { addExplaining } from "./groups/explaining.ts";
+import { addImages } from "./groups/images.ts";
 import { addJobs } from "./groups/jobs.ts";
 import { addKeeping } from "./groups/keeping.ts";
 import { addManifests } from "./groups/manifests.ts";
@@ -39,6 +40,7 @@ export function makeProgram(version: string): Command {
   addValues(program);
   addTokens(program);
   addManifests(program);
+  addImages(program);
   addExplaining(program);
   addRollouts(program);
   addPromotion(program);

@@ -6,6 +6,10 @@ export type SubmissionOptions = {
   readonly isDryRun: boolean;
   /** Whose version counts of a delivered file that the application has changed too. */
   readonly onConflict?: "keep" | "overwrite" | undefined;
+  /** Whether all images are built, or none; absent: those that are missing. */
+  readonly build?: boolean | undefined;
+  /** In place of the pull policies. */
+  readonly pull?: string | undefined;
   /** What the manifest was read from: its directory, its variables. */
   readonly files: ParseManifestOptions;
 };

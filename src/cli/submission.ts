@@ -5,7 +5,13 @@ import type { Session } from "./session.ts";
 import { storeValues } from "./store-values.ts";
 import type { SubmissionOptions, SubmissionStep } from "./submission-step.ts";
 
-const steps: readonly SubmissionStep[] = [deliverFiles, storeValues];
+const buildImages: SubmissionStep = async (session, manifest, options) => {
+  if (manifest.builds === undefined) return manifest;
+  const { withBuiltImages } = await import("./images/built-images.ts");
+  return await withBuiltImages(session, manifest, options);
+};
+
+const steps: readonly SubmissionStep[] = [buildImages, deliverFiles, storeValues];
 
 /** Hands the cluster what only this machine has, and gives the services that name it. */
 export async function servicesToSubmit(

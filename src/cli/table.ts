@@ -1,6 +1,6 @@
 /** With a digest shortened to what tells it apart. */
 export function shortImage(image: string): string {
-  return image.replace(/(@sha256:[a-f0-9]{12})[a-f0-9]+$/, "$1");
+  return image.replace(/(@(?:sha256|content):[a-f0-9]{12})[a-f0-9]+$/, "$1");
 }
 
 /**

@@ -47,6 +47,7 @@ export function imagesAheadOn(
   return images;
 }
 
-function imagesOf(template: TaskTemplate): Set<string> {
+/** All that a task of it needs. */
+export function imagesOf(template: TaskTemplate): Set<string> {
   return new Set(containersOf(template).map((each) => each.template.image));
 }

@@ -53,7 +53,7 @@ export type {
 export { decodeCommand, encodeCommand } from "./command-codec.ts";
 export { isRoaming, writesDeliveries } from "./delivered-volumes.ts";
 export { heldBy, heldOf, holdersOf, staticHostPorts } from "./held.ts";
-export { imagesAhead, imagesAheadOn } from "./images-ahead.ts";
+export { imagesAhead, imagesAheadOn, imagesOf } from "./images-ahead.ts";
 export {
   countResults,
   type JobRun,
@@ -89,6 +89,7 @@ export { type NamespaceUsage, usageOf } from "./quota.ts";
 export { withRealAddresses } from "./real-addresses.ts";
 export { decodeReport, encodeReport } from "./report-codec.ts";
 export {
+  imageRules,
   knownRules,
   membersWithout,
   namesRules,

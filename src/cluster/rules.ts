@@ -1,4 +1,4 @@
-import { newerSetting, type ServiceSpec } from "../spec/index.ts";
+import { containersOf, fingerprintIn, newerSetting, type ServiceSpec } from "../spec/index.ts";
 import type { ClusterNode, ClusterState } from "./cluster-state.ts";
 import type { Command } from "./command.ts";
 import type { Observations } from "./observations.ts";
@@ -14,6 +14,8 @@ import type { Observations } from "./observations.ts";
 export const knownRules = 3;
 /** From these on services have addresses. */
 export const namesRules = 3;
+/** From these on every member knows what to do with an image that is pinned by content. */
+export const imageRules = 3;
 const firstRules = 1;
 
 /** The rules by which the next command is applied, everywhere. */
@@ -38,6 +40,15 @@ const novelties: readonly {
     isIn: inSomeService(({ template }) =>
       [template, ...(template.pod?.others ?? [])].some(
         ({ healthCheck: { test } = {} }) => test?.kind === "http" && test.host !== undefined,
+      ),
+    ),
+  },
+  {
+    rules: imageRules,
+    name: "An image that machines get from each other",
+    isIn: inSomeService((spec) =>
+      containersOf(spec.template).some(
+        ({ template }) => fingerprintIn(template.image) !== undefined,
       ),
     ),
   },

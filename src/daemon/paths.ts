@@ -22,6 +22,8 @@ export type Paths = {
   /** Which hooks of containers have run, and which of their kills for memory were told. */
   readonly hookNotes: string;
   readonly killNotes: string;
+  /** Which images this node has brought to its engine. */
+  readonly images: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
   /** The address at which this node's containers ask for names. */
@@ -50,6 +52,7 @@ export function pathsOf(dataDirectory: string): Paths {
     intents: join(dataDirectory, "intents"),
     hookNotes: join(dataDirectory, "hooks.json"),
     killNotes: join(dataDirectory, "kills.json"),
+    images: join(dataDirectory, "images.json"),
     run,
     apiSocket: join(run, "skein.sock"),
     remoteApiSocket,

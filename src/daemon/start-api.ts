@@ -105,7 +105,7 @@ export async function startApi(
     recovery: new Recovery({ self, raft, state: store.state, clock }),
     doctor: (wanted) => doctor.view(wanted),
     names,
-    pinImage: async (image, wanted) => await runtime.pinImage?.(image, wanted),
+    pinImage: supplies.pinImage,
     isMadeOf: async (containerId, image, wanted) =>
       (await runtime.isMadeOf?.(containerId, image, wanted)) ?? true,
     certificateExpiresAtMs: () => validityOf(trust.credentials.get()).untilMs,

@@ -1,4 +1,4 @@
-import type { SupplyHandlers } from "../api/server.ts";
+import type { PinImage, SupplyHandlers } from "../api/server.ts";
 import type { Content } from "../content/index.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
 import type { Base } from "./base.ts";
@@ -6,6 +6,7 @@ import { contentHandlers } from "./content/content-handlers.ts";
 import { startContent } from "./content/start-content.ts";
 import { startDeliveries } from "./deliveries/start-deliveries.ts";
 import { fillIn } from "./fill-in.ts";
+import { startImages } from "./images/start-images.ts";
 import { startValues } from "./secrets/start-values.ts";
 import type { Preparation, SupplyParts } from "./supply.ts";
 import { withoutHttpPort } from "./traffic/machine-ports.ts";
@@ -15,6 +16,7 @@ export type Supplies = {
   /** In order: each sees the request as the one before has left it. */
   readonly preparations: readonly Preparation[];
   readonly ensureImage: ContainerRuntime["ensureImage"];
+  readonly pinImage: PinImage;
   readonly handlers: SupplyHandlers;
 };
 
@@ -26,16 +28,23 @@ export async function startSupplies(
   const parts: SupplyParts = { ...given, content: await startContent(base, given) };
   const values = startValues(base, parts);
   const deliveries = startDeliveries(base, parts);
+  const images = startImages(base, parts, {
+    pull: (image, wanted) => parts.runtime.ensureImage(image, wanted),
+    pin: async (image, wanted) => await parts.runtime.pinImage?.(image, wanted),
+  });
   return {
     content: parts.content,
     preparations: [
       fillIn(base, parts),
+      images.prepare,
       deliveries.prepare,
       values.prepare,
       async (request) => withoutHttpPort(request, base.settings.httpPort),
     ],
-    ensureImage: (image, wanted) => parts.runtime.ensureImage(image, wanted),
+    ensureImage: images.ensure,
+    pinImage: images.pin,
     handlers: {
+      ...images.handlers,
       ...contentHandlers(parts.content),
       ...deliveries.handlers,
       ...values.handlers,

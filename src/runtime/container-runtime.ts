@@ -1,3 +1,4 @@
+import type { ImageStore } from "../images/index.ts";
 import type { TaskId } from "../kernel/index.ts";
 import type { Equipment, TaskTemplate } from "../spec/index.ts";
 import type { ContainerConsole, ExecRequest } from "./container-console.ts";
@@ -153,9 +154,15 @@ export interface ContainerRuntime extends AsyncDisposable {
   /**
    * The image with the digest that the name stands for now, so that it means the same for ever
    * and everywhere: of the copy that is present, else what its registry says. Undefined where
-   * nobody can tell. Absent in runtimes whose images have no digests.
+   * no registry has served it. With `isFresh` only the registry counts. Absent in runtimes whose
+   * images have no digests.
    */
-  pinImage?(image: string, options: { readonly signal: AbortSignal }): Promise<string | undefined>;
+  pinImage?(
+    image: string,
+    options: { readonly isFresh?: boolean; readonly signal: AbortSignal },
+  ): Promise<string | undefined>;
+  /** Absent in runtimes that have none. */
+  readonly images?: ImageStore;
   /**
    * Whether a container was made of what the name of an image stands for now; true where that
    * cannot be told. Of a program of the machine: whether it is as it was at the start.

@@ -5,7 +5,7 @@ export type BuildSpec = {
   /** As the file calls it, also where it is a container of a pod. */
   readonly service: string;
   readonly image: string;
-  /** Under the keys of Compose. Paths are seen from where the command runs. */
+  /** Under the keys of Compose. Paths are seen from the project's directory. */
   readonly keys: {
     readonly context: string;
     readonly dockerfile: string | undefined;

@@ -1,10 +1,9 @@
-import { type BuildSpec, isLocalContext, serviceOfContext } from "./build-spec.ts";
+import { type BuildSpec, serviceOfContext } from "./build-spec.ts";
 import { longBuild } from "./build-tree.ts";
 import { compileUlimits } from "./compile-engine-parts.ts";
 import type { CompiledService } from "./compile-service.ts";
 import { isImageName } from "./image-name.ts";
 import { isPinned } from "./image-reference.ts";
-import { joinPath } from "./paths.ts";
 import { openSection, Section } from "./section.ts";
 import { startOrder } from "./start-order.ts";
 import { shortened } from "./tree.ts";
@@ -17,16 +16,11 @@ type Service = {
   readonly environment: Readonly<Record<string, string>>;
 };
 
-type Context = { readonly top: Section; readonly projectPath: string };
-
 /** The builds of these services, each after those whose images it is made of. */
-export function compileBuilds(
-  services: readonly Service[],
-  context: Context,
-): readonly BuildSpec[] {
+export function compileBuilds(services: readonly Service[], top: Section): readonly BuildSpec[] {
   const builds = new Map<string, BuildSpec>();
   for (const service of services.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
-    const keys = compileKeys(service, context);
+    const keys = compileKeys(service, top);
     const { image } = service.compiled.spec.template;
     if (keys) builds.set(service.name, { service: service.name, image, keys });
   }
@@ -49,7 +43,7 @@ export function compileBuilds(
 
 function compileKeys(
   { section, compiled, environment }: Service,
-  { top, projectPath }: Context,
+  top: Section,
 ): BuildSpec["keys"] | undefined {
   const tree = section.tree("build");
   const { diagnostics } = section;
@@ -64,13 +58,11 @@ function compileKeys(
     const what = "`build` has both `dockerfile` and `dockerfile_inline`";
     diagnostics.problem(build.positionOf("dockerfile"), what, "remove one of them");
   }
-  const located = (path: string) =>
-    isLocalContext(path) ? joinPath(projectPath || ".", path) || "." : path;
   const list = (key: string) => build.texts(key).map(({ text }) => text);
   const variable = (name: string) =>
     Object.hasOwn(environment, name) ? environment[name] : undefined;
   return {
-    context: located(build.text("context") ?? "."),
+    context: build.text("context") ?? ".",
     dockerfile: build.text("dockerfile"),
     dockerfile_inline: build.text("dockerfile_inline"),
     args: valuesOf(build, "args", (text, name) => text ?? variable(name)),
@@ -83,9 +75,9 @@ function compileKeys(
     no_cache_filter: list("no_cache_filter"),
     cache_from: list("cache_from"),
     cache_to: list("cache_to"),
-    additional_contexts: valuesOf(build, "additional_contexts", (text) => located(text ?? ".")),
+    additional_contexts: valuesOf(build, "additional_contexts", (text) => text ?? "."),
     secrets: compileSecrets(build, top),
-    ssh: [...build.pairs("ssh")].map(([id, { text }]) => (text ? `${id}=${located(text)}` : id)),
+    ssh: [...build.pairs("ssh")].map(([id, { text }]) => (text ? `${id}=${text}` : id)),
     network: build.text("network"),
     // Every version of the command takes the colon.
     extra_hosts: build.hosts("extra_hosts").map(({ text }) => text.replace("=", ":")),

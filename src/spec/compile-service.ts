@@ -1,5 +1,5 @@
-import { checkTemplates } from "./check-templates.ts";
 import { builtImageName } from "./build-spec.ts";
+import { checkTemplates } from "./check-templates.ts";
 import { compileAccess } from "./compile-access.ts";
 import {
   compileMode,

@@ -4,8 +4,8 @@
  * a command that only reads a manifest does without.
  */
 
+export { type BuildSpec, builtImageName, isLocalContext, serviceOfContext } from "./build-spec.ts";
 export { replaceAddresses, soleSubnet } from "./chosen-addresses.ts";
-export { type BuildSpec, isLocalContext, serviceOfContext } from "./build-spec.ts";
 export {
   type DifferenceOptions,
   describeDifference,

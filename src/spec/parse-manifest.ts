@@ -147,7 +147,7 @@ export function compileManifest(
     diagnostics.problem(top.positionOf("services"), what, "name one with `--profile`");
   }
   checkUnique(services, diagnostics);
-  const builds = compileBuilds(members, { top, projectPath });
+  const builds = compileBuilds(members, top);
   return {
     namespace,
     services,

@@ -8,9 +8,15 @@ type Keys = Record<string, Json>;
 
 /** Those that services use. Of what only the cluster has nothing but the name is told. */
 export function filesToRender(
-  manifest: Pick<Manifest, "services"> & Partial<DeclaredFiles>,
+  manifest: Pick<Manifest, "services" | "builds"> & Partial<DeclaredFiles>,
 ): DeclaredFiles {
-  const uses = manifest.services.flatMap(({ template }) => valueUsesOf(template));
+  const ofBuilds = manifest.builds?.flatMap(({ keys }) => keys.secrets.map(({ source }) => source));
+  const uses = [
+    ...manifest.services.flatMap(({ template }) => valueUsesOf(template)),
+    ...(manifest.secrets ?? [])
+      .filter(({ key }) => ofBuilds?.includes(key))
+      .map(({ name }) => ({ kind: "secret", name })),
+  ];
   const used = (kind: ValueUse["kind"]) =>
     [...new Set(uses.filter((use) => use.kind === kind).map(({ name }) => name))]
       .sort()

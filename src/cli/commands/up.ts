@@ -2,6 +2,7 @@ import { codeOf } from "../../kernel/index.ts";
 import { describeAddresses, portWarnings } from "../addresses-text.ts";
 import { describeChanges } from "../changes-text.ts";
 import { followRollout } from "../follow.ts";
+import { watchTransfers } from "../images/transfer-watch.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { refusedStarts } from "../refused-starts.ts";
@@ -15,6 +16,8 @@ type UpOptions = ManifestFlags &
   QueueFlags & {
     readonly detach?: boolean;
     readonly dryRun?: boolean;
+    readonly build?: boolean;
+    readonly pull?: "always" | "missing" | "never";
   };
 
 /** `skein up`: reads the file, submits it, shows the change and follows it to its end. */
@@ -25,11 +28,13 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
     isDryRun: options.dryRun ?? false,
     onConflict: options.onConflict,
     files,
+    build: options.build,
+    pull: options.pull,
   });
   const since = new Date(session.now());
   const applied = await session.client.call("applyServices", {
     query: queueQuery(options),
-    body: { services: specs, dryRun: options.dryRun ?? false },
+    body: { services: specs, dryRun: options.dryRun ?? false, pull: options.pull },
     signal: session.signal,
   });
   const isJson = session.output === "json";
@@ -42,6 +47,7 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
     return;
   }
   const { namespace, services: submitted } = manifest;
+  using _transfers = watchTransfers(session, { namespace });
   const services = await followRollout(session, new Set(submitted.map(({ name }) => name)), {
     namespace,
     isUpdate: true,

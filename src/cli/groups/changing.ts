@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { client } from "../client-command.ts";
 import { files, noQueue, onConflict, texts } from "./arguments.ts";
 
@@ -15,6 +15,15 @@ export function addChanging(program: Command): void {
       .option("-d, --detach", "return when it is accepted")
       .option("--dry-run", "only show what would change")
       .addOption(onConflict())
+      .option("--build", "build all images, not only those that are missing")
+      .option("--no-build", "build none")
+      .addOption(
+        new Option("--pull <WHEN>", "ask registries what tags stand for").choices([
+          "always",
+          "missing",
+          "never",
+        ]),
+      )
       .option(...noQueue),
     async (session, _, options) => (await load.up()).up(session, options),
   );

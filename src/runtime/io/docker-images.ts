@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { type Clock, messageOf } from "../../kernel/index.ts";
+import { isPinTag } from "../../spec/index.ts";
 import { RuntimeError } from "../errors.ts";
 import { type DockerEngine, engineReasonOf, engineStatusOf } from "./docker-engine.ts";
 import { readLines } from "./docker-lines.ts";
@@ -63,6 +64,7 @@ async function ensureDockerImage(
   }
   const present = await volumesOfPresent(engine, image, { signal });
   if (present !== undefined) return present;
+  if (isPinTag(image)) throw notFound(image, "it was removed, and no registry has it", undefined);
   const timeout = AbortSignal.timeout(pullTimeoutMs);
   const stall = new AbortController();
   const timer = setTimeout(() => stall.abort(), pullStallMs);

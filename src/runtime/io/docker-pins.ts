@@ -1,43 +1,56 @@
 import { z } from "zod";
+import { isImageName, isPinned, repositoryOf, withoutPin } from "../../spec/index.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { engineStatusOf } from "./docker-engine.ts";
 
 /** A registry that does not answer must not hold up who only wants to deploy. */
 const registryTimeoutMs = 5_000;
 
-const localSchema = z.object({ RepoDigests: z.array(z.string()).nullish() });
+const localSchema = z.object({ Id: z.string(), RepoDigests: z.array(z.string()).nullish() });
 const remoteSchema = z.object({
   Descriptor: z.object({ digest: z.string().regex(/^sha256:[a-f0-9]{64}$/) }),
 });
 
-/**
- * The image by its digest. A copy that is present decides, and one without a digest was made
- * here: then there is nothing that another machine could fetch.
- */
+type PinOptions = { readonly isFresh?: boolean; readonly signal: AbortSignal };
+
+/** The image by a digest that a registry has served. A copy that is present decides. */
 export async function pinDockerImage(
   engine: DockerEngine,
   image: string,
-  { signal }: { readonly signal: AbortSignal },
+  options: PinOptions,
 ): Promise<string | undefined> {
-  if (image.includes("@") || image.includes("..")) return undefined;
-  const what = `The image ${image} cannot be looked up`;
+  if (!isImageName(image)) return undefined;
+  if (options.isFresh) return await askRegistry(engine, image, options);
+  if (isPinned(image)) return undefined;
   try {
-    const found = await engine.call(what, () => engine.docker.getImage(image).inspect(), {
-      signal,
-    });
-    const digests = localSchema.safeParse(found).data?.RepoDigests ?? [];
-    return digestAmong(image, digests);
+    const inspect = () => engine.docker.getImage(image).inspect();
+    const { Id, RepoDigests } = localSchema.parse(
+      await engine.call(`The image ${image} cannot be looked up`, inspect, options),
+    );
+    const pinned = digestAmong(image, RepoDigests ?? []);
+    // In containerd's store every image has its id for a digest, also one that was built here.
+    return pinned?.endsWith(`@${Id}`) ? await askRegistry(engine, pinned, options) : pinned;
   } catch (error) {
-    signal.throwIfAborted();
-    if (engineStatusOf(error) !== 404) return undefined;
+    options.signal.throwIfAborted();
+    return engineStatusOf(error) === 404 ? await askRegistry(engine, image, options) : undefined;
   }
+}
+
+async function askRegistry(
+  engine: DockerEngine,
+  image: string,
+  { signal }: PinOptions,
+): Promise<string | undefined> {
   try {
-    const told = await engine.call(what, () => engine.docker.getImage(image).distribution(), {
-      signal,
-      timeoutMs: registryTimeoutMs,
-    });
-    const digest = remoteSchema.safeParse(told).data?.Descriptor.digest;
-    return digest === undefined ? undefined : `${image}@${digest}`;
+    const told = await engine.call(
+      `The image ${image} cannot be looked up`,
+      () => engine.docker.getImage(image).distribution(),
+      {
+        signal,
+        timeoutMs: registryTimeoutMs,
+      },
+    );
+    return `${withoutPin(image)}@${remoteSchema.parse(told).Descriptor.digest}`;
   } catch {
     signal.throwIfAborted();
     return undefined;
@@ -68,17 +81,18 @@ export async function isMadeOfImage(
 
 /** Of `example/web@sha256:…` texts, the one of the image's own repository. */
 export function digestAmong(image: string, digests: readonly string[]): string | undefined {
-  const repository = repositoryOf(image);
+  const repository = shortRepository(image);
   for (const each of digests) {
     const [name = "", digest = ""] = each.split("@");
-    const isOwn = repositoryOf(name) === repository;
+    const isOwn = shortRepository(name) === repository;
     if (isOwn && /^sha256:[a-f0-9]{64}$/.test(digest)) return `${image}@${digest}`;
   }
   return undefined;
 }
 
 /** Without the tag, and without what engines leave out of the names of the central registry. */
-function repositoryOf(image: string): string {
-  const withoutTag = image.replace(/:[\w][\w.-]*$/, "");
-  return withoutTag.replace(/^(?:docker\.io|index\.docker\.io)\//, "").replace(/^library\//, "");
+function shortRepository(image: string): string {
+  return repositoryOf(image)
+    .replace(/^(?:docker\.io|index\.docker\.io)\//, "")
+    .replace(/^library\//, "");
 }

@@ -23,6 +23,7 @@ import { DockerEngine, engineSocketPath } from "./docker-engine.ts";
 import { equipmentOf } from "./docker-equipment.ts";
 import { followEvents } from "./docker-events.ts";
 import { execInDocker } from "./docker-exec.ts";
+import { DockerImageStore } from "./docker-image-store.ts";
 import { DockerImages } from "./docker-images.ts";
 import { InspectionCache } from "./docker-inspections.ts";
 import { DockerLeftovers, nameOf } from "./docker-leftovers.ts";
@@ -86,6 +87,7 @@ type Settled = {
 
 class DockerRuntime implements ContainerRuntime {
   readonly volumes: DockerVolumeStore;
+  readonly images: DockerImageStore;
   readonly #engine: DockerEngine;
   readonly #containers: OwnDockerContainers;
   readonly #desk = new AttachDesk();
@@ -115,6 +117,7 @@ class DockerRuntime implements ContainerRuntime {
     });
     this.#clock = options.clock;
     this.#images = new DockerImages(engine, options.clock);
+    this.images = new DockerImageStore(engine, (name) => this.#images.forget(name));
     this.#containers = new OwnDockerContainers(engine, { nodeId, clusterId });
     this.#sign = options.sign;
     const owner = { nodeId, clusterId };
@@ -212,7 +215,7 @@ class DockerRuntime implements ContainerRuntime {
 
   async pinImage(
     image: string,
-    options: { readonly signal: AbortSignal },
+    options: { readonly isFresh?: boolean; readonly signal: AbortSignal },
   ): Promise<string | undefined> {
     return await pinDockerImage(this.#engine, image, options);
   }

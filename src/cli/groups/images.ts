@@ -1,0 +1,48 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+import { collect, files, texts } from "./arguments.ts";
+
+const load = {
+  build: () => import("../commands/build.ts"),
+  image: () => import("../commands/image.ts"),
+};
+
+/** What makes images, and moves them between machines. */
+export function addImages(program: Command): void {
+  client(
+    files(
+      program.command("build").description("build the images of a Compose file, on this machine"),
+    )
+      .argument("[SERVICE...]")
+      .option("--build-arg <NAME[=VALUE]>", "a value for ARG; may be given several times", collect)
+      .option("--no-cache", "make every step anew")
+      .option("--pull", "pull base images although they are there")
+      .option("-q, --quiet", "show the steps only of a build that fails"),
+    async (session, [names], options) => (await load.build()).build(session, texts(names), options),
+  );
+  const image = program
+    .command("image")
+    .description("see, spread and clean up the machines' images");
+  client(
+    image.command("ls").description("list the images of services, and where they are"),
+    async (session) => (await load.image()).listImages(session),
+  );
+  client(
+    image
+      .command("push")
+      .description("bring an image to all machines, without a registry")
+      .argument("<IMAGE>")
+      .option("--to <NODE>", "only to this one; may be given several times", collect),
+    async (session, [name], options) =>
+      (await load.image()).pushImage(session, String(name), options),
+  );
+  client(
+    image
+      .command("prune")
+      .description(
+        "remove the images that Skein brought and neither a service nor a rollback needs",
+      )
+      .option("--dry-run", "only show what would go"),
+    async (session, _, options) => (await load.image()).pruneImages(session, options),
+  );
+}
