@@ -15,9 +15,12 @@ const planning = () => import("./planning-views.ts");
 const service = () => import("./service-views.ts");
 const task = () => import("./task-views.ts");
 const value = () => import("./value-views.ts");
+const volume = () => import("./volume-views.ts");
 
 const decided = async () => (await change()).decidedSchema;
 const applied = async () => (await change()).appliedSchema;
+const volumes = async () => (await volume()).volumeListSchema;
+const volumeStep = async () => (await volume()).volumeStepSchema;
 const removed = async () => (await namespace()).removedSchema;
 
 /**
@@ -63,6 +66,12 @@ export const answers = {
   loadImage: async () => (await image()).loadedImageSchema,
   pushImage: async () => (await image()).pushedImageSchema,
   pruneImages: async () => (await image()).prunedImagesSchema,
+  listVolumes: volumes,
+  getVolume: volumes,
+  removeVolume: async () => z.object({}),
+  copyVolume: volumeStep,
+  exportVolume: volumeStep,
+  importVolume: volumeStep,
   listTasks: async () => z.array((await task()).taskViewSchema),
   logs: async () => (await task()).logEntrySchema,
   listEvents: async () => (await event()).eventsViewSchema,

@@ -18,6 +18,7 @@ import { namespaceRoutes } from "./namespace-routes.ts";
 import { networkRoutes } from "./network-routes.ts";
 import { nodeRoutes } from "./node-routes.ts";
 import { valueRoutes } from "./value-routes.ts";
+import { volumeRoutes } from "./volume-routes.ts";
 
 const namespaceQuery = z.object({ namespace: namespaceName.optional() });
 const nothing = z.object({});
@@ -27,6 +28,7 @@ const valuesQuery = z.object({ values: z.enum(["true", "false"]).default("false"
 /** Answered by the parts of a daemon that supply containers, each by itself. */
 const supplyRoutes = {
   ...contentRoutes,
+  ...volumeRoutes,
   ...valueRoutes,
   ...deliveryRoutes,
   ...imageRoutes,

@@ -1,5 +1,5 @@
 import { namesRules, rulesOf, upgradeNeeded, upgradeRemedy } from "../cluster/index.ts";
-import { needsNames, type ServiceSpec, withoutNames } from "../spec/index.ts";
+import { needsNames, type ServiceSpec, withoutNames, withoutStorageHints } from "../spec/index.ts";
 import { ApiError } from "./problem.ts";
 import type { Facts } from "./views-of-state.ts";
 
@@ -13,10 +13,10 @@ export function fittedToRules(
   facts: Pick<Facts, "state" | "observations">,
 ): { readonly specs: readonly ServiceSpec[]; readonly notices: readonly string[] } {
   if (rulesOf(facts.state) >= namesRules) return { specs: wanted, notices: [] };
-  const specs = withoutNames(wanted) ?? wanted;
+  const specs = (withoutNames(wanted) ?? wanted).map(withoutStorageHints);
   const refusal = upgradeNeeded({ kind: "put_services", specs, nowMs: 0 }, facts);
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
-  if (!wanted.some(needsNames)) return { specs: wanted, notices: [] };
+  if (!wanted.some(needsNames)) return { specs, notices: [] };
   const what = "Networks and names are left out until this is submitted to an upgraded cluster.";
   return { specs, notices: [`${what} ${upgradeRemedy(namesRules, facts)}`] };
 }

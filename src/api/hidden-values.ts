@@ -1,5 +1,5 @@
 import { type ClusterState, keyOf } from "../cluster/index.ts";
-import type { ServiceSpec } from "../spec/index.ts";
+import { type ServiceSpec, shownOption } from "../spec/index.ts";
 import { ApiError } from "./problem.ts";
 import { mask, shownText, shownValue } from "./secret-looks.ts";
 
@@ -45,6 +45,7 @@ export function withSecretsRestored(
 }
 
 function shownAt(text: string, path: Path): string {
+  if (path.at(-3) === "driver") return shownOption(path.at(-1) ?? "", text, mask);
   if (path.at(-2) === "environment") return shownValue(path.at(-1) ?? "", text);
   return path.some((key) => freeText.has(key)) ? shownText(text) : text;
 }

@@ -30,3 +30,4 @@ export type { JobView, RunView, ServiceView } from "./service-views.ts";
 export type { LogEntry, TaskView } from "./task-views.ts";
 export { timeText } from "./time-text.ts";
 export type { ValueView } from "./value-views.ts";
+export type { VolumeList, VolumeStep, VolumeView } from "./volume-views.ts";

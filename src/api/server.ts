@@ -2,7 +2,7 @@
 
 export type { ApiAccess } from "./access.ts";
 export { changeOf, withRevision } from "./changes.ts";
-export type { SupplyHandlers } from "./contract.ts";
+export type { RouteRequest, SupplyHandlers } from "./contract.ts";
 export { type DeliveryCheck, deliveryCheckSchema } from "./delivery-routes.ts";
 export { obstaclesSchema } from "./delivery-views.ts";
 export type { EventsBackend } from "./event-handlers.ts";
@@ -13,9 +13,10 @@ export type { LogOptions } from "./log-handlers.ts";
 export { findInDirectory, type NamesBackend } from "./network-handlers.ts";
 export { targetSchema } from "./network-routes.ts";
 export type { PinImage, PinOptions } from "./pin-images.ts";
-export { rejectionError } from "./problem.ts";
+export { isProblemCode, rejectionError } from "./problem.ts";
 export { rolloutText } from "./status-view.ts";
 export { portTexts } from "./task-network.ts";
 export { tokenView } from "./token-view.ts";
 export { validationText } from "./validation-text.ts";
 export { type Facts, taskViews } from "./views-of-state.ts";
+export { volumeViewSchema } from "./volume-views.ts";

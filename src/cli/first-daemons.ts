@@ -1,4 +1,10 @@
-import { needsNames, newerSetting, type ServiceSpec, withoutNames } from "../spec/index.ts";
+import {
+  needsNames,
+  newerSetting,
+  type ServiceSpec,
+  withoutNames,
+  withoutStorageHints,
+} from "../spec/index.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
@@ -13,7 +19,7 @@ export async function fittedToDaemon(
   if (!wanted.some(needsNames) && newerSetting(wanted) === undefined) return [...wanted];
   const { version, node } = await session.client.call("status", { signal: session.signal });
   if (!version.startsWith("0.1.")) return [...wanted];
-  const specs = withoutNames(wanted);
+  const specs = withoutNames(wanted.map(withoutStorageHints));
   const daemon = `${node.name} runs Skein ${version}`;
   if (specs === undefined) {
     throw new CliError(
@@ -25,6 +31,7 @@ export async function fittedToDaemon(
   if (setting !== undefined) {
     throw new CliError("conflict", `${setting} is too new: ${daemon}. Upgrade all machines first.`);
   }
+  if (!wanted.some(needsNames)) return specs;
   session.note(
     `warning: ${daemon}, so networks and names are left out. Upgrade all machines, and submit this again.\n`,
   );

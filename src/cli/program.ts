@@ -15,6 +15,7 @@ import { addRunning } from "./groups/running.ts";
 import { addSeeing } from "./groups/seeing.ts";
 import { addTokens } from "./groups/tokens.ts";
 import { addValues } from "./groups/values.ts";
+import { addVolumes } from "./groups/volumes.ts";
 import { outputOf, type Shared } from "./process-session.ts";
 import { type Asked, typedHere } from "./typed-here.ts";
 import { visible } from "./visible.ts";
@@ -36,6 +37,7 @@ export function makeProgram(version: string): Command {
   addRunning(program);
   addChanging(program);
   addQueue(program);
+  addVolumes(program);
   addNamespaces(program);
   addValues(program);
   addTokens(program);

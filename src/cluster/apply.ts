@@ -20,6 +20,7 @@ import { putServices, removeServices, scaleService } from "./apply-services.ts";
 import { steerService } from "./apply-steering.ts";
 import { updateTasks } from "./apply-tasks.ts";
 import { putValue, removeValue, withValuesSettled } from "./apply-values.ts";
+import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
 import { type Authority, endOfAccess } from "./authority.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Command } from "./command.ts";
@@ -55,6 +56,12 @@ function applyCommand(state: ClusterState, command: Command): Applied {
       return removeNode(state, command);
     case "recover":
       return recover(state, command);
+    case "lock_volumes":
+      return lockVolumes(state, command);
+    case "unlock_volumes":
+      return unlockVolumes(state, command);
+    case "forget_volume":
+      return forgetVolume(state, command);
     case "put_token":
       return putToken(state, command);
     case "revoke_token":

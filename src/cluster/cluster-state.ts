@@ -9,7 +9,7 @@ import type { AddressBook } from "./address-book.ts";
 import type { JobRun } from "./job-run.ts";
 import type { Task } from "./task.ts";
 import type { Values } from "./values.ts";
-import type { VolumeHomes } from "./volume-homes.ts";
+import type { VolumeHomes, VolumeLock } from "./volume-homes.ts";
 
 /** A machine that was admitted. Its liveness and capacity are observed, not here. */
 export type ClusterNode = {
@@ -128,6 +128,8 @@ export type ClusterState = {
   readonly maxVoters?: number;
   /** Where the data of named volumes lies. */
   readonly volumeHomes: VolumeHomes;
+  /** Absent where there are none. */
+  readonly volumeLocks?: readonly VolumeLock[];
   /** What namespaces may have at the most, by name. */
   readonly quotas: ReadonlyMap<string, Quota>;
   /** By which rules commands are applied: see `rulesOf`. Absent: the first ones. */

@@ -136,6 +136,22 @@ const commandSchema = z.discriminatedUnion("kind", [
     labels: z.record(labelName, labelValue.nullable()),
   }),
   z.object({ kind: z.literal("recover"), lost: z.array(nodeIdSchema).max(10_000) }),
+  z.object({
+    kind: z.literal("lock_volumes"),
+    lock: z.object({
+      id: z.string().max(64),
+      holder: nodeIdSchema,
+      volumes: z.array(z.string()),
+      nodes: z.array(nodeIdSchema),
+      purpose: z.string(),
+    }),
+  }),
+  z.object({
+    kind: z.literal("unlock_volumes"),
+    id: z.string().max(64),
+    home: nodeIdSchema.optional(),
+  }),
+  z.object({ kind: z.literal("forget_volume"), volume: z.string(), nodeId: nodeIdSchema }),
   z.object({ kind: z.literal("put_token"), token: tokenSchema }),
   z.object({ kind: z.literal("revoke_token"), tokenId: z.string() }),
   z.object({

@@ -4,6 +4,7 @@ import type { ClusterNode, PauseCause, Quota, RolloutState, Token } from "./clus
 import type { RunChange, TaskResult } from "./job-run.ts";
 import type { Task } from "./task.ts";
 import type { ValueBody, ValueName } from "./values.ts";
+import type { VolumeLock } from "./volume-homes.ts";
 
 /**
  * The only ways to change the agreed state. A command carries what `apply` must not look
@@ -55,6 +56,11 @@ export type Command =
     }
   /** The quorum was lost for good: these nodes are no members any more, whatever they know. */
   | { readonly kind: "recover"; readonly lost: readonly NodeId[] }
+  | { readonly kind: "lock_volumes"; readonly lock: VolumeLock }
+  /** With `home`: what lay on the nodes of the lock lies there from now on. */
+  | { readonly kind: "unlock_volumes"; readonly id: string; readonly home?: NodeId }
+  /** It was removed from that node, and ties nobody to it any more. */
+  | { readonly kind: "forget_volume"; readonly volume: string; readonly nodeId: NodeId }
   | { readonly kind: "put_token"; readonly token: Token }
   | { readonly kind: "revoke_token"; readonly tokenId: string }
   /** The services of one file, all or none. Others of the namespace stay as they are. */

@@ -61,7 +61,7 @@ export {
   type RunChange,
   type TaskResult,
 } from "./job-run.ts";
-export { type NeededVolume, neededVolumesOn } from "./needed-volumes.ts";
+export { type NeededVolume, neededVolumesOn, placesOf } from "./needed-volumes.ts";
 export { attributeOf, describeUnmet, unmetConstraint } from "./node-attributes.ts";
 export { type Standing, splitAddress, standingOf, standings, wayToNode } from "./node-ways.ts";
 export {
@@ -82,6 +82,7 @@ export {
   type Observations,
   type PendingService,
   type PortProblem,
+  type SoughtVolume,
   statusOf,
 } from "./observations.ts";
 export type { CommandLog, LogStatus, LogStatusCell, StateMachine, SubmitOptions } from "./ports.ts";
@@ -131,5 +132,14 @@ export {
   type ValueVersion,
   valueKey,
 } from "./values.ts";
-export { boundVolumes, type VolumeHomes, volumeName } from "./volume-homes.ts";
+export { boundVolumes, type VolumeHomes, type VolumeLock, volumeName } from "./volume-homes.ts";
+export {
+  homesOfVolume,
+  mayName,
+  soughtVolumes,
+  tasksWithVolumes,
+  usesOfVolume,
+  volumesOfTask,
+  volumesTiedTo,
+} from "./volume-uses.ts";
 export { voterCounts } from "./voter-counts.ts";

@@ -30,7 +30,7 @@ export function neededVolumesOn(
 }
 
 /** Also of a service that has no task now: its data is there for when it starts again. */
-function placesOf(state: ClusterState, key: ServiceKey, { spec }: Service) {
+export function placesOf(state: ClusterState, key: ServiceKey, { spec }: Service) {
   const { mode, template } = spec;
   if (boundVolumes(spec, template, 1).length === 0) return [];
   const count =

@@ -37,6 +37,8 @@ export type NodeReport = {
   readonly digest?: StateDigest;
   /** Of updates that stop first: what it fetches before its tasks make room. The first ones only. */
   readonly images?: readonly ImageAhead[];
+  /** Whether it has the external volumes that services name. */
+  readonly volumes?: readonly SoughtVolume[];
   readonly tasks: readonly TaskStatus[];
   /** The number of the last event that this node saw: whoever follows them asks for those since. */
   readonly eventsHead?: number;
@@ -49,6 +51,8 @@ export type NodeReport = {
   /** Of the leader: why services are not as they should be, in sentences. The first ones only. */
   readonly pending?: readonly PendingService[];
 };
+
+export type SoughtVolume = { readonly name: string; readonly isThere: boolean };
 
 export type ImageAhead = {
   readonly image: string;

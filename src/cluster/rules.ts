@@ -64,6 +64,11 @@ const novelties: readonly {
   },
   {
     rules: namesRules,
+    name: "How tasks are stopped for work on their volumes",
+    isIn: ({ kind }) => ["lock_volumes", "unlock_volumes", "forget_volume"].includes(kind),
+  },
+  {
+    rules: namesRules,
     name: "A UDP port that is published on every node",
     isIn: inSomeService(({ ports }) => ports.some(({ protocol }) => protocol === "udp")),
   },

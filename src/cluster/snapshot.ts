@@ -33,6 +33,7 @@ type Stored = {
   readonly maxVoters?: number;
   /** Absent in snapshots from before volumes were followed. */
   readonly volumeHomes?: Entries<ClusterState["volumeHomes"]>;
+  readonly volumeLocks?: ClusterState["volumeLocks"];
   /** Absent where no namespace has one. */
   readonly quotas?: Entries<ClusterState["quotas"]>;
   readonly addresses?: Omit<AddressBook, "services"> & {
@@ -59,6 +60,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     removedNodes: [...state.removedNodes],
     ...(state.maxVoters === undefined ? {} : { maxVoters: state.maxVoters }),
     volumeHomes: [...state.volumeHomes],
+    ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
     ...(state.quotas.size === 0 ? {} : { quotas: [...state.quotas] }),
     ...(state.addresses && {
       addresses: { ...state.addresses, services: [...state.addresses.services] },
@@ -100,6 +102,7 @@ export function decodeState(bytes: Uint8Array): {
     removedNodes: new Set(stored.removedNodes ?? []),
     ...(stored.maxVoters === undefined ? {} : { maxVoters: stored.maxVoters }),
     volumeHomes: new Map(stored.volumeHomes ?? []),
+    ...(stored.volumeLocks && { volumeLocks: stored.volumeLocks }),
     quotas: new Map(stored.quotas ?? []),
     ...(rules === rulesOf({}) ? {} : { rules }),
     ...(stored.values && { values: new Map(stored.values) }),

@@ -17,6 +17,22 @@ import type { Task } from "./task.ts";
  */
 export type VolumeHomes = ReadonlyMap<string, NodeId>;
 
+/** While a node works on the files of volumes, no task runs with them on some nodes. */
+export type VolumeLock = {
+  readonly id: string;
+  /** It ends when this node goes away. */
+  readonly holder: NodeId;
+  readonly volumes: readonly string[];
+  readonly nodes: readonly NodeId[];
+  /** Follows "is being": `copied from n1 to n2`. */
+  readonly purpose: string;
+};
+
+/** The volume of a key of {@link VolumeHomes}. */
+export function volumeOfPlace(key: string): string {
+  return key.slice(0, key.lastIndexOf("#"));
+}
+
 /** More of them are forgotten, the oldest first. */
 const maxVolumeHomes = 20_000;
 

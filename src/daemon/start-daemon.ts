@@ -207,6 +207,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     runtime,
     kind,
     agent,
+    volumes: supplies.soughtVolumes,
     routesIndex: routes.routesIndex,
     awaited: routes.awaited,
     raft,

@@ -1,5 +1,7 @@
 import type { PinImage, SupplyHandlers } from "../api/server.ts";
+import type { SoughtVolume } from "../cluster/index.ts";
 import type { Content } from "../content/index.ts";
+import type { ReadableCell } from "../kernel/index.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
 import type { Base } from "./base.ts";
 import { contentHandlers } from "./content/content-handlers.ts";
@@ -10,6 +12,7 @@ import { startImages } from "./images/start-images.ts";
 import { startValues } from "./secrets/start-values.ts";
 import type { Preparation, SupplyParts } from "./supply.ts";
 import { withoutHttpPort } from "./traffic/machine-ports.ts";
+import { startVolumes } from "./volumes/start-volumes.ts";
 
 export type Supplies = {
   readonly content: Content;
@@ -17,6 +20,7 @@ export type Supplies = {
   readonly preparations: readonly Preparation[];
   readonly ensureImage: ContainerRuntime["ensureImage"];
   readonly pinImage: PinImage;
+  readonly soughtVolumes: ReadableCell<readonly SoughtVolume[]>;
   readonly handlers: SupplyHandlers;
 };
 
@@ -27,6 +31,7 @@ export async function startSupplies(
 ): Promise<Supplies> {
   const parts: SupplyParts = { ...given, content: await startContent(base, given) };
   const values = startValues(base, parts);
+  const volumes = startVolumes(base, parts);
   const deliveries = startDeliveries(base, parts);
   const images = startImages(base, parts, {
     pull: (image, wanted) => parts.runtime.ensureImage(image, wanted),
@@ -37,14 +42,17 @@ export async function startSupplies(
     preparations: [
       fillIn(base, parts),
       images.prepare,
+      volumes.prepare,
       deliveries.prepare,
       values.prepare,
       async (request) => withoutHttpPort(request, base.settings.httpPort),
     ],
     ensureImage: images.ensure,
     pinImage: images.pin,
+    soughtVolumes: volumes.sought,
     handlers: {
       ...images.handlers,
+      ...volumes.handlers,
       ...contentHandlers(parts.content),
       ...deliveries.handlers,
       ...values.handlers,

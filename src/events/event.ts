@@ -4,7 +4,7 @@ import { type EventReason, type EventType, eventReasons } from "./reasons.ts";
 
 /** What an event is about. `kind` is open: a newer daemon may know more of them. */
 export type EventObject = {
-  /** `service`, `task`, `node` or `cluster`. */
+  /** `service`, `task`, `volume`, `node` or `cluster`. */
   readonly kind: string;
   /** `web`, `web.2`, the name of a node, or of the cluster. */
   readonly name: string;

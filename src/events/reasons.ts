@@ -50,6 +50,17 @@ export const eventReasons = {
   Failed: warning("A task has failed for good on its node."),
   Stopped: normal("The container of a task that should no longer run has ended."),
 
+  VolumeCopied: normal("A volume was copied to another machine and checked; its tasks follow."),
+  VolumeImported: normal("A volume has got the files of an archive."),
+  VolumeWorkFailed: warning("Work on a volume broke off; its tasks start again where they were."),
+  VolumeExported: normal("A volume was exported on its schedule."),
+  VolumeExportFailed: warning("An export was due and could not be made."),
+  VolumeRemoved: normal("Somebody deleted a volume on a machine."),
+  VolumeUnexpected: warning(
+    "An external volume was missing, or one is used that somebody made with options.",
+  ),
+  DirectoryMade: normal("The source of a bind mount was missing, and was made."),
+
   RunStarted: normal("A run of a job has begun."),
   RunSucceeded: normal("A run of a job has succeeded."),
   RunFailed: warning("A run of a job has failed."),

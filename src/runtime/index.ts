@@ -25,4 +25,4 @@ export {
   type MemoryProcess,
 } from "./memory-machine.ts";
 export { MemoryRuntime, type MemoryRuntimeOptions } from "./memory-runtime.ts";
-export type { Volume, VolumeDefinition, VolumeStore } from "./volume-store.ts";
+export type { Volume, VolumeDefinition, VolumeStore, VolumeUser } from "./volume-store.ts";

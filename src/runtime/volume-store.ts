@@ -9,6 +9,8 @@ export type VolumeDefinition = {
   /** Of the driver. There may be a password among them. */
   readonly options?: Texts | undefined;
   readonly labels?: Texts | undefined;
+  /** It is not labelled as this cluster's, and so never pruned. */
+  readonly isForeign?: boolean;
 };
 
 export type Volume = {
@@ -44,6 +46,10 @@ export interface VolumeStore {
   size(name: string, options: Wanted): Promise<number | undefined>;
   /** Resolves with the one that is there then: an earlier one stays, whatever it was made with. */
   create(definition: VolumeDefinition, options: Wanted): Promise<Volume>;
+  /** Whether the engine finds the source of a bind mount: a daemon in a container cannot see that. */
+  hasPath(path: string, options: Wanted): Promise<boolean>;
+  /** As an empty directory of root, where it is missing. */
+  makePath(path: string, options: Wanted): Promise<void>;
   /** Succeeds for one that is gone, and fails while any container mounts it. */
   remove(name: string, options: Wanted): Promise<void>;
   /** All of it as `./`, `./a`, `./a/b`; with the `path` `a/b`, only that, as `b`. */

@@ -24,7 +24,13 @@ import { type Placement, place } from "./placement.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import type { LeavingCause, Position } from "./positions.ts";
 import { makeRoom } from "./preemption.ts";
-import { dependencyReason, updateReason, wasPreempted, wasStoppedFirst } from "./reasons.ts";
+import {
+  dependencyReason,
+  updateReason,
+  wasLockedOut,
+  wasPreempted,
+  wasStoppedFirst,
+} from "./reasons.ts";
 import { fitsWhenEmpty } from "./refusal.ts";
 import { lastWithVolumes, stopsFirst } from "./stops-first.ts";
 
@@ -42,7 +48,7 @@ function waitsForStop(
     rolloutOf(service).order === "stop-first" || staticHostPorts(service.spec.template).length > 0;
   return draft
     .stoppedOf(key)
-    .filter((task) => mustNotOverlap || wasStoppedFirst(task))
+    .filter((task) => mustNotOverlap || wasStoppedFirst(task) || wasLockedOut(task))
     .filter((task) => draft.facts.mayStillRun(task) || mayRunUnseen(draft, service, task))
     .find((task) => (only === undefined ? task.slot === slot : task.nodeId === only));
 }

@@ -4,7 +4,13 @@ import { isJobMode } from "../spec/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { maxRememberedFailures, rememberedFailures } from "./failures.ts";
-import { leftVolumes, wasPreempted, wasStoppedAsFailed, wasStoppedFirst } from "./reasons.ts";
+import {
+  leftVolumes,
+  wasLockedOut,
+  wasPreempted,
+  wasStoppedAsFailed,
+  wasStoppedFirst,
+} from "./reasons.ts";
 import { wasStoppedForUpdate } from "./rollout.ts";
 import { lastWithVolumes } from "./stops-first.ts";
 
@@ -39,8 +45,16 @@ function isNeeded(draft: Draft, service: Service, task: Task): boolean {
   return (
     isRememberedFailure(draft, service, task) ||
     isMissed(draft, service, task) ||
+    keepsSlot(draft, service, task) ||
     showsWhereVolumesLie(draft, service, task)
   );
+}
+
+/** After scaling down the slots that are left may be any, and another one has other volumes. */
+function keepsSlot(draft: Draft, { spec: { mode } }: Service, task: Task): boolean {
+  if (mode.kind !== "replicated" || !wasLockedOut(task)) return false;
+  const running = draft.runningOf(task.service);
+  return running.length < mode.replicas && !running.some(({ slot }) => slot === task.slot);
 }
 
 /** Nothing else tells where volumes without a name are, until the next task of the place runs. */

@@ -30,7 +30,7 @@ type Ranked = { readonly node: NodeFacts; readonly rank: readonly number[] };
 export function place(facts: Facts, usages: NodeUsages, request: PlacementRequest): Placement {
   const refusals: Refusal[] = [];
   const rankOf = ranking(facts, usages, request);
-  const needs = needsOf(usages, request);
+  const needs = needsOf(facts, usages, request);
   let best: Ranked | undefined;
   let second: Ranked | undefined;
   let fitting = 0;

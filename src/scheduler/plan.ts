@@ -4,6 +4,7 @@ import {
   type Observations,
   rolloutOf,
   type Service,
+  tasksWithVolumes,
 } from "../cluster/index.ts";
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import { isJobMode } from "../spec/index.ts";
@@ -16,6 +17,7 @@ import { stopFailedTasks } from "./failures.ts";
 import { forgetEnded } from "./forget.ts";
 import { planJob } from "./job.ts";
 import { globalPositions, occupiedSlots, type Position } from "./positions.ts";
+import { lockedReason } from "./reasons.ts";
 import { stopExcessReplicas, stopMisplacedGlobals, vacantSlots } from "./replicas.ts";
 import { judgeRollout, settlePositions } from "./rollout.ts";
 
@@ -53,6 +55,7 @@ export function plan(input: PlanInput): Plan {
   const leaderSinceMs = input.leaderSinceMs ?? Number.NEGATIVE_INFINITY;
   const facts = new Facts({ ...input, settings, leaderSinceMs });
   const draft = new Draft(facts, input.newTaskId);
+  stopLockedOut(draft);
   // The higher ones choose first, so that nobody is given a place only to lose it again.
   const services = [...input.state.services].sort(
     ([a, left], [b, right]) => priorityOf(right) - priorityOf(left) || compareText(a, b),
@@ -99,6 +102,18 @@ function positionsOf(draft: Draft, key: ServiceKey, service: Service): readonly 
   stopExcessReplicas(draft, key, service);
   const occupied = occupiedSlots(draft, key, service);
   return [...occupied, ...vacantSlots(draft, key, service, occupied)];
+}
+
+/** Tasks whose volumes somebody works on. That of a job is waited for instead. */
+function stopLockedOut(draft: Draft): void {
+  const { state } = draft.facts;
+  for (const lock of state.volumeLocks ?? []) {
+    for (const task of tasksWithVolumes(state, lock)) {
+      if (draft.isFull) return;
+      if (task.desired === "running" && task.run === undefined)
+        draft.stop(task, lockedReason(lock.purpose));
+    }
+  }
 }
 
 /** What is left of a job that was changed into a service that runs all the time. */

@@ -10,6 +10,7 @@ const failedPrefix = "Failed: ";
 const notStartedPrefix = `${failedPrefix}it could not be started on `;
 const preemptedPrefix = "Preempted by ";
 const updatedPrefix = "Stopped first, to be updated to revision ";
+const lockedPrefix = "Stopped while its volume is being ";
 const volumesSuffix = " Its volumes wait on its node.";
 
 /** Why a task stops whose place depends on a service that was updated. */
@@ -37,6 +38,15 @@ export function preemptedReason(
 
 export function updateReason({ revision }: { readonly revision: number }): string {
   return `${updatedPrefix}${revision}.`;
+}
+
+export function lockedReason(purpose: string): string {
+  return `${lockedPrefix}${purpose}.`;
+}
+
+/** Whether it was stopped for work on a volume: the data is that of its slot, and of no other. */
+export function wasLockedOut({ desired, stopReason = "" }: Task): boolean {
+  return desired === "stopped" && stopReason.startsWith(lockedPrefix);
 }
 
 /** Any reason, of a task that has volumes which no manifest names. */

@@ -1,5 +1,4 @@
 import {
-  boundVolumes,
   describeUnmet,
   fullTaskName,
   holdersOf,
@@ -14,6 +13,7 @@ import { cpus, memory, type Refusal, type RefusalCode } from "./explain.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
+import { type VolumeNeed, volumeNeeds } from "./volume-needs.ts";
 
 type Shortage = Pick<Refusal, "code" | "message" | "missing" | "tooSmall">;
 
@@ -23,7 +23,7 @@ export function refusalOf(
   usages: NodeUsages,
   request: PlacementRequest,
   candidate: NodeFacts,
-  needs: Needs = needsOf(usages, request),
+  needs: Needs = needsOf(facts, usages, request),
 ): Refusal | undefined {
   const { node, status, report } = candidate;
   const refuse = (code: RefusalCode, message: string): Refusal => ({
@@ -33,7 +33,7 @@ export function refusalOf(
     message,
   });
   // First of all: that the data is elsewhere explains more than that there is no room here.
-  const elsewhere = volumeElsewhere(facts, needs, node.id);
+  const elsewhere = needs.volumes.find(({ nodes }) => !nodes.includes(node.id))?.why;
   if (elsewhere !== undefined) return refuse("volume_elsewhere", elsewhere);
   if (status !== "alive") return refuse("not_alive", notAliveMessage(facts, candidate));
   if (node.eligibility !== "active") return refuse("draining", "the node is draining");
@@ -90,18 +90,17 @@ export function fitsWhenEmpty(
 
 /** What is the same for every node that is asked, so that it is worked out once. */
 export type Needs = {
-  readonly homes: readonly { readonly volume: string; readonly home: NodeId }[];
+  readonly volumes: readonly VolumeNeed[];
   readonly ports: readonly string[];
   readonly equipment: EquipmentNeeds;
 };
 
-export function needsOf(usages: NodeUsages, request: PlacementRequest): Needs {
-  const { service, template, slot } = request;
-  const homes = boundVolumes(service.spec, template, slot).flatMap(({ volume, key }) => {
-    const home = usages.homeOf(key);
-    return home === undefined ? [] : [{ volume, home }];
-  });
-  return { homes, ports: staticHostPorts(template), equipment: equipmentNeedsOf(template) };
+export function needsOf(facts: Facts, usages: NodeUsages, request: PlacementRequest): Needs {
+  return {
+    volumes: volumeNeeds(facts, usages, request),
+    ports: staticHostPorts(request.template),
+    equipment: equipmentNeedsOf(request.template),
+  };
 }
 
 /** With how long it has been so, where that is known, and when its tasks are given to others. */
@@ -118,17 +117,6 @@ function notAliveMessage(
 
 function seconds(ms: number): number {
   return Math.max(0, Math.round(ms / 1_000));
-}
-
-/** A task follows the data of its named volumes, wherever else there may be room. */
-function volumeElsewhere({ nodes }: Facts, { homes }: Needs, nodeId: NodeId): string | undefined {
-  for (const { volume, home } of homes) {
-    if (home === nodeId) continue;
-    const there = nodes.get(home);
-    const down = there !== undefined && there.status !== "alive" ? ` (${there.status})` : "";
-    return `the data of volume ${volume} is on ${there?.node.name ?? home}${down}`;
-  }
-  return undefined;
 }
 
 function shortageOf(

@@ -3,7 +3,7 @@ import { counted, type ServiceKey } from "../kernel/index.ts";
 import { countByNode, type Draft } from "./draft.ts";
 import { mayRunUnseen } from "./fencing.ts";
 import { occupiedSlots, type Position } from "./positions.ts";
-import { wasStoppedAsFailed, wasStoppedFirst } from "./reasons.ts";
+import { wasLockedOut, wasStoppedAsFailed, wasStoppedFirst } from "./reasons.ts";
 import { hasProven } from "./rollout.ts";
 
 /**
@@ -64,7 +64,7 @@ export function replicasOf(service: Service): number {
 function leavesTraces(draft: Draft, service: Service, task: Task): boolean {
   if (task.desired === "running") return false;
   if (wasStoppedAsFailed(task)) return task.revision === service.revision;
-  if (wasStoppedFirst(task)) return true;
+  if (wasStoppedFirst(task) || wasLockedOut(task)) return true;
   return (
     rolloutOf(service).order === "stop-first" &&
     (draft.facts.mayStillRun(task) || mayRunUnseen(draft, service, task))

@@ -13,8 +13,23 @@ const usersByServices = new WeakMap<object, ReadonlyMap<string, readonly Service
 export function objectionsOfSharers(
   { state }: Facts,
   usages: NodeUsages,
-  { service, slot }: PlacementRequest,
+  request: PlacementRequest,
 ): (node: NodeFacts) => number {
+  const others = sharersOf(state, request);
+  if (others.length === 0) return () => 0;
+  const homes = others.flatMap((spec) =>
+    tyingVolumes(spec, request.slot).flatMap(({ key }) => usages.homeOf(key) ?? []),
+  );
+  return (node) =>
+    homes.filter((home) => home !== node.node.id).length +
+    others.filter((spec) => unmetConstraint(spec, node) !== undefined).length;
+}
+
+/** The other services whose replica of the same slot has to be on the same node. */
+export function sharersOf(
+  state: ClusterState,
+  { service, slot }: PlacementRequest,
+): readonly ServiceSpec[] {
   const group = new Set([service.spec]);
   for (const spec of group) {
     for (const { volume } of tyingVolumes(spec, 1)) {
@@ -22,14 +37,7 @@ export function objectionsOfSharers(
     }
   }
   group.delete(service.spec);
-  if (group.size === 0) return () => 0;
-  const others = [...group].filter(({ mode }) => slot <= ("replicas" in mode ? mode.replicas : 1));
-  const homes = others.flatMap((spec) =>
-    tyingVolumes(spec, slot).flatMap(({ key }) => usages.homeOf(key) ?? []),
-  );
-  return (node) =>
-    homes.filter((home) => home !== node.node.id).length +
-    others.filter((spec) => unmetConstraint(spec, node) !== undefined).length;
+  return [...group].filter(({ mode }) => slot <= ("replicas" in mode ? mode.replicas : 1));
 }
 
 function tyingVolumes(spec: ServiceSpec, slot: number) {

@@ -123,3 +123,9 @@ function misread(spec: ServiceSpec): string | undefined {
   }
   return undefined;
 }
+
+/** Without what version 0.1 accepted in a manifest and did not store, so that no upgrade holds it up. */
+export function withoutStorageHints(spec: ServiceSpec): ServiceSpec {
+  const { volumes = {}, requiredPaths: _paths, ...plain } = spec;
+  return Object.values(volumes).some((care) => care.export !== undefined) ? spec : plain;
+}

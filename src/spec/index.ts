@@ -22,7 +22,7 @@ export { readDotEnvFiles } from "./dot-env.ts";
 export { countOfKind, type Equipment, genericResourcesOf, sumResources } from "./equipment.ts";
 export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";
 export { fillTemplate, type TemplateFacts } from "./fill-template.ts";
-export { asFirstSpec, newerSetting } from "./first-spec.ts";
+export { asFirstSpec, newerSetting, withoutStorageHints } from "./first-spec.ts";
 export { isImageName } from "./image-name.ts";
 export {
   engineTagOf,
@@ -97,6 +97,7 @@ export { mapValueUses, valuePath, valueUsesOf } from "./value-uses.ts";
 export {
   driverText,
   isSharedVolume,
+  shownOption,
   shownOptions,
   storageKind,
   tiesToMachine,

@@ -35,13 +35,14 @@ export function tiesToMachine(mount: MountSpec): boolean {
   return !isSharedVolume(mount) && storageKind(mount.driver) !== "directory";
 }
 
+export function shownOption(name: string, value: string, mask: string): string {
+  return secretName.test(name) ? mask : value.replace(secretPart, mask);
+}
+
 /** The options of a driver as they may be shown. */
 export function shownOptions(options: Options): Record<string, string> {
   return Object.fromEntries(
-    Object.entries(options).map(([name, value]) => [
-      name,
-      secretName.test(name) ? hidden : value.replace(secretPart, hidden),
-    ]),
+    Object.entries(options).map(([name, value]) => [name, shownOption(name, value, hidden)]),
   );
 }
 

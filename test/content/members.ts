@@ -38,7 +38,7 @@ export async function threeMembers(t: Test, clock: Clock = systemClock) {
     const network = hub.join(id);
     const content = new Content({ store, network, voters, nameOf: String, clock, signal });
     const fileOf = ({ digest }: { digest: string }) => join(directory, digest.slice(7));
-    return { id, content, store, served, directory, fileOf };
+    return { id, network, content, store, served, directory, fileOf };
   }
   return { root, hub, signal, a: await member("a"), b: await member("b"), c: await member("c") };
 }

@@ -151,16 +151,21 @@ async function* linesOf(
   documents: AsyncIterable<unknown>,
   signal: AbortSignal,
 ): AsyncIterable<string> {
+  let hasBegun = false;
+  let failure: ApiError | undefined;
   try {
     for await (const document of documents) {
+      hasBegun = true;
       if (signal.reason instanceof ApiError) break;
       yield `${JSON.stringify(document)}\n`;
     }
   } catch (error) {
-    if (!(signal.reason instanceof ApiError)) throw error;
+    if (error instanceof ApiError && hasBegun) failure = error;
+    else if (!(signal.reason instanceof ApiError)) throw error;
   }
-  if (signal.reason instanceof ApiError) {
-    const { code, message } = signal.reason;
+  if (signal.reason instanceof ApiError) failure = signal.reason;
+  if (failure !== undefined) {
+    const { code, message } = failure;
     yield `${JSON.stringify(problemOf(code, message))}\n`;
   }
 }

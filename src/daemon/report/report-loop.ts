@@ -60,6 +60,8 @@ type ReportOptions = {
   readonly isEngineSilent: ReadableCell<boolean>;
   /** What updates wait for here. */
   readonly images: ReadableCell<readonly ImageAhead[]>;
+  /** Whether this node has the external ones. */
+  readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
   readonly digest: () => NodeReport["digest"];
   readonly portProblems: ReadableCell<readonly PortProblem[]>;
   readonly portAddresses: ReadableCell<NodeReport["portAddresses"]>;
@@ -125,6 +127,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...(addresses && { portAddresses: addresses }),
       ...optional("warnings", warnings().slice(0, maxWarnings).map(shortText)),
       ...optional("images", images.get().slice(0, maxImagesAhead).map(shortImage)),
+      ...optional("volumes", options.volumes?.get() ?? []),
       tasks: statuses.get(),
       eventsHead: eventsHead.get(),
       pending: shortened(pending.get()),
@@ -145,6 +148,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       !sameValue(report.pending, last.pending) ||
       !sameValue(report.awaited, last.awaited) ||
       !sameValue(report.images, last.images) ||
+      !sameValue(report.volumes, last.volumes) ||
       report.isDialOutOnly !== last.isDialOutOnly ||
       report.isEngineSilent !== last.isEngineSilent ||
       !sameValue(report.portProblems, last.portProblems) ||
@@ -166,6 +170,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
   }
 
   const changing = [
+    ...(options.volumes ? [options.volumes] : []),
     state,
     statuses,
     hasLooked,

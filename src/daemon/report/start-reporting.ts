@@ -1,5 +1,5 @@
 import { startImagesAhead } from "../../agent/index.ts";
-import { knownRules, type PortProblem } from "../../cluster/index.ts";
+import { knownRules, type PortProblem, type SoughtVolume } from "../../cluster/index.ts";
 import type { Gossip } from "../../gossip/index.ts";
 import type { ReadableCell, ServiceKey, TaskId } from "../../kernel/index.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
@@ -30,6 +30,7 @@ export async function startReporting(
     readonly kind: Awaited<ReturnType<typeof startRuntime>>["kind"];
     readonly supplies: Pick<ContainerRuntime, "ensureImage">;
     readonly agent: Awaited<ReturnType<typeof startNodeAgent>>;
+    readonly volumes: ReadableCell<readonly SoughtVolume[]>;
     readonly routesIndex: ReadableCell<number>;
     readonly awaited: ReadableCell<readonly TaskId[]>;
     readonly raft: RaftRunner;
@@ -123,6 +124,7 @@ export async function startReporting(
         logger,
         signal: measuring.signal,
       }),
+      volumes: parts.volumes,
       images: starting.use(
         startImagesAhead({
           self,

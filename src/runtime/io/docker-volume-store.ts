@@ -2,10 +2,11 @@ import { Readable } from "node:stream";
 import { z } from "zod";
 import type { NodeId } from "../../kernel/index.ts";
 import { longestTimerMs } from "../../kernel/io/system.ts";
+import { withoutPasswords } from "../../spec/index.ts";
 import { containerLabels } from "../container-labels.ts";
 import { RuntimeError } from "../errors.ts";
 import type { Volume, VolumeDefinition, VolumeStore, VolumeUser } from "../volume-store.ts";
-import { type DockerEngine, engineStatusOf } from "./docker-engine.ts";
+import { type DockerEngine, engineReasonOf, engineStatusOf } from "./docker-engine.ts";
 import { DockerHatches, hatchLabel } from "./docker-hatches.ts";
 import { mountSettings } from "./docker-mounts.ts";
 import { movedInto } from "./tar-entries.ts";
@@ -95,18 +96,52 @@ export class DockerVolumeStore implements VolumeStore {
     const { name, driver = "local", options = {}, labels } = definition;
     const earlier = await this.find(name, wanted);
     if (earlier !== undefined) return earlier;
-    const Labels = { [containerLabels.clusterId]: this.#owner.clusterId, ...labels };
+    const ours = { [containerLabels.clusterId]: this.#owner.clusterId };
+    const Labels = { ...(!definition.isForeign && ours), ...labels };
     const _body = { Name: name, Driver: driver, DriverOpts: options, Labels };
-    await this.#engine.call(
-      `The volume ${name} cannot be made`,
-      (abortSignal) => {
-        // Apart, because the client would repeat the options in the address.
-        const request = { _query: {}, _body, abortSignal };
-        return this.#engine.docker.createVolume(request);
-      },
-      wanted,
-    );
+    await this.#engine
+      .call(
+        `The volume ${name} cannot be made`,
+        (abortSignal) => {
+          // Apart, because the client would repeat the options in the address.
+          const request = { _query: {}, _body, abortSignal };
+          return this.#engine.docker.createVolume(request);
+        },
+        wanted,
+      )
+      .catch((error: unknown) => {
+        if (engineStatusOf(error) !== 404) return failDiscreetly(error, options);
+        const remedy = "Install it with `docker plugin install`.";
+        throw new RuntimeError(
+          "invalid_request",
+          `This machine's engine has no driver ${driver} for the volume ${name}. ${remedy}`,
+        );
+      });
     return await this.#require(name, wanted);
+  }
+
+  async hasPath(source: string, { signal }: Wanted): Promise<boolean> {
+    signal.throwIfAborted();
+    const Mounts = mountSettings(
+      [{ kind: "bind", source, target: `/${folder}`, readOnly: true }],
+      [],
+    );
+    try {
+      await using _hatch = await this.#hatches.open(`${source} cannot be looked for`, { Mounts });
+      return true;
+    } catch (error) {
+      if (/path does not exist|no such file/.test(engineReasonOf(error))) return false;
+      throw error;
+    }
+  }
+
+  async makePath(path: string, wanted: Wanted): Promise<void> {
+    const what = `The directory ${path} cannot be made`;
+    // A bind mount in this older form gets its source when it is first looked into.
+    await using hatch = await this.#hatches.open(what, { Binds: [`${path}:/${folder}`] });
+    const look = (abortSignal: AbortSignal) =>
+      hatch.container.getArchive({ path: `/${folder}`, abortSignal });
+    (await this.#engine.stream(what, look, wanted)).destroy();
   }
 
   async remove(name: string, { signal }: Wanted): Promise<void> {
@@ -126,11 +161,13 @@ export class DockerVolumeStore implements VolumeStore {
   ): AsyncGenerator<Uint8Array> {
     const what = `The volume ${name} cannot be read`;
     await using hatch = await this.#open(what, name, { signal });
-    const stream = await this.#engine.stream(
-      what,
-      (abortSignal) => hatch.container.getArchive({ path: `/${folder}/${path}`, abortSignal }),
-      { signal },
-    );
+    const stream = await this.#engine
+      .stream(
+        what,
+        (abortSignal) => hatch.container.getArchive({ path: `/${folder}/${path}`, abortSignal }),
+        { signal },
+      )
+      .catch((error: unknown) => failDiscreetly(error, hatch.options));
     try {
       yield* stream;
     } catch (cause) {
@@ -153,16 +190,18 @@ export class DockerVolumeStore implements VolumeStore {
         (abortSignal) => hatch.container.putArchive(input, { path: "/", abortSignal }),
         { signal: AbortSignal.any([wanted.signal, failed.signal]), timeoutMs: longestTimerMs },
       );
+    } catch (error) {
+      failDiscreetly(error, hatch.options);
     } finally {
       input.destroy();
     }
   }
 
   async #open(what: string, source: string, wanted: Wanted) {
-    await this.#require(source, wanted); // Or the engine would make it.
+    const { options } = await this.#require(source, wanted); // Or the engine would make it.
     const mount = { source, target: `/${folder}`, readOnly: false, noCopy: true };
     const Mounts = mountSettings([{ kind: "volume", ...mount }], []);
-    return await this.#hatches.open(what, { Mounts });
+    return { ...(await this.#hatches.open(what, { Mounts })), options };
   }
 
   async #require(name: string, wanted: Wanted): Promise<Volume> {
@@ -178,6 +217,12 @@ export class DockerVolumeStore implements VolumeStore {
     }
     throw new RuntimeError("invalid_request", `"${name}" is not the name of a volume.`);
   }
+}
+
+/** Engines repeat the options of a volume that they cannot make or mount. */
+function failDiscreetly(error: unknown, options: Volume["options"]): never {
+  if (!(error instanceof RuntimeError)) throw error;
+  throw new RuntimeError(error.code, withoutPasswords(error.message, options));
 }
 
 function volumeOf(answer: unknown): Volume {

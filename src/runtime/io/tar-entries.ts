@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { RuntimeError } from "../errors.ts";
 
 const blockBytes = 512;
@@ -57,6 +58,34 @@ export async function* movedInto(
     if (paddingOf(entry.size) > 0) yield Buffer.alloc(paddingOf(entry.size));
   }
   yield emptyArchive();
+}
+
+/** The same bytes, or an error: an engine that fails to read a file just ends its archive. */
+export async function* whole(archive: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const read: Uint8Array[] = [];
+  async function* tapped() {
+    for await (const chunk of archive) {
+      read.push(chunk);
+      yield chunk;
+    }
+  }
+  for await (const { body } of tarEntries(tapped())) {
+    yield* read.splice(0);
+    for await (const _ of body) yield* read.splice(0);
+  }
+  yield* read;
+}
+
+/** Of names, kinds, links, modes, owners and bytes. Not of times, which file systems round. */
+export async function fingerprintOf(archive: AsyncIterable<Uint8Array>): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const { header, type, path, link, size, records, body } of tarEntries(archive)) {
+    const mode = Number.parseInt(textAt(header, 100, 8), 8) & 0o7777;
+    const owner = [header.toString("latin1", 108, 124), records.get("uid"), records.get("gid")];
+    hash.update(JSON.stringify([type, path, link, size, mode, owner]));
+    for await (const chunk of body) hash.update(chunk);
+  }
+  return hash.digest("hex");
 }
 
 export function emptyArchive(): Buffer {

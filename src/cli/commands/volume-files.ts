@@ -1,0 +1,221 @@
+import { hash } from "node:crypto";
+import { createReadStream, createWriteStream, existsSync } from "node:fs";
+import { rename, rm } from "node:fs/promises";
+import { resolve } from "node:path";
+import { addAbortSignal, PassThrough } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createGunzip, createGzip } from "node:zlib";
+import type { VolumeStep } from "../../api/index.ts";
+import type { Piece } from "../../content/piece.ts";
+import { portions } from "../../content/portions.ts";
+import { codeOf, messageOf } from "../../kernel/index.ts";
+import { CliError } from "../cli-error.ts";
+import { followRollout } from "../follow.ts";
+import { openPipe } from "../pipe.ts";
+import { type Session, show } from "../session.ts";
+import { bytes } from "../table.ts";
+
+const pieceBytes = 32 * 2 ** 20;
+const progressEveryMs = 2_000;
+
+type Flags = {
+  readonly node?: string;
+  readonly from?: string;
+  readonly stop?: boolean;
+  readonly replace?: boolean;
+  readonly leaveUnnamed?: boolean;
+  readonly detach?: boolean;
+};
+
+/** `skein volume copy VOLUME --to NODE` */
+export async function copyVolume(
+  session: Session,
+  volume: string,
+  { to, from, replace, leaveUnnamed, detach }: Flags & { readonly to: string },
+): Promise<void> {
+  const { client, signal } = session;
+  const stream = client.stream("copyVolume", {
+    params: { volume },
+    body: { to, from, replace, leaveUnnamed },
+    signal,
+  });
+  const steps = await Array.fromAsync(followed(session, stream));
+  const volumes = [...new Set(steps.map((step) => step.volume))];
+  const { node, services = [] } = steps[0] ?? {};
+  show(
+    session,
+    { volumes, from: node, to, services },
+    () => `copied ${volumes.join(", ")} to ${to}, and checked\n`,
+  );
+  session.note(
+    `the original stays on ${node}. To delete it: skein volume rm ${volumes.join(" ")} --node ${node}\n`,
+  );
+  if (!detach) await untilRunning(session, services);
+}
+
+/** `skein volume export VOLUME FILE`: the file is there only once it is whole. */
+export async function exportVolume(
+  session: Session,
+  volume: string,
+  file: string,
+  { node, stop }: Flags,
+): Promise<void> {
+  const { client, signal } = session;
+  let size = 0;
+  async function* archive() {
+    const stream = client.stream("exportVolume", {
+      params: { volume },
+      body: { node, stop },
+      signal,
+    });
+    for await (const { step, data, bytes = 0, services = [] } of followed(session, stream)) {
+      size = bytes;
+      if (data !== undefined) yield Buffer.from(data, "base64");
+      if (step !== "done" || services.length === 0) continue;
+      session.note(
+        `warning: ${services.join(", ")} ran meanwhile, so the files may not be of one moment. For a database, add --stop\n`,
+      );
+    }
+  }
+  if (file === "-") {
+    if (process.stdout.isTTY)
+      throw new CliError("usage", "An archive is nothing for a terminal. Name a file.");
+    return await pipeline(archive(), process.stdout, { end: false });
+  }
+  const path = resolve(session.workingDirectory, file);
+  if (existsSync(path)) throw new CliError("conflict", `${file} exists already. Name a new file.`);
+  const part = `${path}.${process.pid}.part`;
+  try {
+    const packing = /\.t?gz$/.test(file) ? createGzip({ level: 1 }) : new PassThrough();
+    await pipeline(
+      archive(),
+      packing,
+      createWriteStream(part, { flags: "wx", mode: 0o600, flush: true }),
+    );
+    await rename(part, path);
+  } finally {
+    await rm(part, { force: true });
+  }
+  show(
+    session,
+    { volume, file, bytes: size },
+    () => `exported ${volume} (${bytes(size)}) to ${file}\n`,
+  );
+}
+
+/** `skein volume import VOLUME FILE`: nothing stops before all of the file is uploaded. */
+export async function importVolume(
+  session: Session,
+  volume: string,
+  file: string,
+  { node, replace, detach }: Flags,
+): Promise<void> {
+  const { client, signal } = session;
+  const tell = progressLines(session);
+  const pieces: Piece[] = [];
+  let size = 0;
+  for await (const portion of portions(unpacked(session, file), pieceBytes)) {
+    const piece = { digest: `sha256:${hash("sha256", portion)}`, size: portion.length };
+    await client.upload(piece, [portion], { signal });
+    pieces.push(piece);
+    size += piece.size;
+    tell(`uploading ${file}`, `: ${bytes(size)}`);
+    // To be asked for keeps the first ones from being cleaned up during a long upload.
+    await client.call("missingContent", {
+      body: { digests: pieces.map(({ digest }) => digest) },
+      signal,
+    });
+  }
+  const stream = client.stream("importVolume", {
+    params: { volume },
+    body: { pieces, node, replace },
+    signal,
+  });
+  const [{ node: on, services = [] } = {}] = await Array.fromAsync(followed(session, stream));
+  show(
+    session,
+    { volume, node: on, bytes: size, services },
+    () => `imported ${file} into ${volume} on ${on}\n`,
+  );
+  if (!detach) await untilRunning(session, services);
+}
+
+/** By what is in it, as a pipe has no name. */
+async function* unpacked(
+  { workingDirectory, signal }: Session,
+  file: string,
+): AsyncGenerator<Uint8Array> {
+  const path = resolve(workingDirectory, file);
+  try {
+    const rest = portions(
+      addAbortSignal(signal, openPipe(path, file) ?? createReadStream(path)),
+      512,
+    );
+    const first: Buffer = (await rest.next()).value ?? Buffer.alloc(0);
+    async function* all() {
+      yield first;
+      yield* rest;
+    }
+    if (first[0] === 0x1f && first[1] === 0x8b) yield* gunzipped(all());
+    else if (first.toString("latin1", 257, 262) === "ustar") yield* all();
+    else throw new Error("it is no tar archive, plain or gzip");
+  } catch (error) {
+    throw new CliError("usage", `${file} cannot be read: ${messageOf(error)}`);
+  }
+}
+
+function gunzipped(packed: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  const gunzip = createGunzip();
+  pipeline(packed, gunzip).catch(() => undefined); // Its reader gets the failure.
+  return gunzip;
+}
+
+/** Tells of the steps, and of what becomes of stopped tasks where they break off. */
+async function* followed(
+  session: Session,
+  steps: AsyncIterable<VolumeStep>,
+): AsyncGenerator<VolumeStep> {
+  const tell = progressLines(session);
+  let stopped = "";
+  let isDone = false;
+  try {
+    for await (const each of steps) {
+      const { step, volume, node, totalBytes, services = [] } = each;
+      isDone = step === "done";
+      if (step === "stopping" && services.length > 0) {
+        stopped = services.join(", ");
+        tell(`stopping ${stopped} on ${node}`);
+      }
+      const total =
+        totalBytes === undefined ? "" : ` of about ${bytes(Math.max(totalBytes, each.bytes ?? 0))}`;
+      if (step === "copying") tell(`copying ${volume}`, `: ${bytes(each.bytes ?? 0)}${total}`);
+      if (step === "checking") tell(`checking ${volume}`);
+      yield each;
+    }
+  } catch (error) {
+    if (codeOf(error) !== "ECONNRESET") throw error;
+  } finally {
+    if (!isDone && stopped !== "")
+      session.note(`the cluster starts ${stopped} again by itself. See: skein ps\n`);
+  }
+  if (!isDone)
+    throw new CliError("unreachable", "The daemon went away before the end. See: skein volume ls");
+}
+
+/** A line when something begins, and now and then how far it is. */
+function progressLines({ note, now }: Session): (what: string, howFar?: string) => void {
+  let last = { what: "", howFar: "", atMs: 0 };
+  return (what, howFar = "") => {
+    if (what === last.what && (howFar === last.howFar || now() - last.atMs < progressEveryMs))
+      return;
+    last = { what, howFar, atMs: now() };
+    note(`${what}${howFar}\n`);
+  };
+}
+
+async function untilRunning(session: Session, services: readonly string[]): Promise<void> {
+  for (const [namespace, keys] of Map.groupBy(services, (key) => key.slice(0, key.indexOf("/")))) {
+    const names = new Set(keys.map((key) => key.slice(namespace.length + 1)));
+    await followRollout(session, names, { namespace, isUpdate: false, changes: [] });
+  }
+}

@@ -1,0 +1,140 @@
+import type { VolumeList, VolumeView } from "../../api/index.ts";
+import { CliError } from "../cli-error.ts";
+import { type Session, show } from "../session.ts";
+import { bytes, table } from "../table.ts";
+
+type Where = { readonly node?: string };
+
+/** `skein volume ls` */
+export async function listVolumes(
+  session: Session,
+  flags: Where & { readonly all?: boolean },
+): Promise<void> {
+  const views = (await gather(session, flags)).filter((view) => isInNamespace(session, view));
+  const shown = views.filter(({ isOwn, services }) => flags.all || isOwn || services.length > 0);
+  show(session, shown, volumeTable);
+}
+
+/** `skein volume inspect VOLUME` */
+export async function inspectVolume(session: Session, volume: string): Promise<void> {
+  const list = await session.client.call("getVolume", {
+    params: { volume },
+    signal: session.signal,
+  });
+  show(session, answered(session, list), (views) => views.map(describe).join("\n"));
+}
+
+/** `skein volume rm VOLUME …`: none of them where one is used. */
+export async function removeVolumes(
+  session: Session,
+  names: readonly string[],
+  where: Where,
+): Promise<void> {
+  const views = (await gather(session, where)).filter(({ name }) => names.includes(name));
+  const missing = names.find((name) => !views.some((view) => view.name === name));
+  if (missing !== undefined) {
+    throw new CliError(
+      "not_found",
+      `There is no volume "${missing}" on ${where.node ?? "any machine"}. See: skein volume ls`,
+    );
+  }
+  const used = views.find(({ status }) => status === "used");
+  if (used !== undefined) {
+    const spare = views.find(({ name, status }) => name === used.name && status !== "used");
+    const remedy = spare
+      ? `For the copy on ${spare.node}, add --node ${spare.node}`
+      : "Remove that first.";
+    throw new CliError(
+      "conflict",
+      `The volume ${used.name} on ${used.node} is used by ${usersOf(used) || "a task that is stopping"}, now or after a roll-back. ${remedy}`,
+    );
+  }
+  await remove(session, views);
+}
+
+/** `skein volume prune` */
+export async function pruneVolumes(
+  session: Session,
+  flags: Where & { readonly yes?: boolean },
+): Promise<void> {
+  const all = await gather(session, {});
+  const node = await nodeNameOf(session, flags);
+  // What was left behind may be all that there is, while the machine of its successor is away.
+  const hasSuccessor = (name: string) =>
+    all.some((view) => view.name === name && view.status === "used");
+  const views = all
+    .filter((view) => view.node === (node ?? view.node) && isInNamespace(session, view))
+    // A plugin may delete what other machines use.
+    .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
+    .filter(({ name, status }) => status === "unused" || (status === "left" && hasSuccessor(name)));
+  if (views.length === 0) return show(session, views, () => "nothing to remove\n");
+  if (flags.yes) return await remove(session, views);
+  show(session, views, volumeTable);
+  session.note("nothing was removed. To delete these with their data, add --yes\n");
+}
+
+async function remove(session: Session, views: readonly VolumeView[]): Promise<void> {
+  const { client, signal } = session;
+  for (const { name, node } of views) {
+    await client.call("removeVolume", { params: { volume: name }, query: { node }, signal });
+    if (session.output === "table") session.print(`removed ${name} on ${node}\n`);
+  }
+  show(session, views, () => "");
+}
+
+async function gather(session: Session, where: Where): Promise<readonly VolumeView[]> {
+  const name = await nodeNameOf(session, where);
+  const list = await session.client.call("listVolumes", { signal: session.signal });
+  const silent = list.unanswered.find(({ node }) => node === name);
+  if (silent !== undefined) throw new CliError("unreachable", silent.message);
+  return name === undefined
+    ? answered(session, list)
+    : list.volumes.filter(({ node }) => node === name);
+}
+
+async function nodeNameOf(
+  { client, signal }: Session,
+  { node }: Where,
+): Promise<string | undefined> {
+  return node && (await client.call("getNode", { params: { node }, signal })).name;
+}
+
+function answered(session: Session, { volumes, unanswered }: VolumeList): readonly VolumeView[] {
+  for (const { node, message } of unanswered)
+    session.note(`warning: without the volumes of ${node}: ${message}\n`);
+  return volumes;
+}
+
+/** By its label, not its name: `shop_old_data` may be of `shop` or of `shop_old`. */
+function isInNamespace({ namespace }: Session, { services, labels }: VolumeView): boolean {
+  if (namespace === undefined || labels["skein.namespace"] === namespace) return true;
+  return [...services, labels["skein.service"]].some((key) => key?.startsWith(`${namespace}/`));
+}
+
+function usersOf({ services, containers }: VolumeView): string {
+  return [...services, ...containers.map(({ name }) => `container ${name}`)].join(", ");
+}
+
+function volumeTable(views: readonly VolumeView[]): string {
+  return table(
+    ["VOLUME", "NODE", "KIND", "STATUS", "USED BY"],
+    views.map((view) => [view.name, view.node, view.kind, view.status, usersOf(view) || "-"]),
+  );
+}
+
+function describe(view: VolumeView): string {
+  const pairs = (word: string, texts: VolumeView["labels"]) =>
+    Object.entries(texts).map((pair) => [word, pair.join("=")]);
+  return table(
+    ["volume", view.name],
+    [
+      ["node", view.node],
+      ["status", view.status],
+      ["used by", usersOf(view) || "-"],
+      ["size", view.sizeBytes === null ? "unknown" : bytes(view.sizeBytes)],
+      ["driver", `${view.driver} (${view.kind})`],
+      ...pairs("option", view.options),
+      ...pairs("label", view.labels),
+    ],
+  );
+}

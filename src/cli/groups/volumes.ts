@@ -1,0 +1,81 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+
+const load = {
+  volume: () => import("../commands/volume.ts"),
+  files: () => import("../commands/volume-files.ts"),
+};
+const onNode = ["--node <NODE>", "on this machine"] as const;
+const detach = ["-d, --detach", "do not wait for the tasks to run again"] as const;
+
+export function addVolumes(program: Command): void {
+  const volume = program
+    .command("volume")
+    .description("the volumes of all machines")
+    .exitOverride();
+  client(
+    volume
+      .command("ls")
+      .description("list them")
+      .option(...onNode)
+      .option("-a, --all", "also those that this cluster has neither made nor uses"),
+    async (session, _, options) => (await load.volume()).listVolumes(session, options),
+  );
+  client(
+    volume.command("inspect").description("show one, with its size").argument("<VOLUME>"),
+    async (session, [name]) => (await load.volume()).inspectVolume(session, String(name)),
+  );
+  client(
+    volume
+      .command("rm")
+      .description("delete volumes that nobody uses, with their data")
+      .argument("<VOLUME...>")
+      .option(...onNode),
+    async (session, [names], options) =>
+      (await load.volume()).removeVolumes(session, names as string[], options),
+  );
+  client(
+    volume
+      .command("prune")
+      .description("list what this cluster has made and uses no more")
+      .option("--yes", "delete it")
+      .option(...onNode),
+    async (session, _, options) => (await load.volume()).pruneVolumes(session, options),
+  );
+  client(
+    volume
+      .command("copy")
+      .description("stop its tasks, copy it to another machine, check it, and start them there")
+      .argument("<VOLUME>")
+      .requiredOption("--to <NODE>", "where to")
+      .option("--from <NODE>", "where several machines have one of this name")
+      .option("--replace", "delete an earlier copy there")
+      .option("--leave-unnamed", "also where tasks leave volumes without a name behind")
+      .option(...detach),
+    async (session, [name], options) =>
+      (await load.files()).copyVolume(session, String(name), options),
+  );
+  client(
+    volume
+      .command("export")
+      .description("write its files to a tar archive")
+      .argument("<VOLUME>")
+      .argument("<FILE>", "a new file, compressed if it ends in .gz or .tgz; - for stdout")
+      .option("--stop", "stop its tasks meanwhile")
+      .option(...onNode),
+    async (session, [name, file], options) =>
+      (await load.files()).exportVolume(session, String(name), String(file), options),
+  );
+  client(
+    volume
+      .command("import")
+      .description("fill a new or empty volume from a tar archive")
+      .argument("<VOLUME>")
+      .argument("<FILE>", "plain or gzip; - for stdin")
+      .option("--replace", "stop its tasks, and delete the files that it has")
+      .option(...onNode)
+      .option(...detach),
+    async (session, [name, file], options) =>
+      (await load.files()).importVolume(session, String(name), String(file), options),
+  );
+}

@@ -1,0 +1,149 @@
+import { existsSync } from "node:fs";
+import { mkdir, rm, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { ApiError, type VolumeView } from "../../api/index.ts";
+import { homesOfVolume, nodeName, tasksWithVolumes, usesOfVolume } from "../../cluster/index.ts";
+import {
+  containerLabels,
+  type Volume,
+  type VolumeStore,
+  type VolumeUser,
+} from "../../runtime/index.ts";
+import { runsPerNode, shownOptions, storageKind, tiesToMachine } from "../../spec/index.ts";
+import type { VolumeParts, Wanted } from "./volume-parts.ts";
+
+/** The volumes of this machine, and what they are to the cluster. */
+export class OwnVolumes {
+  readonly #parts: VolumeParts;
+
+  constructor(parts: VolumeParts) {
+    this.#parts = parts;
+  }
+
+  get node(): string {
+    return nodeName(this.#parts.state.get(), this.#parts.self);
+  }
+
+  get store(): VolumeStore {
+    const { volumes } = this.#parts.runtime;
+    if (volumes !== undefined) return volumes;
+    throw new ApiError("invalid", `${this.node} runs no container engine, so it has no volumes.`);
+  }
+
+  /** All of them, or that of one name. */
+  async views(name: string | undefined, wanted: Wanted): Promise<VolumeView[]> {
+    if (this.#parts.runtime.volumes === undefined) return [];
+    const volumes =
+      name === undefined ? await this.store.list(wanted) : [await this.store.find(name, wanted)];
+    const users = Map.groupBy(await this.store.users(wanted), ({ volume }) => volume);
+    return volumes.flatMap((each) =>
+      each ? [this.#viewOf(each, users.get(each.name) ?? [])] : [],
+    );
+  }
+
+  /** @throws ApiError `conflict` where anybody needs it. */
+  async remove(name: string, wanted: Wanted): Promise<void> {
+    const { state, self, catchUp, submit, tell } = this.#parts;
+    await catchUp(wanted);
+    const [view] = await this.views(name, wanted);
+    if (view === undefined) throw new ApiError("not_found", `${this.node} has no volume ${name}.`);
+    const what = `The volume ${name} on ${this.node}`;
+    const lock = state.get().volumeLocks?.find(({ volumes }) => volumes.includes(name));
+    if (lock !== undefined) throw new ApiError("conflict", `${what} is being ${lock.purpose}.`);
+    if (view.status === "used" && view.services.length > 0) {
+      throw new ApiError(
+        "conflict",
+        `${what} is used by ${view.services.join(", ")}, now or after a roll-back. Remove that first.`,
+      );
+    }
+    await this.erase(name, wanted);
+    await this.markComplete(name);
+    tell("VolumeRemoved", name, `${what} was removed.`);
+    if (homesOfVolume(state.get(), name).has(self)) {
+      await submit({ kind: "forget_volume", volume: name, nodeId: self }, wanted);
+    }
+  }
+
+  /** With the ended containers of this node's tasks, which would keep the engine from it. */
+  async erase(name: string, wanted: Wanted): Promise<void> {
+    const users = (await this.store.users(wanted)).filter(({ volume }) => volume === name);
+    const user = users.find(({ isOwn, isRunning }) => isRunning || !isOwn);
+    if (user !== undefined) {
+      throw new ApiError(
+        "conflict",
+        `The container ${user.name} on ${this.node} has the volume ${name}. Remove that first.`,
+      );
+    }
+    for (const { containerId } of users) {
+      await this.#parts.runtime.remove(containerId, { isEnded: true, signal: wanted.signal });
+    }
+    await this.store.remove(name, wanted);
+  }
+
+  isOwn({ labels }: Volume): boolean {
+    return labels[containerLabels.clusterId] === this.#parts.state.get().clusterId;
+  }
+
+  /** Noted in a file, as it has to outlast the daemon and a volume's labels cannot be changed. */
+  isIncomplete(name: string): boolean {
+    return existsSync(this.#markOf(name));
+  }
+
+  async markIncomplete(name: string): Promise<void> {
+    await mkdir(dirname(this.#markOf(name)), { recursive: true });
+    await writeFile(this.#markOf(name), "", { flush: true });
+  }
+
+  async markComplete(name: string): Promise<void> {
+    await rm(this.#markOf(name), { force: true });
+  }
+
+  #markOf(name: string): string {
+    return join(this.#parts.dataDirectory, "incomplete-volumes", encodeURIComponent(name));
+  }
+
+  #viewOf(volume: Volume, users: readonly VolumeUser[]): VolumeView {
+    const { name, driver, options, labels } = volume;
+    const state = this.#parts.state.get();
+    const isOwn = this.isOwn(volume);
+    // One that nobody named says itself whose it is.
+    const owners = state.services
+      .keys()
+      .filter((key) => isOwn && key === labels[containerLabels.service]);
+    const services = [...usesOfVolume(state, name).map(({ service }) => service), ...owners];
+    const isMounted = users.some((user) => user.isRunning || !user.isOwn);
+    const need = services.length === 0 ? "unused" : this.#isLeft(name) ? "left" : "used";
+    return {
+      name,
+      node: this.node,
+      status: this.isIncomplete(name) ? "incomplete" : isMounted ? "used" : need,
+      kind: storageKind({ name: driver, options }),
+      driver,
+      options: shownOptions(options),
+      labels,
+      // Those of read-only deliveries come and go by themselves.
+      isOwn: isOwn && !("skein.delivery" in labels),
+      services,
+      containers: users
+        .filter((user) => !user.isOwn)
+        .map(({ name, isRunning }) => ({ name, isRunning })),
+      sizeBytes: null,
+    };
+  }
+
+  #isLeft(name: string): boolean {
+    const { self } = this.#parts;
+    const state = this.#parts.state.get();
+    const homes = homesOfVolume(state, name);
+    return (
+      homes.size > 0 &&
+      !homes.has(self) &&
+      usesOfVolume(state, name).every(
+        ({ spec, mount }) => tiesToMachine(mount) && !runsPerNode(spec.mode),
+      ) &&
+      tasksWithVolumes(state, { volumes: [name], nodes: [self] }).every(
+        ({ desired, result }) => desired === "stopped" || result !== undefined,
+      )
+    );
+  }
+}

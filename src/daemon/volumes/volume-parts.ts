@@ -1,0 +1,26 @@
+import type { ClusterState } from "../../cluster/index.ts";
+import type { EventDraft } from "../../events/index.ts";
+import type { Clock, Logger, NodeId, ReadableCell } from "../../kernel/index.ts";
+import type { ContainerRuntime } from "../../runtime/index.ts";
+import type { SupplyParts } from "../supply.ts";
+
+export type Wanted = { readonly signal: AbortSignal };
+
+/** What the care of volumes needs of the daemon. */
+export type VolumeParts = Pick<
+  SupplyParts,
+  "network" | "observations" | "isLeader" | "isSettled" | "content" | "submit"
+> & {
+  readonly self: NodeId;
+  readonly state: ReadableCell<ClusterState>;
+  readonly runtime: Pick<ContainerRuntime, "volumes" | "remove">;
+  /** Resolves once this node knows all that is agreed. */
+  readonly catchUp: (wanted: Wanted) => Promise<unknown>;
+  /** Records an event about a volume, or a directory. */
+  readonly tell: (reason: EventDraft["reason"], volume: string, message: string) => void;
+  readonly dataDirectory: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Aborts when the daemon ends. */
+  readonly signal: AbortSignal;
+};

@@ -1,0 +1,90 @@
+import { buffer } from "node:stream/consumers";
+import type { Test } from "tap";
+import { pack } from "tar-stream";
+import { runVolumes } from "../../src/daemon/volumes/start-volumes.ts";
+import { Cell, type Clock, silentLogger, whenCell } from "../../src/kernel/index.ts";
+import { systemClock } from "../../src/kernel/io/system.ts";
+import type { Volume, VolumeStore } from "../../src/runtime/index.ts";
+import type { MountSpec, ServiceSpec } from "../../src/spec/index.ts";
+import { template } from "../builders.ts";
+import { threeMembers } from "../content/members.ts";
+import { World } from "../scheduler/world.ts";
+
+export function archiveOf(text: string): Promise<Buffer> {
+  const archive = pack();
+  archive.entry({ name: "./file" }, text);
+  archive.finalize();
+  return buffer(archive);
+}
+
+/** A volume is the archive that was last written to it. `onWrite` may hold that up, or change it. */
+function memoryVolumes() {
+  const volumes = new Map<string, Volume>();
+  const files = new Map<string, Buffer>();
+  const paths = new Set<string>();
+  const hooks = { onWrite: async (archive: Buffer, _signal: AbortSignal) => archive };
+  const store: VolumeStore = {
+    list: async () => [...volumes.values()],
+    find: async (name) => volumes.get(name),
+    users: async () => [],
+    size: async (name) => files.get(name)?.length,
+    create: async ({ name, driver = "local", options = {}, labels = {} }) =>
+      volumes.getOrInsert(name, { name, driver, options, labels, mountpoint: "" }),
+    hasPath: async (path) => paths.has(path),
+    makePath: async (path) => void paths.add(path),
+    remove: async (name) => void (volumes.delete(name) && files.delete(name)),
+    async *read(name) {
+      yield files.get(name) ?? Buffer.alloc(1_024);
+    },
+    write: async (name, archive, { signal }) =>
+      void files.set(name, await hooks.onWrite(await buffer(archive), signal)),
+  };
+  return { store, files, paths, hooks };
+}
+
+/** Three members under the real scheduler. `shop/web` runs on `a`, with the volume `data`; `a` leads. */
+export async function volumeRig(
+  t: Test,
+  spec: Partial<ServiceSpec> = {},
+  clock: Clock = systemClock,
+) {
+  const { hub, signal, ...members } = await threeMembers(t);
+  const world = new World(["a", "b", "c"]);
+  const mounts: MountSpec[] = [
+    { kind: "volume", source: "data", target: "/data", readOnly: false },
+  ];
+  world.put({ mode: { kind: "replicated", replicas: 1 }, template: template({ mounts }), ...spec });
+  const [state, observations] = [new Cell(world.state), new Cell(world.observations)];
+  const events = new Cell<readonly string[]>([]);
+  const settle = () => {
+    world.run(3_000);
+    state.set(world.state);
+    observations.set({ ...world.observations });
+  };
+  settle();
+
+  function start({ id, network, content, directory }: typeof members.a) {
+    const engine = memoryVolumes();
+    const running = runVolumes({
+      ...{ self: id, network, content, state, observations, clock, logger: silentLogger },
+      isLeader: new Cell(id === "a"),
+      isSettled: new Cell(true),
+      runtime: { volumes: engine.store, remove: async () => undefined },
+      catchUp: async () => undefined,
+      submit: async (command) => {
+        world.submit(command);
+        settle();
+        return { kind: "accepted", index: world.state.index };
+      },
+      tell: (reason, _volume, message) => events.set([...events.get(), `${reason}: ${message}`]),
+      dataDirectory: `${directory}-data`,
+    });
+    t.teardown(() => running[Symbol.asyncDispose]());
+    return { id, ...engine, ...running };
+  }
+  const [a, b, c] = [start(members.a), start(members.b), start(members.c)];
+  await a.store.create({ name: "data" }, { signal });
+  a.files.set("data", await archiveOf("original"));
+  const told = (count: number) => whenCell(events, (all) => all.length >= count, { signal });
+  return { a, b, c, members, hub, world, settle, told, signal };
+}

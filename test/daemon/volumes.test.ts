@@ -1,0 +1,166 @@
+import { once } from "node:events";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import t from "tap";
+import type { Clock } from "../../src/kernel/index.ts";
+import { systemClock } from "../../src/kernel/io/system.ts";
+import type { MountSpec } from "../../src/spec/index.ts";
+import { task, template } from "../builders.ts";
+import { matchWhole } from "../match-whole.ts";
+import { archiveOf, volumeRig } from "./volume-rig.ts";
+
+type Rig = Awaited<ReturnType<typeof volumeRig>>;
+
+const about = { params: { volume: "data" }, query: {}, author: "test" };
+const copy = ({ c, signal }: Rig, more = {}) =>
+  Array.fromAsync(c.handlers.copyVolume({ ...about, body: { to: "b", ...more }, signal }));
+
+async function importText({ c, members, signal }: Rig, archive: Buffer) {
+  const pieces = [await members.c.content.put([archive], { signal })];
+  await Array.fromAsync(
+    c.handlers.importVolume({ ...about, body: { pieces, replace: true }, signal }),
+  );
+}
+
+function start({ a, world, signal }: Rig, more: Partial<MountSpec> = {}) {
+  const mounts: MountSpec[] = [
+    { kind: "volume", source: "data", target: "/a", readOnly: false, ...more },
+  ];
+  const [{ id } = task()] = world.running();
+  return a.prepare(
+    { taskId: id, name: "web", labels: {}, template: template({ mounts }) },
+    { signal },
+  );
+}
+
+t.test(
+  "a copy is made while the task stands still, which then runs where the copy is",
+  async (t) => {
+    const rig = await volumeRig(t);
+    const { a, b, world, members } = rig;
+    b.hooks.onWrite = async (archive) => {
+      t.strictSame(world.perNode(), {});
+      return archive;
+    };
+    await copy(rig);
+    t.strictSame(world.perNode(), { b: 1 });
+    for (const { files } of [a, b]) t.match(String(files.get("data")), "original");
+    t.strictSame(
+      [...members.a.store.digests(), ...members.b.store.digests()],
+      [],
+      "no piece stays",
+    );
+    await t.rejects(copy(rig, { to: "a" }), /a has a volume data already.*--replace/);
+  },
+);
+
+t.test("a copy that fails leaves the task where it was, and an event", async (t) => {
+  const faults: Record<string, (rig: Rig, asker: AbortController) => void> = {
+    "cannot be reached": ({ hub, b, c }) => hub.cut(b.id, c.id),
+    "The command was ended": (_, asker) => asker.abort(),
+    "b does not answer": ({ world, settle }) => {
+      world.setMember("b", "failed");
+      settle();
+    },
+  };
+  for (const [words, fault] of Object.entries(faults)) {
+    const rig = await volumeRig(t);
+    const asker = new AbortController();
+    const removed = new Promise((resolve) => {
+      rig.b.store.remove = async (name) => resolve(name);
+    });
+    rig.b.hooks.onWrite = async (_, signal) => {
+      await Promise.all([once(signal, "abort"), fault(rig, asker)]);
+      throw signal.reason;
+    };
+    await t.rejects(copy({ ...rig, signal: asker.signal }), new RegExp(words));
+    t.strictSame(rig.world.perNode(), { a: 1 });
+    matchWhole(t, await rig.told(1), [/^VolumeWorkFailed: .*tasks start again on a/]);
+    t.equal(await removed, "data", "the half copy goes");
+  }
+});
+
+t.test("a copy that differs is not used", async (t) => {
+  const rig = await volumeRig(t);
+  rig.b.hooks.onWrite = () => archiveOf("origami!");
+  await t.rejects(copy(rig), /differs from the original/);
+  t.strictSame(rig.world.perNode(), { a: 1 });
+});
+
+t.test("a lock that a daemon finds of its former self is released", async (t) => {
+  const { world, settle, told, a, c } = await volumeRig(t);
+  const lock = { id: "old", holder: c.id, volumes: ["data"], nodes: [a.id], purpose: "exported" };
+  world.submit({ kind: "lock_volumes", lock });
+  settle();
+  t.strictSame(world.perNode(), {});
+  matchWhole(t, await told(1), ["c went away while data was being exported"]);
+  t.strictSame(world.perNode(), { a: 1 });
+});
+
+t.test(
+  "an import deletes nothing for a bad archive, and no task starts on half of one",
+  async (t) => {
+    const rig = await volumeRig(t);
+    const archive = await archiveOf("imported");
+    await t.rejects(importText(rig, archive.subarray(0, 1_024)), /breaks off/);
+    t.match(String(rig.a.files.get("data")), "original");
+    await t.resolves(start(rig));
+    rig.a.hooks.onWrite = () => Promise.reject(new Error("no space left"));
+    await t.rejects(importText(rig, archive), /no space left/);
+    await t.rejects(start(rig), /is incomplete/);
+    rig.a.hooks.onWrite = async (bytes) => bytes;
+    await importText(rig, archive);
+    await t.resolves(start(rig));
+  },
+);
+
+t.test("a volume with other options is never used in silence", async (t) => {
+  const rig = await volumeRig(t);
+  const driver = (word: string) => ({
+    name: "local",
+    options: { type: "cifs", o: `password=${word}` },
+  });
+  await t.rejects(
+    start(rig, { driver: driver("a") }),
+    /is local \(no options\).*password=\(hidden\)/,
+  );
+  await start(rig, { source: "far", driver: driver("a") });
+  await t.rejects(start(rig, { source: "far", driver: driver("b") }), /another password/);
+  await start(rig, { source: "far" });
+  matchWhole(t, await rig.told(1), [/^VolumeUnexpected: .*as somebody has made it/]);
+});
+
+t.test("a missing directory is made, unless another machine may have it", async (t) => {
+  const rig = await volumeRig(t, { requiredPaths: ["/no/never"] });
+  const bind = (source: string, more = {}) => start(rig, { kind: "bind", source, ...more });
+  rig.b.paths.add("/no/theirs");
+  await t.rejects(bind("/no/theirs"), /b has it/);
+  await bind("/no/new");
+  await bind("/no/never");
+  rig.hub.cut(rig.a.id, rig.c.id);
+  await t.rejects(bind("/no/unknown"), /c may have it/);
+  await bind("/no/asked", { createsSource: true });
+  t.strictSame([...rig.a.paths], ["/no/new", "/no/asked"]);
+});
+
+t.test("exports make up for a missed time, keep their number, and tell of failures", async (t) => {
+  const named = (day: number) => `data@a.2030010${day}T000000Z.tar.gz`;
+  const directory = t.testdir({ [named(1)]: "", [named(2)]: "", notes: "" });
+  let day = 2;
+  const clock: Clock = {
+    now: () => Date.UTC(2030, 0, day),
+    monotonic: () => systemClock.monotonic(),
+    sleep: (_ms, { signal }) => systemClock.sleep(5, { signal }),
+  };
+  const how = { cron: "@daily", timezone: "UTC", keep: 2, directory, stops: true } as const;
+  const { a, world, told } = await volumeRig(t, { volumes: { data: { export: how } } }, clock);
+  day = 5;
+  matchWhole(t, await told(1), [/^VolumeExported/]);
+  t.match(String(gunzipSync(readFileSync(join(directory, named(5))))), "original");
+  a.files.set("data", (await archiveOf("cut")).subarray(0, 600));
+  day = 6;
+  t.match((await told(2))[1], /^VolumeExportFailed: .*breaks off/);
+  t.strictSame(readdirSync(directory), [named(2), named(5), "notes"]);
+  t.strictSame(world.perNode(), { a: 1 });
+});

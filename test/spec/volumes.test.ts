@@ -1,0 +1,105 @@
+import t from "tap";
+import { withSecretsHidden } from "../../src/api/hidden-values.ts";
+import {
+  describeDifference,
+  newerSetting,
+  renderManifestText,
+  shownOptions,
+  withoutStorageHints,
+} from "../../src/spec/index.ts";
+import { matchWhole } from "../match-whole.ts";
+import { problemsOf, valid, webFile } from "./parse.ts";
+
+const file = (volume: string, mounts = "'data:/data'") =>
+  `${webFile(`volumes: [${mounts}]`)}volumes: {data: ${volume}}\n`;
+
+function serviceOf(...parts: Parameters<typeof file>) {
+  const [service] = valid(file(...parts)).services;
+  if (service === undefined) throw new Error("The service is missing.");
+  return service;
+}
+
+t.test("all that is said of volumes and mounts is exported, and read again the same", async (t) => {
+  const manifest = valid(`
+services:
+  web:
+    image: web:1
+    tmpfs: /run:exec,uid=70,size=10%
+    volumes:
+      - {type: volume, source: far, target: /a, volume: {subpath: ./b/, labels: {c: d}}}
+      - {type: image, source: "tools:1", target: /b, image: {subpath: bin}}
+      - {type: bind, source: /c, target: /c, bind: {create_host_path: true, recursive: disabled}}
+      - far:/d
+  side:
+    image: side:1
+    network_mode: service:web
+    volumes: ["theirs:/a", {type: bind, source: /b, target: /b, bind: {create_host_path: false}}]
+volumes:
+  far: {driver: rclone, driver_opts: {remote: a$$b, port: 22}, labels: [a=b], x-shared: true}
+  theirs: {external: true, x-export: {cron: "@daily", keep: 2, directory: /b, stop: true}}
+`);
+  matchWhole(t, manifest.services, [
+    { requiredPaths: ["/b"], volumes: { theirs: { export: { keep: 2 } } } },
+  ]);
+  t.match(manifest.services[0]?.template.mounts[0], {
+    subpath: "b",
+    volumeLabels: { a: "b", c: "d" },
+  });
+  t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+});
+
+t.test(
+  "`external` and exports restart nothing, and only exports wait for an upgrade",
+  async (t) => {
+    const exported = serviceOf("{external: true, x-export: '@daily'}");
+    t.strictSame(exported.template, serviceOf("{name: data, driver: local}").template);
+    t.ok(newerSetting([withoutStorageHints(exported)]));
+    t.notOk(newerSetting([withoutStorageHints(serviceOf("{external: true}"))]));
+  },
+);
+
+t.test("a directory that is written as a volume is treated as a directory", async (t) => {
+  const bound = (device: string) => `{driver_opts: {type: none, o: bind, device: ${device}}}`;
+  t.strictSame(serviceOf(bound("./files")), serviceOf("{}", "'./files:/data'"));
+  matchWhole(t, valid(file(bound("/etc"))).notices, [/has power over its machine: `\/etc`/]);
+});
+
+t.test("what no engine would take is refused where it stands", async (t) => {
+  for (const [text, problem] of [
+    [file("{driver_opts: {type: nfs}}"), "needs both `type` and `device`"],
+    [file("{driver_opts: {type: nfs, device: ':/a', addr: b}}"), "has no option `addr`"],
+    [file("{x-export: {cron: '@daily', directory: here}}"), "an absolute path"],
+    [
+      file("{}", "{type: volume, source: data, target: /a, volume: {subpath: ../b}}"),
+      "without `..`",
+    ],
+    [file("{}", "{type: image, target: /a}"), "has no `source`"],
+    [file("{}", "'data:/a:readonly'"), "no mount option `readonly`"],
+    [webFile("tmpfs: /a:owner=1"), "has no option `owner=1`"],
+  ] as const) {
+    matchWhole(t, problemsOf(text), [problem]);
+  }
+});
+
+t.test("what Compose passes over is told of", async (t) => {
+  const { notices, services } = valid(file("{}", "'/a:/a:rwz', '/b:/a/'"));
+  matchWhole(t, notices, ["no mount option `rwz`", "takes the place of the mount at `/a`"]);
+  t.strictSame(
+    services[0]?.template.mounts.map(({ source }) => source),
+    ["/b"],
+  );
+});
+
+t.test("a password among the options is in no view and no plan", async (t) => {
+  for (const options of [
+    { o: "username=u,password=sesame,,; sesame,vers=3" },
+    { o: "user=u%sesame" },
+    { "sftp-pass": "sesame" },
+    { url: "https://u:sesame@files.test/" },
+  ]) {
+    const service = serviceOf(JSON.stringify({ driver: "far", driver_opts: options }));
+    const plan = describeDifference(serviceOf("{driver: far}"), service);
+    t.equal(plan.length, 1);
+    t.notMatch(JSON.stringify([shownOptions(options), withSecretsHidden(service), plan]), "sesame");
+  }
+});
