@@ -4,6 +4,7 @@ import { messageOf } from "../kernel/index.ts";
 import { type FileSpec, mapValueUses, valueUsesOf } from "../spec/index.ts";
 import { maxValueBytes, type ValueUse, valueKey } from "../spec/value-spec.ts";
 import { CliError } from "./cli-error.ts";
+import { fittedToDaemon } from "./first-daemons.ts";
 import type { Session } from "./session.ts";
 import type { SubmissionOptions, SubmissionStep } from "./submission-step.ts";
 import { readValueBytes } from "./value-bytes.ts";
@@ -31,6 +32,8 @@ export const storeValues: SubmissionStep = async (session, manifest, { files, is
     );
   }
   if (problems.length > 0) throw new CliError("usage", problems.join("\n"));
+  // One that is too old is refused by its version, not by a route that it lacks.
+  if (read.size > 0) await fittedToDaemon(session, manifest.services);
   const own = new Set(manifest.services.map(({ namespace, name }) => `${namespace}/${name}`));
   const versions = new Map<string, number>();
   for (const [file, bytes] of read) {

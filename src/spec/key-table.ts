@@ -34,7 +34,6 @@ import {
   type SectionRules,
   supported,
   text,
-  type ValueType,
 } from "./key-rule.ts";
 import { attachmentKeys, networkKeys, xNetworkKeys } from "./network-keys.ts";
 import { rollbackKeys, xUpdateKeys } from "./rollout-keys.ts";
@@ -105,8 +104,6 @@ const topKeys: SectionRules = {
     "Names by which the services of the namespace call what is outside of the cluster: a host name or an IPv4 address each.",
   ),
 };
-
-const externally: ValueType = { kind: "short", section: "external", shape: "true or false" };
 
 /** As files wrote it before `name` stood beside `external`. */
 const externalKeys: SectionRules = {

@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { BuildSpec } from "./build-spec.ts";
 import { maxPodContainers, maxPriority } from "./limits.ts";
 import { networkSpec } from "./network-spec.ts";
-import { valueUseSpec } from "./value-spec.ts";
+import { maxOwnerId, type ValueUse } from "./value-spec.ts";
 
 /**
  * The one internal form of a service. Compose files, the API and the command line all
@@ -136,6 +136,18 @@ const mountSpec = z.strictObject({
   /** Permissions of a mount in memory, e.g. `0o1777`. */
   mode: integer.min(0).max(0o7777).optional(),
 });
+
+const ownerId = natural.max(maxOwnerId).optional();
+
+const valueUseSpec = z.strictObject({
+  kind: z.enum(["config", "secret"]),
+  name: text,
+  version: optionalPositive,
+  target: text.startsWith("/"),
+  mode: natural.max(0o777).optional(),
+  uid: ownerId,
+  gid: ownerId,
+}) satisfies z.ZodType<ValueUse>;
 
 const blockRate = z.strictObject({ path: text, rate: positive });
 

@@ -1,5 +1,3 @@
-import { z } from "zod";
-
 /** What the cluster keeps by name and version. A login is for a registry, and in no container. */
 export const valueKinds = ["config", "secret", "login"] as const;
 export type ValueKind = (typeof valueKinds)[number];
@@ -34,20 +32,17 @@ export function isValueName(kind: ValueKind, name: string): boolean {
 
 export const usualValueMode = 0o444;
 export const maxOwnerId = 2 ** 32 - 2;
-const ownerId = z.int().min(0).max(maxOwnerId).optional();
 
 /** A config or a secret as a file of a container. */
-export const valueUseSpec = z.strictObject({
-  kind: z.enum(["config", "secret"]),
-  name: z.string(),
+export type ValueUse = {
+  readonly kind: "config" | "secret";
+  readonly name: string;
   /** Absent only in what is submitted: the one that is current then. */
-  version: z.int().positive().optional(),
-  target: z.string().startsWith("/"),
+  readonly version?: number | undefined;
+  readonly target: string;
   /** Absent: everybody in the container reads it. */
-  mode: z.int().min(0).max(0o777).optional(),
+  readonly mode?: number | undefined;
   /** Absent: those of `user`, where that is a number, else root's. */
-  uid: ownerId,
-  gid: ownerId,
-});
-
-export type ValueUse = z.infer<typeof valueUseSpec>;
+  readonly uid?: number | undefined;
+  readonly gid?: number | undefined;
+};

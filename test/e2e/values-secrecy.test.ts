@@ -133,7 +133,7 @@ t.test(
       const backup = ["backup", "-", "--passphrase-file", at("phrase")];
       for (const args of [["events"], ["export"], ["inspect", "web", "--json"], backup]) {
         const { stdout } = await machines.skein(1, ...args);
-        t.ok(stdout.includes("shop_db") && !holds(stdout, secret), args[0]);
+        t.ok(stdout.includes("shop_db") && !holds(stdout, secret), args.join(" "));
       }
       for (const number of numbers) {
         const data = machines.dataPath(number);
