@@ -1,4 +1,4 @@
-import { isLocalMount, type MountSpec } from "../spec/index.ts";
+import { isLocalMount, type MountSpec, type TaskTemplate } from "../spec/index.ts";
 import { ancestorsOf, below, inside, nameOf } from "./paths.ts";
 
 /** A path of a manifest on the machine where that is submitted. */
@@ -66,22 +66,29 @@ export class Layout {
     );
   }
 
-  /** What a container with these mounts gets. */
-  usesOf(mounts: readonly MountSpec[]): readonly Use[] {
+  /** What a container gets. */
+  usesOf({ mounts, values = [] }: TaskTemplate): readonly Use[] {
     const own = mounts.filter(isLocalMount);
     const implied = own.flatMap((mount) => this.#impliedBy(mount, mounts));
     return [...own, ...implied].map((mount) => {
       const { source = "", target, readOnly } = mount;
       const place = this.#placeOf(source);
       const covered = new Map<string, "file" | "directory">();
+      const root = this.#volumeOf(place);
       for (const other of [...mounts, ...implied]) {
         const rest = inside(target, other.target);
         if (!rest) continue;
-        const isFile = other.kind === "bind" && this.#placeOf(other.source ?? "").kind === "file";
-        covered.set(below(place.real, rest), isFile ? "file" : "directory");
+        const kind = other.kind === "bind" ? this.#placeOf(other.source ?? "").kind : "directory";
+        // Only a node knows what that is, and its engine makes the mount point where it can.
+        if (kind === "missing" && !isLocalMount(other) && !readOnly) continue;
+        covered.set(below(place.real, rest), kind === "file" ? kind : "directory");
+      }
+      for (const value of values) {
+        const rest = inside(target, value.target);
+        if (rest) covered.set(below(place.real, rest), "file");
       }
       const isImplied = implied.includes(mount);
-      return { place, target, readOnly, isImplied, root: this.#volumeOf(place), covered };
+      return { place, target, readOnly, isImplied, root, covered };
     });
   }
 

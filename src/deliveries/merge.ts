@@ -46,9 +46,7 @@ export function merge(sides: Sides, yields: (path: string) => boolean): Merge {
   const merging = new Merging(sides, yields);
   const changed = changedPaths(sides);
   for (const path of changed.toReversed()) merging.takeAway(path);
-  // A database that began with local files would not survive with just those that it has changed.
-  const isEmptied = !sides.wanted.values().some(({ bytes }) => bytes !== undefined);
-  if (isEmptied && merging.conflicts.length > 0) merging.steps.length = 0;
+  merging.spareNeighbours();
   for (const path of changed) merging.bring(path);
   return { steps: merging.steps, conflicts: merging.conflicts.sort() };
 }
@@ -64,7 +62,7 @@ export function isWritten({ base, found }: Omit<Sides, "wanted">): boolean {
 }
 
 class Merging {
-  readonly steps: Step[] = [];
+  steps: Step[] = [];
   readonly conflicts: string[] = [];
   readonly #sides: Sides;
   readonly #yields: (path: string) => boolean;
@@ -86,6 +84,21 @@ class Merging {
     const parent = this.#found.get(parentOf(path));
     if (parent?.children === undefined) return;
     this.#found.set(parentOf(path), { ...parent, children: parent.children - 1 });
+  }
+
+  /**
+   * Where a file cannot be taken away, nothing is from the directory that remains around it: a
+   * database that began with local files would not survive with just those that it has changed.
+   */
+  spareNeighbours(): void {
+    const { wanted, found } = this.#sides;
+    const around = (path: string) => ancestorsOf(path).findLast((each) => wanted.has(each));
+    const spared = new Set(this.conflicts.map(around));
+    const isSpared = (path: string) => ancestorsOf(path).some((each) => spared.has(each));
+    this.steps = this.steps.filter(({ entry }) => !isSpared(entry.path));
+    for (const [path, each] of found) {
+      if (spared.has(path) || isSpared(path)) this.#found.set(path, each);
+    }
   }
 
   bring(path: string): void {

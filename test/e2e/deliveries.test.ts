@@ -70,7 +70,7 @@ await t.test(
     });
 
     const first = await up();
-    t.equal(first.status, 0, first.stderr);
+    t.match(first, { status: 0 });
     t.match(first.stderr, /\.\/data \(not here\): volume \w+_data-\w+, which starts empty/);
     t.equal(
       await inApp("echo $(/conf/link; stat -c '%a %u:%g' /conf/run; ls /conf; cat /css/*)"),

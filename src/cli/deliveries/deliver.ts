@@ -1,21 +1,23 @@
 import { realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import type { DeliveriesView } from "../../api/index.ts";
+import { inside } from "../../deliveries/index.ts";
+import { findPlace, type Origin } from "../../deliveries/io/local-files.ts";
 import { codeOf } from "../../kernel/index.ts";
-import type { ServiceSpec } from "../../spec/index.ts";
+import type { Manifest, ServiceSpec } from "../../spec/index.ts";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 import type { SubmissionOptions } from "../submission-step.ts";
 import { bytes } from "../table.ts";
 import { settleConflicts } from "./conflicts.ts";
-import { type Project, shipmentsOf, withShipments } from "./shipments.ts";
+import { type Shipment, shipmentsOf, withShipments } from "./shipments.ts";
 import { describeShipments } from "./shipments-text.ts";
 import { upload } from "./upload.ts";
 
 /** Sends what the services mount from `project`, and gives them as they name it in the cluster. */
 export async function deliver(
   session: Session,
-  manifest: Project,
+  manifest: Manifest,
   options: Pick<SubmissionOptions, "isDryRun" | "onConflict"> & { readonly project: string },
 ): Promise<ServiceSpec[]> {
   const { client, signal, environment } = session;
@@ -32,6 +34,7 @@ export async function deliver(
   );
   await settleConflicts(session, changed, options);
   for (const line of describeShipments(shipments, changed, known)) session.note(`${line}\n`);
+  warnOfSecrets(session, manifest, { shipments, origin });
   if (!options.isDryRun) {
     // Also what has not changed, which a cluster that has lost it gets back this way.
     const sent = await upload(
@@ -56,5 +59,23 @@ async function knownDeliveries(
     const message =
       "The daemon is too old to take files that lie beside the manifest. Upgrade it, or mount absolute paths of the nodes.";
     throw new CliError("conflict", message, { cause });
+  }
+}
+
+function warnOfSecrets(
+  { note }: Session,
+  { secrets }: Manifest,
+  { shipments, origin }: { readonly shipments: readonly Shipment[]; readonly origin: Origin },
+): void {
+  for (const { key, source } of secrets) {
+    if (source.kind !== "file") continue;
+    const { real } = findPlace(source.path, origin);
+    const holder = shipments.find(({ place, load }) =>
+      load?.entries.some(({ path, size }) => size > 0 && path === inside(place.real, real)),
+    );
+    if (holder === undefined) continue;
+    note(
+      `warning: the file of the secret ${key} is also delivered with \`${holder.place.path}\`, which is not encrypted on the machines; move it out of what is mounted\n`,
+    );
   }
 }

@@ -40,7 +40,7 @@ export type Shipment = {
   readonly load: Load | undefined;
 };
 
-export type Project = Pick<Manifest, "namespace" | "services">;
+type Project = Pick<Manifest, "namespace" | "services">;
 
 /** These may be written by way of memory, which no node would notice. */
 const databaseName = /\.(?:db|sqlite3?|mdb|bolt)$/;
@@ -58,7 +58,7 @@ export function shipmentsOf(
   const layout = layoutOf(project, origin, { ...known, others });
   const uses = services.flatMap((spec) =>
     containersOf(spec.template).flatMap(({ name, template }) =>
-      layout.usesOf(template.mounts).map((use) => ({ ...use, spec, container: name })),
+      layout.usesOf(template).map((use) => ({ ...use, spec, container: name })),
     ),
   );
   const loads = new Map<string, Load>();
@@ -89,8 +89,9 @@ export function shipmentsOf(
     const isShared =
       sharers.some((each) => each.spec !== spec) ||
       others.some(({ mount }) => mount.source === source);
-    // Services that share a directory have to be together before the first of them writes.
-    const isRoaming = root !== undefined && (isFile || !isShared) && mayBeSettings(place, load);
+    // Who shares a directory, or reads another's file, has to be there before the first write.
+    const isTied = isShared && (!isFile || sharers.some(({ readOnly }) => readOnly));
+    const isRoaming = root !== undefined && !isTied && mayBeSettings(place, load);
     const pieces = load.pieces.map(({ digest, size }) => ({ digest, size }));
     return shipment(
       { ...where, pieces, ...(isFile && { isFile }), ...(isRoaming && { isRoaming }) },

@@ -87,7 +87,7 @@ export class EngineFolder implements Folder {
     } catch (error) {
       if (codeOf(error) !== "not_found") throw error;
     } finally {
-      await source[Symbol.asyncDispose]();
+      if (!source.errored) await source[Symbol.asyncDispose]();
     }
   }
 }

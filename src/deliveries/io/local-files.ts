@@ -1,4 +1,4 @@
-import { lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { codeOf } from "../../kernel/index.ts";
 import { DeliveryError } from "../errors.ts";
@@ -23,6 +23,8 @@ const ofNodes = "name it by its absolute path, and the machine that has it with 
 
 /** The path itself may be a link, which is followed as an engine does. */
 export function findPlace(path: string, { project, home }: Origin): Place {
+  // One of the nodes need not be open to this user.
+  if (path.startsWith("/") && !existsSync(path)) return { path, real: path, kind: "missing" };
   const real = realPath(path.startsWith("~") ? join(home, path.slice(1)) : resolve(project, path));
   const stats = statSync(real, { throwIfNoEntry: false });
   if (stats === undefined) return { path, real, kind: "missing" };
