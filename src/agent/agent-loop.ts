@@ -1,5 +1,5 @@
 import type { ClusterState, Observations, Task, TaskStatus } from "../cluster/index.ts";
-import { sameValue, templateOf } from "../cluster/index.ts";
+import { sameValue } from "../cluster/index.ts";
 import {
   Cell,
   type Clock,
@@ -12,29 +12,22 @@ import {
   Wakeup,
 } from "../kernel/index.ts";
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
 import { expectationOf } from "./expectation.ts";
 import type { ContainerHealth, Probes } from "./health.ts";
-import { HealthMonitor, type HealthTarget } from "./health-monitor.ts";
+import { HealthMonitor } from "./health-monitor.ts";
 import type { Incident } from "./incident.ts";
 import { LastOutput } from "./last-output.ts";
 import { LimitWatch, type LimitWatchOptions } from "./limit-watch.ts";
 import { withMachineShare } from "./machine-share.ts";
 import { NetworkWatch } from "./network-watch.ts";
 import type { Notes } from "./notes.ts";
+import { OwnTasks } from "./own-tasks.ts";
 import { type NodePlan, planNode } from "./plan-node.ts";
-import { type Access, containersByName, healthTargetsOf } from "./pod.ts";
 import { reportTasks } from "./report.ts";
 import type { SocketLook } from "./sockets.ts";
 import { StartHooks } from "./start-hooks.ts";
-import {
-  containerNameOf,
-  newTaskRecord,
-  recordEnd,
-  recordRunning,
-  type TaskRecord,
-} from "./task-record.ts";
+import { newTaskRecord, recordEnd, recordRunning, type TaskRecord } from "./task-record.ts";
 
 /** Events tell of what changes; to list many containers for nothing is what an idle agent costs. */
 const resyncMs = 30_000;
@@ -106,6 +99,7 @@ class RunningAgent implements Agent {
   readonly #isEngineSilent = new Cell(false);
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
+  readonly #own: OwnTasks;
   readonly #health: HealthMonitor;
   readonly #hooks: StartHooks;
   readonly #limits: LimitWatch;
@@ -113,9 +107,6 @@ class RunningAgent implements Agent {
   readonly #lastOutput: LastOutput;
   readonly #actions: ActionRunner;
   #records: ReadonlyMap<TaskId, TaskRecord> = new Map();
-  #tasks: readonly Task[] = [];
-  /** By which they run: of a service that was removed nothing else says how its tasks stop. */
-  #templates: ReadonlyMap<TaskId, TaskTemplate> = new Map();
   #seen: Look = { containers: [], changing: new Set() };
   /** When it was found not to answer, monotonic, ms. */
   #silentSinceMs: number | undefined;
@@ -126,6 +117,7 @@ class RunningAgent implements Agent {
   constructor(options: AgentOptions) {
     this.#options = options;
     const { runtime, probes, clock, self, clusterId, saveState, logger } = options;
+    this.#own = new OwnTasks(self, options.state);
     const onChange = () => {
       // Not only in the next pass: that one waits for the engine, which may not answer.
       this.#publish();
@@ -146,7 +138,7 @@ class RunningAgent implements Agent {
     this.#hooks = new StartHooks({ runtime, clock, notes: notes.hooks, onChange });
     this.#limits = new LimitWatch({
       findControlGroup: options.findControlGroup,
-      templateOf: (container) => this.#templateOfContainer(container),
+      templateOf: (container) => this.#own.templateOfContainer(container),
       notes: notes.kills,
       clock,
       onIncident,
@@ -187,8 +179,8 @@ class RunningAgent implements Agent {
     this.#undo = [
       // The state changes with every entry of the log, this node's tasks seldom.
       state.subscribe(() => {
-        const tasks = this.#ownTasks();
-        if (isSameList(tasks, this.#tasks)) return;
+        const tasks = this.#own.changed();
+        if (tasks === undefined) return;
         // Not only in the next pass: that one may have to wait for the engine first.
         this.#actions.keep(tasks);
         // Each action waits for it: it is done by then if it begins now.
@@ -239,12 +231,13 @@ class RunningAgent implements Agent {
     await this.#lastOutput.read(containers, signal);
     await this.#networks.watch(containers);
     this.#seen = { containers, changing };
-    this.#tasks = this.#ownTasks();
-    this.#templates = this.#templatesOf(this.#tasks);
-    this.#actions.keep(this.#tasks);
-    this.#hooks.watch(containers, (each) => this.#templateOfContainer(each)?.postStart);
+    this.#own.refresh();
+    this.#actions.keep(this.#own.tasks);
+    this.#hooks.watch(containers, (each) => this.#own.templateOfContainer(each)?.postStart);
     this.#health.watch(
-      this.#healthTargets().filter(({ containerId }) => !this.#hooks.healthOf(containerId)),
+      this.#own
+        .healthTargets(containers)
+        .filter(({ containerId }) => !this.#hooks.healthOf(containerId)),
     );
     const plan = this.#plan();
     this.#records = plan.records;
@@ -275,8 +268,8 @@ class RunningAgent implements Agent {
     const { drained, fencedOff, isSettled, clock } = this.#options;
     const mayAct = isSettled.get();
     return planNode({
-      tasks: this.#tasks,
-      templateOf: (task) => this.#templateOf(task),
+      tasks: this.#own.tasks,
+      templateOf: (task) => this.#own.templateOf(task),
       containers: this.#seen.containers,
       records: this.#records,
       // What is unhealthy is restarted. While that has to wait, it may get well by itself.
@@ -292,7 +285,7 @@ class RunningAgent implements Agent {
 
   #publish(): void {
     const next = reportTasks({
-      tasks: this.#tasks,
+      tasks: this.#own.tasks,
       containers: this.#seen.containers,
       isChanging: (taskId) => this.#seen.changing.has(taskId),
       records: this.#records,
@@ -300,7 +293,7 @@ class RunningAgent implements Agent {
       healthOf: (id) => this.#healthOf(id) ?? this.#networks.healthOf(id),
       throttledPercentOf: (id) => this.#limits.throttledPercentOf(id),
       networkOf: (taskId) => this.#networks.of(taskId),
-      templateOf: (task) => this.#templateOf(task),
+      templateOf: (task) => this.#own.templateOf(task),
       previous: this.#statuses.get(),
       now: this.#options.clock.now(),
       monotonicMs: this.#options.clock.monotonic(),
@@ -331,49 +324,8 @@ class RunningAgent implements Agent {
     this.#wakeup.wake();
   }
 
-  #ownTasks(): readonly Task[] {
-    const { state, self } = this.#options;
-    return [...state.get().tasks.values()].filter((task) => task.nodeId === self);
-  }
-
-  #templateOf(task: Task): TaskTemplate | undefined {
-    const known = task.desired === "stopped" ? this.#templates.get(task.id) : undefined;
-    return known ?? templateOf(this.#options.state.get(), task);
-  }
-
-  #templatesOf(tasks: readonly Task[]): ReadonlyMap<TaskId, TaskTemplate> {
-    const templates = new Map<TaskId, TaskTemplate>();
-    for (const task of tasks) {
-      const template = this.#templateOf(task);
-      if (template !== undefined) templates.set(task.id, template);
-    }
-    return templates;
-  }
-
-  #templateOfContainer(container: Pick<Container, "taskId" | "labels">): TaskTemplate | undefined {
-    const task = this.#options.state.get().tasks.get(container.taskId);
-    const template = task && this.#templateOf(task);
-    return template && containersByName(template).get(containerNameOf(container))?.template;
-  }
-
   #healthOf(id: string): ContainerHealth | undefined {
     return this.#hooks.healthOf(id) ?? this.#limits.explain(id, this.#health.of(id));
-  }
-
-  #healthTargets(): readonly HealthTarget[] {
-    const tasks = new Map(this.#tasks.map((task) => [task.id, task]));
-    const byTask = Map.groupBy(this.#seen.containers, ({ taskId }) => taskId);
-    return [...byTask].flatMap(([taskId, containers]) => {
-      const task = tasks.get(taskId);
-      const template = task === undefined ? undefined : this.#templateOf(task);
-      return template === undefined || task?.desired !== "running"
-        ? []
-        : healthTargetsOf(template, containers, this.#accessOf(task));
-    });
-  }
-
-  #accessOf({ service, run }: Task): Access | undefined {
-    return run === undefined ? this.#options.state.get().services.get(service)?.spec : undefined;
   }
 
   /** Wakes the loop once at that monotonic time; the next pass undoes it. */
@@ -386,8 +338,4 @@ class RunningAgent implements Agent {
       () => undefined,
     );
   }
-}
-
-function isSameList(a: readonly Task[], b: readonly Task[]): boolean {
-  return a.length === b.length && a.every((task, i) => task === b[i]);
 }

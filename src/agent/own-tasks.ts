@@ -1,0 +1,61 @@
+import { type ClusterState, type Task, templateOf } from "../cluster/index.ts";
+import type { NodeId, ReadableCell, TaskId } from "../kernel/index.ts";
+import type { Container } from "../runtime/index.ts";
+import type { TaskTemplate } from "../spec/index.ts";
+import type { HealthTarget } from "./health-monitor.ts";
+import { containersByName, healthTargetsOf } from "./pod.ts";
+import { containerNameOf } from "./task-record.ts";
+
+/** The tasks of this node as the agent's last pass found them, and what they are made of. */
+export class OwnTasks {
+  readonly #self: NodeId;
+  readonly #state: ReadableCell<ClusterState>;
+  #tasks: readonly Task[] = [];
+  /** By which they run: of a service that was removed nothing else says how its tasks stop. */
+  #templates: ReadonlyMap<TaskId, TaskTemplate | undefined> = new Map();
+
+  constructor(self: NodeId, state: ReadableCell<ClusterState>) {
+    this.#self = self;
+    this.#state = state;
+  }
+
+  get tasks(): readonly Task[] {
+    return this.#tasks;
+  }
+
+  /** Those that are agreed now, where they are others. */
+  changed(): readonly Task[] | undefined {
+    const now = [...this.#state.get().tasks.values()].filter(({ nodeId }) => nodeId === this.#self);
+    const isSame =
+      now.length === this.#tasks.length && now.every((task, i) => task === this.#tasks[i]);
+    return isSame ? undefined : now;
+  }
+
+  refresh(): void {
+    this.#tasks = this.changed() ?? this.#tasks;
+    this.#templates = new Map(this.#tasks.map((task) => [task.id, this.templateOf(task)]));
+  }
+
+  templateOf(task: Task): TaskTemplate | undefined {
+    const known = task.desired === "stopped" ? this.#templates.get(task.id) : undefined;
+    return known ?? templateOf(this.#state.get(), task);
+  }
+
+  templateOfContainer(container: Pick<Container, "taskId" | "labels">): TaskTemplate | undefined {
+    const task = this.#state.get().tasks.get(container.taskId);
+    const template = task && this.templateOf(task);
+    return template && containersByName(template).get(containerNameOf(container))?.template;
+  }
+
+  healthTargets(containers: readonly Container[]): readonly HealthTarget[] {
+    const tasks = new Map(this.#tasks.map((task) => [task.id, task]));
+    return [...Map.groupBy(containers, ({ taskId }) => taskId)].flatMap(([taskId, own]) => {
+      const task = tasks.get(taskId);
+      const template = task && this.templateOf(task);
+      if (template === undefined || task?.desired !== "running") return [];
+      const access =
+        task.run === undefined ? this.#state.get().services.get(task.service)?.spec : undefined;
+      return healthTargetsOf(template, own, access);
+    });
+  }
+}
