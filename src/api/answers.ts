@@ -90,6 +90,7 @@ export const answers = {
   getValue: async () => (await value()).valueViewSchema,
   putValue: async () => (await value()).storedValueSchema,
   removeValue: decided,
+  checkLogin: async () => (await value()).loginCheckSchema,
   backupValue: async () => (await value()).envelopeSchema,
   backup: async () => (await backup()).backupSchema,
   recovery: async () => (await cluster()).recoveryViewSchema,

@@ -68,6 +68,7 @@ const endpoints = {
   getValue: "GET /v1/values/:kind/:name",
   putValue: "POST /v1/values/:kind/:name",
   removeValue: "DELETE /v1/values/:kind/:name",
+  checkLogin: "POST /v1/login-checks",
   backupValue: "POST /v1/values/:kind/:name/backup",
   backup: "GET /v1/backup",
   recovery: "GET /v1/recovery",

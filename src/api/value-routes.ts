@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { loginSchema } from "../spec/registry-login.ts";
 import { valueKinds } from "../spec/value-spec.ts";
 
 const nothing = z.object({});
@@ -40,6 +41,12 @@ export const valueRoutes = {
     }),
   },
   removeValue: { params: named, query: nothing, body: undefined },
+  /** Has this machine's engine try a login at its registry; nothing is stored. */
+  checkLogin: {
+    params: nothing,
+    query: nothing,
+    body: z.strictObject({ registry: z.string().min(1).max(300), login: loginSchema }),
+  },
   /** One version, sealed for the key of a backup (Ed25519, base64url). Only a voter can. */
   backupValue: {
     params: named,

@@ -34,6 +34,11 @@ export const storedValueSchema = appliedSchema.extend({
   before: valueViewSchema.optional(),
 });
 
+export const loginCheckSchema = z.object({
+  verdict: z.enum(["accepted", "refused", "unknown"]),
+  reason: z.string(),
+});
+
 export const envelopeSchema = z.object({ key: z.string(), box: z.string() });
 
 export type ValueView = z.infer<typeof valueViewSchema>;

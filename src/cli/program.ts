@@ -10,6 +10,7 @@ import { addKeeping } from "./groups/keeping.ts";
 import { addManifests } from "./groups/manifests.ts";
 import { addNamespaces } from "./groups/namespaces.ts";
 import { addNodes } from "./groups/nodes.ts";
+import { addRegistries } from "./groups/registries.ts";
 import { addPromotion, addRollouts } from "./groups/rollouts.ts";
 import { addRunning } from "./groups/running.ts";
 import { addSeeing } from "./groups/seeing.ts";
@@ -43,6 +44,7 @@ export function makeProgram(version: string): Command {
   addTokens(program);
   addManifests(program);
   addImages(program);
+  addRegistries(program);
   addExplaining(program);
   addRollouts(program);
   addPromotion(program);

@@ -10,6 +10,8 @@ export type SubmissionOptions = {
   readonly build?: boolean | undefined;
   /** In place of the pull policies. */
   readonly pull?: string | undefined;
+  /** False: the logins that Docker has here stay here. */
+  readonly registryAuth?: boolean | undefined;
   /** What the manifest was read from: its directory, its variables. */
   readonly files: ParseManifestOptions;
 };

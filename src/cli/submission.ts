@@ -1,6 +1,7 @@
 import type { Manifest, ServiceSpec } from "../spec/index.ts";
 import { deliverFiles } from "./deliveries/step.ts";
 import { fittedToDaemon } from "./first-daemons.ts";
+import { handOverLogins } from "./registries/hand-over.ts";
 import type { Session } from "./session.ts";
 import { storeValues } from "./store-values.ts";
 import type { SubmissionOptions, SubmissionStep } from "./submission-step.ts";
@@ -11,7 +12,16 @@ const buildImages: SubmissionStep = async (session, manifest, options) => {
   return await withBuiltImages(session, manifest, options);
 };
 
-const steps: readonly SubmissionStep[] = [buildImages, deliverFiles, storeValues];
+const bringLogins: SubmissionStep = async (
+  session,
+  manifest,
+  { isDryRun, registryAuth = true },
+) => {
+  if (registryAuth && !isDryRun) await handOverLogins(session, manifest);
+  return manifest;
+};
+
+const steps: readonly SubmissionStep[] = [buildImages, deliverFiles, storeValues, bringLogins];
 
 /** Hands the cluster what only this machine has, and gives the services that name it. */
 export async function servicesToSubmit(

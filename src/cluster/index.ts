@@ -118,7 +118,13 @@ export {
 export { factsOfTask } from "./task-facts.ts";
 export { containerNames, fullTaskName, nodeName, taskName } from "./task-name.ts";
 export { getsTraffic, hadTraffic, hasMoved } from "./traffic.ts";
-export { referencesOf, supposedValues, valueUsers, withValueVersions } from "./value-uses.ts";
+export {
+  loginsOf,
+  referencesOf,
+  supposedValues,
+  valueUsers,
+  withValueVersions,
+} from "./value-uses.ts";
 export {
   type Envelope,
   findValue,

@@ -1,24 +1,27 @@
 import type { ServiceKey } from "../kernel/index.ts";
 import {
   containersOf,
+  imagesOfContainer,
   mapValueUses,
   type ServiceSpec,
   type TaskTemplate,
   valueUsesOf,
 } from "../spec/index.ts";
+import { loginName, registryOf } from "../spec/registry-login.ts";
 import { type ClusterState, compareText, templateOf } from "./cluster-state.ts";
 import type { Command } from "./command.ts";
 import { findVersion, type ValueReference, valueKey } from "./values.ts";
 
 /** The logins that serve an image, the better one first: the submitter's, and the stored one. */
-export function loginsOf(namespace: string, image: string): readonly string[] {
-  const host = /^([^/]*[.:][^/]*|localhost)\//.exec(image)?.[1] ?? "docker.io";
-  return [`${namespace}@${host}`, host];
+export function loginsOf(namespaces: readonly string[], image: string): readonly string[] {
+  return [...namespaces, undefined].map((namespace) => loginName(registryOf(image), namespace));
 }
 
 /** All that a task of this template is started with. Its logins need not exist. */
 export function referencesOf(namespace: string, template: TaskTemplate): readonly ValueReference[] {
-  const logins = containersOf(template).flatMap((each) => loginsOf(namespace, each.template.image));
+  const logins = containersOf(template)
+    .flatMap((each) => imagesOfContainer(each.template))
+    .flatMap((image) => loginsOf([namespace], image));
   return [...valueUsesOf(template), ...logins.map((name) => ({ kind: "login", name }) as const)];
 }
 

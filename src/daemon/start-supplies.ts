@@ -9,6 +9,7 @@ import { startContent } from "./content/start-content.ts";
 import { startDeliveries } from "./deliveries/start-deliveries.ts";
 import { fillIn } from "./fill-in.ts";
 import { startImages } from "./images/start-images.ts";
+import { startRegistries } from "./registries/start-registries.ts";
 import { startValues } from "./secrets/start-values.ts";
 import type { Preparation, SupplyParts } from "./supply.ts";
 import { withoutHttpPort } from "./traffic/machine-ports.ts";
@@ -33,10 +34,8 @@ export async function startSupplies(
   const values = startValues(base, parts);
   const volumes = startVolumes(base, parts);
   const deliveries = startDeliveries(base, parts);
-  const images = startImages(base, parts, {
-    pull: (image, wanted) => parts.runtime.ensureImage(image, wanted),
-    pin: async (image, wanted) => await parts.runtime.pinImage?.(image, wanted),
-  });
+  const registries = startRegistries(base, parts, values.open);
+  const images = startImages(base, parts, registries);
   return {
     content: parts.content,
     preparations: [
@@ -56,6 +55,7 @@ export async function startSupplies(
       ...contentHandlers(parts.content),
       ...deliveries.handlers,
       ...values.handlers,
+      ...registries.handlers,
     },
   };
 }

@@ -1,6 +1,7 @@
 import type { ImageStore } from "../images/index.ts";
 import type { TaskId } from "../kernel/index.ts";
 import type { Equipment, TaskTemplate } from "../spec/index.ts";
+import type { RegistryLogin } from "../spec/registry-login.ts";
 import type { ContainerConsole, ExecRequest } from "./container-console.ts";
 import type { VolumeStore } from "./volume-store.ts";
 
@@ -113,6 +114,18 @@ export type RuntimeInfo = {
 /** The container that has run out of memory, with its labels as they were then. */
 export type MemoryAlarm = Pick<Container, "id" | "taskId" | "labels">;
 
+export type PullOptions = {
+  /** For the registry of the image. */
+  readonly login?: RegistryLogin | undefined;
+  readonly signal: AbortSignal;
+};
+
+/** `unknown`: the registry could not be asked. */
+export type LoginCheck = {
+  readonly verdict: "accepted" | "refused" | "unknown";
+  readonly reason: string;
+};
+
 /** One line (without its end) that a container printed. */
 export type LogLine = {
   readonly stream: "stdout" | "stderr";
@@ -150,7 +163,12 @@ export interface ContainerRuntime extends AsyncDisposable {
   /** All of this node's containers, running or not. */
   list(options: { readonly signal: AbortSignal }): Promise<readonly Container[]>;
   /** Makes the image available: at once when it is present, else by pulling it. */
-  ensureImage(image: string, options: { readonly signal: AbortSignal }): Promise<void>;
+  ensureImage(image: string, options: PullOptions): Promise<void>;
+  /** Tries a login at its registry. Absent in runtimes that pull nothing. */
+  checkLogin?(
+    registry: string,
+    options: { readonly login: RegistryLogin; readonly signal: AbortSignal },
+  ): Promise<LoginCheck>;
   /**
    * The image with the digest that the name stands for now, so that it means the same for ever
    * and everywhere: of the copy that is present, else what its registry says. Undefined where
@@ -159,7 +177,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    */
   pinImage?(
     image: string,
-    options: { readonly isFresh?: boolean; readonly signal: AbortSignal },
+    options: PullOptions & { readonly isFresh?: boolean },
   ): Promise<string | undefined>;
   /** Absent in runtimes that have none. */
   readonly images?: ImageStore;

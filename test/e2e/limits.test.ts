@@ -137,7 +137,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
         ends.filter((each) => !/exit code 137.* 16 MiB/.test(each)),
         [],
       );
-      t.match(await said("describe", "hog"), "OOMKilled");
+      t.match(await said("why", "hog"), "OOMKilled");
     },
   );
 

@@ -47,6 +47,6 @@ t.test("the port that is taken is the machine's, in the words of each engine", a
 
 t.test("who needs an image of a private registry is told how it gets here", async (t) => {
   const said = (reason: string) => notFound("r.test/a:1", reason, undefined).message;
-  t.match(said("no basic auth credentials"), /each machine: docker pull r\.test\/a:1$/);
-  t.notMatch(said("connection refused"), /docker pull/);
+  t.match(said("no basic auth credentials"), /skein registry login r\.test$/);
+  t.notMatch(said("connection refused"), /login/);
 });

@@ -6,6 +6,7 @@ import { codeOf, messageOf, taskId } from "../../kernel/index.ts";
 import { CliError } from "../cli-error.ts";
 import { noteUnreadInput, passExitCode, requireTerminal, runConsole } from "../console.ts";
 import { oneOffSpec, type RunOptions } from "../one-off.ts";
+import { handOverLogins } from "../registries/hand-over.ts";
 import type { Session } from "../session.ts";
 
 const defaultNamespace = "default";
@@ -23,7 +24,7 @@ export async function run(
   session: Session,
   image: string,
   command: readonly string[],
-  options: RunOptions,
+  options: RunOptions & { readonly registryAuth?: boolean },
 ): Promise<void> {
   const { detach = false, tty = false, interactive = false } = options;
   if (detach && (tty || interactive)) {
@@ -35,6 +36,8 @@ export async function run(
   const name = options.name ?? `${nameOf(image)}-${randomBytes(3).toString("hex")}`;
   const spec = await oneOffSpec(session, { image, command, name, namespace }, options);
   const submit = async () => {
+    if (options.registryAuth !== false)
+      await handOverLogins(session, { namespace, services: [spec] });
     const body = { services: [spec], dryRun: false, onlyNew: true };
     // Nobody waits for it any more when there is a quorum again.
     const query = { queue: "false" } as const;

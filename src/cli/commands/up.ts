@@ -12,7 +12,7 @@ import type { SubmissionOptions } from "../submission-step.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 
 type UpOptions = ManifestFlags &
-  Pick<SubmissionOptions, "onConflict"> &
+  Pick<SubmissionOptions, "onConflict" | "registryAuth"> &
   QueueFlags & {
     readonly detach?: boolean;
     readonly dryRun?: boolean;
@@ -27,6 +27,7 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
   const specs = await servicesToSubmit(session, manifest, {
     isDryRun: options.dryRun ?? false,
     onConflict: options.onConflict,
+    registryAuth: options.registryAuth,
     files,
     build: options.build,
     pull: options.pull,

@@ -30,3 +30,8 @@ export function onConflict(): Option {
   const what = "what becomes of a file that the application has changed too";
   return new Option("--on-conflict <HOW>", what).choices(["keep", "overwrite"]);
 }
+
+export const noRegistryAuth = [
+  "--no-registry-auth",
+  "do not hand your Docker logins for its images to the cluster",
+] as const;

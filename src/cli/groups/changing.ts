@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { client } from "../client-command.ts";
-import { files, noQueue, onConflict, texts } from "./arguments.ts";
+import { files, noQueue, noRegistryAuth, onConflict, texts } from "./arguments.ts";
 
 const load = {
   change: () => import("../commands/change.ts"),
@@ -13,6 +13,8 @@ export function addChanging(program: Command): void {
   client(
     files(program.command("up").description("run what a Compose file describes"))
       .option("-d, --detach", "return when it is accepted")
+      .option("--with-registry-auth", "as in Swarm, and the default here")
+      .option(...noRegistryAuth)
       .option("--dry-run", "only show what would change")
       .addOption(onConflict())
       .option("--build", "build all images, not only those that are missing")

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { collect, texts } from "./arguments.ts";
+import { collect, noRegistryAuth, texts } from "./arguments.ts";
 
 const load = {
   exec: () => import("../commands/exec.ts"),
@@ -38,6 +38,7 @@ export function addRunning(program: Command): void {
       .option("--rm", "remove it after it has ended, whether this client is there or not")
       .option("-i, --interactive", "pass on what is typed or piped in here")
       .option("-t, --tty", "give it a terminal")
+      .option(...noRegistryAuth)
       .option("--name <NAME>", "the service's name; default: made from the image's")
       .option("-e, --env <NAME[=VALUE]>", "set a variable; may be given several times", collect)
       .option("--env-file <FILE>", "variables from a file", collect)

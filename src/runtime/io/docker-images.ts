@@ -1,9 +1,12 @@
 import { z } from "zod";
 import { type Clock, messageOf } from "../../kernel/index.ts";
 import { isPinTag } from "../../spec/index.ts";
+import { registryOf } from "../../spec/registry-login.ts";
+import type { PullOptions } from "../container-runtime.ts";
 import { RuntimeError } from "../errors.ts";
 import { type DockerEngine, engineReasonOf, engineStatusOf } from "./docker-engine.ts";
 import { readLines } from "./docker-lines.ts";
+import { authOf, isRefusal } from "./docker-login.ts";
 
 const pullTimeoutMs = 15 * 60_000;
 /** A pull that says nothing for this long will not end well. */
@@ -34,13 +37,10 @@ export class DockerImages {
   }
 
   /** Makes an image available, and tells where it declares volumes. */
-  async ensure(
-    image: string,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<readonly string[]> {
+  async ensure(image: string, { login, signal }: PullOptions): Promise<readonly string[]> {
     const seen = this.#seen.get(image);
     if (seen !== undefined && this.#clock.monotonic() - seen.atMs < seenForMs) return seen.volumes;
-    const volumes = await ensureDockerImage(this.#engine, image, { signal });
+    const volumes = await ensureDockerImage(this.#engine, image, { login, signal });
     if (this.#seen.size >= maxSeen) this.#seen.clear();
     this.#seen.set(image, { atMs: this.#clock.monotonic(), volumes });
     return volumes;
@@ -56,7 +56,7 @@ export class DockerImages {
 async function ensureDockerImage(
   engine: DockerEngine,
   image: string,
-  { signal }: { readonly signal: AbortSignal },
+  { login, signal }: PullOptions,
 ): Promise<readonly string[]> {
   // It becomes part of the path of a request, which it must not be able to leave.
   if (!imageReference.test(image) || image.includes("..")) {
@@ -70,7 +70,7 @@ async function ensureDockerImage(
   const timer = setTimeout(() => stall.abort(), pullStallMs);
   const either = AbortSignal.any([signal, timeout, stall.signal]);
   try {
-    return await pull(engine, image, { signal: either, onProgress: () => timer.refresh() });
+    return await pull(engine, image, { login, signal: either, onProgress: () => timer.refresh() });
   } catch (error) {
     signal.throwIfAborted();
     if (stall.signal.aborted || timeout.aborted) {
@@ -104,11 +104,11 @@ async function volumesOfPresent(
 async function pull(
   engine: DockerEngine,
   image: string,
-  { signal, onProgress }: { readonly signal: AbortSignal; readonly onProgress: () => void },
+  { login, signal, onProgress }: PullOptions & { readonly onProgress: () => void },
 ): Promise<readonly string[]> {
   const stream = await engine.stream(
     `The image ${image} cannot be pulled`,
-    (abortSignal) => engine.docker.pull(image, { abortSignal }),
+    (abortSignal) => engine.docker.pull(image, { ...authOf(image, login), abortSignal }),
     { signal, timeoutMs: pullStallMs },
   );
   for await (const line of readLines(stream)) {
@@ -132,8 +132,8 @@ function errorOfProgress(line: string): string | undefined {
 }
 
 export function notFound(image: string, reason: string, cause: unknown): RuntimeError {
-  const remedy = /denied|unauthorized|credentials/i.test(reason)
-    ? ` Skein sends no credentials to registries. If it is private, run on each machine: docker pull ${image}`
+  const remedy = isRefusal(reason)
+    ? ` If it is private, the cluster needs a login that may pull it: skein registry login ${registryOf(image)}`
     : "";
   return new RuntimeError(
     "image_not_found",

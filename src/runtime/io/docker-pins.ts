@@ -1,7 +1,9 @@
 import { z } from "zod";
 import { isImageName, isPinned, repositoryOf, withoutPin } from "../../spec/index.ts";
+import type { PullOptions } from "../container-runtime.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { engineStatusOf } from "./docker-engine.ts";
+import { authOf } from "./docker-login.ts";
 
 /** A registry that does not answer must not hold up who only wants to deploy. */
 const registryTimeoutMs = 5_000;
@@ -11,7 +13,7 @@ const remoteSchema = z.object({
   Descriptor: z.object({ digest: z.string().regex(/^sha256:[a-f0-9]{64}$/) }),
 });
 
-type PinOptions = { readonly isFresh?: boolean; readonly signal: AbortSignal };
+type PinOptions = PullOptions & { readonly isFresh?: boolean };
 
 /** The image by a digest that a registry has served. A copy that is present decides. */
 export async function pinDockerImage(
@@ -39,12 +41,12 @@ export async function pinDockerImage(
 async function askRegistry(
   engine: DockerEngine,
   image: string,
-  { signal }: PinOptions,
+  { login, signal }: PinOptions,
 ): Promise<string | undefined> {
   try {
     const told = await engine.call(
       `The image ${image} cannot be looked up`,
-      () => engine.docker.getImage(image).distribution(),
+      () => engine.docker.getImage(image).distribution(authOf(image, login)),
       {
         signal,
         timeoutMs: registryTimeoutMs,

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import type { ContainerInfo } from "dockerode";
 import type { Clock, Logger, NodeId, TaskId } from "../../kernel/index.ts";
+import type { RegistryLogin } from "../../spec/registry-login.ts";
 import { AttachDesk } from "../attach-desk.ts";
 import type { ContainerConsole, ExecRequest } from "../container-console.ts";
 import { containerLabels } from "../container-labels.ts";
@@ -8,9 +9,11 @@ import type {
   Container,
   ContainerRequest,
   ContainerRuntime,
+  LoginCheck,
   LogLine,
   LogOptions,
   MemoryAlarm,
+  PullOptions,
   RemoveOptions,
   RuntimeInfo,
 } from "../container-runtime.ts";
@@ -28,6 +31,7 @@ import { DockerImages } from "./docker-images.ts";
 import { InspectionCache } from "./docker-inspections.ts";
 import { DockerLeftovers, nameOf } from "./docker-leftovers.ts";
 import { OwnDockerContainers } from "./docker-lifecycle.ts";
+import { checkDockerLogin } from "./docker-login.ts";
 import { openLogStream, readFrames, readLogLines } from "./docker-logs.ts";
 import { isMadeOfImage, pinDockerImage } from "./docker-pins.ts";
 import { withProcess } from "./docker-process.ts";
@@ -215,7 +219,7 @@ class DockerRuntime implements ContainerRuntime {
 
   async pinImage(
     image: string,
-    options: { readonly isFresh?: boolean; readonly signal: AbortSignal },
+    options: PullOptions & { readonly isFresh?: boolean },
   ): Promise<string | undefined> {
     return await pinDockerImage(this.#engine, image, options);
   }
@@ -228,8 +232,15 @@ class DockerRuntime implements ContainerRuntime {
     return await isMadeOfImage(this.#engine, { containerId, image }, options);
   }
 
-  async ensureImage(image: string, { signal }: { readonly signal: AbortSignal }): Promise<void> {
-    await this.#answered(this.#images.ensure(image, { signal }), signal);
+  async checkLogin(
+    registry: string,
+    options: { readonly login: RegistryLogin; readonly signal: AbortSignal },
+  ): Promise<LoginCheck> {
+    return await checkDockerLogin(this.#engine, registry, options);
+  }
+
+  async ensureImage(image: string, { login, signal }: PullOptions): Promise<void> {
+    await this.#answered(this.#images.ensure(image, { login, signal }), signal);
   }
 
   async run(
