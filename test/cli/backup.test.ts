@@ -25,8 +25,9 @@ type Call = { readonly method: string; readonly path: string; readonly body: unk
 const services = [serviceSpec({ name: "web" }), serviceSpec({ name: "db" })];
 const quotas = { team: { tasks: 20, memoryBytes: 2 ** 33 } };
 
-/** A cluster that answers what `answers` holds, at the far end of the real client. */
-function clusterWith(directory: string, answers: Readonly<Record<string, unknown>>) {
+/** A cluster that answers what `given` holds, at the far end of the real client. */
+function clusterWith(directory: string, given: Readonly<Record<string, unknown>>) {
+  const answers: typeof given = { "/v1/values": [], ...given };
   const calls: Call[] = [];
   const printed: string[] = [];
   const noted: string[] = [];
@@ -188,7 +189,7 @@ t.test("what is no whole backup is refused with its name and the reason", async 
   const directory = t.testdir();
   await takenIn(directory, { services, quotas, maxVoters: 5 });
   const whole = readFileSync(join(directory, "all.json"), "utf8");
-  const newer = { ...JSON.parse(whole), skeinBackup: 3, checksum: undefined };
+  const newer = { ...JSON.parse(whole), skeinBackup: 4, checksum: undefined };
   const hash = createHash("sha256").update(JSON.stringify(newer)).digest("hex");
   const files = {
     "truncated.json": whole.slice(0, -100),
@@ -206,7 +207,7 @@ t.test("what is no whole backup is refused with its name and the reason", async 
     "other.json": /it is no backup/,
     "list.json": /it is no backup/,
     "text.json": /no backup at all/,
-    "newer.json": /newer version of Skein \(format 3; this one reads up to 2\)/,
+    "newer.json": /newer version of Skein \(format 4; this one reads up to 3\)/,
     "directory.json": /it is a directory/,
     "missing.json": /it does not exist/,
   };
