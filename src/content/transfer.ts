@@ -2,13 +2,15 @@ import { z } from "zod";
 import type { Clock, NodeId } from "../kernel/index.ts";
 import { NetworkError, PeerCodec, type PeerNetwork, type PeerStream } from "../network/index.ts";
 import { ContentError } from "./errors.ts";
-import { digestSchema, type Piece } from "./piece.ts";
+import { Pace, type Portion } from "./pace.ts";
+import { type Bytes, digestSchema, type Piece } from "./piece.ts";
 
-/** One piece a stream: the question, whether it is there, then its bytes as they are. */
+/** One piece a stream: the question, whether it is there, then its bytes, each frame for a receipt. */
 const protocol = "/skein/content/1";
 const questionSchema = z.object({ digest: digestSchema, offset: z.int().nonnegative() });
 const answerSchema = z.object({ isThere: z.boolean() });
 const codec = new PeerCodec();
+const receipt = new Uint8Array(1);
 
 /** A line that was cut looks open for minutes. */
 const silenceMs = 15_000;
@@ -20,22 +22,63 @@ export function servePieces(
   open: (digest: string, offset: number) => AsyncIterable<Uint8Array> | undefined,
   line: Line,
 ): void {
-  line.network.handleStream(protocol, async (_, stream) => {
-    using watch = new SilenceWatch(line);
+  const paces = new Map<NodeId, { readonly pace: Pace; streams: number }>();
+  line.network.handleStream(protocol, async (to, stream) => {
+    using ending = new DisposableStack();
+    const watch = ending.use(new SilenceWatch(line));
     watch.guard(stream);
-    for await (const frame of stream.frames()) {
-      const { digest, offset } = questionSchema.parse(codec.unpack(frame));
-      const chunks = open(digest, offset);
-      await stream.send(codec.pack({ isThere: chunks !== undefined }), watch);
-      for await (const chunk of chunks ?? []) {
-        await stream.send(chunk, watch);
-        watch.moved();
-      }
-      break;
-    }
-    await stream.close(watch);
+    const frames = stream.frames()[Symbol.asyncIterator]();
+    const { digest, offset } = questionSchema.parse(codec.unpack((await frames.next()).value));
+    const chunks = open(digest, offset);
+    await stream.send(codec.pack({ isThere: chunks !== undefined }), watch);
+
+    const shared = paces.getOrInsertComputed(to, () => ({
+      pace: new Pace(line.clock),
+      streams: 0,
+    }));
+    shared.streams += 1;
+    ending.defer(() => {
+      shared.streams -= 1;
+      if (shared.streams === 0) paces.delete(to);
+    });
+    await sendPaced(chunks ?? [], { stream, receipts: frames, pace: shared.pace, watch });
     watch.finish();
   });
+}
+
+async function sendPaced(
+  chunks: Bytes,
+  over: {
+    readonly stream: PeerStream;
+    readonly receipts: AsyncIterator<Uint8Array>;
+    readonly pace: Pace;
+    readonly watch: SilenceWatch;
+  },
+): Promise<void> {
+  const { stream, receipts, pace, watch } = over;
+  const underWay: Portion[] = [];
+  const hear = async () => {
+    while (!(await receipts.next()).done) {
+      watch.moved();
+      underWay.shift()?.settle("arrived");
+    }
+  };
+  // A stream that breaks ends the wait for room, too.
+  const heard = hear().catch(() => watch[Symbol.dispose]());
+  try {
+    for await (let rest of chunks) {
+      while (rest.byteLength > 0) {
+        const portion = await pace.take(rest.byteLength, watch);
+        underWay.push(portion);
+        await stream.send(rest.subarray(0, portion.bytes), watch);
+        rest = rest.subarray(portion.bytes);
+      }
+    }
+    await stream.close(watch);
+    await heard;
+  } finally {
+    for (const { settle } of underWay.splice(0)) settle("lost");
+  }
 }
 
 /** The rest of a piece from one member. @throws ContentError `not_found`, NetworkError */
@@ -48,7 +91,6 @@ export async function* restFrom(
   const stream = await line.network.openStream(node, protocol, watch);
   watch.guard(stream);
   await stream.send(codec.pack({ digest, offset }), watch);
-  await stream.close(watch);
   let isThere: boolean | undefined;
   let left = size - offset;
   for await (const frame of stream.frames()) {
@@ -56,9 +98,11 @@ export async function* restFrom(
     if (isThere === undefined) ({ isThere } = answerSchema.parse(codec.unpack(frame)));
     else {
       left -= frame.byteLength;
+      await stream.send(receipt, watch);
       yield frame;
     }
   }
+  await stream.close(watch);
   watch.finish();
   if (isThere === false) throw new ContentError("not_found", "It does not have it.");
   if (left > 0) throw new NetworkError("unreachable", `${left} bytes did not come.`);

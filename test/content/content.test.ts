@@ -26,7 +26,7 @@ await t.test("after a cut only the rest comes", async (t) => {
   const { a, b, hub, signal } = await threeMembers(t);
   const piece = await b.content.put([large], { signal });
   const onProgress = (bytes: number) => {
-    if (bytes !== 2 ** 20 || b.served.length > 1) return;
+    if (bytes < 2 ** 20 || b.served.length > 1) return;
     hub.cut(a.id, b.id);
     hub.heal(a.id, b.id);
   };
