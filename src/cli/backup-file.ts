@@ -18,13 +18,15 @@ import type { Backup } from "../api/index.ts";
 import { quotaSchema } from "../api/quota.ts";
 import { voterCounts } from "../cluster/voter-counts.ts";
 import { messageOf } from "../kernel/index.ts";
+import { newerSetting } from "../spec/index.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../spec/service-spec.ts";
+import { type SavedPieces, savedPiecesSchema } from "./backup-deliveries.ts";
 import { type SavedValues, savedValuesSchema } from "./backup-values.ts";
 import { CliError } from "./cli-error.ts";
 import { openPipe, readPipe } from "./pipe.ts";
 import type { Session } from "./session.ts";
 
-/** The first format had no settings, the second no configs and secrets. */
+/** The first format had no settings, the second no configs, secrets and delivered files. */
 const newestFormat = 3;
 /** Far above any real cluster's. */
 const maxFileBytes = 256 * 1024 * 1024;
@@ -34,6 +36,7 @@ const fileSchema = z.object({
   checksum: z.string(),
 });
 const contentSchema = savedValuesSchema.extend({
+  ...savedPiecesSchema.shape,
   services: z.array(z.unknown()),
   maxVoters: z.literal(voterCounts).nullable().default(null),
   quotas: z.record(z.string(), quotaSchema).default({}),
@@ -53,11 +56,12 @@ export function isLasting({ removedAtEnd, template }: ServiceSpec): boolean {
 }
 
 /** The text of a backup file. */
-export function backupText(backup: Backup & SavedValues): string {
-  const { clusterId, index, takenAt, services, maxVoters, quotas, values, lock } = backup;
+export function backupText(backup: Backup & SavedValues & SavedPieces): string {
+  const { clusterId, index, takenAt, services, maxVoters, quotas, values, lock, pieces } = backup;
   // Older versions go on reading what has nothing that they would miss.
-  const about = { skeinBackup: values === undefined ? 2 : newestFormat, clusterId, index, takenAt };
-  const content = { ...about, services, maxVoters, quotas, values, lock };
+  const isPlain = values === undefined && newerSetting(services) === undefined;
+  const about = { skeinBackup: isPlain ? 2 : newestFormat, clusterId, index, takenAt };
+  const content = { ...about, services, maxVoters, quotas, values, lock, pieces };
   return `${JSON.stringify({ ...content, checksum: checksumOf(content) }, undefined, 2)}\n`;
 }
 

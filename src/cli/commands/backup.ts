@@ -3,6 +3,7 @@ import type { Change, NamespaceView } from "../../api/index.ts";
 import { voterCounts } from "../../cluster/voter-counts.ts";
 import { counted } from "../../kernel/index.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
+import { checkPieces, savePieces } from "../backup-deliveries.ts";
 import {
   type BackupContent,
   backupText,
@@ -34,7 +35,12 @@ export async function backup(
 ): Promise<void> {
   const agreed = await session.client.call("backup", { signal: session.signal });
   const services = agreed.services.filter(isLasting);
-  const taken = { ...agreed, services, ...(await saveValues(session, services, flags)) };
+  const taken = {
+    ...agreed,
+    services,
+    ...(await saveValues(session, services, flags)),
+    ...(await savePieces(session, services)),
+  };
   if (!taken.isConfirmed) {
     session.note(
       "degraded: no quorum confirmed that this node knows the newest state; the backup is what this node knows\n",
@@ -59,10 +65,11 @@ export async function restore(
   { detach, ...flags }: PassphraseFlags & { readonly detach?: boolean },
 ): Promise<void> {
   const content = await readBackup(session, file);
-  const values = await checkValues(session, content, flags);
+  const files = checkPieces(session, content);
+  const values = await checkValues(session, { ...content, services: files.services }, flags);
   const { services } = values;
   const isTable = session.output !== "json";
-  if (services.length === 0 && isTable) session.print(`${file} holds no services.\n`);
+  if (content.services.length === 0 && isTable) session.print(`${file} holds no services.\n`);
   const batches = batchesOf(services);
   // All of it is looked at before any of it is changed.
   const jobs: string[] = [];
@@ -70,6 +77,7 @@ export async function restore(
   const quotas = await newQuotas(session, content);
   // What they did once may be in a volume still, or may be gone with it: a backup cannot know.
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
+  await files.store();
   await values.store();
   const changes: Change[] = [];
   for (const batch of batches) {
