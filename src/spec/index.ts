@@ -51,7 +51,7 @@ export {
   stopTimeMs,
   type TaskContainer,
 } from "./pod.ts";
-export { atAddress, endpointText, isLoopback, portsText, readAddress } from "./port-address.ts";
+export { atAddress, endpointText, isLoopback, portsText } from "./port-address.ts";
 export {
   askedText,
   claimText,

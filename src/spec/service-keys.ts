@@ -12,7 +12,6 @@ import {
   cpus,
   duration,
   integer,
-  neverIgnored,
   noEffect,
   optionalText,
   pairs,

@@ -63,8 +63,8 @@ This page is generated from the table by which the parser reads a manifest.
 - **Unknown keys are errors**, with the nearest key that exists.
 - **Keys and values of the specification that Skein does not act on yet are errors** too: a manifest
   that is accepted is obeyed. \`--allow-ignored\` lists them and goes on without them.
-- **What protects data or access is never ignored**, whatever is asked for: a profile of system
-  calls, the network of another container.
+- **What protects data or access is never ignored**, whatever is asked for: the network of
+  another container, another isolation.
 - Keys without which a service does what it should are accepted, with a notice.
 - Keys that start with \`x-\` are accepted everywhere. Those that this page does not name have no effect.
   \`skein config\` and \`skein export\` give back those of the top level, of a service, and of its

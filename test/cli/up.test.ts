@@ -6,6 +6,8 @@ import {
   type StatusView,
 } from "../../src/api/index.ts";
 import { up } from "../../src/cli/commands/up.ts";
+import { serviceSpec } from "../builders.ts";
+import { web } from "../spec/parse.ts";
 import { quietSession, serviceView } from "./views.ts";
 
 type ClosedPort = StatusView["closedPorts"][number];
@@ -13,13 +15,17 @@ type ClosedPort = StatusView["closedPorts"][number];
 /** What `skein up` says in the end, on stdout and stderr, where this service runs. */
 async function saidBy(
   t: Test,
-  endpoints: readonly string[],
+  portsAndUrls: readonly string[],
   closedPorts: readonly ClosedPort[],
   events: readonly EventView[] = [],
 ) {
   let nowMs = 0;
+  const { ports = [], urls = [] } = Object.groupBy(portsAndUrls, (text) =>
+    text.startsWith("http") ? "urls" : "ports",
+  );
   const done: ServiceView = serviceView({
-    ...{ desired: 1, running: 1, updated: 1, endpoints: [...endpoints] },
+    ...{ desired: 1, running: 1, updated: 1, endpoints: urls },
+    spec: serviceSpec({ ports: web(`ports: ${JSON.stringify(ports)}`).ports }),
   });
   const answers: Readonly<Record<string, readonly unknown[]>> = {
     "/v1/watch/services": [[done], [done], [done]],
@@ -65,7 +71,7 @@ const taken = { node: "n2", port: 8072, isHttp: false, message: "Port 8072 is ta
 const nginx = { node: "n2", port: 80, isHttp: true, message: "Port 80 is taken." };
 
 t.test("a port that one machine cannot serve is told of by whoever is asked", async (t) => {
-  const { out, warnings } = await saidBy(t, [":8072->80/tcp"], [taken, nginx]);
+  const { out, warnings } = await saidBy(t, ["8072:80"], [taken, nginx]);
   t.match(out, /^web: port 8072 of every node but n2$/m);
   t.strictSame(warnings, ["warning: n2: Port 8072 is taken.\n"]);
 });
@@ -77,9 +83,21 @@ t.test("so it is where another program has the port for host names", async (t) =
 });
 
 t.test("ports of others are not this service's concern", async (t) => {
-  const { out, warnings } = await saidBy(t, [":80->80/tcp"], [taken]);
+  const { out, warnings } = await saidBy(t, ["80:80"], [taken]);
   t.match(out, /^web: port 80 of every node$/m);
   t.strictSame(warnings, []);
+});
+
+t.test("a range takes one line, and is closed only by its own protocol and address", async (t) => {
+  const ports = ["8070-8079:70-79", "8070-8079:70-79/udp"];
+  const { out } = await saidBy(t, ports, [
+    { ...taken, protocol: "udp" },
+    { ...taken, address: "::1" },
+  ]);
+  t.match(
+    out,
+    "web: ports 8070-8079 of every node\nweb: UDP ports 8070-8079 of every node but n2\n",
+  );
 });
 
 t.test("a machine that could not start a service which others run is named", async (t) => {

@@ -168,7 +168,7 @@ t.test(
     const socketPath = join(shortDirectory(t), "proxy.sock");
     const server = createServer();
     const port = await listen(server);
-    const inherited = new Map([[port, { server, waiting: [] }]]);
+    const inherited = new Map([[`${port}`, { server, waiting: [] }]]);
     const proxy = await startProxyServer({ socketPath, logger: silentLogger, inherited });
     t.ok(await connects(port));
     await proxy[Symbol.asyncDispose]();

@@ -19,7 +19,10 @@ t.test("ports mean what they do in Compose, and read the same when rendered", as
   for (const [written, expected] of Object.entries(cases)) {
     const spec = web(`ports: [${written}]`);
     t.equal([...spec.ports, ...spec.template.hostPorts].map(portText).join(" "), expected);
-    t.strictSame(valid(renderManifestText({ namespace: spec.namespace, services: [spec] })).services, [spec]);
+    t.strictSame(
+      valid(renderManifestText({ namespace: spec.namespace, services: [spec] })).services,
+      [spec],
+    );
   }
 });
 
