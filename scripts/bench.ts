@@ -2,6 +2,7 @@ import { parseArgs } from "node:util";
 import { UnableToRun } from "./bench/errors.ts";
 import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
+import { imagesBench } from "./bench/images.ts";
 import { namesBench } from "./bench/names.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
 import { planBench } from "./bench/plan.ts";
@@ -17,6 +18,7 @@ import { asText, type Bench, type BenchOptions } from "./bench/report.ts";
 const benches: readonly Bench[] = [
   gossipBench,
   idleBench,
+  imagesBench,
   namesBench,
   orchestrateBench,
   planBench,

@@ -73,6 +73,8 @@ type MachinesOptions = {
   readonly skein?: string;
   /** Their /etc/resolv.conf; by default that of this host. */
   readonly resolvConf?: string;
+  /** Those whose engines keep images in containerd; it takes Docker 25 or newer. */
+  readonly containerdStore?: readonly number[];
 };
 
 type Target = { readonly host: string; readonly port: number; readonly hostHeader?: string };
@@ -98,6 +100,7 @@ export class Machines implements AsyncDisposable {
   readonly #directory: string;
   readonly #skein: string;
   readonly #resolvConf: string | undefined;
+  readonly #containerdStore: readonly number[];
   readonly #inits = new Map<number, ChildProcess>();
   readonly #daemons = new Map<number, ChildProcess>();
 
@@ -105,6 +108,7 @@ export class Machines implements AsyncDisposable {
     const { skein = join(root, "bin", "skein"), resolvConf } = options;
     this.#resolvConf = resolvConf;
     this.#skein = skein;
+    this.#containerdStore = options.containerdStore ?? [];
     this.#prefix = `skein-e2e-${process.pid}`;
     this.#directory = mkdtempSync(join(tmpdir(), `${this.#prefix}-`));
   }
@@ -355,6 +359,9 @@ export class Machines implements AsyncDisposable {
       bip: `172.29.${number}.1/24`,
       "cgroup-parent": `/${this.#prefix}/${number}`,
       "log-level": "warn",
+      ...(this.#containerdStore.includes(number) && {
+        features: { "containerd-snapshotter": true },
+      }),
     };
     writeFileSync(join(home, "etc", "daemon.json"), JSON.stringify(settings));
     if (this.#resolvConf !== undefined) {

@@ -1,0 +1,178 @@
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ApiClient } from "../../src/api/index.ts";
+import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
+import { buildPackage } from "../package.ts";
+import { UnableToRun } from "./errors.ts";
+import { findPrograms } from "./processes.ts";
+import { type Bench, type BenchOptions, type Case, describeLoad, toCase } from "./report.ts";
+
+const needed = [
+  { program: "ssh", package: "openssh-client" },
+  { program: "sshd", package: "openssh-server" },
+] as const;
+
+/** Megabytes of each layer. With the small image, starts of programs are most of the time. */
+const sizes = {
+  "20mb": { layers: [12, 6, 2], bar: null },
+  "500mb": { layers: [300, 150, 50], bar: 1 / 1.5 },
+};
+const receivers = [2, 3];
+const patienceMs = 300_000;
+
+export const imagesBench: Bench = {
+  name: "images",
+  summary:
+    "an image of one machine until it runs on two others, next to docker save | ssh | docker load",
+  loads: Object.keys(sizes),
+  defaults: { rounds: 3, seconds: 1 },
+  run,
+};
+
+type Rig = BenchOptions & {
+  readonly machines: Machines;
+  readonly directory: string;
+  readonly skein: string;
+};
+
+async function run(options: BenchOptions): Promise<readonly Case[]> {
+  const lack = machinesUnavailable();
+  if (lack !== undefined) throw new UnableToRun(`This benchmark ${lack}.`);
+  const sshd = findPrograms(needed).get("sshd") ?? "sshd";
+  options.say(describeLoad());
+  await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
+  const skein = await buildPackage(temporary.path);
+  await using machines = await Machines.start(3, { skein });
+  const rig = { ...options, machines, directory: temporary.path, skein };
+  await startSsh(rig, sshd);
+  await startCluster(rig);
+  const cases: Case[] = [];
+  for (const [name, { layers, bar }] of Object.entries(sizes)) {
+    if (!options.loads.includes(name)) continue;
+    const [ours, peer]: [number[], number[]] = [[], []];
+    for (let round = 1; round <= options.rounds; round += 1) {
+      const image = `bench-${name}:${round}`;
+      await buildImage(rig, image, layers);
+      peer.push(await bySsh(rig, image));
+      ours.push(await bySkein(rig, image));
+      options.say(`${image}: ${ours.at(-1)?.toFixed(1)} s, by ssh ${peer.at(-1)?.toFixed(1)} s`);
+    }
+    cases.push(toCase({ name, unit: "s", better: "less", ours, peer, peerName: "ssh", bar }));
+  }
+  return cases;
+}
+
+/** To both at once, and with a container started on each. */
+async function bySsh(rig: Rig, image: string): Promise<number> {
+  const ssh = "ssh -F none -i key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null";
+  const there = `docker load && docker run -d --name copied ${image}`;
+  const seconds = await timed(rig, () =>
+    Promise.all(
+      receivers.map((to) =>
+        shell(rig, 1, `docker save ${image} | ${ssh} ${rig.machines.address(to)} '${there}'`),
+      ),
+    ),
+  );
+  for (const number of receivers)
+    await shell(rig, number, `docker rm -f copied && docker rmi ${image}`);
+  return seconds;
+}
+
+async function bySkein(rig: Rig, image: string): Promise<number> {
+  const { skein, directory, signal } = rig;
+  const web = {
+    image,
+    pull_policy: "never",
+    "x-machines": receivers.map((number) => `m${number}`),
+    deploy: { mode: "global" },
+  };
+  await writeFile(
+    join(directory, "compose.yaml"),
+    JSON.stringify({ name: "bench", services: { web } }),
+  );
+  const seconds = await timed(rig, async () => {
+    await shell(rig, 1, `${skein} up --detach`);
+    await until(rig, "the image runs", async (api) => {
+      const [service] = await api.call("listServices", { signal });
+      return service?.running === receivers.length;
+    });
+  });
+  await shell(rig, 1, `${skein} down && ${skein} image prune && docker rmi ${image}`);
+  return seconds;
+}
+
+/** Of random bytes, so that no round has anything of the one before. */
+async function buildImage(rig: Rig, image: string, layers: readonly number[]): Promise<void> {
+  const steps = layers.map(
+    (size, index) => `RUN busybox head -c ${size}000000 /dev/urandom > /${index}`,
+  );
+  await writeFile(
+    join(rig.directory, "Dockerfile"),
+    ["FROM skein-test/web:1", ...steps].join("\n"),
+  );
+  await shell(rig, 1, `docker build --no-cache -t ${image} - < Dockerfile`);
+}
+
+async function startSsh(rig: Rig, sshd: string): Promise<void> {
+  const key = join(rig.directory, "key");
+  await shell(rig, 1, "ssh-keygen -t ed25519 -N '' -f key");
+  const settings = `-f /dev/null -h ${key} -o AuthorizedKeysFile=${key}.pub -o StrictModes=no -o PasswordAuthentication=no`;
+  for (const number of receivers)
+    await shell(rig, number, `mkdir -p /run/sshd && ${sshd} ${settings}`);
+}
+
+async function startCluster(rig: Rig): Promise<void> {
+  const { machines, skein, signal } = rig;
+  const ready = (count: number) =>
+    until(rig, `${count} nodes are ready`, async (api) => {
+      const nodes = await api.call("listNodes", { signal });
+      return nodes.filter(({ status }) => status === "ready").length === count;
+    });
+  machines.startDaemon(1);
+  await ready(1);
+  const token = await shell(rig, 1, `${skein} token create`);
+  for (const number of receivers)
+    machines.startDaemon(number, "--join", machines.address(1), "--token", token);
+  await ready(3);
+}
+
+async function timed(rig: Rig, work: () => Promise<unknown>): Promise<number> {
+  // Neither side pays for what was written before it.
+  await shell(rig, 1, "sync -f .");
+  const from = performance.now();
+  await work();
+  return (performance.now() - from) / 1_000;
+}
+
+async function until(
+  { machines, signal }: Rig,
+  what: string,
+  test: (api: ApiClient) => Promise<boolean>,
+): Promise<void> {
+  const api = new ApiClient(socketTransport(machines.pathOf(1, "/run/skein/skein.sock")));
+  const deadline = performance.now() + patienceMs;
+  while (!(await test(api).catch(() => false))) {
+    if (performance.now() > deadline)
+      throw new UnableToRun(`Still not: ${what}.\n${machines.daemonLog(2).slice(-2_000)}`);
+    await sleep(100, undefined, { signal });
+  }
+}
+
+async function shell(
+  { machines, directory, signal }: Rig,
+  number: number,
+  line: string,
+): Promise<string> {
+  signal.throwIfAborted();
+  const { status, stdout, stderr } = await machines.execAsync(number, [
+    "sh",
+    "-c",
+    `cd "$0" && ${line}`,
+    directory,
+  ]);
+  if (status !== 0) throw new UnableToRun(`On machine ${number}, ${line}: ${stderr}`);
+  return stdout.trim();
+}
