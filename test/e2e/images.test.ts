@@ -68,7 +68,10 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
     const before = read();
     return () => (read() - before) / megabyte;
   };
-  write("Dockerfile", "FROM skein-test/web:1\nCOPY large /large\nCOPY page /page\n");
+  // BuildKit may ask the registry of a base image although it has it.
+  for (const number of [...members, laptop])
+    await must(number, "docker", "tag", "skein-test/web:1", `${registry}/base`);
+  write("Dockerfile", `FROM ${registry}/base\nCOPY large /large\nCOPY page /page\n`);
   write("large", randomBytes(16 * megabyte));
   const image = `${registry}/app`;
 
@@ -182,6 +185,20 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
     },
   );
 
+  await t.test("a build that runs on its own machine only is copied to a second one", async (t) => {
+    write("page", "g");
+    t.match(
+      await up(3, { image: "lone-app", build: ".", pull_policy: "build", "x-machines": ["m3"] }),
+      { status: 0 },
+    );
+    await watch.until(
+      "another has it",
+      60_000,
+      async () => (await must(1, "docker", "images", "-q", "lone-app")) !== "",
+    );
+    t.equal(await must(2, "docker", "images", "-q", "lone-app"), "", "two copies are enough");
+  });
+
   await t.test("clean-up takes what Skein brought, and leaves what people made", async (t) => {
     await machines.skein(1, "down", "-n", "shop");
     t.match(await machines.skein(3, "image", "prune"), {
@@ -192,6 +209,6 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
       (await must(number, "docker", "images", "--format={{.Repository}}"))
         .split("\n")
         .filter((name) => /app|shop|served/.test(name));
-    t.strictSame(await Promise.all(members.map(left)), [[image, image, image], [], []]);
+    t.strictSame(await Promise.all(members.map(left)), [[image, image, image], [], ["lone-app"]]);
   });
 });

@@ -11,7 +11,11 @@ export function pour(body: Bytes, outgoing: ClientRequest, fail: (error: Error) 
     fail(error);
     outgoing.destroy();
   });
-  outgoing.once("response", (response) => response.once("close", () => outgoing.destroy()));
+  outgoing.once("response", (response) => {
+    // A request that is over has let go of its socket, which would keep the process alive.
+    const { socket } = response;
+    response.once("close", () => socket.destroy());
+  });
   outgoing.once("close", () => source.destroy());
   source.pipe(outgoing);
 }

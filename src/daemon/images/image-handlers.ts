@@ -7,12 +7,11 @@ import type { ImageParts, Wanted } from "./image-parts.ts";
 import type { Machine } from "./image-peers.ts";
 import { imageUses } from "./image-uses.ts";
 
-const progressMs = 2_000;
 const listMs = 15_000;
 const pruneMs = 600_000;
 const pushMs = 6 * 3_600_000;
 /** Before each new try at a machine whose line has broken. */
-const retriesMs = [1_000, 2_000, 4_000, 8_000, 16_000];
+const retriesMs = [1_000, 2_000, 4_000, 8_000, 16_000, 30_000];
 
 export function imageHandlers(parts: ImageParts): Pick<SupplyHandlers, keyof typeof imageRoutes> {
   const { state, peers, own, registries } = parts;
@@ -106,7 +105,7 @@ async function transfersOf(
   const { results } = await peers.each(
     peers.machines().filter(({ id }) => namespace === undefined || nodes.has(id)),
     (machine, wanted) => peers.ask(machine, { kind: "transfers" }, wanted),
-    { signal, withinMs: progressMs },
+    { signal, withinMs: listMs },
   );
   const transfers = results.flat();
   if (namespace === undefined || transfers.length === 0) return transfers;
@@ -150,7 +149,8 @@ async function push(
         };
       } catch (error) {
         const pauseMs = retriesMs[tries];
-        if (pauseMs === undefined || codeOf(error) !== "unreachable") throw error;
+        // One that has just come back may fail for not knowing the others yet.
+        if (pauseMs === undefined || (tries === 0 && codeOf(error) !== "unreachable")) throw error;
         await clock.sleep(pauseMs, wanted);
       }
     }

@@ -5,6 +5,7 @@ import { parcelSchema } from "../../images/index.ts";
 import { CodedError, messageOf, type NodeId, type ReadableCell } from "../../kernel/index.ts";
 import { timeoutSignal } from "../../kernel/io/system.ts";
 import { NetworkError, PeerCodec, type PeerNetwork } from "../../network/index.ts";
+import { fingerprintIn } from "../../spec/index.ts";
 
 const protocol = "/skein/images/1";
 const codec = new PeerCodec();
@@ -14,6 +15,8 @@ const turnMs = 20_000;
 const asksAtOnce = 16;
 /** A machine that has just died must not hold up a deployment. */
 const searchMs = 3_000;
+/** For what only members have, as long as none has said so: its line may be full of layers. */
+const longSearchMs = 20_000;
 
 const copySchema = z.object({
   fingerprint: z.string().regex(/^[a-f0-9]{64}$/),
@@ -148,14 +151,19 @@ export class ImagePeers {
     wanted: Wanted,
   ): Promise<{ readonly holders: readonly Holder[]; readonly silent: string }> {
     const others = this.machines().filter(({ id }) => id !== this.#options.network.self);
+    const enough = new AbortController();
+    let timer: NodeJS.Timeout | undefined;
     const find = async (machine: Machine, limited: Wanted) => {
       const copy = await this.ask(machine, { kind: "find", image }, limited);
-      return copy === null ? [] : [{ ...copy, machine }];
+      if (copy === null) return [];
+      timer ??= setTimeout(() => enough.abort(), searchMs);
+      return [{ ...copy, machine }];
     };
     const { results, failures } = await this.each(others, find, {
-      signal: wanted.signal,
-      withinMs: searchMs,
+      signal: AbortSignal.any([wanted.signal, enough.signal]),
+      withinMs: fingerprintIn(image) === undefined ? searchMs : longSearchMs,
     });
+    clearTimeout(timer);
     wanted.signal.throwIfAborted();
     return {
       holders: results.flat().sort((a, b) => b.createdAtMs - a.createdAtMs),

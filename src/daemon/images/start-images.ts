@@ -30,9 +30,14 @@ export function startImages(base: Base, supply: SupplyParts, registries: Registr
   const pin: PinImage = (image, options) => pinImage(parts, image, options);
   const prepare: Preparation = async (request, wanted) => {
     const { template } = request;
-    if (!hasImages || !isPinned(template.image)) return request;
-    const { name } = await bringer.bring(template.image, wanted);
-    return { ...request, template: { ...template, image: name } };
+    const nameOf = async (image: string) =>
+      hasImages && isPinned(image) ? (await bringer.bring(image, wanted)).name : image;
+    const mounts = await Array.fromAsync(template.mounts, async (mount) =>
+      mount.kind === "image" && mount.source
+        ? { ...mount, source: await nameOf(mount.source) }
+        : mount,
+    );
+    return { ...request, template: { ...template, image: await nameOf(template.image), mounts } };
   };
   const ensure = async (image: string, wanted: Wanted) => {
     await (hasImages ? bringer.bring(image, wanted) : registries.pull(image, wanted));
