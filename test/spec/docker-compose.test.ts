@@ -9,6 +9,7 @@ import {
   renderManifestText,
   type ServiceSpec,
 } from "../../src/spec/index.ts";
+import { projects, projectsFolder } from "./projects.ts";
 
 /** Against `docker-compose` 1.29, as Debian ships it, where this machine has it. */
 
@@ -196,6 +197,23 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
         // What it prints has no variables left, so that only the merged file is to be read.
         t.strictSame(services([{ name: "config", text: answer.text }], {}), ours);
       });
+    }
+  });
+
+  t.test("agrees on every value of the projects", async (t) => {
+    const accepted = projects.filter(({ refusal }) => refusal === undefined);
+    const said = await dockerCompose(
+      accepted.map(({ name }) => ({ directory: projectsFolder, files: [name], environment: {} })),
+    );
+    for (const [index, file] of accepted.entries()) {
+      const answer = said[index];
+      if (answer === undefined || "error" in answer) {
+        t.fail(`${file.name}: ${answer?.error}`);
+        continue;
+      }
+      // It prints paths in full.
+      const text = answer.text.replaceAll(projectsFolder, ".");
+      t.strictSame(services([{ ...file, text }], {}), services([file], {}), file.name);
     }
   });
 

@@ -1,0 +1,64 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { readTextFile, requireText } from "../../src/cli/text-file.ts";
+import { renderManifestText } from "../../src/spec/index.ts";
+import { problemsOf, valid } from "./parse.ts";
+import { projects } from "./projects.ts";
+
+const accepted = projects.filter(({ refusal }) => refusal === undefined);
+
+t.test(
+  "95 % of 150 projects are accepted without an option, the others told why not",
+  async (t) => {
+    t.ok(projects.length >= 150 && accepted.length >= 0.95 * projects.length);
+    for (const { name, text, refusal } of projects) {
+      if (refusal !== undefined) {
+        t.match(problemsOf(text).join(), refusal, name);
+        continue;
+      }
+      const manifest = valid(text);
+      t.strictSame(valid(renderManifestText(manifest)).services, manifest.services, name);
+    }
+  },
+);
+
+type Saving = (text: string) => string | Buffer;
+
+const harmless: Readonly<Record<string, Saving>> = {
+  "a byte-order mark": (text) => `\ufeff${text}`,
+  "line ends of Windows": (text) => text.replaceAll("\n", "\r\n"),
+  "line ends of old Macs": (text) => text.replaceAll("\n", "\r"),
+  "mixed line ends": (text) => text.replaceAll(":\n", ":\r\n"),
+  "spaces at the ends, and no last line end": (text) => text.trimEnd().replaceAll("\n", " \t\n"),
+  "comments in other scripts": (text) => `---\n# Größe 設定 🐳\n${text}`,
+  "truth in capitals": (text) => text.replaceAll(": true", ": True"),
+};
+
+const harmful: readonly (readonly [Saving, RegExp])[] = [
+  [(text) => Buffer.from(`\ufeff${text}`, "utf16le"), /save the file as UTF-8/],
+  [(text) => Buffer.from(text, "utf16le"), /save the file as UTF-8/],
+  [(text) => Buffer.from(`# Größe\n${text}`, "latin1"), /:1:5: this is not UTF-8/],
+  [(text) => text.replaceAll("  ", "\t"), /\btab/i],
+  [(text) => text.replaceAll("  ", "\u00a0 "), /no-break space/],
+  [(text) => text.replace(/(image|build): /, "$1:\u00a0"), /no-break space/],
+  [(text) => `\`\`\`yaml\n${text}\`\`\`\n`, /Markdown/],
+  [(text) => text.replace("services:", "Services:"), /did you mean `services`/],
+  [(text) => text.replace(/image:|build:/, (key) => key.toUpperCase()), /mean `(image|build)`/],
+];
+
+t.test("however ten of them are saved, they mean the same or the cause is named", async (t) => {
+  const path = join(t.testdir(), "Compose.YML");
+  const read = (saved: string | Buffer) => {
+    writeFileSync(path, saved);
+    return valid(requireText(readTextFile(path, "c.yaml"), "c.yaml")).services;
+  };
+  for (const { name, text } of accepted.filter((_, i) => i % 15 === 0)) {
+    const plain = read(text);
+    for (const [how, save] of Object.entries(harmless)) {
+      t.strictSame(read(save(text)), plain, `${name}: ${how}`);
+    }
+    for (const [save, cause] of harmful)
+      t.throws(() => read(save(text)), cause, `${name}: ${cause}`);
+  }
+});

@@ -1,0 +1,7 @@
+# refused: Model Runner
+services:
+  assistant:
+    build: .
+    models: [small]
+models:
+  small: {model: example/small}

@@ -1,0 +1,6 @@
+# refused: stays beside the sources
+services:
+  site:
+    build: .
+    develop:
+      watch: [{path: ./src, action: sync, target: /app/src}]

@@ -1,0 +1,10 @@
+# refused: addresses of the machine's LAN
+services:
+  printer:
+    image: example/printer:1
+    networks:
+      lan: {ipv4_address: 192.0.2.40}
+networks:
+  lan:
+    driver: macvlan
+    driver_opts: {parent: eth0}
