@@ -9,16 +9,24 @@ export const maxFileLength = 2 ** 20;
 
 /** Reads one file, or reports why it cannot be read. */
 export function readYaml(
-  file: ManifestFile,
+  saved: ManifestFile,
   options: {
     readonly environment: Readonly<Record<string, string>>;
     readonly diagnostics: Diagnostics;
   },
 ): MapTree | undefined {
   const { diagnostics } = options;
+  // YAML ends a line at a carriage return too; the parser does not.
+  const file = saved.text.includes("\n")
+    ? saved
+    : { ...saved, text: saved.text.replaceAll("\r", "\n") };
   const start: Position = { file: file.name, line: 1, column: 1 };
   if (file.text.length > maxFileLength) {
     diagnostics.problem(start, "the file is larger than 1 MiB");
+    return undefined;
+  }
+  if (file.text.slice(0, 2).includes("\0")) {
+    diagnostics.problem(start, "this looks like UTF-16", "save the file as UTF-8");
     return undefined;
   }
   const lines = new LineCounter();

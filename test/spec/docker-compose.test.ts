@@ -9,7 +9,7 @@ import {
   renderManifestText,
   type ServiceSpec,
 } from "../../src/spec/index.ts";
-import { projects, projectsFolder } from "./projects.ts";
+import { projects } from "./projects.ts";
 
 /** Against `docker-compose` 1.29, as Debian ships it, where this machine has it. */
 
@@ -202,8 +202,10 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
 
   t.test("agrees on every value of the projects", async (t) => {
     const accepted = projects.filter(({ refusal }) => refusal === undefined);
+    const texts = Object.fromEntries(accepted.map(({ name, text }) => [name, text]));
+    const directory = t.testdir({ ...texts, app: {} });
     const said = await dockerCompose(
-      accepted.map(({ name }) => ({ directory: projectsFolder, files: [name], environment: {} })),
+      accepted.map(({ name }) => ({ directory, files: [name], environment: {} })),
     );
     for (const [index, file] of accepted.entries()) {
       const answer = said[index];
@@ -212,7 +214,7 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
         continue;
       }
       // It prints paths in full.
-      const text = answer.text.replaceAll(projectsFolder, ".");
+      const text = answer.text.replaceAll(directory, ".");
       t.strictSame(services([{ ...file, text }], {}), services([file], {}), file.name);
     }
   });
