@@ -95,13 +95,15 @@ function compilePodName(section: Section): Placed | undefined {
   return text === undefined ? undefined : { text, position: section.positionOf("x-pod") };
 }
 
-/** `[container:]NAME[:ro|rw]` */
+/** `[container:]NAME[:ro|rw]`; docker-compose 1.29 prints `service:NAME:rw`. */
 function mountSourceOf(
   { text, position }: Placed,
   section: Section,
   all: Services,
 ): MountSource | undefined {
-  const [written = "", access = "rw", ...rest] = text.replace(/^container:/, "").split(":");
+  const [written = "", access = "rw", ...rest] = text
+    .replace(/^container:|^service:(?=.*:)/, "")
+    .split(":");
   const name = text.startsWith("container:") ? serviceCalled(written, all) : written;
   if (name === undefined || rest.length > 0 || (access !== "ro" && access !== "rw")) {
     const what = `\`${shortened(text)}\` is not a container of the pod`;

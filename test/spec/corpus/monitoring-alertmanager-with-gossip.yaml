@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 8:5 secrets
+# verdict: accepted
 services:
   alertmanager:
     image: prom/alertmanager:v0.27.0

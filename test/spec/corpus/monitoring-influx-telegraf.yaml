@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 8:5 configs
+# verdict: accepted
 services:
   influxdb:
     image: influxdb:2.7

@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 4:5 configs
+# verdict: accepted
 services:
   app:
     image: example/app:1

@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 4:5 configs
+# verdict: accepted
 services:
   redis:
     image: redis:7

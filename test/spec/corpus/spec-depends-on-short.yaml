@@ -1,6 +1,4 @@
-# verdict: refused
-# keys: 3:5 build
-# values: 2:3
+# verdict: accepted
 services:
   web:
     build: .

@@ -1,5 +1,5 @@
 # verdict: refused
-# keys: 4:5 build
+# keys: 5:5 develop
 services:
   app:
     image: example/app:1

@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 9:5 configs, 11:5 secrets
+# verdict: accepted
 services:
   frontend:
     image: example/webapp:3

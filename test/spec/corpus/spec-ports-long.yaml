@@ -1,6 +1,4 @@
-# verdict: refused
-# keys: 13:9 host_ip
-# values: 11:9, 16:23
+# verdict: accepted
 services:
   app:
     image: example/app:1

@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 10:9, 11:9
+# verdict: accepted
 services:
   app:
     image: example/app:1

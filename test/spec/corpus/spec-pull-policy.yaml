@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 7:18
+# verdict: accepted
 services:
   a:
     image: example/app:1

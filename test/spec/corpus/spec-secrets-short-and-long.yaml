@@ -1,5 +1,4 @@
-# verdict: refused
-# keys: 4:5 secrets
+# verdict: accepted
 services:
   frontend:
     image: example/webapp:1

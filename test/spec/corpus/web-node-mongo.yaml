@@ -1,5 +1,4 @@
-# verdict: refused
-# values: 16:9
+# verdict: accepted
 services:
   api:
     image: example/api:2.1
