@@ -141,6 +141,8 @@ export {
 export { boundVolumes, type VolumeHomes, type VolumeLock, volumeName } from "./volume-homes.ts";
 export {
   homesOfVolume,
+  maxSoughtNameLength,
+  maxSoughtVolumes,
   mayName,
   soughtVolumes,
   tasksWithVolumes,

@@ -37,7 +37,7 @@ export type NodeReport = {
   readonly digest?: StateDigest;
   /** Of updates that stop first: what it fetches before its tasks make room. The first ones only. */
   readonly images?: readonly ImageAhead[];
-  /** Whether it has the external volumes that services name. */
+  /** Whether it has the external volumes that services name; and paths that another has just missed. */
   readonly volumes?: readonly SoughtVolume[];
   readonly tasks: readonly TaskStatus[];
   /** The number of the last event that this node saw: whoever follows them asks for those since. */

@@ -12,7 +12,7 @@ import {
   type NodeReport,
 } from "./observations.ts";
 import { maxListeningPorts } from "./task.ts";
-import { maxExternalVolumes } from "./volume-uses.ts";
+import { maxSoughtNameLength, maxSoughtVolumes } from "./volume-uses.ts";
 
 const packr = new Packr({ useRecords: false });
 
@@ -129,8 +129,8 @@ const reportSchema = z.object({
     .max(maxImagesAhead)
     .optional(),
   volumes: z
-    .array(z.object({ name: z.string().max(255), isThere: z.boolean() }))
-    .max(maxExternalVolumes)
+    .array(z.object({ name: z.string().max(maxSoughtNameLength), isThere: z.boolean() }))
+    .max(maxSoughtVolumes)
     .optional(),
   tasks: z.array(statusSchema).max(maxTasksPerNode),
   eventsHead: z.int().nonnegative().optional(),

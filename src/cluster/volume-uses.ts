@@ -99,7 +99,8 @@ export function volumesTiedTo(
 }
 
 /** What a report tells of at the most. */
-export const maxExternalVolumes = 200;
+export const maxSoughtVolumes = 200;
+export const maxSoughtNameLength = 255;
 
 /** The external volumes of which every node says whether it has them. */
 export function soughtVolumes(state: ClusterState): readonly string[] {
@@ -116,6 +117,6 @@ export function soughtVolumes(state: ClusterState): readonly string[] {
     );
   });
   return [...new Set(names)]
-    .filter((name) => /^[\w.-]{1,255}$/.test(name))
-    .slice(-maxExternalVolumes);
+    .filter((name) => name.length <= maxSoughtNameLength && !name.includes("{{"))
+    .slice(-maxSoughtVolumes);
 }

@@ -7,6 +7,7 @@ import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { needsOf, refusalOf } from "./refusal.ts";
 import { objectionsOfSharers } from "./shared-volumes.ts";
+import { pathsInDoubt } from "./volume-needs.ts";
 
 export type Placement =
   | {
@@ -111,6 +112,7 @@ function ranking(
   request: PlacementRequest,
 ): (node: NodeFacts) => readonly number[] {
   const { service, siblings, failures, home } = request;
+  const doubts = pathsInDoubt(request);
   const objections = objectionsOfSharers(facts, usages, request);
   const { preferences = [], strategy } = service.spec.placement;
   const crowds = preferences.map(({ spread }) => crowdsBy(facts, siblings, spread));
@@ -124,7 +126,15 @@ function ranking(
     if (isPlain) {
       // Most services; half a million such lists are made for one large plan.
       const free = usage.memoryBytes - capacity.memoryBytes;
-      return [objections(candidate), failed, away, siblings.get(id) ?? 0, usage.tasks, free];
+      return [
+        objections(candidate),
+        failed,
+        away,
+        doubts(candidate),
+        siblings.get(id) ?? 0,
+        usage.tasks,
+        free,
+      ];
     }
     const preferred = preferences.map(
       ({ spread }, i) => crowds[i]?.get(attributeOf(candidate, spread)) ?? 0,
@@ -133,7 +143,7 @@ function ranking(
       strategy === "pack"
         ? [-shareOf(usage, capacity), -usage.tasks]
         : [siblings.get(id) ?? 0, usage.tasks, usage.memoryBytes - capacity.memoryBytes];
-    return [objections(candidate), failed, away, ...preferred, ...load];
+    return [objections(candidate), failed, away, doubts(candidate), ...preferred, ...load];
   };
 }
 

@@ -6,7 +6,7 @@ import {
   volumeName,
 } from "../cluster/index.ts";
 import type { NodeId } from "../kernel/index.ts";
-import { mountsOf, runsPerNode, type ServiceSpec } from "../spec/index.ts";
+import { machinePathOf, mountsOf, runsPerNode, type ServiceSpec } from "../spec/index.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
@@ -31,6 +31,19 @@ export function volumeNeeds(
   const sharers = bound.length > 0 && homes.length === 0 ? sharersOf(facts.state, request) : [];
   const found = [service.spec, ...sharers].flatMap((spec) => externals(facts, spec, slot));
   return [...locks(facts, request), ...homes, ...found];
+}
+
+/** How many of a task's directories a node does not say that it has; they say so once one was missed. */
+export function pathsInDoubt({
+  service,
+  template,
+  slot,
+}: PlacementRequest): (node: NodeFacts) => number {
+  const paths = mountsOf(template)
+    .flatMap((mount) => machinePathOf(mount) ?? [])
+    .map((path) => volumeName(path, service.spec, { slot }));
+  return ({ report }) =>
+    paths.filter((path) => !report?.volumes?.some(({ name }) => name === path)).length;
 }
 
 function locks({ state }: Facts, { service, template, slot }: PlacementRequest): VolumeNeed[] {

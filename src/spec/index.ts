@@ -97,6 +97,7 @@ export { mapValueUses, valuePath, valueUsesOf } from "./value-uses.ts";
 export {
   driverText,
   isSharedVolume,
+  machinePathOf,
   shownOption,
   shownOptions,
   storageKind,

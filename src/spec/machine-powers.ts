@@ -2,7 +2,7 @@ import type { CompiledService } from "./compile-service.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { joinPath } from "./paths.ts";
 import type { MountSpec, TaskTemplate } from "./service-spec.ts";
-import { storageKind } from "./volume-drivers.ts";
+import { machinePathOf } from "./volume-drivers.ts";
 
 /** With one of these, root in a container is root of its machine. */
 const powerfulCapabilities = ["ALL", "SYS_ADMIN", "SYS_MODULE", "SYS_RAWIO", "DAC_READ_SEARCH"];
@@ -86,8 +86,8 @@ function powersOf({ engine, mounts, capAdd, postStart, preStop }: TaskTemplate):
 
 /** A volume may be a directory of the machine, written the long way. */
 function asBind(mount: MountSpec): MountSpec {
-  if (storageKind(mount.driver) !== "directory") return mount;
-  return { ...mount, kind: "bind", source: mount.driver?.options["device"] };
+  const source = machinePathOf(mount);
+  return source === undefined ? mount : { ...mount, kind: "bind", source };
 }
 
 function hookPowers(key: Power["key"], hooks: TaskTemplate["preStop"]): readonly Power[] {

@@ -22,6 +22,12 @@ export function storageKind(
   return device === undefined ? "engine" : "device";
 }
 
+/** The path of the machine that a mount shows, also where it is written as a volume. */
+export function machinePathOf({ kind, source, driver }: MountSpec): string | undefined {
+  if (kind === "bind") return source;
+  return storageKind(driver) === "directory" ? driver?.options["device"] : undefined;
+}
+
 /** Whether all machines see the same files in it. */
 export function isSharedVolume({
   driver,

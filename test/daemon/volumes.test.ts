@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import t from "tap";
-import type { Clock } from "../../src/kernel/index.ts";
+import { type Clock, whenCell } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import type { MountSpec } from "../../src/spec/index.ts";
 import { task, template } from "../builders.ts";
@@ -136,6 +136,8 @@ t.test("a missing directory is made, unless another machine may have it", async 
   const bind = (source: string, more = {}) => start(rig, { kind: "bind", source, ...more });
   rig.b.paths.add("/no/theirs");
   await t.rejects(bind("/no/theirs"), /b has it/);
+  const offered = await whenCell(rig.b.sought, (all) => all.length > 0, rig);
+  t.strictSame(offered, [{ name: "/no/theirs", isThere: true }], "which says so");
   await bind("/no/new");
   await bind("/no/never");
   rig.hub.cut(rig.a.id, rig.c.id);

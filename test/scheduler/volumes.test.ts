@@ -82,3 +82,11 @@ t.test("a replica comes back in its own slot, though a lower one is free", async
   world.run(5_000);
   t.strictSame(world.perNode(), { n2: 1 });
 });
+
+t.test("a machine is preferred that says that it has a task's directory", async (t) => {
+  const mounts: MountSpec[] = [{ ...data, kind: "bind", source: "/srv" }];
+  const n2 = { report: { volumes: [{ name: "/srv", isThere: true }] } };
+  t.strictSame(stepsOf({ replicas: 1, template: { mounts } }, {}, { n2 }), [
+    "start web.1 r1 on n2",
+  ]);
+});

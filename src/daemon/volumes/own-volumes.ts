@@ -2,7 +2,14 @@ import { existsSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { ApiError, type VolumeView } from "../../api/index.ts";
-import { homesOfVolume, nodeName, tasksWithVolumes, usesOfVolume } from "../../cluster/index.ts";
+import {
+  homesOfVolume,
+  maxSoughtNameLength,
+  nodeName,
+  tasksWithVolumes,
+  usesOfVolume,
+} from "../../cluster/index.ts";
+import { Cell } from "../../kernel/index.ts";
 import {
   containerLabels,
   type Volume,
@@ -12,8 +19,12 @@ import {
 import { runsPerNode, shownOptions, storageKind, tiesToMachine } from "../../spec/index.ts";
 import type { VolumeParts, Wanted } from "./volume-parts.ts";
 
+const maxOfferedPaths = 50;
+
 /** The volumes of this machine, and what they are to the cluster. */
 export class OwnVolumes {
+  /** What another machine has missed and this one has, and when; monotonic, ms. */
+  readonly offeredPaths = new Cell<ReadonlyMap<string, number>>(new Map());
   readonly #parts: VolumeParts;
 
   constructor(parts: VolumeParts) {
@@ -78,6 +89,16 @@ export class OwnVolumes {
       await this.#parts.runtime.remove(containerId, { isEnded: true, signal: wanted.signal });
     }
     await this.store.remove(name, wanted);
+  }
+
+  /** Whether this machine has a path. Its reports then say so, which leads the task here. */
+  async offerPath(path: string, wanted: Wanted): Promise<boolean> {
+    const { runtime, clock } = this.#parts;
+    if (!(await runtime.volumes?.hasPath(path, wanted))) return false;
+    const earlier = [...this.offeredPaths.get()].slice(1 - maxOfferedPaths);
+    if (path.length <= maxSoughtNameLength)
+      this.offeredPaths.set(new Map(earlier).set(path, clock.monotonic()));
+    return true;
   }
 
   isOwn({ labels }: Volume): boolean {

@@ -2,7 +2,13 @@ import { access } from "node:fs/promises";
 import { mayName, namesRules, rulesOf, sameValue, unmetConstraint } from "../../cluster/index.ts";
 import { CodedError, messageOf } from "../../kernel/index.ts";
 import type { RuntimeErrorCode } from "../../runtime/index.ts";
-import { driverText, type MountSpec, runsPerNode, type ServiceSpec } from "../../spec/index.ts";
+import {
+  driverText,
+  type MountSpec,
+  machinePathOf,
+  runsPerNode,
+  type ServiceSpec,
+} from "../../spec/index.ts";
 import type { Preparation } from "../supply.ts";
 import type { VolumeDesk } from "./find-volumes.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
@@ -23,7 +29,8 @@ export function prepareMounts(desk: VolumeDesk, own: OwnVolumes): Preparation {
       if (kind === "volume") refuseIncomplete(own, source);
       if (delivery !== undefined) continue;
       if (kind === "volume") await prepareVolume(desk, own, { source, mount, spec }, wanted);
-      if (kind === "bind") await preparePath(desk, own, { source, mount, spec }, wanted);
+      const path = machinePathOf(mount);
+      if (path !== undefined) await preparePath(desk, own, { source: path, mount, spec }, wanted);
     }
     return request;
   };
@@ -93,8 +100,7 @@ async function preparePath(
   { source: path, mount, spec }: Use,
   wanted: Wanted,
 ): Promise<void> {
-  if (spec.requiredPaths?.some((source) => mayName(source, path))) return;
-  // Under older rules that is not stored.
+  // Under older rules `requiredPaths` is not stored.
   if (rulesOf(desk.state.get()) < namesRules) return;
   // Nearly always the daemon sees what the engine sees, and to ask that takes a container.
   const isSeen = await access(path).then(
@@ -106,10 +112,12 @@ async function preparePath(
     const doubt = await whereElse(desk, { path, spec }, wanted);
     if (doubt !== undefined) {
       throw refusal(
-        `The path ${path} does not exist on ${own.node}, and ${doubt} Make it, or write \`bind: {create_host_path: true}\`.`,
+        `The path ${path} does not exist on ${own.node}, and ${doubt} To start empty here, make it.`,
       );
     }
   }
+  // The engine says that these are missing.
+  if (mount.kind !== "bind" || spec.requiredPaths?.some((source) => mayName(source, path))) return;
   await own.store.makePath(path, wanted);
   desk.tell("DirectoryMade", path, `${path} was made on ${own.node}, empty, for ${spec.name}.`);
 }

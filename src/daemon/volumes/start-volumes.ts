@@ -1,4 +1,5 @@
 import {
+  maxSoughtVolumes,
   nodeName,
   type SoughtVolume,
   sameValue,
@@ -19,6 +20,8 @@ import { serveVolumes } from "./volume-peers.ts";
 
 /** So late an export may begin, or a volume be noticed that somebody has made by hand. */
 const resyncMs = 30_000;
+/** Enough for a task to be placed again. After that it would only keep replicas from spreading. */
+const offerMs = 60_000;
 
 export function startVolumes(
   { self, store: { state }, paths, logger }: Base,
@@ -68,6 +71,10 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
       name,
       isThere: all.some((each) => each.name === name) && !own.isIncomplete(name),
     }));
+    for (const [name, atMs] of own.offeredPaths.get()) {
+      if (clock.monotonic() - atMs < offerMs && found.length < maxSoughtVolumes)
+        found.push({ name, isThere: true });
+    }
     if (!sameValue(found, sought.get())) sought.set(found);
   }
 
@@ -101,7 +108,9 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
     ),
   );
   loop(new Wakeup(), isCared, (wanted) => exports.runDue(wanted));
-  loop(new Wakeup(), () => isCared() || sought.get().length > 0, seek);
+  const offered = new Wakeup();
+  undo.defer(own.offeredPaths.subscribe(() => offered.wake()));
+  loop(offered, () => isCared() || sought.get().length > 0, seek);
   undo.defer(() => ending.abort());
 
   return {

@@ -60,7 +60,7 @@ export function serveVolumes(parts: VolumeParts, own: OwnVolumes) {
       "path",
       { request: named, answer: z.boolean() },
       async function* ({ name }, wanted) {
-        yield (await parts.runtime.volumes?.hasPath(name, wanted)) ?? false;
+        yield await own.offerPath(name, wanted);
       },
     ),
     ...serveFiles(parts, own),
