@@ -112,7 +112,9 @@ await t.test(
     t.match((await up("--on-conflict", "overwrite")).stdout, /files \.\/site \w+ -> \w+/);
     t.equal(await seen(), `two both:2 ours:2 ${kept}`);
     await one.until("the old copy is gone", 60_000, async () => !(await volumes()).includes(copy));
+    await inApp("printf later >/site/both");
     await skein("rollback", "app");
-    t.equal(await seen(), `one both:1 old:1 ours:1 ${kept}`);
+    t.equal(await seen(), `one both:later old:1 ours:1 ${kept}`);
+    t.match((await skein("events")).stdout, /FilesKept.*: both/);
   },
 );

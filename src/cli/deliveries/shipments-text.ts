@@ -18,7 +18,8 @@ export function describeShipments(
     if (first === undefined) return [];
     const isKnown = known.mounts.some(({ mount }) => mount.delivery?.path === path);
     const isChanged = alike.some((each) => changed.includes(each));
-    const news = isKnown ? `, ${isChanged ? "changed" : "unchanged"}` : "";
+    const news =
+      isKnown && first.place.kind !== "missing" ? `, ${isChanged ? "changed" : "unchanged"}` : "";
     return `files: ${path} (${contentOf(first)}${news}): ${fateOf(first, alike, known)}${leftOutOf(first)}`;
   });
 }
@@ -30,7 +31,11 @@ function contentOf({ place, load }: Shipment): string {
   return place.kind === "file" ? size : `${counted(files.length, "file")}, ${size}`;
 }
 
-function fateOf(first: Shipment, alike: readonly Shipment[], { volumes }: DeliveriesView): string {
+function fateOf(
+  first: Shipment,
+  alike: readonly Shipment[],
+  { volumes, mounts }: DeliveriesView,
+): string {
   const { kind, source, delivery } = first.mount;
   if (kind !== "volume") {
     if (first.place.kind !== "missing") return "a read-only copy wherever it is needed";
@@ -47,7 +52,8 @@ function fateOf(first: Shipment, alike: readonly Shipment[], { volumes }: Delive
   if (nodes !== undefined) return `${volume}, whose data is on ${nodes.join(", ")}${apart}`;
   const start = delivery.pieces.length === 0 ? "empty" : "as a copy";
   const when = delivery.isRoaming ? " once it is written to" : "";
-  return `${volume}, which starts ${start} and stays on its machine${when}${apart}`;
+  const starts = mounts.some(({ mount }) => mount.source === source) ? "" : `starts ${start} and `;
+  return `${volume}, which ${starts}stays on its machine${when}${apart}`;
 }
 
 function leftOutOf({ place, load }: Shipment): string {
