@@ -20,7 +20,9 @@ t.test("only named volumes bind a task, and none in a service that runs everywhe
       { ...volume("tmp"), source: undefined },
     ],
   });
-  t.strictSame(boundVolumes(serviceSpec(), mixed, 2), [{ volume: "data", key: "data#2" }]);
+  t.strictSame(boundVolumes(serviceSpec(), mixed, 2), [
+    { volume: "data", key: "data#2", isRoaming: false },
+  ]);
   t.strictSame(boundVolumes({ ...serviceSpec(), mode: { kind: "global" } }, mixed, 1), []);
 });
 

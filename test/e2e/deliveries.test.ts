@@ -59,11 +59,11 @@ await t.test(
     await using ending = new AsyncDisposableStack();
     const skein = (...args: string[]) => one.node.skein(...args, "-n", namespace);
     const up = (...flags: string[]) => skein("up", "-f", join(project, "compose.yaml"), ...flags);
-    const { clusterId } = (await one.node.get<{ clusterId: string }>("/v1/status")) ?? {};
-    const volumes = async (...filters: string[]) =>
-      (await docker("volume", "ls", "-q", `-flabel=skein.cluster=${clusterId}`, ...filters)).split(
-        "\n",
-      );
+    async function volumes(...filters: string[]) {
+      const status = await one.node.get<{ clusterId: string }>("/v1/status");
+      const own = `-flabel=skein.cluster=${status?.clusterId}`;
+      return (await docker("volume", "ls", "-q", own, ...filters)).split("\n");
+    }
     ending.defer(async () => {
       await skein("down");
       await docker("volume", "rm", ...(await volumes()));
