@@ -22,6 +22,7 @@ const packages: readonly Package[] = [
 const longPackages: readonly Package[] = [
   { name: "dnsmasq-base", file: "/usr/sbin/dnsmasq" },
   { name: "golang-go", file: "/usr/bin/go" },
+  { name: "openssl", file: "/usr/bin/openssl" },
   { name: "pgbouncer", file: "/usr/sbin/pgbouncer" },
   { name: "php-cli", file: "/usr/bin/php" },
   { name: "php-pgsql", file: "/usr/share/doc/php-pgsql" },

@@ -1,3 +1,4 @@
+import { cdiNameOf } from "./compile-equipment.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { Section } from "./section.ts";
 import type { EngineOptions } from "./service-spec.ts";
@@ -65,6 +66,7 @@ export function compileDevices(
   diagnostics: Diagnostics,
 ): EngineOptions["devices"] {
   const devices = service.items("devices").flatMap((item) => {
+    if (cdiNameOf(item) !== undefined) return [];
     const [source, second, third] =
       item instanceof Section
         ? [item.text("source"), item.text("target"), item.text("permissions")]

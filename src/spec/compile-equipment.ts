@@ -25,7 +25,9 @@ export function compileEquipment(
       ? { capabilities: ["gpu"] }
       : refuse(item, "gpus", "`all`, or `[{count: 1}]`");
   });
-  const deviceRequests = [...devices, ...gpus];
+  const ids = service.items("devices").flatMap((item) => cdiNameOf(item) ?? []);
+  const named = ids.length === 0 ? [] : [{ capabilities: [], driver: "cdi", ids }];
+  const deviceRequests = [...devices, ...gpus, ...named];
   const genericResources = sumResources(
     (reservations?.items("generic_resources") ?? []).flatMap((item) =>
       item instanceof Section
@@ -39,11 +41,18 @@ export function compileEquipment(
   };
 }
 
+/** Of an entry of a service's `devices` that is no path, but such as `nvidia.com/gpu=all`. */
+export function cdiNameOf(item: Placed | Section): string | undefined {
+  const name = item instanceof Section ? item.text("source") : item.text;
+  return /^[a-z][\w.-]*\/[\w.-]+=[\w.:-]+$/i.exec(name ?? "")?.[0];
+}
+
 function compileRequest(request: Section, implied: readonly string[]): DeviceRequest[] {
   const textsAt = (key: string) => request.texts(key).map(({ text }) => text);
   const capabilities = [...new Set([...textsAt("capabilities"), ...implied])].sort();
-  if (capabilities.length === 0) request.reject("capabilities", "a list such as `[gpu]`");
   const driver = request.text("driver");
+  if (capabilities.length === 0 && driver !== "cdi")
+    request.reject("capabilities", "a list such as `[gpu]`");
   const ids = textsAt("device_ids");
   const count = compileCount(request);
   if (ids.length > 0 && request.has("count")) {

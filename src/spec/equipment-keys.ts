@@ -25,7 +25,7 @@ export const deviceRequestKeys: SectionRules = {
   capabilities: supported(
     texts,
     "[gpu, video]",
-    "What the device must be able to do. Required, but not in `gpus`.",
+    "What the device must be able to do. Required, but not in `gpus` nor with `cdi`.",
   ),
   driver: supported(text, "nvidia", "`nvidia`, `amd` or `cdi`. Default: the engine chooses."),
   count: supported(text, "2", "How many, or `all` (the default)."),

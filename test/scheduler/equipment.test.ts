@@ -51,6 +51,7 @@ t.test("a node says what it lacks", async (t) => {
     ["gpus: [{count: 2}]", listing, "2 GPUs needed, it has 1"],
     ["gpus: [{device_ids: [1]}]", listing, "its engine reports no GPU 1"],
     [byName("0"), bare, "its engine reports no device nvidia.com/gpu=0"],
+    ["devices: [/dev/null, a.test/b=1]", listing, "its engine reports no device a.test/b=1"],
     [byName("0"), old, "its engine has no CDI, which needs Docker 25"],
     [counting("ssd", 1), old, "its engine has no ssd"],
   ] as const) {

@@ -71,7 +71,7 @@ export function deviceRequestsOf({ deviceRequests }: TaskTemplate) {
       ({ driver = "", count = -1, ids, capabilities, options = {} }) => ({
         Driver: driver,
         ...(ids === undefined ? { Count: count } : { DeviceIDs: ids }),
-        Capabilities: [capabilities],
+        Capabilities: capabilities.length === 0 ? [] : [capabilities],
         Options: options,
       }),
     ),

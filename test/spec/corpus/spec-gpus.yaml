@@ -5,3 +5,4 @@ services:
     gpus:
       - driver: 3dfx
         count: 2
+    devices: [vendor.example/device=all]
