@@ -121,6 +121,9 @@ function renderPort(port: PortSpec): Json {
   const { target, published, among, count, address, protocol, mode, appProtocol } = port;
   // The long form has no range of targets.
   if (count !== undefined) return portText(port);
+  // docker-compose 1.29 knows an address or a range in the short form only.
+  const fitsShort = mode === "ingress" && appProtocol === "auto" && published !== undefined;
+  if (fitsShort && (address ?? among) !== undefined) return portText(port);
   return present({
     target,
     published: among === undefined ? published : askedText(port),

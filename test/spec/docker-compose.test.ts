@@ -236,7 +236,9 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
   t.test("accepts every manifest of the corpus as it is exported", async (t) => {
     const folder = new URL("corpus/", import.meta.url);
     const exported: Record<string, string> = {};
-    for (const file of readdirSync(folder)) {
+    // These have keys that are newer than it is.
+    const newer = /^spec-(?:configs-inline|ports-long|post-start|secrets-short|volumes-long)/;
+    for (const file of readdirSync(folder).filter((name) => !newer.test(name))) {
       const text = readFileSync(new URL(file, folder), "utf8");
       const parsed = parseManifest({
         files: [{ name: file, text }],
