@@ -113,7 +113,8 @@ function shortMount(item: Placed, context: Context): MountSpec | undefined {
   }
   let readOnly = false;
   const extra: Partial<MountSpec> = {};
-  for (const option of options.split(",")) {
+  // `roz` lacks its comma.
+  for (const option of options.split(/,|(?<=^ro)(?=[zZ]$)/)) {
     const isPropagation = propagations.find((word) => word === option);
     if (option === "ro") readOnly = true;
     else if (isPropagation) extra.propagation = isPropagation;

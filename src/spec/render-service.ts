@@ -122,7 +122,8 @@ function renderPort(port: PortSpec): Json {
   // The long form has no range of targets.
   if (count !== undefined) return portText(port);
   // docker-compose 1.29 knows an address or a range in the short form only.
-  const fitsShort = mode === "ingress" && appProtocol === "auto" && published !== undefined;
+  const fitsShort =
+    mode === "ingress" && appProtocol === "auto" && (published ?? among) !== undefined;
   if (fitsShort && (address ?? among) !== undefined) return portText(port);
   return present({
     target,

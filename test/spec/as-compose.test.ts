@@ -10,6 +10,7 @@ t.test("another spelling makes the same service, with one notice at most", async
   const cases = [
     ["annotations: {a: b}", ""],
     ["attach: false", ""],
+    ["volumes: ['/a:/b:roz']", "volumes: ['/a:/b:ro']"],
     ["networks: {default: {mac_address: '02:00:00:00:00:01'}}", ""],
     ["cpus: '0.0'\nmem_limit: 0g\nnetwork_mode: ''\ncpu_quota: -1", ""],
     ["deploy: {resources: {limits: {memory: '0', pids: -1}}}", ""],

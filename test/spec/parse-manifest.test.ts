@@ -366,13 +366,13 @@ services:
 
 t.test("What has no effect is said, and what is ignored on request", async (t) => {
   const lines =
-    "attach: true\nx-ingres: [a]\nx-anything: 1\ndeploy: {x-y: 1, resources: {reservations: {devices: [a]}}}";
+    "attach: true\nx-ingres: [a]\nx-anything: 1\ndeploy: {x-y: 1}\nuse_api_socket: true";
   const text = `version: "3"\n${webFile(lines)}`;
   t.strictSame(valid(text, { allowIgnored: true }).notices, [
     "c.yaml:1:1: `version` has no effect",
     "c.yaml:5:5: `attach` has no effect; see `skein logs`",
     "c.yaml:6:5: `x-ingres` has no effect; did you mean `x-ingress`?",
-    "c.yaml:8:49: `deploy.resources.reservations.devices` is not supported yet, and is ignored",
+    "c.yaml:9:5: `use_api_socket` is not supported yet, and is ignored",
   ]);
   t.equal(problemsOf(text).length, 1);
   t.equal(

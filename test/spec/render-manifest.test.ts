@@ -24,7 +24,12 @@ t.test("A rendered manifest means the same", async (t) => {
         ...Object.fromEntries([[key, parse(rule.example)]]),
       };
       const { before, after } = rendered(
-        stringify({ name: "shop", services: { web, api: { image: "api:1" } } }),
+        stringify({
+          name: "shop",
+          services: { web, api: { image: "api:1" } },
+          configs: { motd: { external: true } },
+          secrets: { motd: { external: true } },
+        }),
       );
       t.strictSame(after.services, before);
       t.equal(after.namespace, "shop");
