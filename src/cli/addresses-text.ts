@@ -15,9 +15,10 @@ export function describeAddresses(services: readonly Served[], machines: Machine
   };
   const lines = services.flatMap((service) =>
     [
-      ...runsOf(service).map(
+      ...runsOf(service.spec.ports).map(
         (run) => describeRun(run, machines) + without(" but", (closed) => isIn(run, closed)),
       ),
+      ...runsOf(service.spec.template.hostPorts).map((run) => describeRun(run, machines)),
       // Host names are served on one port of each node, which may be another one on each.
       ...urlsOf(service).map((url) => url + without(", not by way of", ({ isHttp }) => isHttp)),
     ].map((line) => `${service.name}: ${line}\n`),
@@ -27,7 +28,7 @@ export function describeAddresses(services: readonly Served[], machines: Machine
 
 /** Ports on which these services do not answer, such as one that another program has. */
 export function portWarnings(services: readonly Served[], machines: Machines): readonly string[] {
-  const runs = services.flatMap(runsOf);
+  const runs = services.flatMap(({ spec }) => runsOf(spec.ports));
   const hasHosts = services.flatMap(urlsOf).length > 0;
   const closed = machines.closedPorts
     .filter((port) => (port.isHttp && hasHosts) || runs.some((run) => isIn(run, port)))
@@ -42,7 +43,7 @@ export function portWarnings(services: readonly Served[], machines: Machines): r
 
 /** Its endpoints, with ranges as one. */
 export function shortEndpoints(service: Served): readonly string[] {
-  return [...runsOf(service).map(endpointText), ...urlsOf(service)];
+  return [...runsOf(service.spec.ports).map(endpointText), ...urlsOf(service)];
 }
 
 function describeRun(run: Run, { portAddresses }: Machines): string {
@@ -50,6 +51,8 @@ function describeRun(run: Run, { portAddresses }: Machines): string {
   const kind = `${protocol === "udp" ? "UDP " : ""}${count === 1 ? "port" : "ports"}`;
   const choice = among === undefined ? "" : ` (out of ${among.first}-${among.last})`;
   const what = `${kind} ${portsText(published, count)}${choice}`;
+  if (run.mode === "host")
+    return `${what}${address ? ` on ${address}` : ""} of the nodes that run it`;
   if (address === undefined) return `${what} of every node`;
   const holders = portAddresses?.[address]?.join(", ") || "the nodes that have it";
   return `${what} on ${address} of ${isLoopback(address) ? "every node" : holders}`;
@@ -60,10 +63,10 @@ function urlsOf({ endpoints }: Served): readonly string[] {
 }
 
 /** Ports that follow each other on both sides are put together again. */
-function runsOf({ spec }: Served): readonly Run[] {
+function runsOf(ports: readonly PortSpec[]): readonly Run[] {
   const runs: Run[] = [];
   const latest = new Map<string, Run>();
-  for (const { published, count = 1, ...port } of spec.ports) {
+  for (const { published, count = 1, ...port } of ports) {
     if (published === undefined) continue;
     const kind = [
       port.address,

@@ -1,4 +1,5 @@
 import type { Diagnostics } from "./diagnostics.ts";
+import { noticeHiddenClients } from "./hidden-clients.ts";
 import { anyAddress, readAddress } from "./port-address.ts";
 import { portText } from "./port-claims.ts";
 import { type Placed, Section } from "./section.ts";
@@ -21,6 +22,7 @@ type Range = { readonly first: number; readonly last: number };
 /** The `ports` of a service. Ranges are taken apart, the shortest first, while there is room. */
 export function compilePorts(service: Section, diagnostics: Diagnostics): readonly PlacedPort[] {
   const written = writtenPorts(service, diagnostics);
+  noticeHiddenClients(written, diagnostics);
   const whole = rangesLeftWhole(written.map(({ port }) => port));
   const position = service.positionOf("ports");
   const hint = "give it `network_mode: host`, and it has all ports of its machine";

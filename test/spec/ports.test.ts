@@ -39,3 +39,12 @@ t.test("a port is taken by one on all addresses, and by a range around it", asyn
   t.match(problem('"3000:1", "1000-3000:1000-3000"'), "port 1000-3000/tcp is taken");
   t.equal(problem('"3001:1", "3000:1/udp", "1000-3000:1000-3000"'), "");
 });
+
+t.test("who may trust private addresses is told that all clients have one", async (t) => {
+  const told = (port: string) => valid(webFile(`ports: [${port}]`)).notices.join();
+  t.match(told('"2525:25"'), /mail server .* serves anybody.*mode: host/);
+  t.match(told("{target: 8080, published: 80, mode: host}"), /X-Forwarded-For/);
+  for (const port of ['"127.0.0.1:25:25"', "{target: 25, published: 25, mode: host}", '"80:80"']) {
+    t.equal(told(port), "", port);
+  }
+});
