@@ -13,6 +13,7 @@ import {
   placedAt,
   plainDirectory,
 } from "../../deliveries/index.ts";
+import { namespaceOfVolume } from "../../deliveries/io/digest.ts";
 import type { Receipt, Receipts } from "../../deliveries/io/receipts.ts";
 import { containerLabels, type Volume, type VolumeStore } from "../../runtime/index.ts";
 import { type Destination, isReadOnlyCopy, requireInside } from "./destination.ts";
@@ -193,7 +194,9 @@ export class Depot {
 
   async #create(name: string, signal: AbortSignal): Promise<Opened> {
     const { volumes, openFolder, receipts } = this.#options;
-    const labels = isReadOnlyCopy(name) ? { [containerLabels.delivery]: "read-only" } : {};
+    const labels = isReadOnlyCopy(name)
+      ? { [containerLabels.delivery]: "read-only" }
+      : { "skein.namespace": namespaceOfVolume(name) };
     const folder = await openFolder(await volumes.create({ name, labels }, { signal }));
     const receipt = firstReceipt(folder);
     await receipts.write(name, receipt);

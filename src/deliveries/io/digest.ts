@@ -15,3 +15,8 @@ export function volumeNameOf(namespace: string, path: string): string {
   const words = path.match(/[A-Za-z0-9]+/g)?.join("-") ?? "files";
   return `${namespace}_${words.slice(0, 60)}-${digestOf(path).slice(-8)}`;
 }
+
+/** Of a name that {@link volumeNameOf} has given. */
+export function namespaceOfVolume(name: string): string {
+  return name.replace(/_[^_]*$/, "");
+}
