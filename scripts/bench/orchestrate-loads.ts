@@ -166,11 +166,12 @@ async function update(
   const order: ServiceOrder = { replicas: updateReplicas, version: "1", ...how };
   return await withService(rig, { side, order }, async () => {
     await sleep(rig.seconds * 1_000, undefined, { signal });
+    const old = new Set(watch.running.map(({ image }) => image));
     const fromMs = Date.now();
     await side.update({ ...order, version: "2" });
     const isDone = () =>
       watch.running.length === updateReplicas &&
-      watch.running.every(({ image }) => image.endsWith(":2"));
+      watch.running.every(({ image }) => !old.has(image));
     await watch.until(isDone, { what: `${side.name} has updated all`, limitMs, signal });
     return watch.lastDeathAtMs - fromMs;
   });

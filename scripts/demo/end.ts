@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { capture } from "./cluster.ts";
-import { demoImages, demoLabel, hasEngine } from "./image.ts";
+import { demoLabel, demoRepository, hasEngine } from "./image.ts";
 import { removeFromNetwork } from "./network.ts";
 
 /** How the names of demos' directories begin; everything that a demo runs names its own. */
@@ -62,7 +62,9 @@ async function removeFromEngine(directory: string): Promise<void> {
   const { stdout } = await docker("ps", "-aq", "--filter", label);
   const containers = stdout.split("\n").filter((id) => id !== "");
   if (containers.length > 0) await docker("rm", "-f", "-v", ...containers);
-  await docker("rmi", ...demoImages);
+  // With the tags that daemons have given them.
+  const named = await docker("images", "--format={{.Repository}}:{{.Tag}}", demoRepository);
+  await docker("rmi", ...named.stdout.split("\n").filter((tag) => tag !== ""));
 }
 
 function isLog(name: string): boolean {

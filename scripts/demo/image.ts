@@ -6,7 +6,8 @@ import { fileURLToPath } from "node:url";
 const app = join(dirname(fileURLToPath(import.meta.url)), "app.js");
 
 /** The demo's service in its two versions. */
-export const demoImages = ["skein-demo/hello:1", "skein-demo/hello:2"] as const;
+export const demoRepository = "skein-demo/hello";
+const demoImages = [`${demoRepository}:1`, `${demoRepository}:2`] as const;
 
 /** Of the demo's containers: the name of its directory. */
 export const demoLabel = "skein-demo";

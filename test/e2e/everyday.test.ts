@@ -56,8 +56,8 @@ t.test("an everyday cluster of one machine", { skip, timeout: 240_000 }, async (
     const own = ["--filter", `label=skein.node=${task.nodeId}`];
     const ids = (await docker("ps", "-q", "--no-trunc", ...own)).split("\n");
     t.strictSame(ids, [task.containerId], "all that it runs and nothing else");
-    t.equal(await docker("inspect", "-f", "{{.Config.Image}}", task.containerId), task.image);
     if (registry !== undefined) {
+      t.equal(await docker("inspect", "-f", "{{.Config.Image}}", task.containerId), task.image);
       const digests = await docker("image", "inspect", "-f", "{{.RepoDigests}}", image);
       t.match(digests, `/seen@${task.image.split("@")[1]}`);
     }

@@ -20,6 +20,7 @@ const manifestSchema = z.tuple(
   [z.object({ Config: z.string(), Layers: z.array(z.string()).nullish() })],
   z.unknown(),
 );
+const writeBytes = 2 ** 19;
 const unneeded = /(?:^|\/)(?:VERSION|json|repositories|index\.json|oci-layout)$/;
 
 /** Takes apart what `docker save` wrote. Which file is which layer it says only at its end. */
@@ -37,7 +38,7 @@ export async function readArchive(
     const { name, type, linkname } = entry.header;
     if (type === "symlink") links.set(name, posix.join(posix.dirname(name), linkname ?? ""));
     if (type === "file" && !unneeded.test(name))
-      files.set(name, await pieces.put(entry as Bytes, wanted));
+      files.set(name, await pieces.put(gathered(entry as Bytes), wanted));
     else entry.resume();
   }
   const file = (name: string) => {
@@ -55,6 +56,20 @@ export async function readArchive(
     config,
     layers: layers.map((diffId, index) => ({ ...file(Layers?.[index] ?? diffId), diffId })),
   };
+}
+
+/** An engine sends 32 KiB at a time, and each write to a file is a trip to another thread. */
+async function* gathered(bytes: Bytes): AsyncIterable<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const chunk of bytes) {
+    chunks.push(chunk);
+    size += chunk.byteLength;
+    if (size < writeBytes) continue;
+    yield Buffer.concat(chunks.splice(0));
+    size = 0;
+  }
+  yield Buffer.concat(chunks);
 }
 
 export async function readJson(
