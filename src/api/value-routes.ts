@@ -1,6 +1,5 @@
 import { z } from "zod";
-import { loginSchema } from "../spec/registry-login.ts";
-import { valueKinds } from "../spec/value-spec.ts";
+import { loginSchema, valueKinds } from "../spec/value-spec.ts";
 
 const nothing = z.object({});
 const kind = z.enum(valueKinds);

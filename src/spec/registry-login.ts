@@ -1,14 +1,7 @@
-import { z } from "zod";
-
-const word = z.string().min(1);
-
 /** What a registry lets somebody in with, in the words of the engine's API. */
-export const loginSchema = z.union([
-  z.object({ username: word, password: word }),
-  z.object({ identitytoken: word }),
-]);
-
-export type RegistryLogin = z.infer<typeof loginSchema>;
+export type RegistryLogin =
+  | { readonly username: string; readonly password: string }
+  | { readonly identitytoken: string };
 
 const hub = "docker.io";
 

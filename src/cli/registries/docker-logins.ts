@@ -1,13 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { z } from "zod";
 import { codeOf } from "../../kernel/index.ts";
-import {
-  loginSchema,
-  type RegistryLogin,
-  registryAt,
-  serverAddressOf,
-} from "../../spec/registry-login.ts";
+import { type RegistryLogin, registryAt, serverAddressOf } from "../../spec/registry-login.ts";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 
@@ -16,14 +10,7 @@ type Here = Pick<Session, "environment" | "workingDirectory" | "signal">;
 /** A helper may ask its user to unlock a key ring. */
 const helperTimeoutMs = 60_000;
 
-const text = z.string().optional();
-const entrySchema = z.object({ auth: text, username: text, password: text, identitytoken: text });
-const configSchema = z.object({
-  auths: z.record(z.string(), entrySchema).nullish(),
-  credHelpers: z.record(z.string(), z.string()).nullish(),
-  credsStore: text,
-});
-const answerSchema = z.object({ Username: z.string(), Secret: z.string() });
+type Fields = Readonly<Record<string, unknown>>;
 
 /**
  * What `docker pull` would use here: of the registry's own helper, else of the helper for all,
@@ -33,27 +20,27 @@ export async function dockerLoginFor(
   here: Here,
   registry: string,
 ): Promise<RegistryLogin | undefined> {
-  const { auths, credHelpers, credsStore } = await readConfig(here);
+  const config = await readConfig(here);
+  const [auths, helpers] = [fieldsOf(config["auths"]), fieldsOf(config["credHelpers"])];
   const usual = serverAddressOf(registry);
   const keyIn = (map: object) =>
     Object.hasOwn(map, usual)
       ? usual
       : (Object.keys(map).find((key) => registryAt(key) === registry) ?? usual);
-  const address = keyIn(auths ?? {});
-  const helper = credHelpers?.[keyIn(credHelpers)] ?? credsStore;
-  return helper ? await askHelper(here, helper, address) : loginOfEntry(auths?.[address] ?? {});
+  const address = keyIn(auths);
+  const helper = helpers[keyIn(helpers)] ?? config["credsStore"];
+  return isText(helper)
+    ? await askHelper(here, helper, address)
+    : loginOfEntry(fieldsOf(auths[address]));
 }
 
-async function readConfig({
-  environment,
-  workingDirectory,
-}: Here): Promise<z.infer<typeof configSchema>> {
+async function readConfig({ environment, workingDirectory }: Here): Promise<Fields> {
   const { DOCKER_CONFIG, HOME } = environment;
   const folder = DOCKER_CONFIG || (HOME && join(HOME, ".docker"));
   if (!folder) return {};
   const file = resolve(workingDirectory, folder, "config.json");
   try {
-    return configSchema.parse(JSON.parse((await readFile(file, "utf8")).trim() || "{}"));
+    return fieldsOf(JSON.parse((await readFile(file, "utf8")).trim() || "{}"));
   } catch (error) {
     if (codeOf(error) === "ENOENT") return {};
     throw new CliError(
@@ -66,12 +53,14 @@ async function readConfig({
 function loginOfEntry({
   auth,
   identitytoken,
-  ...plain
-}: z.infer<typeof entrySchema>): RegistryLogin | undefined {
-  if (identitytoken) return { identitytoken };
-  if (!auth) return loginSchema.safeParse(plain).data;
-  const [username, ...rest] = Buffer.from(auth, "base64").toString().split(":");
-  return loginSchema.safeParse({ username, password: rest.join(":") }).data;
+  username,
+  password,
+}: Fields): RegistryLogin | undefined {
+  if (isText(identitytoken)) return { identitytoken };
+  if (!isText(auth))
+    return isText(username) && isText(password) ? { username, password } : undefined;
+  const [name, ...rest] = Buffer.from(auth, "base64").toString().split(":");
+  return loginOfEntry({ username: name, password: rest.join(":") });
 }
 
 async function askHelper(
@@ -94,14 +83,23 @@ async function askHelper(
     throw new CliError("usage", `${program}, which Docker's config.json names, is not installed.`);
   if (output.startsWith("credentials not found")) return undefined;
   try {
-    const { Username: username, Secret: secret } = answerSchema.parse(JSON.parse(output));
-    return loginSchema.safeParse(
+    const { Username: username, Secret: secret } = fieldsOf(JSON.parse(output));
+    return loginOfEntry(
       username === "<token>" ? { identitytoken: secret } : { username, password: secret },
-    ).data;
+    );
   } catch {
     throw new CliError(
       "failed",
       `${program} gave no login. To see why: echo ${address} | ${program} get`,
     );
   }
+}
+
+/** In place of a schema, whose library every `up` would have to load before its first request. */
+function fieldsOf(value: unknown): Fields {
+  return typeof value === "object" ? { ...value } : {};
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === "string" && value !== "";
 }
