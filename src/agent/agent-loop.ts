@@ -50,7 +50,7 @@ export type AgentOptions = {
   readonly probes: Probes;
   /** Absent: tasks are taken to listen on the ports that they declare. */
   readonly lookAtSockets?: () => SocketLook;
-  readonly findControlGroup?: LimitWatchOptions["findControlGroup"];
+  readonly counters?: LimitWatchOptions["counters"];
   /** Which hooks have run, and which kills were told. Absent: the next agent does not know. */
   readonly notes?: { readonly hooks: Notes; readonly kills: Notes };
   readonly onIncident?: (incident: Incident) => void;
@@ -137,7 +137,7 @@ class RunningAgent implements Agent {
       options;
     this.#hooks = new StartHooks({ runtime, clock, notes: notes.hooks, onChange });
     this.#limits = new LimitWatch({
-      findControlGroup: options.findControlGroup,
+      counters: options.counters,
       templateOf: (container) => this.#own.templateOfContainer(container),
       notes: notes.kills,
       clock,
@@ -146,7 +146,10 @@ class RunningAgent implements Agent {
     });
     this.#actions = new ActionRunner({
       runtime,
-      run: withMachineShare(runtime, options.run ?? runtime.run.bind(runtime)),
+      run: withMachineShare(runtime, (request, wanted) => {
+        this.#limits.beforeStart(request);
+        return options.run?.(request, wanted) ?? runtime.run(request, wanted);
+      }),
       onIncident,
       ensureImage: options.ensureImage,
       clock,

@@ -1,6 +1,6 @@
-import { type ControlGroup, KillCount, Throttling } from "../figures/index.ts";
-import type { Clock } from "../kernel/index.ts";
-import type { Container, MemoryAlarm } from "../runtime/index.ts";
+import { type ControlGroup, type KernelCounters, KillCount, Throttling } from "../figures/index.ts";
+import type { Clock, TaskId } from "../kernel/index.ts";
+import type { Container, ContainerRequest, MemoryAlarm } from "../runtime/index.ts";
 import type { TaskTemplate } from "../spec/index.ts";
 import type { ContainerHealth } from "./health.ts";
 import type { Incident } from "./incident.ts";
@@ -17,14 +17,14 @@ const dyingMs = 5_000;
 const rememberMs = 10_000;
 /** Of more kills at once the last ones are told, whose numbers say the rest. */
 const maxToldAtOnce = 100;
+/** Far more than can have started since the last look. */
+const maxStartsKept = 1_000;
 /** Less throttling than this explains no failed check. */
 const tellingPercent = 10;
 
 export type LimitWatchOptions = {
   /** Absent: only what the engine says is known. */
-  readonly findControlGroup?:
-    | ((container: { readonly id: string; readonly pid: number }) => ControlGroup | undefined)
-    | undefined;
+  readonly counters?: KernelCounters | undefined;
   readonly templateOf: (container: MemoryAlarm) => TaskTemplate | undefined;
   /** How many kills of a container have been told. */
   readonly notes: Notes;
@@ -56,6 +56,8 @@ type Life = {
 export class LimitWatch implements Disposable {
   readonly #options: LimitWatchOptions;
   readonly #lives = new Map<string, Life>();
+  /** The kills of the whole machine before the last start of a task; the oldest first. */
+  readonly #killsBefore = new Map<TaskId, number>();
   readonly #stopping = new AbortController();
   /** Those that run under a limit, by the container's id. Without any, no timer runs. */
   #limited: ReadonlyMap<string, Life> = new Map();
@@ -85,6 +87,15 @@ export class LimitWatch implements Disposable {
     keepNotesOf(notes, containers);
     this.#measureSoon();
     return judged;
+  }
+
+  beforeStart({ taskId, template }: Pick<ContainerRequest, "taskId" | "template">): void {
+    const { counters } = this.#options;
+    if (counters === undefined || template.limits.memoryBytes === undefined) return;
+    this.#killsBefore.delete(taskId);
+    this.#killsBefore.set(taskId, counters.oomKills());
+    const [oldest = taskId] = this.#killsBefore.keys();
+    if (this.#killsBefore.size > maxStartsKept) this.#killsBefore.delete(oldest);
   }
 
   alarm(container: MemoryAlarm): void {
@@ -144,7 +155,7 @@ export class LimitWatch implements Disposable {
 
   #findGroup(life: Life, { id, pid }: Container): void {
     if (pid === undefined || "group" in life) return;
-    life.group = this.#options.findControlGroup?.({ id, pid });
+    life.group = this.#options.counters?.groupOf({ id, pid });
     this.#countKills(life);
     this.#measureThrottling(life);
   }
@@ -158,12 +169,20 @@ export class LimitWatch implements Disposable {
       life.end = { exitCode, finishedAtMs, atMs: this.#options.clock.monotonic() };
       // Its next start makes a new group in the same place.
       delete life.group;
-      life.kills.atLeast(Number(isOomKilled));
+      life.kills.atLeast(
+        Number(isOomKilled || (state.isKilledUnwatched === true && this.#hasKernelKilled(life))),
+      );
       this.#settle(life);
     }
     const { killedAtMs, end } = life;
     const isOfKill = killedAtMs === undefined ? isOomKilled : end.atMs - killedAtMs < dyingMs;
     return { ...state, isOomKilled: isOfKill && exitCode !== 0 };
+  }
+
+  /** Anything at all since its start: of one that died at once, no other trace is left. */
+  #hasKernelKilled({ container }: Life): boolean {
+    const before = this.#killsBefore.get(container.taskId);
+    return before !== undefined && this.#options.counters?.oomKills() !== before;
   }
 
   #countKills(life: Life): void {

@@ -5,7 +5,7 @@ import { ProcSocketLook } from "../agent/io/socket-look.ts";
 import { readCallers } from "../agent/io/socket-tables.ts";
 import type { Observations } from "../cluster/index.ts";
 import { aboutTask } from "../events/index.ts";
-import { findControlGroup } from "../figures/io/control-groups.ts";
+import { kernelCounters } from "../figures/io/control-groups.ts";
 import type { ReadableCell } from "../kernel/index.ts";
 import { systemClock as clock } from "../kernel/io/system.ts";
 import type { ProxyClient } from "../proxy/io/proxy-client.ts";
@@ -93,7 +93,7 @@ export async function startNodeAgent(
         return await parts.gate.run(runtime, request, wanted);
       },
       probes: networkProbes,
-      findControlGroup,
+      counters: kernelCounters,
       notes: {
         hooks: openNoteFile(base.paths.hookNotes, logger),
         kills: openNoteFile(base.paths.killNotes, logger),

@@ -6,6 +6,13 @@ export interface ControlGroup {
   throttledMs(): number | undefined;
 }
 
+/** What the kernel of this machine counts. */
+export interface KernelCounters {
+  groupOf(container: { readonly id: string; readonly pid: number }): ControlGroup | undefined;
+  /** In all groups together, also in those that are gone. */
+  oomKills(): number;
+}
+
 /** The text of a file; undefined where it cannot be read. */
 type Read = (path: string) => string | undefined;
 

@@ -61,6 +61,8 @@ export type Container = {
         readonly exitCode: number;
         readonly finishedAtMs: number;
         readonly isOomKilled: boolean;
+        /** It was killed so soon after its start that the engine cannot know whether for memory. */
+        readonly isKilledUnwatched?: true;
         /** The engine's own words, e.g. that the command was not found. */
         readonly error: string;
         /** It ended because the engine or the machine did, whatever its exit code says. */

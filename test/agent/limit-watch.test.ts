@@ -14,13 +14,16 @@ const ofChild = /lost a process/;
 
 function watching(first: Container = running, notes = new Map<string, number>()) {
   const clock = new VirtualClock();
-  const kernel = { kills: 0 as number | undefined, share: 0 };
+  const kernel = { kills: 0 as number | undefined, allKills: 7, share: 0 };
   const told: string[] = [];
   const limits = new LimitWatch({
-    findControlGroup: () => ({
-      oomKills: () => kernel.kills,
-      throttledMs: () => (clock.monotonic() - fromMs) * kernel.share,
-    }),
+    counters: {
+      oomKills: () => kernel.allKills,
+      groupOf: () => ({
+        oomKills: () => kernel.kills,
+        throttledMs: () => (clock.monotonic() - fromMs) * kernel.share,
+      }),
+    },
     templateOf: () => template({ limits: { memoryBytes: 64 * 2 ** 20, cpuMillis: 500 } }),
     notes,
     clock,
@@ -64,6 +67,21 @@ t.test("a kill from outside is none for memory, though the engine keeps its flag
   t.match(limits.watch([ended(true)])[0]?.state, { isOomKilled: false });
   matchWhole(t, told, [ofChild, ofChild]);
   t.strictSame(watching(ended(false)).told, []);
+});
+
+t.test("a kill that came before the engine watched is told by the machine's count", async (t) => {
+  const atOnce = exited(137, { isKilledUnwatched: true });
+  for (const [state, more, expected] of [
+    [atOnce, 1, 1],
+    [atOnce, 0, 0],
+    [exited(137), 1, 0],
+  ] as const) {
+    const { limits, kernel, told } = watching(container("c", { state: { kind: "created" } }));
+    limits.beforeStart({ ...running, template: template({ limits: { memoryBytes: 2 ** 23 } }) });
+    kernel.allKills += more;
+    limits.watch([container("c", { state })]);
+    t.equal(told.length, expected);
+  }
 });
 
 t.test("an alarm is believed only where no control group can be read", async (t) => {

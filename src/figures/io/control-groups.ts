@@ -1,13 +1,10 @@
 import { readFileSync } from "node:fs";
-import { type ControlGroup, controlGroupOf } from "../control-group.ts";
+import { controlGroupOf, type KernelCounters } from "../control-group.ts";
 
-/** That of a container of this machine. */
-export function findControlGroup(container: {
-  readonly id: string;
-  readonly pid: number;
-}): ControlGroup | undefined {
-  return controlGroupOf(container, read);
-}
+export const kernelCounters: KernelCounters = {
+  groupOf: (container) => controlGroupOf(container, read),
+  oomKills: () => Number(/^oom_kill (\d+)$/m.exec(read("/proc/vmstat") ?? "")?.[1] ?? 0),
+};
 
 /** The kernel answers from memory, in less time than it takes to hand the question to a thread. */
 function read(path: string): string | undefined {

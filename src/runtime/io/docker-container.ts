@@ -130,9 +130,22 @@ function stateOf(state: Inspection["State"]): Container["state"] {
         exitCode: state.ExitCode,
         finishedAtMs: timeOf(state.FinishedAt),
         isOomKilled: state.OOMKilled,
+        ...(isKilledUnwatched(state) && { isKilledUnwatched: true }),
         error: state.Error,
       };
   }
+}
+
+/** An engine begins to watch a container's memory once it runs, and hears of its end a little late. */
+const unwatchedMs = 250;
+
+function isKilledUnwatched({
+  ExitCode,
+  OOMKilled,
+  StartedAt,
+  FinishedAt,
+}: Inspection["State"]): boolean {
+  return ExitCode === 137 && !OOMKilled && timeOf(FinishedAt) - timeOf(StartedAt) < unwatchedMs;
 }
 
 function imageHealthOf({ Health }: Inspection["State"]): Container["imageHealth"] {
