@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { loginSchema, valueKinds } from "../spec/value-spec.ts";
+import { loginSchema } from "../spec/login-schema.ts";
+import { valueKinds } from "../spec/value-spec.ts";
 
 const nothing = z.object({});
 const kind = z.enum(valueKinds);

@@ -46,11 +46,3 @@ export type ValueUse = {
   readonly uid?: number | undefined;
   readonly gid?: number | undefined;
 };
-
-const word = z.string().min(1);
-
-/** What a value of the kind `login` holds, as JSON. */
-export const loginSchema = z.union([
-  z.object({ username: word, password: word }),
-  z.object({ identitytoken: word }),
-]);

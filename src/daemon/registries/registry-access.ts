@@ -14,8 +14,8 @@ import {
 } from "../../kernel/index.ts";
 import type { ContainerRuntime } from "../../runtime/index.ts";
 import { containersOf, imagesOfContainer } from "../../spec/index.ts";
+import { loginSchema } from "../../spec/login-schema.ts";
 import type { RegistryLogin } from "../../spec/registry-login.ts";
-import { loginSchema } from "../../spec/value-spec.ts";
 import type { Registries, Wanted } from "../images/image-parts.ts";
 
 export type RegistryAccessOptions = {
