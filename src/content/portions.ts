@@ -14,3 +14,17 @@ export async function* portions(
   }
   if (length > 0) yield Buffer.concat(chunks);
 }
+
+/** Has the next one made while this one is used. */
+export async function* oneAhead<Item>(items: AsyncGenerator<Item>): AsyncGenerator<Item> {
+  try {
+    for (let current = await items.next(); !current.done; ) {
+      const next = items.next();
+      next.catch(() => undefined); // It is thrown in its turn.
+      yield current.value;
+      current = await next;
+    }
+  } finally {
+    await items.return(undefined);
+  }
+}

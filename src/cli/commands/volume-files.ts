@@ -8,7 +8,7 @@ import { createGunzip, createGzip } from "node:zlib";
 import type { VolumeStep } from "../../api/index.ts";
 import type { Piece } from "../../content/piece.ts";
 import { portions } from "../../content/portions.ts";
-import { codeOf, messageOf } from "../../kernel/index.ts";
+import { messageOf } from "../../kernel/index.ts";
 import { CliError } from "../cli-error.ts";
 import { followRollout } from "../follow.ts";
 import { openPipe } from "../pipe.ts";
@@ -192,8 +192,6 @@ async function* followed(
       if (step === "checking") tell(`checking ${volume}`);
       yield each;
     }
-  } catch (error) {
-    if (codeOf(error) !== "ECONNRESET") throw error;
   } finally {
     if (!isDone && stopped !== "")
       session.note(`the cluster starts ${stopped} again by itself. See: skein ps\n`);

@@ -25,9 +25,19 @@ export async function fillVolume(
   const { definition, archive, check } = filling;
   const { name } = definition;
   const { store } = own;
+  const wasIncomplete = own.isIncomplete(name);
   const isNew = (await store.find(name, wanted)) === undefined;
   const volume = await store.create(definition, wanted);
   const kind = storageKind({ name: volume.driver, options: volume.options });
+  // Somebody else's stays somebody else's.
+  const anew = { ...volume, isForeign: !own.isOwn(volume) };
+  if (kind === "engine" && wasIncomplete) {
+    await own.erase(name, wanted);
+    await store.create(anew, parts);
+    await store.write(name, archive, wanted);
+    await check(wanted);
+    return await own.markComplete(name);
+  }
   if (isNew && kind === "engine") return await fillNew(parts, own, filling, wanted);
 
   const what = `The volume ${name} on ${own.node}`;
@@ -40,7 +50,7 @@ export async function fillVolume(
       `${what} has files that lie outside of the engine. Delete them there first.`,
     );
   }
-  if (mustErase && !filling.replace && !own.isIncomplete(name)) {
+  if (mustErase && !filling.replace) {
     throw new ApiError(
       "conflict",
       `${what} has files. To delete them for the new ones, add --replace.`,
@@ -52,15 +62,13 @@ export async function fillVolume(
     using _held = parts.content.hold([digest]);
     wanted.signal.throwIfAborted();
     // From here on there is no way back, so it goes on without whoever asked.
-    const wasIncomplete = own.isIncomplete(name);
     await own.markIncomplete(name);
     if (mustErase) {
       await own.erase(name, parts).catch(async (error: unknown) => {
-        if (error instanceof ApiError && !wasIncomplete) await own.markComplete(name);
+        if (error instanceof ApiError) await own.markComplete(name);
         throw error;
       });
-      // Somebody else's stays somebody else's.
-      await store.create({ ...volume, isForeign: !own.isOwn(volume) }, parts);
+      await store.create(anew, parts);
     }
     await store.write(name, parts.content.read(digest), parts);
     await check(parts);

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { ApiError } from "../../api/index.ts";
 import { volumeViewSchema } from "../../api/server.ts";
 import { type Piece, pieceSchema } from "../../content/index.ts";
-import { portions } from "../../content/portions.ts";
+import { oneAhead, portions } from "../../content/portions.ts";
 import { type NodeId, nodeId } from "../../kernel/index.ts";
 import { fingerprintOf, whole } from "../../runtime/io/tar-entries.ts";
 import { errand } from "./errands.ts";
@@ -76,7 +76,7 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
     "send",
     { request: named, answer: pieceSchema },
     async function* ({ name }, wanted) {
-      for await (const portion of portions(read(self, name, wanted), pieceBytes)) {
+      for await (const portion of oneAhead(portions(read(self, name, wanted), pieceBytes))) {
         const piece = await content.put([portion], wanted);
         await using _lent = lent(piece);
         yield piece;
@@ -142,9 +142,8 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
       const wanted = { signal: AbortSignal.any([asked.signal, over.signal]) };
       const progress = { step: "copying", bytes: 0 };
       async function* archive() {
-        for await (const bytes of pieces
-          ? fetched(from, pieces, wanted)
-          : read(from, name, wanted)) {
+        const source = pieces ? fetched(from, pieces, wanted) : read(from, name, wanted);
+        for await (const bytes of oneAhead(portions(source, pieceBytes))) {
           progress.bytes += bytes.length;
           yield bytes;
         }
