@@ -1,4 +1,5 @@
 import { compileLabels } from "./compile-environment.ts";
+import { memoryMount, readMode } from "./compile-tmpfs.ts";
 import type { Volumes } from "./compile-volumes.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { isImageName } from "./image-name.ts";
@@ -7,7 +8,6 @@ import { type Placed, Section } from "./section.ts";
 import { mountKinds, propagations, recursions, selinuxRemedy } from "./service-keys.ts";
 import type { MountSpec, Position } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
-import { readBytes } from "./values.ts";
 import { storageKind } from "./volume-drivers.ts";
 
 type Context = {
@@ -18,9 +18,19 @@ type Context = {
 };
 type PlacedMount = { readonly mount: MountSpec; readonly position: Position };
 
-/** Of tmpfs(5) and mount(8), those that engines pass on. */
-const tmpfsOption =
-  /^(?:exec|suid|dev|a?sync|dirsync|(?:no)?(?:mand|(?:dir|rel|strict)?atime)|[ug]id=\d+|nr_(?:inodes|blocks)=\d+[kmg]?|size=(?:0|\d+%)|mpol=[\w=:-]+)$/;
+/** The last three are hints for desktop machines, which all engines pass over. */
+const shortWords = [
+  "",
+  "ro",
+  "rw",
+  "z",
+  "Z",
+  "nocopy",
+  ...propagations,
+  "cached",
+  "delegated",
+  "consistent",
+];
 
 /** The `volumes` and `tmpfs` of a service, by target. */
 export function compileMounts(
@@ -35,38 +45,11 @@ export function compileMounts(
   }
   for (const item of section.items("tmpfs")) {
     if (item instanceof Section) continue;
-    add(mounts, { mount: memoryMount(item, context), position: item.position }, diagnostics);
+    add(mounts, { mount: memoryMount(item, diagnostics), position: item.position }, diagnostics);
   }
   return [...mounts.values()]
     .map(({ mount }) => mount)
     .sort((left, right) => (left.target < right.target ? -1 : 1));
-}
-
-/** `PATH[:OPTIONS]` of `tmpfs`. */
-function memoryMount({ text, position }: Placed, { diagnostics }: Context): MountSpec {
-  const [target = "", options = ""] = text.split(/:(.*)/);
-  const mount: MountSpec = { kind: "tmpfs", target, readOnly: false };
-  for (const option of options.split(",").filter(Boolean)) {
-    const [name, value = ""] = option.split("=");
-    const sizeBytes = name === "size" ? readBytes(value) : undefined;
-    const mode = name === "mode" ? readMode(value) : undefined;
-    if (sizeBytes !== undefined && sizeBytes > 0) mount.sizeBytes = sizeBytes;
-    else if (mode !== undefined) mount.mode = mode;
-    else if (option === "ro") mount.readOnly = true;
-    else if (tmpfsOption.test(option)) mount.tmpfsOptions = [...(mount.tmpfsOptions ?? []), option];
-    // What all engines do by themselves.
-    else if (!["defaults", "rw", "noexec", "nosuid", "nodev"].includes(option)) {
-      const what = `\`tmpfs\` has no option \`${shortened(option)}\``;
-      diagnostics.problem(position, what, "write for example `size=64m,mode=1777,uid=70,exec`");
-    }
-  }
-  return mount;
-}
-
-/** An octal number, as `chmod` takes it. */
-function readMode(text: string): number | undefined {
-  const digits = /^(?:0o?)?([0-7]{1,4})$/.exec(text)?.[1];
-  return digits === undefined ? undefined : Number.parseInt(digits, 8);
 }
 
 /** Of two at one place the later one counts, as in Compose; within one file that is told. */
@@ -111,29 +94,37 @@ function shortMount(item: Placed, context: Context): MountSpec | undefined {
     context.diagnostics.problem(position, what, "write `SOURCE:TARGET` or `SOURCE:TARGET:ro`");
     return undefined;
   }
-  let readOnly = false;
-  const extra: Partial<MountSpec> = {};
-  // `roz` lacks its comma.
-  for (const option of options.split(/,|(?<=^ro)(?=[zZ]$)/)) {
-    const isPropagation = propagations.find((word) => word === option);
-    if (option === "ro") readOnly = true;
-    else if (isPropagation) extra.propagation = isPropagation;
-    else if (option === "nocopy") extra.noCopy = true;
-    else if (option === "z" || option === "Z") {
-      const what = `the mount option \`${option}\` has no effect`;
-      context.diagnostics.notice(position, what, selinuxRemedy);
-    }
-    // Hints for desktop machines have no meaning on a server and are passed over by all engines.
-    else if (!["", "rw", "cached", "delegated", "consistent"].includes(option)) {
-      const what = `there is no mount option \`${shortened(option)}\``;
-      // Compose passes over all of them, also where a mount was meant not to be written to.
-      const say = /^\W*(?:r[o0]|or\b|r$|read)|\bro\b/i.test(option) ? "problem" : "notice";
-      context.diagnostics[say](position, what, "write for example `ro`, or leave it out");
-    }
-  }
-  if (source === undefined) return { kind: "volume", target, readOnly, ...extra };
+  const extra = shortOptions({ text: options, position }, source, context);
+  if (source === undefined) return { kind: "volume", target, ...extra };
   const kind = /^[./~]/.test(source) ? "bind" : "volume";
-  return withSource({ kind, target, readOnly, ...extra }, { text: source, position }, context);
+  return withSource({ kind, target, ...extra }, { text: source, position }, context);
+}
+
+function shortOptions(
+  { text, position }: Placed,
+  source: string | undefined,
+  { diagnostics }: Context,
+): Pick<MountSpec, "readOnly" | "propagation" | "noCopy"> {
+  // People leave the comma out of `ro,z`.
+  const options = text.split(/,|(?<=\bro)(?=[zZ]\b)/);
+  for (const option of options.filter((each) => !shortWords.includes(each))) {
+    const what = `there is no mount option \`${shortened(option)}\``;
+    // Compose passes over all of them, also where a mount was meant not to be written to.
+    const say = /^\W*(?:r[o0]|or\b|r$|read)|\bro\b/i.test(option) ? "problem" : "notice";
+    diagnostics[say](position, what, "write for example `ro`, or leave it out");
+  }
+  // Engines label their volumes themselves, and delivered files lie in such.
+  if (source?.startsWith("/") && options.some((option) => /^z$/i.test(option))) {
+    diagnostics.notice(position, "the mount option `z` or `Z` has no effect", selinuxRemedy);
+  }
+  const propagation = options
+    .flatMap((option) => propagations.filter((word) => word === option))
+    .at(-1);
+  return {
+    readOnly: options.includes("ro"),
+    ...(propagation && { propagation }),
+    ...(options.includes("nocopy") && { noCopy: true }),
+  };
 }
 
 function longMount(item: Section, context: Context): MountSpec | undefined {

@@ -82,6 +82,7 @@ t.test("what no engine would take is refused where it stands", async (t) => {
 });
 
 t.test("what Compose passes over is told of", async (t) => {
+  t.strictSame(serviceOf("{}", "/a:/a:roz"), serviceOf("{}", "/a:/a:ro"));
   const { notices, services } = valid(file("{}", "'/a:/a:rwz', '/b:/a/'"));
   matchWhole(t, notices, ["no mount option `rwz`", "takes the place of the mount at `/a`"]);
   t.strictSame(

@@ -7,6 +7,7 @@ import { notFound } from "./docker-images.ts";
 /** By the kernel's words at the end. They go first, as long messages are cut. */
 const mountRemedies: readonly (readonly [RegExp, string])[] = [
   [/no such device$/, "this machine's kernel lacks the `type` of a volume; load its module: "],
+  [/protocol not supported$/, "a file server does not speak the version in `driver_opts`: "],
   [/permission denied$/, "a file server refuses this machine, or the login in `driver_opts`: "],
   [/(?:refused|timed out|no route to host|is down)$/, "a file server does not answer: "],
   [/no such file or directory$/, "the `device` of a volume does not exist; make it first: "],

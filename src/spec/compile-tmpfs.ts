@@ -1,0 +1,36 @@
+import type { Diagnostics } from "./diagnostics.ts";
+import type { Placed } from "./section.ts";
+import type { MountSpec } from "./service-spec.ts";
+import { shortened } from "./tree.ts";
+import { readBytes } from "./values.ts";
+
+/** Of tmpfs(5) and mount(8), those that engines pass on. */
+const tmpfsOption =
+  /^(?:exec|suid|dev|a?sync|dirsync|(?:no)?(?:mand|(?:dir|rel|strict)?atime)|[ug]id=\d+|nr_(?:inodes|blocks)=\d+[kmg]?|size=(?:0|\d+%)|mpol=[\w=:-]+)$/;
+
+/** `PATH[:OPTIONS]` of `tmpfs`. */
+export function memoryMount({ text, position }: Placed, diagnostics: Diagnostics): MountSpec {
+  const [target = "", options = ""] = text.split(/:(.*)/);
+  const mount: MountSpec = { kind: "tmpfs", target, readOnly: false };
+  for (const option of options.split(",").filter(Boolean)) {
+    const [name, value = ""] = option.split("=");
+    const sizeBytes = name === "size" ? readBytes(value) : undefined;
+    const mode = name === "mode" ? readMode(value) : undefined;
+    if (sizeBytes !== undefined && sizeBytes > 0) mount.sizeBytes = sizeBytes;
+    else if (mode !== undefined) mount.mode = mode;
+    else if (option === "ro") mount.readOnly = true;
+    else if (tmpfsOption.test(option)) mount.tmpfsOptions = [...(mount.tmpfsOptions ?? []), option];
+    // What all engines do by themselves.
+    else if (!["defaults", "rw", "noexec", "nosuid", "nodev"].includes(option)) {
+      const what = `\`tmpfs\` has no option \`${shortened(option)}\``;
+      diagnostics.problem(position, what, "write for example `size=64m,mode=1777,uid=70,exec`");
+    }
+  }
+  return mount;
+}
+
+/** An octal number, as `chmod` takes it. */
+export function readMode(text: string): number | undefined {
+  const digits = /^(?:0o?)?([0-7]{1,4})$/.exec(text)?.[1];
+  return digits === undefined ? undefined : Number.parseInt(digits, 8);
+}
