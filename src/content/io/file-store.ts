@@ -6,6 +6,7 @@ import { codeOf } from "../../kernel/index.ts";
 import { ContentError } from "../errors.ts";
 import { type Bytes, digestSchema, type Piece } from "../piece.ts";
 import type { PieceStore } from "../piece-store.ts";
+import { noteMoved } from "./heap-room.ts";
 
 /** The log lies on the same disk, and a daemon that cannot write it ends. */
 const spareBytes = 256 * 2 ** 20;
@@ -82,7 +83,11 @@ class FileStore implements PieceStore {
 
   async *readFrom(digest: string, start: number): AsyncIterable<Uint8Array> {
     try {
-      yield* createReadStream(this.#pathOf(digest), { start, highWaterMark: chunkBytes });
+      const chunks = createReadStream(this.#pathOf(digest), { start, highWaterMark: chunkBytes });
+      for await (const chunk of chunks) {
+        noteMoved(chunk.byteLength);
+        yield chunk;
+      }
     } catch (cause) {
       if (codeOf(cause) !== "ENOENT") throw cause;
       this.#whole.delete(digest);
@@ -117,6 +122,7 @@ class FileStore implements PieceStore {
     for await (const chunk of rest(size)) {
       signal.throwIfAborted();
       size += chunk.byteLength;
+      noteMoved(chunk.byteLength);
       if (size > (expected?.size ?? size)) break;
       const written = file.appendFile(chunk);
       hash.update(chunk);
