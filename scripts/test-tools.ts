@@ -18,10 +18,16 @@ const packages: readonly Package[] = [
   { name: "musl-tools", file: "/usr/bin/musl-gcc" },
 ];
 
-/** The long tests make images of these. */
+/** The long tests make images of these, or use them as clients. */
 const longPackages: readonly Package[] = [
+  { name: "apache2-utils", file: "/usr/bin/htpasswd" },
+  { name: "bind9-dnsutils", file: "/usr/bin/dig" },
+  { name: "curl", file: "/usr/bin/curl" },
   { name: "dnsmasq-base", file: "/usr/sbin/dnsmasq" },
+  { name: "git", file: "/usr/bin/git" },
   { name: "golang-go", file: "/usr/bin/go" },
+  { name: "mosquitto-clients", file: "/usr/bin/mosquitto_sub" },
+  { name: "openssh-client", file: "/usr/bin/ssh" },
   { name: "openssl", file: "/usr/bin/openssl" },
   { name: "pgbouncer", file: "/usr/sbin/pgbouncer" },
   { name: "php-cli", file: "/usr/bin/php" },

@@ -32,7 +32,7 @@ const timed = ["hostile", "main-job", ...(isLong ? ["idle", "names-load"] : [])]
 );
 
 /** They take more than a minute and begin first, so that none is left alone at the end. */
-const lengthy = ["demo", "jobs", "names", "names-idle", "nodes", "trust", "updates"].map(
+const lengthy = ["demo", "jobs", "names", "names-idle", "nodes", "stacks", "trust", "updates"].map(
   (name) => `test/e2e/${name}.test.ts`,
 );
 

@@ -18,6 +18,12 @@ export function clusterUnavailable(): string | undefined {
   return machinesUnavailable() ?? (missing && `needs ${missing}`);
 }
 
+type ClusterOptions = {
+  readonly skein?: string;
+  /** The flags of the first daemon. By default it leaves port 80 to others. */
+  readonly firstDaemon?: readonly string[];
+};
+
 /** Three machines that have the probe's image, with a name server and a probe as their neighbours. */
 export class Cluster {
   readonly machines: Machines;
@@ -34,13 +40,15 @@ export class Cluster {
   }
 
   /** It ends with the test. */
-  static async start(t: Test, options: { readonly skein?: string } = {}): Promise<Cluster> {
+  static async start(
+    t: Test,
+    { firstDaemon = ["--http-port=8000"], ...options }: ClusterOptions = {},
+  ): Promise<Cluster> {
     const directory = shortDirectory(t);
     const machines = await Machines.start(numbers.length, { ...options, resolvConf });
     t.teardown(() => machines[Symbol.asyncDispose]());
     const cluster = new Cluster(t, machines, directory);
-    // Its port 80 is left to others.
-    machines.startDaemon(1, "--http-port=8000");
+    machines.startDaemon(1, ...firstDaemon);
     buildProbes(cluster.probes);
     for (const argv of [
       [process.execPath, join(import.meta.dirname, "name-server.ts")],

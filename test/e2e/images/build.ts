@@ -1,0 +1,85 @@
+import { execFileSync, spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+
+/**
+ * Each folder here makes `skein-test/FOLDER:1`, which is used as the published image of that
+ * program is. Its Dockerfile names Debian's packages in a label and finds them unpacked in
+ * `packages/`. They are not installed: none of their scripts runs, and this host gets no service.
+ */
+
+/** Others depend on these for their installation, or for what no stack uses. */
+const needless =
+  /perl|^(adduser|debconf|dpkg|galera-4|git-man|iproute2|libc-l10n|libllvm\d+|libz3-4|locales|usrmerge)$/;
+
+type Recipe = {
+  readonly parent: string | undefined;
+  /** With those of its parents. */
+  readonly packages: readonly string[];
+  readonly digest: string;
+};
+
+/** The names of those images that a Compose file or a Dockerfile mentions. */
+export function imagesIn(text: string): readonly string[] {
+  return [...new Set(text.match(/skein-test\/[\w-]+:1/g))];
+}
+
+/** Makes an image on this host's engine, where it stays until its folder changes. */
+export function buildImage(image: string, scratch: string): void {
+  const { parent, packages, digest } = recipeOf(image);
+  const label = spawnSync("docker", ["inspect", "--format={{.Config.Labels.recipe}}", image]);
+  if (String(label.stdout).trim() === digest) return;
+  if (parent !== undefined) buildImage(parent, scratch);
+
+  const inherited = withDependencies(parent ? recipeOf(parent).packages : [], scratch);
+  const [downloads, context] = [join(scratch, "downloads"), join(scratch, "context")];
+  try {
+    mkdirSync(downloads);
+    cpSync(folderOf(image), context, { recursive: true });
+    const own = withDependencies(packages, scratch).difference(inherited);
+    run(downloads, "apt-get", ...aptOptions(scratch), "download", ...own);
+    for (const file of globSync(join(downloads, "*.deb"))) {
+      run(context, "dpkg-deb", "--extract", file, "packages");
+    }
+    for (const folder of globSync(join(context, "packages/usr/share/{doc,info,locale,man}"))) {
+      rmSync(folder, { recursive: true });
+    }
+    const options = ["--force-rm", "--network=none", `--label=recipe=${digest}`, `--tag=${image}`];
+    run(context, "docker", "build", ...options, ".");
+  } finally {
+    for (const folder of [downloads, context]) rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+function folderOf(image: string): string {
+  return join(import.meta.dirname, image.replace(/^skein-test\/|:1$/g, ""));
+}
+
+function recipeOf(image: string): Recipe {
+  const folder = folderOf(image);
+  const dockerfile = readFileSync(join(folder, "Dockerfile"), "utf8");
+  const [parent] = imagesIn(dockerfile);
+  const below = parent === undefined ? undefined : recipeOf(parent);
+  const own = /^LABEL packages="(.+)"$/m.exec(dockerfile)?.[1]?.split(" ") ?? [];
+  const hash = createHash("sha256").update(below?.digest ?? needless.source);
+  for (const name of readdirSync(folder).sort()) hash.update(readFileSync(join(folder, name)));
+  return { parent, packages: [...(below?.packages ?? []), ...own], digest: hash.digest("hex") };
+}
+
+function withDependencies(packages: readonly string[], scratch: string): ReadonlySet<string> {
+  const options = [...aptOptions(scratch), "--simulate", "--no-install-recommends"];
+  const names = run(scratch, "apt-get", ...options, "install", ...packages).match(
+    /(?<=^Inst )\S+/gm,
+  );
+  return new Set(names?.filter((name) => !needless.test(name)));
+}
+
+/** As on a machine where nothing is installed. */
+function aptOptions(scratch: string): readonly string[] {
+  return ["-oDir::State::status=/dev/null", `-oDir::Cache::pkgcache=${join(scratch, "apt.bin")}`];
+}
+
+function run(cwd: string, program: string, ...args: readonly string[]): string {
+  return execFileSync(program, args, { cwd, encoding: "utf8", stdio: "pipe" });
+}

@@ -1,0 +1,3 @@
+#!/bin/sh -e
+chown -R mosquitto:mosquitto /mosquitto
+exec "$@"

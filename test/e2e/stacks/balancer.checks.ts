@@ -1,0 +1,22 @@
+import { neighbour } from "../machines.ts";
+import { type Check, m1, m2, m3 } from "./stack.ts";
+
+export const balancer: Check = async (t, stack) => {
+  const allAnswer = async (slots: readonly number[]) => {
+    for (const [name, machine] of Object.entries({ m1, m2, m3 })) {
+      // Port 80 stays the proxy's in mode host, so that its address follows that of the client.
+      const lines = slots.map((slot) => `Hello ${neighbour.address}.* from web${slot} by ${name}`);
+      await stack.says(`curl '${machine}/[1-10]' | sort -u`, new RegExp(lines.join("\n")));
+    }
+  };
+  await stack.up();
+  await allAnswer([1, 2, 3]);
+
+  stack.edit("site.conf", "listen", "lisen");
+  await t.rejects(stack.up(), /lisen/, "a mistake in a config is told in the words of nginx");
+  await allAnswer([1, 2, 3]);
+
+  // The config has been rolled back too: a new task starts.
+  await stack.skein("scale", "web=4");
+  await allAnswer([1, 2, 3, 4]);
+};

@@ -1,0 +1,139 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Test } from "tap";
+import { type CommandResult, neighbour } from "../machines.ts";
+import { type Cluster, numbers } from "../names/cluster.ts";
+import { allowedMs } from "../watch.ts";
+
+export const m1 = "10.98.0.1";
+export const m2 = "10.98.0.2";
+export const m3 = "10.98.0.3";
+
+/** Brings a stack up and uses it. */
+export type Check = (t: Test, stack: Stack) => Promise<void>;
+
+const skein = join(import.meta.dirname, "../../../bin/skein");
+/** Cron takes up to a minute. */
+const patienceMs = 75_000;
+const pollMs = 500;
+const clientDefaults = `
+  curl() { command curl --fail --silent --show-error --max-time 120 "$@"; }
+  dig() { command dig +short +tries=1 "$@"; }`;
+
+/** A project on the first machine, with its owner at the command line and a user outside. */
+export class Stack {
+  readonly cluster: Cluster;
+  readonly #t: Test;
+  readonly #project: string;
+  /** Of the user outside. */
+  readonly #home: string;
+
+  constructor(t: Test, cluster: Cluster, project: string) {
+    this.cluster = cluster;
+    this.#t = t;
+    this.#project = project;
+    this.#home = mkdtempSync(join(cluster.directory, "home-"));
+  }
+
+  /** Into /run, which the other machines do not see: what they need has to be sent to them. */
+  static copy(t: Test, cluster: Cluster, name: string): Stack {
+    const stack = new Stack(t, cluster, join("/run", name));
+    execFileSync("cp", ["--recursive", join(import.meta.dirname, name), stack.path(".")]);
+    return stack;
+  }
+
+  /** Another project, in a folder of this one. */
+  below(folder: string): Stack {
+    return new Stack(this.#t, this.cluster, join(this.#project, folder));
+  }
+
+  /** Where this process and the user outside see a file of the project. */
+  path(file: string): string {
+    return this.cluster.machines.pathOf(1, join(this.#project, file));
+  }
+
+  edit(file: string, from: string, to: string): void {
+    writeFileSync(this.path(file), readFileSync(this.path(file), "utf8").replace(from, to));
+  }
+
+  /** Puts key.pem and cert.pem into a new folder of the project; resolves with the latter's path. */
+  async makeCertificate(folder: string, host: string): Promise<string> {
+    const path = this.path(folder);
+    await this.outside(`mkdir ${path}
+      openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${host} \
+        -addext subjectAltName=DNS:${host} -keyout ${path}/key.pem -out ${path}/cert.pem`);
+    return join(path, "cert.pem");
+  }
+
+  /** The command line, in the project's directory; throws when it fails. */
+  async skein(...args: readonly string[]): Promise<string> {
+    return await this.cluster.run(1, "env", `--chdir=${this.#project}`, skein, ...args);
+  }
+
+  async up(): Promise<void> {
+    this.#t.comment(await this.skein("up"));
+    this.#t.notMatch(await this.skein("up"), /^[-+~] /m, "a second up changes nothing");
+  }
+
+  async down(): Promise<void> {
+    await this.skein("down");
+  }
+
+  /** All machines lose power, and boot again. */
+  async blackout(): Promise<void> {
+    const { machines } = this.cluster;
+    await this.outside(`cp --archive ${this.path(".")} project`);
+    await Promise.all(numbers.map((number) => machines.kill(number)));
+    await Promise.all(numbers.map((number) => machines.start(number)));
+    for (const number of numbers) machines.startDaemon(number);
+    await this.outside(`mv project ${this.path(".")}`);
+    await this.cluster.untilWhole();
+  }
+
+  async containers(service: string): Promise<readonly unknown[]> {
+    return (await this.#tasks(service)).map(({ containerId }) => containerId).sort();
+  }
+
+  async machinesOf(service: string): Promise<readonly number[]> {
+    const tasks = await this.#tasks(service);
+    return [...new Set(tasks.map(({ node }) => Number(node.slice(1))))].sort();
+  }
+
+  /** What a shell script prints on the machines' neighbour; throws when it fails. */
+  async outside(script: string): Promise<string> {
+    const { status, stdout, stderr } = await this.#run(script);
+    if (status !== 0) throw new Error(`${script} ended with ${status}: ${stdout}${stderr}`);
+    return stdout.trim();
+  }
+
+  /** Runs such a script until it prints this: without a health check, `up` waits for no program. */
+  async says(script: string, wanted: string | RegExp): Promise<void> {
+    const from = performance.now();
+    for (;;) {
+      const { status, stdout, stderr } = await this.#run(script);
+      const isSaid =
+        typeof wanted === "string" ? stdout.includes(wanted) : wanted.test(stdout.trim());
+      if (status === 0 && isSaid) break;
+      if (performance.now() - from > allowedMs(patienceMs)) {
+        throw new Error(`${script} does not say ${wanted}, but: ${stdout.slice(-2_000)}${stderr}`);
+      }
+      await sleep(pollMs);
+    }
+    this.#t.pass(`says ${JSON.stringify(String(wanted))}`);
+  }
+
+  async #tasks(service: string) {
+    const tasks = await this.cluster.tasks(`${basename(this.#project)}/${service}`);
+    if (tasks.length === 0) throw new Error(`${service} has no task`);
+    return tasks;
+  }
+
+  async #run(script: string): Promise<CommandResult> {
+    return await this.cluster.machines.execAsync(neighbour.number, [
+      ...["env", "-i", `--chdir=${this.#home}`, `HOME=${this.#home}`, "PATH=/usr/bin:/bin"],
+      ...["bash", "--norc", "-euo", "pipefail", "-c", `${clientDefaults}\n${script}`],
+    ]);
+  }
+}

@@ -1,0 +1,24 @@
+import { type Check, m1, m2, m3 } from "./stack.ts";
+
+export const webapp: Check = async (t, stack) => {
+  const replicasOf = (title: string) => `curl '${m2}/?[1-12]' | sort -u | grep -c '^${title} on'`;
+  await stack.up();
+
+  await stack.says(replicasOf("Links 1.0"), /^3$/);
+  await stack.outside(`curl ${m1}/links -d url=wool.test`);
+  t.strictSame(await stack.machinesOf("app"), [1, 2, 3], "what one machine built runs on all");
+
+  const database = await stack.containers("db");
+  stack.edit("app/app.py", "Links", "Bookmarks");
+  await stack.skein("up", "--build");
+  await stack.says(replicasOf("Bookmarks 1.0"), /^3$/);
+  t.equal(await stack.outside(`curl ${m3}/links`), '["wool.test"]');
+  t.strictSame(await stack.containers("db"), database, "the database is left alone");
+
+  await stack.skein("rollback", "app");
+  await stack.says(replicasOf("Links 1.0"), /^3$/);
+
+  await stack.blackout();
+  await stack.says(replicasOf("Links 1.0"), /^3$/);
+  await stack.says(`curl ${m1}/links`, "wool.test");
+};

@@ -1,0 +1,2 @@
+FROM skein-test/nginx:1
+COPY default.conf /etc/nginx/conf.d/

@@ -1,0 +1,19 @@
+import { type Check, m1, m2, m3 } from "./stack.ts";
+
+export const wiki: Check = async (t, stack) => {
+  const read = (page: string) => `curl ${m3}:8080/doku.php?id=${page}`;
+  await stack.up();
+
+  await stack.says(`curl -L ${m1}:8080`, /Handbook.*Welcome to the workshop/s);
+  await stack.outside(`curl ${m2}:8080/doku.php -d id=start -d do=save -d wikitext=Mind+the+step`);
+  t.match(await stack.outside(read("start")), "Mind the step");
+
+  stack.edit("data/pages/rules.txt", "noon", "one");
+  await stack.up();
+  await stack.says(read("rules"), "Lunch is at one");
+  t.match(await stack.outside(read("start")), "Mind the step", "what a visitor wrote is kept");
+
+  stack.edit("data/pages/start.txt", "workshop", "mill");
+  await t.rejects(stack.up(), /pages\/start\.txt/, "what both have changed is refused by name");
+  await stack.says(read("start"), "Mind the step");
+};

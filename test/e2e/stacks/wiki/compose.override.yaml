@@ -1,0 +1,4 @@
+services:
+  dokuwiki:
+    ports:
+      - "8080:80"
