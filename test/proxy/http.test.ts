@@ -369,6 +369,23 @@ t.test("pipelined requests are answered in order, HTTP/1.0 ones with a close", a
   t.notMatch(old, /chunked/i);
 });
 
+t.test("bare LFs in the head of an answer become CRLFs, and those of its body stay", async (t) => {
+  const rig = await startRig(t);
+  for (const head of [
+    "HTTP/1.1 200 OK\r\nA: b\n\n",
+    "HTTP/1.1 200 OK\nA: b\nContent-Length: 4\n\r\n",
+    "HTTP/1.1 103 Early Hints\n\nHTTP/1.1 200 OK\r\nA: b\r\n\n",
+  ]) {
+    const target = await startTcpServer(t, (socket) =>
+      socket.once("data", () => socket.end(`${head}\nx\n\n`)),
+    );
+    const port = await freePort();
+    await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
+    const text = await exchangeRaw(port, "GET / HTTP/1.0\r\n\r\n");
+    t.match(text, /^HTTP\/1\.1 200 OK\r\nA: b\r\n(.+\r\n)*\r\n\nx\n\n$/, JSON.stringify(head));
+  }
+});
+
 /** Answers that a replica must not give, each over a fresh connection. */
 const badAnswers: readonly (readonly [name: string, text: string])[] = [
   ["two lengths", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\nx"],
@@ -376,6 +393,7 @@ const badAnswers: readonly (readonly [name: string, text: string])[] = [
     "length and chunked",
     "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n",
   ],
+  ["two lengths and bare LFs", "HTTP/1.1 200 OK\nContent-Length: 1\nContent-Length: 2\n\nx"],
   ["no HTTP", "220 mail.example ESMTP\r\n\r\n"],
   ["an upgrade that nobody asked for", "HTTP/1.1 101 Switching Protocols\r\n\r\n"],
 ];

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { ChunkedScanner } from "../chunked.ts";
 import { keptFields, parseResponseHead, type ResponseHead } from "../http-head.ts";
+import { withProperLineEnds } from "../line-ends.ts";
 import type { EndpointUse, Exchange, UpstreamFailure } from "./exchange.ts";
 import { interimAnswersMax, singleWriteMaxBytes } from "./limits.ts";
 
@@ -132,7 +133,9 @@ export class UpstreamConnection {
         return;
       }
       if (head.kind === "malformed") {
-        this.#fail("malformed");
+        const mended = withProperLineEnds(bytes.subarray(start));
+        if (mended === undefined) this.#fail("malformed");
+        else this.#readHead(exchange, mended);
         return;
       }
       if (head.status >= 200) {
