@@ -124,7 +124,7 @@ async function push(
     if (machine !== undefined) return machine;
     throw new ApiError(
       "not_found",
-      `No node "${node}" is up and has a container engine. See: skein nodes`,
+      `No node "${node}" is up and has a container engine. See: skein node ls`,
     );
   });
   const copy =

@@ -105,7 +105,7 @@ function refuseImmovable(
   const { name, kind, services } = view;
   if (kind !== "engine") {
     throw conflict(
-      `The files of ${name} are not the engine's (${kind}), so they are not copied. See: skein volume export`,
+      `The files of ${name} are not the engine's (${kind}), so they are not copied. See: skein volume export VOLUME FILE`,
     );
   }
   refuseForeignUser(view);
@@ -119,7 +119,7 @@ function refuseImmovable(
   for (const { service, spec, mount } of uses) {
     if (runsPerNode(spec.mode) || mount.source?.includes(".Node.")) {
       throw conflict(
-        `${service} has a volume ${name} of its own on each machine. See: skein volume export`,
+        `${service} has a volume ${name} of its own on each machine. See: skein volume export VOLUME FILE`,
       );
     }
     const unmet = unmetConstraint(spec, known);

@@ -96,7 +96,7 @@ export function findNode({ state }: VolumeDesk, text: string): ClusterNode {
     .nodes.values()
     .find(({ id, name }) => name === text || id === text);
   if (node !== undefined) return node;
-  throw new ApiError("not_found", `There is no node "${text}". See: skein nodes`);
+  throw new ApiError("not_found", `There is no node "${text}". See: skein node ls`);
 }
 
 export function noVolume(name: string, where = "any machine that answers"): ApiError {

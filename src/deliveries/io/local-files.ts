@@ -110,7 +110,7 @@ function tooMuch(limit: string, at: string): DeliveryError {
   const lines = [
     `it holds more than ${limit}, which is the limit (reached at ${at}). Instead:`,
     "mount only the parts that are needed, or put programs into the image, with `build`",
-    "for data, declare a volume and fill it with: skein volume import",
+    "for data, declare a volume and fill it with: skein volume import VOLUME FILE",
     `to use it where it lies, ${ofNodes}`,
   ];
   return new DeliveryError("usage", lines.join("\n  - "));
