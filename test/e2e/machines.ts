@@ -414,8 +414,11 @@ export class Machines implements AsyncDisposable {
   async #engineReady(number: number): Promise<void> {
     const deadline = Date.now() + 60_000;
     for (;;) {
-      if (this.#initPid(number) !== undefined && this.docker(number, "version").status === 0)
-        return;
+      if (this.#initPid(number) !== undefined) {
+        // Until the machine has its own /run, the engine that answers is that of this host.
+        const argv = ["sh", "-c", "mountpoint -q /var/lib/skein && docker version"];
+        if (this.exec(number, argv).status === 0) return;
+      }
       if (Date.now() > deadline) {
         throw new Error(
           `the engine of machine ${number} does not start; see ${this.#home(number)}`,
