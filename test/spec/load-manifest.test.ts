@@ -341,7 +341,7 @@ t.test("include", async (t) => {
 
 t.test("Profiles", async (t) => {
   const text =
-    "services: {web: {image: 'w:1'}, debug: {image: 'd:1', profiles: [debug], build: .}, both: {image: 'b:1', profiles: [x, y]}}";
+    "services: {web: {image: 'w:1'}, debug: {image: 'd:1', profiles: [debug], use_api_socket: true}, both: {image: 'b:1', profiles: [x, y]}}";
   const names = (profiles: readonly string[]) => [
     ...servicesOf(text, {}, { profiles, allowIgnored: true }).keys(),
   ];
@@ -355,7 +355,9 @@ t.test("Profiles", async (t) => {
 
   t.test("what is left out must be written well, but may need what is not supported", async (t) => {
     t.strictSame(problemsOf(text), []);
-    matchWhole(t, problemsOf(text, { profiles: ["debug"] }), [/`build` is not supported yet/]);
+    matchWhole(t, problemsOf(text, { profiles: ["debug"] }), [
+      /`use_api_socket` is not supported yet/,
+    ]);
     matchWhole(t, problemsOf("services: {w: {image: a}, d: {image: a, profiles: [d], imag: b}}"), [
       /unknown key `imag`/,
     ]);
