@@ -90,9 +90,34 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
     },
   ],
   [
+    "Limits",
+    {
+      H1: "Reservations decide where a task fits",
+      H2: "The kernel holds a container to its limits",
+      H3: "Over its CPU limit a task is slowed down, and that is shown",
+      H4: "A kill for memory is an event that names the limit",
+    },
+  ],
+  [
+    "Settings, secrets and data",
+    {
+      J1: "Settings reach a program as variables",
+      J2: "And as files that it cannot change",
+      J3: "Services share a config or secret, which stays while one uses it",
+      J4: "A secret is sealed on disk, in memory in the container, and shown nowhere",
+      J5: "One command changes a value and rolls its users",
+      J6: "One file takes other values in each environment",
+      J7: "What is promoted is the very image that was tried",
+      K1: "A volume keeps its data through updates and restarts",
+      K2: "A task runs where its data is, or says why it waits",
+    },
+  ],
+  [
     "Applications and people",
     {
+      M9: "What is built reaches the machines without a registry",
       M10: "Image, manifest, one command, done",
+      M12: "Projects run as they were written for Compose or Swarm",
       O5: "Applications are kept apart: safe by default, stricter or looser on request",
     },
   ],
