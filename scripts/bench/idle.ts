@@ -138,7 +138,7 @@ function makeNodes(
     (_, place) =>
       new DemoNode({
         name: `n${place + 1}`,
-        address: `127.0.77.${place + 1}`,
+        address: `127.0.86.${place + 1}`,
         directory,
         runtime,
         flags: ["--timing=lan"],

@@ -22,7 +22,7 @@ t.test(
   "a daemon and its proxy outlive signals sent out of habit, without a debugger",
   async (t) => {
     const directory = shortDirectory(t);
-    const node = new DemoNode({ name: "n1", address: "127.0.96.3", directory, runtime: "process" });
+    const node = new DemoNode({ name: "n1", address: "127.0.99.3", directory, runtime: "process" });
     t.teardown(() => node.remove());
     await node.start(undefined);
     const proxyLog = join(node.dataDirectory, "proxy.log");

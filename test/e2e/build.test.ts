@@ -16,7 +16,7 @@ t.test(
     const tags = async () =>
       (await docker("images", "--format={{.Repository}}:{{.Tag}}", `kinds-${name}`)).split("\n");
     t.teardown(async () => void (await docker("rmi", ...(await tags()))));
-    await using one = await OneNode.start(directory, "127.0.93.1");
+    await using one = await OneNode.start(directory, "127.0.97.1");
     const { node } = one;
     mkdirSync(join(directory, "app"));
     const write = (file: string, text: string) => writeFileSync(join(directory, "app", file), text);

@@ -22,7 +22,7 @@ function run(cwd: string, command: string, ...args: readonly string[]): string {
 async function works(t: Test, program: string): Promise<void> {
   const directory = shortDirectory(t);
   const node = new DemoNode({
-    ...{ name: "n1", address: "127.0.96.1", directory, runtime: "process", program: [program] },
+    ...{ name: "n1", address: "127.0.98.1", directory, runtime: "process", program: [program] },
   });
   t.teardown(() => node.remove());
   await node.start(undefined);

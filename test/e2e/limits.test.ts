@@ -10,7 +10,7 @@ import { OneNode, shell, whyNoNode } from "./one-node.ts";
 /** What limits and hooks do to containers of the real engine, and what people are told of it. */
 
 const skip = await whyNoNode();
-const address = "127.0.79.61";
+const address = "127.0.80.61";
 const limitMs = 120_000;
 const kills = isLong ? 50 : 3;
 

@@ -5,7 +5,7 @@ import { listen } from "../proxy/fixtures/rig.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, shell, whyNoNode } from "./one-node.ts";
 
-const [address, other] = ["127.0.83.1", "127.0.83.2"];
+const [address, other] = ["127.0.84.1", "127.0.84.2"];
 
 t.test(
   "ports and secrets as a Compose file has them",
@@ -30,7 +30,7 @@ t.test(
     t.match(stdout, "web: port 18831 (out of 18830-18833) of every node");
     t.match(stdout, `web: port 18835 on ${other} of every node`);
     const inspected = (await one.node.skein("inspect", "web", "-o", "json")).stdout;
-    const onHost = Number(/127\.0\.83\.2:(1883[67])->80/.exec(inspected)?.[1]);
+    const onHost = Number(/127\.0\.84\.2:(1883[67])->80/.exec(inspected)?.[1]);
     const get = (host: string, port: number) => request({ host, port }).catch(({ code }) => code);
     for (const port of [8080, 18_831]) t.equal(await get(address, port), "web");
     for (const port of [18_835, onHost]) {
