@@ -2,6 +2,7 @@ import { Packr } from "msgpackr";
 import { z } from "zod";
 import { nodeId, serviceKey, taskId } from "../kernel/index.ts";
 import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "../names/index.ts";
+import { routeOptionsSpec } from "../spec/ingress-spec.ts";
 import type { RouteTable } from "./route-table.ts";
 
 /**
@@ -75,6 +76,14 @@ const publishedSchema = z.object({
   backend: backendSchema,
 });
 
+const hostRouteSchema = z.object({
+  host: text,
+  path: text,
+  backend: backendSchema,
+  options: routeOptionsSpec.optional(),
+  redirectsToHttps: z.boolean().optional(),
+});
+
 const tableSchema = z.object({
   version: z.number().int().positive(),
   stateIndex: z.number().int().nonnegative(),
@@ -83,7 +92,7 @@ const tableSchema = z.object({
     .array(publishedSchema.extend({ address: text.optional() }))
     .readonly()
     .optional(),
-  hostRoutes: z.array(z.object({ host: text, path: text, backend: backendSchema })).readonly(),
+  hostRoutes: z.array(hostRouteSchema).readonly(),
   local: z.array(z.object({ taskId: task, target: port, address: text, port })).readonly(),
   silentNodes: z.array(z.object({ nodeId: node, isLost: z.boolean() })).readonly(),
   removedNodes: z.array(node).readonly().optional(),

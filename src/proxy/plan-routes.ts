@@ -68,9 +68,10 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
       // The cluster refuses a second claim; should one exist, all nodes obey the same one.
       if (!ports.has(key)) ports.set(key, route);
     }
-    for (const { host, path, port } of spec.ingress) {
+    for (const { host, path, port, options } of spec.ingress) {
       const key = `${host}${path}`;
-      if (!hostRoutes.has(key)) hostRoutes.set(key, { host, path, backend: backendOf(port) });
+      if (!hostRoutes.has(key))
+        hostRoutes.set(key, { host, path, backend: backendOf(port), ...(options && { options }) });
     }
   }
   const sorted = [...ports.values()].sort((a, b) => a.port - b.port);

@@ -1,5 +1,6 @@
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import { type NameTable, withoutTasks } from "../names/index.ts";
+import type { RouteOptions } from "../spec/ingress-spec.ts";
 
 /** One replica that traffic may go to. */
 export type Endpoint = {
@@ -40,6 +41,9 @@ export type HostRoute = {
   readonly host: string;
   readonly path: string;
   readonly backend: Backend;
+  readonly options?: RouteOptions | undefined;
+  /** Who comes without TLS is sent to the same place with it. */
+  readonly redirectsToHttps?: boolean | undefined;
 };
 
 /** All that a node's proxy needs to know. Replaced whole; `version` only goes up. */

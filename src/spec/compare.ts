@@ -1,3 +1,4 @@
+import { renderRouteOptions } from "./ingress-options.ts";
 import { networkName, usualAttachment } from "./network-names.ts";
 import { portText } from "./port-claims.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
@@ -138,11 +139,10 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
     set(`container ${name} image`, other.image);
     containerFacts(facts, `container ${name} `, other);
   }
-  each(
-    facts,
-    "ingress",
-    spec.ingress.map((rule) => [`${rule.host}${rule.path}`, String(rule.port)]),
-  );
+  for (const { host, path, port, options } of spec.ingress) {
+    set(`ingress ${host}${path}`, port);
+    set(`ingress ${host}${path}`, renderRouteOptions(options));
+  }
   networkFacts(facts, spec);
   set("update", spec.update);
   set("rollback", spec.rollback);

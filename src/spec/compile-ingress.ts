@@ -1,5 +1,7 @@
 import { splitPort } from "./compile-ports.ts";
 import type { Diagnostics } from "./diagnostics.ts";
+import { readRouteOptions } from "./ingress-options.ts";
+import type { RouteOptions } from "./ingress-spec.ts";
 import { type Placed, Section } from "./section.ts";
 import type { IngressRule, Position } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
@@ -34,6 +36,7 @@ type Draft = {
   readonly host: string;
   readonly path: string;
   readonly port: number | undefined;
+  readonly options?: RouteOptions | undefined;
   readonly position: Position;
 };
 
@@ -53,12 +56,13 @@ function longRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
   const host = item.text("host");
   const path = item.text("path") ?? "/";
   const port = item.integer("port");
+  const options = readRouteOptions(item);
   if (!item.has("host")) {
     diagnostics.problem(item.position, "the ingress rule has no `host`", "name the host to route");
   }
   const isPortWrong = item.has("port") && port === undefined;
   if (host === undefined || isPortWrong) return undefined;
-  return { host, path, port, position: item.position };
+  return { host, path, port, options, position: item.position };
 }
 
 /** uncloud's `HOST:PORT/http`. */
@@ -104,5 +108,5 @@ function finish(
     );
     return undefined;
   }
-  return { rule: { host, path, port }, position };
+  return { rule: { host, path, port, ...(draft.options && { options: draft.options }) }, position };
 }

@@ -24,6 +24,7 @@ import { deviceRequestKeys, discreteResourceKeys, genericResourceKeys } from "./
 import { xFailoverKeys } from "./failover-keys.ts";
 import { hookKeys } from "./hook-keys.ts";
 import { modelsNote } from "./idle-keys.ts";
+import { ingressKeys } from "./ingress-keys.ts";
 import {
   neverIgnored,
   noEffect,
@@ -44,7 +45,6 @@ import {
   envFileKeys,
   extendsKeys,
   healthcheckKeys,
-  ingressKeys,
   mountKeys,
   mountTmpfsKeys,
   mountVolumeKeys,

@@ -1,6 +1,7 @@
 import type { DeclaredFiles } from "./compile-files.ts";
 import { isJobMode } from "./compile-job.ts";
 import { withExtensions } from "./extensions.ts";
+import { renderRouteOptions } from "./ingress-options.ts";
 import { askedText, portText } from "./port-claims.ts";
 import { renderEngine } from "./render-engine.ts";
 import { renderEquipment } from "./render-equipment.ts";
@@ -49,7 +50,12 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     stop_signal: template.stopSignal,
     stop_grace_period: unless(template.stopGracePeriodMs, 10_000, duration),
     restart: isJobMode(spec.mode) ? undefined : plainRestart(template.restart),
-    "x-ingress": spec.ingress.map(({ host, path, port }) => ({ host, path, port })),
+    "x-ingress": spec.ingress.map(({ host, path, port, options }) => ({
+      host,
+      path,
+      port,
+      ...renderRouteOptions(options),
+    })),
     "x-machines": machinesOf(spec),
     "x-placement": present({ strategy: spec.placement.strategy }),
     "x-update": renderStrategy(spec),

@@ -346,16 +346,6 @@ export const extendsKeys: SectionRules = {
   file: supported(path, "./base.yaml", "The manifest that it is in. Default: this one."),
 };
 
-export const ingressKeys: SectionRules = {
-  host: supported(text, "other.example.com", "The host name, or `*.` and a domain. Required."),
-  path: supported(text, "/api", "A prefix of the path. Default `/`."),
-  port: supported(
-    integer(1, 65_535),
-    "9000",
-    "The port of the container. Default: the only port of the service.",
-  ),
-};
-
 const timingKeys: SectionRules = {
   interval: supported(duration(1), "10s", "Between two checks. Default 30s."),
   timeout: supported(duration(1), "3s", "How long one check may take. Default 30s."),

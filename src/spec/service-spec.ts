@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { BuildSpec } from "./build-spec.ts";
+import { ingressRuleSpec } from "./ingress-spec.ts";
 import { maxPodContainers, maxPriority } from "./limits.ts";
 import { networkSpec } from "./network-spec.ts";
 import { maxOwnerId, type ValueUse } from "./value-spec.ts";
@@ -341,15 +342,6 @@ const strategySpec = z.discriminatedUnion("kind", [
 const updateSpec = rolloutSpec.extend({
   /** Absent: batch by batch. */
   strategy: strategySpec.optional(),
-});
-
-/** One `host[/path] -> port` rule of `x-ingress`, served on every node's HTTP port. */
-const ingressRuleSpec = z.strictObject({
-  /** Lower-case host name; a leading `*.` matches exactly one label. */
-  host: text,
-  /** Path prefix, always starting with `/`. */
-  path: text,
-  port: port,
 });
 
 /** What happens to the tasks of a node that is lost, and comes back. */
