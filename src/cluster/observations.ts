@@ -18,6 +18,8 @@ export type NodeReport = {
   /** What of it is in use, by whomever; absent until measured, or where an older daemon reports. */
   readonly usage?: MachineUsage;
   readonly httpPort: number;
+  /** The same over TLS; absent where it serves none. */
+  readonly httpsPort?: number | undefined;
   /** State index whose routes this node's proxy has confirmed. */
   readonly routesIndex: number;
   /** Tasks of revisions that roll out which this node does not know to serve, as of `routesIndex`. */

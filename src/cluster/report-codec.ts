@@ -108,6 +108,7 @@ const reportSchema = z.object({
     })
     .optional(),
   httpPort: port,
+  httpsPort: port.optional(),
   routesIndex: z.number(),
   awaited: z.array(z.string().max(64).transform(taskId)).max(maxAwaitedTasks).optional(),
   appliedIndex: z.number(),

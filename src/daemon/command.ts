@@ -23,6 +23,10 @@ export function addDaemonCommand(
     )
     .option("--token-file <FILE>", "a file that holds the join token")
     .option("--http-port <PORT>", "where host names are served (default: 80)")
+    .option(
+      "--https-port <PORT>",
+      "the same over TLS, or off (default: 443 beside port 80, else off)",
+    )
     .option("--runtime <KIND>", "docker, process or auto (default: auto)")
     .option("--docker-network <NAME>", "the engine's network for tasks (default: its bridge)")
     .option(

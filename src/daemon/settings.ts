@@ -11,6 +11,7 @@ export class SettingsError extends CodedError<"usage"> {}
 
 const labelPattern = /^([A-Za-z0-9][\w./-]{0,127})=(.{0,255})$/;
 const votersHint = "voters: 1, 3, 5 or 7, an even number bears no more failures";
+const httpsHint = "--https-port: a port from 1 to 65535, or off";
 const namePattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 /** What `skein daemon` is started with. The only place where defaults stand. */
@@ -29,6 +30,10 @@ const settingsSchema = z.strictObject({
   /** Holds the token. Read only to join: whoever has joined may delete it. */
   tokenFile: z.string().optional(),
   httpPort: z.number().int().min(0).max(65_535),
+  /** Absent: this machine serves no HTTPS. */
+  httpsPort: z.int(httpsHint).min(1, httpsHint).max(65_535, httpsHint).optional(),
+  /** Nobody has asked for that port, so it is left to another program that has it. */
+  isHttpsPortDefault: z.boolean().optional(),
   runtime: z.enum(["docker", "process", "auto"]),
   /** Engine network that tasks attach to; the engine's default bridge when absent. */
   dockerNetwork: z.string().optional(),
@@ -59,6 +64,7 @@ export type DaemonFlags = {
   readonly token?: string;
   readonly tokenFile?: string;
   readonly httpPort?: string;
+  readonly httpsPort?: string;
   readonly runtime?: string;
   readonly dockerNetwork?: string;
   readonly names?: string;
@@ -85,10 +91,12 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
   const join = from(flags.join, "SKEIN_JOIN", "");
   const dockerNetwork = flags.dockerNetwork ?? environment["SKEIN_DOCKER_NETWORK"];
   const voters = flags.voters ?? environment["SKEIN_VOTERS"];
+  const listen = parseAddress(from(flags.listen, "SKEIN_LISTEN", everyAddress), "--listen");
+  const httpPort = Number(from(flags.httpPort, "SKEIN_HTTP_PORT", "80"));
   const parsed = settingsSchema.safeParse({
     name: from(flags.name, "SKEIN_NAME", defaultName()),
     dataDirectory: from(flags.dataDir, "SKEIN_DATA_DIR", defaultDataDirectory(environment)),
-    listen: parseAddress(from(flags.listen, "SKEIN_LISTEN", everyAddress), "--listen"),
+    listen,
     ...(advertise === undefined ? {} : { advertise: normalAddress(advertise, "--advertise") }),
     join: join
       .split(",")
@@ -96,7 +104,8 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
       .filter((each) => each !== "")
       .map((each) => normalAddress(each, "--join")),
     ...tokenOf(flags, environment),
-    httpPort: Number(from(flags.httpPort, "SKEIN_HTTP_PORT", "80")),
+    httpPort,
+    ...httpsSetting(flags.httpsPort ?? environment["SKEIN_HTTPS_PORT"], httpPort, listen.port),
     runtime: from(flags.runtime, "SKEIN_RUNTIME", "auto"),
     ...(dockerNetwork === undefined ? {} : { dockerNetwork }),
     names: from(flags.names, "SKEIN_NAMES", "nftables"),
@@ -111,6 +120,22 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
   });
   if (parsed.success) return parsed.data;
   throw new SettingsError("usage", validationText(parsed.error));
+}
+
+/** Who was moved from port 80 shares the machine with a web server, or with other daemons. */
+function httpsSetting(
+  given: string | undefined,
+  httpPort: number,
+  clusterPort: number,
+): Pick<Settings, "httpsPort" | "isHttpsPortDefault"> {
+  if (given === "off") return {};
+  const httpsPort = Number(given ?? 443);
+  const isTaken = httpsPort === httpPort || httpsPort === clusterPort;
+  if (given === undefined)
+    return httpPort === 80 && !isTaken ? { httpsPort, isHttpsPortDefault: true } : {};
+  if (!isTaken) return { httpsPort };
+  const other = httpsPort === httpPort ? "--http-port" : "--listen";
+  throw new SettingsError("usage", `--https-port: ${given} is that of ${other}. Choose another`);
 }
 
 function rangeSetting(addressRange: string | undefined): Pick<Settings, "addressRange"> {

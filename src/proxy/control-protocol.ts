@@ -4,6 +4,7 @@ import { nodeId, serviceKey, taskId } from "../kernel/index.ts";
 import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "../names/index.ts";
 import { routeOptionsSpec } from "../spec/ingress-spec.ts";
 import type { RouteTable } from "./route-table.ts";
+import { servingKeysSchema } from "./serving-keys.ts";
 
 /**
  * What a daemon and its proxy process say to each other over the control socket: frames of a
@@ -38,6 +39,8 @@ const configurationSchema = z.object({
   edgePort: port,
   /** Serves the host routes. */
   httpPort: port,
+  /** The same over TLS, once there is a certificate. */
+  httpsPort: port.optional(),
   /** PEM: this node's key, its certificate, and the cluster's CA. */
   tls: z.object({ key: z.string(), cert: z.string(), ca: z.string() }),
   /** The daemon's own libp2p listener. */
@@ -107,6 +110,7 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("hello") }),
   z.object({ kind: z.literal("configure"), configuration: configurationSchema }),
   z.object({ kind: z.literal("table"), table: tableSchema }),
+  z.object({ kind: z.literal("keys"), keys: servingKeysSchema }),
   /** What it goes by; unknown to older proxies, which refuse. */
   z.object({ kind: z.literal("routes") }),
   z.object({ kind: z.literal("inUse"), taskIds: z.array(task).readonly() }),
@@ -163,6 +167,7 @@ export const controlAnswerSchema = z.discriminatedUnion("kind", [
   helloAnswerSchema,
   z.object({ kind: z.literal("configure"), problems: z.array(problemSchema).readonly() }),
   tableAckSchema,
+  z.object({ kind: z.literal("keys") }),
   z.object({ kind: z.literal("routes"), table: tableSchema.optional() }),
   z.object({ kind: z.literal("inUse"), counts: z.record(z.string(), z.number()) }),
   statsSchema,

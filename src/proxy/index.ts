@@ -10,3 +10,4 @@ export type {
   RoutePlan,
   RouteTable,
 } from "./route-table.ts";
+export type { ServingKeys } from "./serving-keys.ts";

@@ -5,6 +5,9 @@ import type { RoutePlan } from "./route-table.ts";
 /** The first that knows ports on one address, long ranges, and how to share its HTTP port. */
 const narrowPortsRevision = 4;
 
+/** The first that serves HTTPS. */
+export const httpsRevision = 4;
+
 type Process = { readonly revision: number; readonly socketPath: string };
 
 /** The ports that a proxy leaves closed without a word, since it does not know their kind. */

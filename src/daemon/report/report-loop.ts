@@ -37,6 +37,7 @@ type ReportOptions = {
     | "capacity"
     | "equipment"
     | "httpPort"
+    | "httpsPort"
   >;
   readonly state: ReadableCell<ClusterState>;
   readonly statuses: ReadableCell<readonly TaskStatus[]>;

@@ -104,6 +104,7 @@ export async function startReporting(
         capacity: { cpuMillis: info.cpuMillis, memoryBytes: info.memoryBytes },
         ...(info.equipment && { equipment: info.equipment }),
         httpPort: settings.httpPort,
+        ...(settings.httpsPort && { httpsPort: settings.httpsPort }),
       },
       state: store.state,
       statuses: agent.statuses,

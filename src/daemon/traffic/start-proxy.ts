@@ -44,6 +44,7 @@ export function proxyConfiguration(
     isEverywhere,
     edgePort: settings.listen.port,
     httpPort: settings.httpPort,
+    httpsPort: settings.httpsPort,
     tls: tlsFiles(credentials),
     libp2p: { host: "127.0.0.1", port: network.listenPort },
     apiSocketPath: paths.remoteApiSocket,

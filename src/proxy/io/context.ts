@@ -1,4 +1,5 @@
 import type { Dialer } from "./dialer.ts";
+import type { KeyRing } from "./key-ring.ts";
 import type { LocalUsage } from "./local-usage.ts";
 
 /** What the proxy has done since it started. */
@@ -11,4 +12,5 @@ export type ProxyContext = {
   readonly dialer: Dialer;
   readonly usage: LocalUsage;
   readonly counters: Counters;
+  readonly keys: KeyRing;
 };

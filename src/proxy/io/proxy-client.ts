@@ -17,9 +17,10 @@ import type {
   ProxyStats,
   RoutePlan,
   RouteTable,
+  ServingKeys,
   TableAck,
 } from "../index.ts";
-import { portsUnknownTo } from "../older-proxy.ts";
+import { httpsRevision, portsUnknownTo } from "../older-proxy.ts";
 import { allBindings } from "./bindings.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { HeldPorts } from "./held-ports.ts";
@@ -72,6 +73,7 @@ export class ProxyClient implements AsyncDisposable {
   readonly #names = new Cell<NamesStatus | undefined>(undefined);
   #configuration: ProxyConfiguration;
   #wanted: { readonly sequence: number; readonly plan: RoutePlan } | undefined;
+  #keys: ServingKeys | undefined;
   #isSending = false;
   #hasStarted = false;
   #found: RouteTable | undefined;
@@ -136,6 +138,28 @@ export class ProxyClient implements AsyncDisposable {
       value !== undefined && value.sequence >= sequence;
     const acknowledged = await whenCell(this.#acknowledged, isReached, { signal: either });
     return acknowledged?.ack ?? { version: 0, problems: [] };
+  }
+
+  /**
+   * Resolves when the proxy serves with these keys or newer ones, as each later process will; with
+   * false where it is older than HTTPS. Waits through a restart of the proxy.
+   */
+  async setKeys(keys: ServingKeys, options: { readonly signal: AbortSignal }): Promise<boolean> {
+    this.#keys = keys;
+    const signal = AbortSignal.any([options.signal, this.#stopping.signal]);
+    for (let tried: Session | undefined; ; ) {
+      tried = await whenCell(this.#session, (session) => session !== tried, { signal });
+      const isServed = tried && (await this.#sendKeys(tried, signal).catch(unlessUnreachable));
+      if (isServed !== undefined) return isServed;
+      signal.throwIfAborted();
+      tried?.connection[Symbol.dispose]();
+    }
+  }
+
+  async #sendKeys({ connection, revision }: Session, signal: AbortSignal): Promise<boolean> {
+    if (revision < httpsRevision || this.#keys === undefined) return false;
+    await connection.request({ kind: "keys", keys: this.#keys }, { signal });
+    return true;
   }
 
   /** Replaces certificates or ports in place. */
@@ -320,7 +344,10 @@ export class ProxyClient implements AsyncDisposable {
       const table = hello.tableVersion > 0 ? await readTable(connection, signal) : undefined;
       logger.info({ pid: hello.pid, tableVersion: hello.tableVersion }, "proxy attached");
       const { revision = 1 } = hello;
-      return { connection, version: hello.tableVersion, problems, table, revision };
+      const session = { connection, version: hello.tableVersion, problems, table, revision };
+      // Before the first table, which lets in the clients that have waited.
+      await this.#sendKeys(session, signal);
+      return session;
     } catch (error) {
       connection[Symbol.dispose]();
       throw error;

@@ -16,6 +16,7 @@ import {
   standIns,
   withoutNodes,
 } from "../route-table.ts";
+import type { ServingKeys } from "../serving-keys.ts";
 import { bindingOf } from "./bindings.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { tlsIdentity } from "./data-path.ts";
@@ -24,6 +25,7 @@ import { Edge } from "./edge.ts";
 import { Entrances, type SecureHosts } from "./entrances.ts";
 import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
+import { KeyRing } from "./key-ring.ts";
 import { clientConnectionsMax, sweepIntervalMs } from "./limits.ts";
 import { ListenerSet, type WantedListener } from "./listener-set.ts";
 import { LocalUsage } from "./local-usage.ts";
@@ -84,6 +86,7 @@ export class ProxyEngine implements AsyncDisposable {
       dialer: this.#dialer,
       usage: this.#usage,
       counters: this.#counters,
+      keys: new KeyRing(options.logger ?? silentLogger),
     };
     this.#entrances = new Entrances(this.#context, options.secureHosts);
     this.calls = new ServiceCalls({ logger: silentLogger, ...options, ...this.#context });
@@ -122,6 +125,11 @@ export class ProxyEngine implements AsyncDisposable {
     } else {
       this.#edge.reconfigure(configuration);
     }
+    await this.#listeners.apply(this.#wantedListeners());
+  }
+
+  async setKeys(keys: ServingKeys): Promise<void> {
+    this.#context.keys.replace(keys);
     await this.#listeners.apply(this.#wantedListeners());
   }
 

@@ -131,6 +131,9 @@ async function answer(
         problems: engine.problems,
         ...(switchboard.status && { names: switchboard.status }),
       };
+    case "keys":
+      await engine.setKeys(request.keys);
+      return { kind: "keys" };
     case "routes":
       return { kind: "routes", table: engine.table };
     case "inUse":
