@@ -117,6 +117,11 @@ function common(
   };
 }
 
+/** Whether who sent it will use the connection again. */
+export function isKeptAlive(head: MessageHead): boolean {
+  return !head.asksClose && (!head.isHttp10 || head.asksKeepAlive);
+}
+
 /** The field lines that travel on, without the blank line. */
 export function keptFields(bytes: Buffer, head: MessageHead): string {
   const end = head.end - 2;

@@ -124,7 +124,7 @@ async function serveSlowly(t: Test, endpoints: readonly Endpoint[], nowMs: () =>
   const backend = { service: web, balancer, listenBalancer: balancer };
   const counters = { requests: 0, retries: 0, refusals: 0 };
   const context = { nowMs, dialer: new Dialer(), usage, counters };
-  return { client, socket, connection: serveHttp(socket, () => backend, context) };
+  return { client, socket, connection: serveHttp(socket, () => ({ backend }), context) };
 }
 
 t.test("the end of the last answer waits as long as the client reads", async (t) => {

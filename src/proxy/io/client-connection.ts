@@ -3,10 +3,9 @@ import { ChunkedScanner } from "../chunked.ts";
 import { parseRequestHead, type RequestHead } from "../http-head.ts";
 import { answerText } from "./answers.ts";
 import type { ProxyContext } from "./context.ts";
+import { type Arrival, dispatch } from "./dispatch.ts";
 import { endWhenSilent } from "./end-when-silent.ts";
-import type { LiveBackend } from "./find-endpoint.ts";
-import { forwardRequest } from "./forward-request.ts";
-import { type ExchangeClient, type ExchangeFailure, HttpExchange } from "./http-exchange.ts";
+import type { ClientExchange, ExchangeClient, ExchangeFailure } from "./exchange.ts";
 import {
   bodyStallTimeoutMs,
   clientIdleTimeoutMs,
@@ -18,9 +17,6 @@ import {
 } from "./limits.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
-/** What a request leads to; undefined when nothing is published there. */
-export type RouteRequest = (host: string, target: string) => LiveBackend | undefined;
-
 /**
  * - `head`: reading a request's head, or waiting for one.
  * - `body`: passing its body on. - `answer`: all sent, the answer is coming.
@@ -31,11 +27,10 @@ type Phase = "head" | "body" | "answer" | "tunnel" | "closing";
 /** A client's HTTP/1 connection: one request after another, each sent where its route leads. */
 export class ClientConnection implements ExchangeClient, ServedConnection {
   readonly #socket: Socket;
-  readonly #route: RouteRequest;
+  readonly #arrival: Arrival;
   readonly #context: ProxyContext;
-  readonly #address: string;
   #phase: Phase = "head";
-  #exchange: HttpExchange | undefined;
+  #exchange: ClientExchange | undefined;
   /** Received but not yet used: a part of a head, a body before its upstream, or further requests. */
   #pending: Buffer | undefined;
   #leftBytes = 0;
@@ -45,11 +40,11 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   #isDraining = false;
   #deadlineMs: number;
 
-  constructor(socket: Socket, route: RouteRequest, context: ProxyContext) {
+  constructor(socket: Socket, arrival: Arrival) {
+    const { context } = arrival;
     this.#socket = socket;
-    this.#route = route;
+    this.#arrival = arrival;
     this.#context = context;
-    this.#address = plainAddress(socket.remoteAddress ?? "unknown");
     this.#deadlineMs = context.nowMs() + headTimeoutMs;
     socket.on("data", (chunk: Buffer) => this.#onData(chunk));
     socket.on("drain", () => this.#onDrain());
@@ -198,37 +193,11 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   #startRequest(head: RequestHead, bytes: Buffer): void {
-    const backend = this.#route(head.host, head.target);
-    if (backend === undefined) {
-      const place = head.host === "" ? "a request without a host" : head.host;
-      this.#refuse(404, `Nothing is published here for ${place} and this path.`);
-      return;
-    }
-    if (backend.balancer.size === 0) {
-      const message = `Service ${backend.service} has no replica that can take requests now.`;
-      this.#refuse(503, message);
-      return;
-    }
-    const { request, bodyEnd } = forwardRequest(head, bytes, {
-      clientAddress: this.#address,
-      keepsAlive: !this.#isDraining,
-    });
-    const { isWhole } = request;
-    const restStart = isWhole ? bodyEnd : head.end;
+    const exchange = dispatch(head, bytes, this.#arrival, this);
+    if (this.#isDraining) exchange.endsConnection();
+    const isWhole = exchange.isSent;
+    const restStart = isWhole ? head.end + Math.max(0, head.contentLength) : head.end;
     if (restStart < bytes.length) this.#hold(bytes.subarray(restStart));
-    this.#startExchange(
-      new HttpExchange(request, backend, { context: this.#context, client: this }),
-      {
-        head,
-        isWhole,
-      },
-    );
-  }
-
-  #startExchange(
-    exchange: HttpExchange,
-    { head, isWhole }: { readonly head: RequestHead; readonly isWhole: boolean },
-  ): void {
     this.#exchange = exchange;
     this.#isUpstreamReady = false;
     if (isWhole) {
@@ -335,9 +304,4 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   #linger(): void {
     this.#deadlineMs = this.#context.nowMs() + lingerTimeoutMs;
   }
-}
-
-/** An IPv4 address as such, also where the listener is an IPv6 one. */
-function plainAddress(address: string): string {
-  return address.startsWith("::ffff:") ? address.slice(7) : address;
 }

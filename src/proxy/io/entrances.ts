@@ -5,11 +5,11 @@ import { HostRouter } from "../host-router.ts";
 import { type Backend, type NarrowPort, portsOf, type RouteTable } from "../route-table.ts";
 import { bindingOf, keyOfPort, sharesHttpPort } from "./bindings.ts";
 import { ByServerName } from "./by-server-name.ts";
-import type { RouteRequest } from "./client-connection.ts";
 import type { ProxyContext } from "./context.ts";
+import type { LiveRoute, RouteRequest } from "./dispatch.ts";
 import type { LiveBackend } from "./find-endpoint.ts";
 import type { WantedListener } from "./listener-set.ts";
-import { serveHttp, UndecidedConnection } from "./published-port.ts";
+import { routeTo, serveHttp, UndecidedConnection } from "./published-port.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 import { RelayedConnection } from "./tcp-relay.ts";
 
@@ -27,7 +27,7 @@ export class Entrances {
   readonly #context: ProxyContext;
   readonly #secureHosts: SecureHosts | undefined;
   #ports = new Map<string, LivePort>();
-  #hosts = new HostRouter<LiveBackend>([]);
+  #hosts = new HostRouter<LiveRoute>([]);
   #hasHosts = false;
   /** Numbers of the ports at which the address counts: asking for it costs a system call. */
   #narrow: ReadonlySet<number> = new Set();
@@ -51,7 +51,7 @@ export class Entrances {
       table.hostRoutes.map(({ host, path, backend }) => ({
         host,
         path,
-        value: keep(`${host}${path}`, backend),
+        value: { backend: keep(`${host}${path}`, backend) },
       })),
     );
   }
@@ -77,8 +77,9 @@ export class Entrances {
   #serverOf(key: string, { port, appProtocol }: NarrowPort): ServeSocket {
     const context = this.#context;
     const current = () => this.#ports.get(key)?.live;
+    const route = routeTo(current);
     const servers: Record<typeof appProtocol, ServeSocket> = {
-      http: (socket) => serveHttp(socket, current, context),
+      http: (socket) => serveHttp(socket, route, context),
       tcp: (socket) => new RelayedConnection(socket, current, { context }),
       auto: (socket) => new UndecidedConnection(socket, current, context),
     };
@@ -92,7 +93,9 @@ export class Entrances {
     const context = this.#context;
     const published = () => this.#publishedAt(socket, port);
     const rest = () => published()?.live;
-    const route: RouteRequest = (host, target) => this.#hosts.find(host, target) ?? rest();
+    const toRest = routeTo(rest);
+    const route: RouteRequest = (host, target) =>
+      this.#hosts.find(host, target) ?? toRest(host, target);
     const { appProtocol = "http" } = published() ?? {};
     const hasHosts = this.#hasHosts;
     if (appProtocol === "http") return serveHttp(socket, route, context);

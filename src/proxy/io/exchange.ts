@@ -13,6 +13,8 @@ export interface Exchange extends EndpointUse {
   readonly isSent: boolean;
   /** Whether the client's connection may serve another request. */
   keepsAlive: boolean;
+  /** The head of the final answer, or of a 101, as the client is to get it. */
+  answerHead(status: number, head: string): string;
   /** Passes bytes to the client. `false`: it is slow, wait for `resume`. */
   respond(data: string | Buffer): boolean;
   /** From now on this is a tunnel. */
@@ -32,4 +34,43 @@ export type UpstreamFailure = {
   /** The answer has neither length nor chunks: a client could take a part of it for the whole. */
   readonly endsAtClose: boolean;
   readonly wasReused: boolean;
+};
+
+/** Changes an answer's head: status line and fields, each with its CRLF, without the blank line. */
+export type AnswerHook = (status: number, head: string) => string;
+
+/** One request on its way, as the client's side sees it. */
+export interface ClientExchange {
+  /** Before `start`: the whole body was behind the head, and is taken. Else none of it is. */
+  readonly isSent: boolean;
+  /** The client may hear of it, and even of its end, before this returns. */
+  start(): void;
+  /** More of the body, once the upstream is ready. `false`: wait for `upstreamDrained`. */
+  write(data: string | Buffer): boolean;
+  requestSent(): void;
+  endsConnection(): void;
+  clientDrained(): void;
+  endTunnel(): void;
+  abort(): void;
+}
+
+/** The client's side of an exchange. */
+export interface ExchangeClient {
+  respond(data: string | Buffer): boolean;
+  /** The head has been sent: the body may follow. */
+  upstreamReady(): void;
+  upstreamDrained(): void;
+  upgraded(): void;
+  tunnelEnded(): void;
+  /** The answer has been passed on completely. */
+  exchangeEnded(options: { readonly keepsAlive: boolean }): void;
+  exchangeFailed(failure: ExchangeFailure): void;
+}
+
+/** There will be no answer (`message` says why), or it broke off (`hasAnswered`). */
+export type ExchangeFailure = {
+  readonly hasAnswered: boolean;
+  /** Only the end of the connection would have told the end of the answer. */
+  readonly endsAtClose: boolean;
+  readonly message: string;
 };

@@ -1,5 +1,12 @@
 import type { ProxyContext } from "./context.ts";
-import type { Exchange, UpstreamFailure } from "./exchange.ts";
+import type {
+  AnswerHook,
+  ClientExchange,
+  Exchange,
+  ExchangeClient,
+  ExchangeFailure,
+  UpstreamFailure,
+} from "./exchange.ts";
 import { findEndpoint, type LiveBackend } from "./find-endpoint.ts";
 import { resendsMax } from "./limits.ts";
 import { UpstreamConnection } from "./upstream-connection.ts";
@@ -16,39 +23,20 @@ export type ForwardedRequest = {
   readonly isHttp10: boolean;
   readonly asksUpgrade: boolean;
   readonly keepsAlive: boolean;
-};
-
-/** The client's side of an exchange. */
-export interface ExchangeClient {
-  respond(data: string | Buffer): boolean;
-  /** The head has been sent: the body may follow. */
-  upstreamReady(): void;
-  upstreamDrained(): void;
-  upgraded(): void;
-  tunnelEnded(): void;
-  /** The answer has been passed on completely. */
-  exchangeEnded(options: { readonly keepsAlive: boolean }): void;
-  exchangeFailed(failure: ExchangeFailure): void;
-}
-
-/** There will be no answer (`message` says why), or it broke off (`hasAnswered`). */
-export type ExchangeFailure = {
-  readonly hasAnswered: boolean;
-  /** Only the end of the connection would have told the end of the answer. */
-  readonly endsAtClose: boolean;
-  readonly message: string;
+  readonly onAnswer?: AnswerHook | undefined;
 };
 
 /**
  * One request and its answer: finds an endpoint, sends, and sends again when that is safe
  * and no answer has begun.
  */
-export class HttpExchange implements Exchange {
+export class HttpExchange implements Exchange, ClientExchange {
   readonly isHead: boolean;
   readonly isHttp10: boolean;
   readonly asksUpgrade: boolean;
   keepsAlive: boolean;
   readonly #text: string;
+  readonly #onAnswer: AnswerHook | undefined;
   readonly #isRepeatable: boolean;
   readonly #backend: LiveBackend;
   readonly #context: ProxyContext;
@@ -70,6 +58,7 @@ export class HttpExchange implements Exchange {
     this.asksUpgrade = request.asksUpgrade;
     this.keepsAlive = request.keepsAlive;
     this.#text = request.text;
+    this.#onAnswer = request.onAnswer;
     this.#isSent = request.isWhole;
     this.#isRepeatable = request.isWhole && request.isIdempotent;
     this.#backend = backend;
@@ -121,6 +110,10 @@ export class HttpExchange implements Exchange {
     this.#isOver = true;
     this.#upstream?.destroy();
     this.#upstream = undefined;
+  }
+
+  answerHead(status: number, head: string): string {
+    return this.#onAnswer === undefined ? head : this.#onAnswer(status, head);
   }
 
   respond(data: string | Buffer): boolean {

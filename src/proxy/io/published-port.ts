@@ -1,19 +1,35 @@
 import type { Socket } from "node:net";
 import { FirstLineWatch, readFirstWords } from "../first-words.ts";
-import { ClientConnection, type RouteRequest } from "./client-connection.ts";
+import { ClientConnection } from "./client-connection.ts";
 import type { ProxyContext } from "./context.ts";
+import type { RouteRequest } from "./dispatch.ts";
 import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
 import { clientIdleTimeoutMs, refusalMs, sniffTimeoutMs } from "./limits.ts";
+import { type Origin, originOf } from "./origin.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 import { RelayedConnection } from "./tcp-relay.ts";
+
+type Beginning = {
+  /** What was already read from the socket. */
+  readonly first?: Buffer | undefined;
+  readonly origin?: Origin | undefined;
+};
+
+/** Every request of a published port leads to its service. */
+export function routeTo(current: () => LiveBackend | undefined): RouteRequest {
+  return () => {
+    const backend = current();
+    return backend && { backend };
+  };
+}
 
 export function serveHttp(
   socket: Socket,
   route: RouteRequest,
   context: ProxyContext,
-  first?: Buffer,
+  { first, origin = originOf(socket) }: Beginning = {},
 ): ServedConnection {
-  const connection = new ClientConnection(socket, route, context);
+  const connection = new ClientConnection(socket, { origin, route, context });
   connection.start(first);
   return connection;
 }
@@ -62,7 +78,7 @@ export class UndecidedConnection implements ServedConnection {
     context: ProxyContext,
     shared?: Shared,
   ) {
-    this.#route = shared?.route ?? backend;
+    this.#route = shared?.route ?? routeTo(backend);
     this.#socket = socket;
     this.#backend = backend;
     this.#context = context;
@@ -125,7 +141,7 @@ export class UndecidedConnection implements ServedConnection {
   /** Each request finds its own replica; the one that was listened to has never been used. */
   #serveHttp(first?: Buffer): void {
     this.#stopWaiting()?.socket.destroy();
-    this.#decided = serveHttp(this.#socket, this.#route, this.#context, first);
+    this.#decided = serveHttp(this.#socket, this.#route, this.#context, { first });
   }
 
   #relay({ first, mayBecomeHttp = false }: FirstOctets = {}): void {

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import { ChunkedScanner } from "../chunked.ts";
 import { keptFields, parseResponseHead, type ResponseHead } from "../http-head.ts";
 import { withProperLineEnds } from "../line-ends.ts";
+import { endOfHead } from "./answers.ts";
 import type { EndpointUse, Exchange, UpstreamFailure } from "./exchange.ts";
 import { interimAnswersMax, singleWriteMaxBytes } from "./limits.ts";
 
@@ -164,7 +165,9 @@ export class UpstreamConnection {
     }
     this.#phase = "tunnel";
     // As it came: Connection and Upgrade are what the client waits for.
-    exchange.respond(bytes.toString("latin1", start, headEnd));
+    exchange.respond(
+      `${exchange.answerHead(101, bytes.toString("latin1", start, headEnd - 2))}\r\n`,
+    );
     if (headEnd < bytes.length) this.#pass(exchange, bytes.subarray(headEnd));
     exchange.upgraded();
   }
@@ -188,7 +191,7 @@ export class UpstreamConnection {
       this.#isReusable = false;
       exchange.keepsAlive = false;
     }
-    const text = startLine(bytes, start, head) + connectionLine(exchange);
+    const text = exchange.answerHead(status, startLine(bytes, start, head)) + endOfHead(exchange);
     const bodyStart = head.end;
     if (isBodyless || head.contentLength === 0) {
       // Some applications send the body that such an answer only announces: behind the head, or
@@ -311,9 +314,4 @@ function startLine(bytes: Buffer, start: number, head: ResponseHead): string {
     ? `HTTP/1.1${bytes.toString("latin1", start + 8, head.fieldsStart)}`
     : bytes.toString("latin1", start, head.fieldsStart);
   return line + keptFields(bytes, head);
-}
-
-function connectionLine({ keepsAlive, isHttp10 }: Exchange): string {
-  if (!keepsAlive) return "Connection: close\r\n\r\n";
-  return isHttp10 ? "Connection: keep-alive\r\n\r\n" : "\r\n";
 }

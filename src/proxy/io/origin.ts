@@ -1,0 +1,16 @@
+import type { Socket } from "node:net";
+
+/** Where requests come from: one for each connection of a client, shared by all its requests. */
+export type Origin = {
+  readonly address: string;
+  readonly isTls: boolean;
+};
+
+export function originOf(socket: Socket, { isTls = false } = {}): Origin {
+  return { address: plainAddress(socket.remoteAddress ?? "unknown"), isTls };
+}
+
+/** An IPv4 address as such, also where the listener is an IPv6 one. */
+function plainAddress(address: string): string {
+  return address.startsWith("::ffff:") ? address.slice(7) : address;
+}
