@@ -26,6 +26,8 @@ export type Paths = {
   readonly images: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
+  /** Exists once port 443 was found to be another program's. */
+  readonly httpsLeft: string;
   /** The address at which this node's containers ask for names. */
   readonly resolver: string;
 };
@@ -58,6 +60,7 @@ export function pathsOf(dataDirectory: string): Paths {
     remoteApiSocket,
     detourSocket: join(run, "detour.sock"),
     proxySocket: join(run, "proxy.sock"),
+    httpsLeft: join(dataDirectory, "https-port-left"),
     proxyLog: join(dataDirectory, "proxy.log"),
     resolver: join(dataDirectory, "resolver"),
   };

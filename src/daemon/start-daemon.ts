@@ -156,6 +156,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const routes = starting.use(
     startRouteLoop({
       httpPort: base.settings.httpPort,
+      httpsPort: base.settings.httpsPort,
       gate,
       self: base.self,
       state: base.store.state,

@@ -1,6 +1,7 @@
+import { mayTrail } from "./known-fields.ts";
 import { isFieldText, isToken } from "./octets.ts";
 
-/** Longest chunk extension and longest trailer section that are read (and then ignored). */
+/** Longest chunk extension and longest trailer section. */
 const extensionMaxBytes = 256;
 const trailersMaxBytes = 8192;
 /** 12 hexadecimal digits stay exact in a number. */
@@ -36,8 +37,8 @@ const beforeTrailers: ReadonlySet<State> = new Set<State>([
 
 /**
  * Follows the framing of a chunked body through any cuts. The bytes may be passed on as
- * they are, so nothing is copied; trailers are read but not passed on, and so the caller
- * writes the final CRLF once `isDone`.
+ * they are, so nothing is copied; trailers are held back to be checked, and so the caller
+ * writes `ending` once `isDone`.
  */
 export class ChunkedScanner {
   #state: State = "size-first";
@@ -46,6 +47,14 @@ export class ChunkedScanner {
   #extensionBytes = 0;
   #trailerBytes = 0;
   #consumed = 0;
+  #trailers = "";
+
+  /** What follows the last chunk's line: the trailers that may travel on, and the blank line. */
+  get ending(): string {
+    if (this.#trailers === "") return "\r\n";
+    const kept = this.#trailers.split("\n").filter((line) => mayTrail(line));
+    return [...kept, "\r\n"].join("\r\n");
+  }
 
   get isDone(): boolean {
     return this.#state === "done";
@@ -56,13 +65,22 @@ export class ChunkedScanner {
     return this.#consumed;
   }
 
-  /** The position up to which the bytes may be passed on; -1 when the framing is broken. */
-  scan(bytes: Uint8Array, start: number, end: number): number {
+  /**
+   * The position up to which the bytes may be passed on; -1 when the framing is broken.
+   * `onData` is told where the chunks' contents lie.
+   */
+  scan(
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    onData?: (start: number, end: number) => void,
+  ): number {
     let position = start;
     let forward = start;
     while (position < end && this.#state !== "done") {
       if (this.#state === "data") {
         const taken = Math.min(this.#left, end - position);
+        onData?.(position, position + taken);
         this.#left -= taken;
         position += taken;
         if (this.#left === 0) this.#state = "data-return";
@@ -102,10 +120,12 @@ export class ChunkedScanner {
       case "trailer-start":
         if (octet === carriageReturn) return this.#go("last-line-feed");
         this.#trailerBytes += 1;
+        this.#trailers += String.fromCharCode(lineFeed, octet);
         return isToken[octet] === 1 && this.#go("trailer");
       case "trailer":
         if (octet === carriageReturn) return this.#go("trailer-line-feed");
         this.#trailerBytes += 1;
+        this.#trailers += String.fromCharCode(octet);
         return isFieldText[octet] === 1 && this.#trailerBytes <= trailersMaxBytes;
       case "trailer-line-feed":
         return octet === lineFeed && this.#go("trailer-start");

@@ -39,8 +39,10 @@ const configurationSchema = z.object({
   edgePort: port,
   /** Serves the host routes. */
   httpPort: port,
-  /** The same over TLS, once there is a certificate. */
+  /** The same over TLS, while there are any. */
   httpsPort: port.optional(),
+  /** Where nobody has asked for that port: the file that says that it is left to another program. */
+  httpsLeftPath: text.optional(),
   /** PEM: this node's key, its certificate, and the cluster's CA. */
   tls: z.object({ key: z.string(), cert: z.string(), ca: z.string() }),
   /** The daemon's own libp2p listener. */
@@ -97,6 +99,7 @@ const tableSchema = z.object({
     .optional(),
   hostRoutes: z.array(hostRouteSchema).readonly(),
   local: z.array(z.object({ taskId: task, target: port, address: text, port })).readonly(),
+  httpsPortHolder: service.optional(),
   silentNodes: z.array(z.object({ nodeId: node, isLost: z.boolean() })).readonly(),
   removedNodes: z.array(node).readonly().optional(),
   unattendedNodes: z

@@ -70,7 +70,6 @@ const knownFields: Readonly<Record<string, FieldAction>> = {
   "proxy-authorization": "drop",
   "proxy-authenticate": "drop",
   "http2-settings": "drop",
-  trailer: "drop",
   ...Object.fromEntries(claims.map((name) => [name, "drop-from-request" as const])),
 };
 
@@ -101,3 +100,13 @@ export const protectedFields = new Set([
   "x-forwarded-proto",
   "x-real-ip",
 ]);
+
+/**
+ * Whether a line may stand behind a body. Some servers add trailers to the head, where they would
+ * say what was checked or removed there.
+ */
+export function mayTrail(line: string): boolean {
+  const name = /^[\w.-]+(?=:)/.exec(line)?.[0].toLowerCase().replace(/[_.]/g, "-");
+  if (name === undefined || name.startsWith("x-forwarded-")) return false;
+  return !Object.hasOwn(knownFields, name) && !protectedFields.has(name);
+}

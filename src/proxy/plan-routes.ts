@@ -16,6 +16,7 @@ import {
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import { planNames } from "../names/index.ts";
 import { atAddress, isHttpPort, isLoopback, type PortSpec } from "../spec/index.ts";
+import { httpsPortHolder } from "./https-port-holder.ts";
 import {
   type Backend,
   type Endpoint,
@@ -32,6 +33,7 @@ export type RoutingFacts = {
   readonly self: NodeId;
   /** Where it serves host names. */
   readonly httpPort?: number | undefined;
+  readonly httpsPort?: number | undefined;
   /**
    * What the proxy did when this daemon found it. A daemon that starts has heard of nobody yet: of a
    * node that has said nothing since, the replicas count as they did before.
@@ -77,6 +79,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
   const sorted = [...ports.values()].sort((a, b) => a.port - b.port);
   const narrowPorts = [...sorted.filter(({ address }) => address), ...httpPortOfTasks(facts)];
   const names = planNames({ ...facts, found: facts.found?.names });
+  const holder = facts.httpsPort && httpsPortHolder(facts.state, facts.self, facts.httpsPort);
   return {
     stateIndex: facts.state.index,
     publishedPorts: sorted.filter(({ address }) => address === undefined),
@@ -84,6 +87,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
     hostRoutes: [...hostRoutes.values()].sort(
       (a, b) => compareText(a.host, b.host) || compareText(a.path, b.path),
     ),
+    ...(holder && { httpsPortHolder: holder }),
     local: localEndpoints(facts),
     silentNodes: silentNodes(facts),
     ...removals(facts),

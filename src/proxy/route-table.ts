@@ -55,6 +55,8 @@ export type RouteTable = {
   /** Apart, since an older proxy skips what it does not know: an address, and it would open all. */
   readonly narrowPorts?: readonly NarrowPort[] | undefined;
   readonly hostRoutes: readonly HostRoute[];
+  /** It has the HTTPS port of this machine to itself. */
+  readonly httpsPortHolder?: ServiceKey | undefined;
   /**
    * Endpoints on this machine that other nodes' proxies may ask for. Draining ones are
    * still listed: a neighbour may not have heard yet.

@@ -23,7 +23,7 @@ const good: readonly (readonly [name: string, text: string, forwarded: string])[
     "5\r\nhello\r\nA\r\n0123456789\r\n0\r\n",
   ],
   ["an extension", "1;a=b\r\nx\r\n0;c\r\n\r\n", "1;a=b\r\nx\r\n0;c\r\n"],
-  ["trailers, which are dropped", "1\r\nx\r\n0\r\nA: b\r\nC: d\r\n\r\n", "1\r\nx\r\n0\r\n"],
+  ["trailers, which are held back", "1\r\nx\r\n0\r\nA: b\r\nC: d\r\n\r\n", "1\r\nx\r\n0\r\n"],
   ["leading zeros", "0001\r\nx\r\n000\r\n\r\n", "0001\r\nx\r\n000\r\n"],
 ];
 

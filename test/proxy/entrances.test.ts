@@ -1,28 +1,17 @@
 import { once } from "node:events";
-import { connect, type Socket } from "node:net";
+import { connect } from "node:net";
 import { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
-import { connect as connectTls, TLSSocket } from "node:tls";
+import { connect as connectTls } from "node:tls";
 import t from "tap";
 import { nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
 import { planOpenings } from "../../src/names/openings.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
-import { ProxyEngine } from "../../src/proxy/io/proxy-engine.ts";
 import { portsUnknownTo } from "../../src/proxy/older-proxy.ts";
 import { readGreeting } from "../../src/proxy/server-name.ts";
 import { put, stateAfter } from "../cluster/states.ts";
 import { web } from "../spec/parse.ts";
-import {
-  backend,
-  configuration,
-  freePort,
-  local,
-  plan,
-  published,
-  startBackend,
-  startRig,
-  startTcpServer,
-} from "./fixtures/rig.ts";
+import { backend, freePort, local, published, startBackend, startRig } from "./fixtures/rig.ts";
 
 /** The body of the answer, or the code of the error. */
 async function get(address: string, port: number, host = "other.test"): Promise<string> {
@@ -82,46 +71,13 @@ t.test("nothing that an older proxy reads names a port of one address", async (t
   t.strictSame(told(4), []);
 });
 
-t.test("TLS goes to the service unread, but for the server names that the proxy has", async (t) => {
-  const settings = await configuration("n1");
-  const greet = (words: string) => (socket: Socket) => {
-    const secure = new TLSSocket(socket, { ...settings.tls, isServer: true });
-    secure.once("secure", () => secure.end(words));
-    const destroy = () => secure.destroy();
-    return { destroy, drain: destroy, drainSoon: destroy, checkDeadline: () => undefined };
-  };
-  const service = local("s", await startTcpServer(t, greet("service")));
-  const port = await freePort();
-  const find = (name: string) => (name === "a.test" ? greet("proxy") : undefined);
-  const ask = (servername: string) =>
-    text(connectTls({ host: "127.0.0.1", port, servername, rejectUnauthorized: false }));
-  for (const secureHosts of [undefined, { port, find }]) {
-    await using engine = new ProxyEngine({
-      random: seededRandom(1),
-      isDaemonAttached: () => false,
-      secureHosts,
-    });
-    await engine.configure(settings);
-    const hostRoutes = [{ host: "a.test", path: "/", backend: backend(a) }];
-    for (const [i, protocol] of (["auto", "tcp"] as const).entries()) {
-      await engine.apply({
-        ...plan({ hostRoutes, publishedPorts: [published(port, [service], protocol)] }),
-        version: i + 1,
-      });
-      t.equal(await ask("A.test"), secureHosts ? "proxy" : "service");
-      t.equal(await ask("b.test"), "service");
-      t.equal(await ask(""), "service");
-    }
-  }
-});
-
 t.test("a server name is found however its ClientHello is cut, and no damage throws", async (t) => {
   const socket = new Duplex({
     read: () => undefined,
     write: (chunk) => void socket.emit("sent", chunk),
   });
   const sent = once(socket, "sent");
-  const client = connectTls({ socket, servername: "a.test" });
+  const client = connectTls({ socket, servername: "a.test", ALPNProtocols: ["h2", "x"] });
   const hello: Buffer = (await sent)[0].subarray(5);
   client.destroy();
   const record = (part: Buffer) =>
@@ -135,5 +91,8 @@ t.test("a server name is found however its ClientHello is cut, and no damage thr
     bytes[randomBelow(random, 250)] = randomBelow(random, 256);
     readGreeting(bytes);
   }
-  t.strictSame([...seen], ['{"kind":"read","serverName":"a.test"}', "incomplete"]);
+  t.strictSame(
+    [...seen],
+    ['{"kind":"read","hello":{"serverName":"a.test","protocol":"h2"}}', "incomplete"],
+  );
 });

@@ -51,7 +51,7 @@ t.test("two Upgrade fields name no protocol", async (t) => {
 });
 
 t.test("hop-by-hop fields are left out in both directions, wherever they stand", async (t) => {
-  const lines = ["TE: a", "A: 1", "Trailer: b", "Proxy-Connection: c", "B: 2", "Keep-Alive: d"];
+  const lines = ["TE: a", "A: 1", "Upgrade: b", "Proxy-Connection: c", "B: 2", "Keep-Alive: d"];
   t.strictSame(read("request", lines).kept, ["A: 1", "B: 2"]);
   t.strictSame(read("answer", lines).kept, ["A: 1", "B: 2"]);
 });

@@ -170,7 +170,7 @@ t.test("hop-by-hop, forwarding and named fields do not travel on", async (t) => 
   const text =
     `${get}${host}A: 1\r\nConnection: close, X-Hop\r\nX-Hop: 2\r\nKeep-Alive: 3\r\nB: 4\r\n` +
     "X-Forwarded-For: 6.6.6.6\r\nForwarded: for=6.6.6.6\r\nX-Forwarded-Proto: https\r\n" +
-    "X-Forwarded-Host: evil\r\nTE: trailers\r\nTrailer: x\r\nProxy-Authorization: y\r\n" +
+    "X-Forwarded-Host: evil\r\nTE: trailers\r\nProxy-Authorization: y\r\n" +
     "Upgrade: websocket\r\nHTTP2-Settings: z\r\nC: 5\r\n\r\n";
   const head = parse(text);
   if (head.kind !== "request") throw new Error("The head was not read.");

@@ -31,6 +31,7 @@ interface RouteSink {
 type RouteLoopOptions = {
   readonly self: NodeId;
   readonly httpPort?: number;
+  readonly httpsPort?: number | undefined;
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
   readonly proxy: RouteSink;
@@ -91,6 +92,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
           observations: observations.get(),
           self,
           httpPort,
+          httpsPort: options.httpsPort,
           found,
         };
         const coming = starting.get();

@@ -45,6 +45,7 @@ export function proxyConfiguration(
     edgePort: settings.listen.port,
     httpPort: settings.httpPort,
     httpsPort: settings.httpsPort,
+    ...(settings.isHttpsPortDefault && { httpsLeftPath: paths.httpsLeft }),
     tls: tlsFiles(credentials),
     libp2p: { host: "127.0.0.1", port: network.listenPort },
     apiSocketPath: paths.remoteApiSocket,

@@ -19,12 +19,21 @@ export function bindingOf(
   return { port, address, host: address ?? (isEverywhere === true ? everyAddress : listenAddress) };
 }
 
-/** Whether its connections arrive at the listener for host names, beside which it can have none. */
-export function sharesHttpPort(
+/** Undefined while there is nothing to serve there. */
+export function wantedHttpsPort(
+  { httpsPort }: ProxyConfiguration,
+  { hostRoutes }: RoutePlan,
+): number | undefined {
+  return hostRoutes.length > 0 ? httpsPort : undefined;
+}
+
+/** Whether its connections arrive at a listener for host names, beside which it can have none. */
+export function sharesHostsPort(
   configuration: ProxyConfiguration,
+  httpsPort: number | undefined,
   { port, address }: Asked,
 ): boolean {
-  if (port !== configuration.httpPort) return false;
+  if (port !== configuration.httpPort && port !== httpsPort) return false;
   const { host } = bindingOf(configuration, { port });
   if (address === undefined || [address, everyAddress, "::"].includes(host)) return true;
   return host === "0.0.0.0" && !address.includes(":");
@@ -35,9 +44,13 @@ export function allBindings(
   configuration: ProxyConfiguration,
   plan: RoutePlan | undefined,
 ): readonly Binding[] {
+  const httpsPort =
+    plan && !plan.httpsPortHolder ? wantedHttpsPort(configuration, plan) : undefined;
   const published = (plan ? portsOf(plan) : []).filter(
-    (port) => !sharesHttpPort(configuration, port),
+    (port) => !sharesHostsPort(configuration, httpsPort, port),
   );
-  const own = [{ port: configuration.edgePort }, { port: configuration.httpPort }];
+  const own = [configuration.edgePort, configuration.httpPort, httpsPort].flatMap((port) =>
+    port === undefined ? [] : { port },
+  );
   return [...own, ...published].map((port) => bindingOf(configuration, port));
 }

@@ -1,50 +1,37 @@
 import type { Socket } from "node:net";
-import { readGreeting } from "../server-name.ts";
-import type { ProxyContext } from "./context.ts";
-import { clientIdleTimeoutMs } from "./limits.ts";
-import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
+import { type Hello, readGreeting } from "../server-name.ts";
+import { clientHandshakeTimeoutMs, helloSilenceMs } from "./limits.ts";
+import type { ServedConnection } from "./tcp-listener.ts";
+
+type Choice = {
+  /** Gets the socket paused, with nothing of it consumed; no `hello` where it is no TLS. */
+  readonly serve: (hello: Hello | undefined) => ServedConnection;
+  /** A service has the port too, and may be one that speaks first. */
+  readonly isShared: boolean;
+  readonly sinceMs: number;
+};
 
 /** A connection until its client has said whom it wants. Who then gets it reads all from the start. */
 export class ByServerName implements ServedConnection {
   readonly #socket: Socket;
-  readonly #deadlineMs: number;
+  readonly #choice: Choice;
+  #chunks: Buffer[] = [];
+  #missingBytes = 1;
   #decided: ServedConnection | undefined;
 
-  constructor(
-    socket: Socket,
-    choose: (serverName?: string) => ServeSocket,
-    { nowMs }: ProxyContext,
-  ) {
+  constructor(socket: Socket, choice: Choice) {
     this.#socket = socket;
-    this.#deadlineMs = nowMs() + clientIdleTimeoutMs;
-    const chunks: Buffer[] = [];
-    let missingBytes = 1;
-    const onEnd = () => socket.destroy();
-    const onData = (chunk: Buffer) => {
-      chunks.push(chunk);
-      missingBytes -= chunk.length;
-      if (missingBytes > 0) return;
-      const bytes = Buffer.concat(chunks);
-      const greeting = readGreeting(bytes);
-      if (greeting.kind === "incomplete") {
-        missingBytes = greeting.needsBytes - bytes.length;
-        return;
-      }
-      socket.off("data", onData).off("end", onEnd).pause().unshift(bytes);
-      this.#decided = choose(greeting.serverName)(socket);
-      // Listening does not wake a socket that was paused.
-      if (socket.listenerCount("data") > 0) socket.resume();
-    };
-    socket.on("data", onData).once("end", onEnd);
+    this.#choice = choice;
+    socket.on("data", this.#onData).on("end", this.#onEnd).resume();
   }
 
   drain(): void {
-    this.#decided?.drain();
+    if (this.#decided === undefined) this.destroy();
+    else this.#decided.drain();
   }
 
   drainSoon(): void {
-    if (this.#decided === undefined) this.destroy();
-    else this.#decided.drainSoon();
+    this.#decided?.drainSoon();
   }
 
   destroy(): void {
@@ -52,7 +39,32 @@ export class ByServerName implements ServedConnection {
   }
 
   checkDeadline(nowMs: number): void {
-    if (this.#decided === undefined && nowMs >= this.#deadlineMs) this.destroy();
-    this.#decided?.checkDeadline(nowMs);
+    const { isShared, sinceMs } = this.#choice;
+    if (this.#decided !== undefined) this.#decided.checkDeadline(nowMs);
+    else if (nowMs - sinceMs >= clientHandshakeTimeoutMs) this.destroy();
+    else if (isShared && this.#chunks.length === 0 && nowMs - sinceMs >= helloSilenceMs)
+      this.#decide(undefined, undefined);
+  }
+
+  readonly #onEnd = (): void => this.destroy();
+
+  readonly #onData = (chunk: Buffer): void => {
+    this.#chunks.push(chunk);
+    this.#missingBytes -= chunk.length;
+    if (this.#missingBytes > 0) return;
+    const bytes = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks);
+    const greeting = readGreeting(bytes);
+    if (greeting.kind === "incomplete") this.#missingBytes = greeting.needsBytes - bytes.length;
+    else this.#decide(greeting.hello, bytes);
+  };
+
+  #decide(hello: Hello | undefined, read: Buffer | undefined): void {
+    const socket = this.#socket;
+    this.#chunks = [];
+    socket.off("data", this.#onData).off("end", this.#onEnd).pause();
+    if (read !== undefined) socket.unshift(read);
+    this.#decided = this.#choice.serve(hello);
+    // Listening does not wake a socket that was paused.
+    if (socket.listenerCount("data") > 0) socket.resume();
   }
 }

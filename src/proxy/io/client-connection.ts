@@ -242,7 +242,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     }
     const isOpen = forward === 0 || this.#exchange?.write(chunk.subarray(0, forward));
     if (scanner.isDone) {
-      this.#exchange?.write("\r\n");
+      this.#exchange?.write(scanner.ending);
       return scanner.consumed;
     }
     if (isOpen === false) this.#socket.pause();

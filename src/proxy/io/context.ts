@@ -13,4 +13,6 @@ export type ProxyContext = {
   readonly usage: LocalUsage;
   readonly counters: Counters;
   readonly keys: KeyRing;
+  /** Where this machine serves a Host over TLS; undefined when it does not. */
+  readonly httpsPortOf: (host: string) => number | undefined;
 };

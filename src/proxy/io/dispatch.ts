@@ -30,6 +30,11 @@ export function dispatch(
   { origin, route, context }: Arrival,
   client: ExchangeClient,
 ): ClientExchange {
+  const proof = context.keys.answerTo(head.target);
+  if (proof !== undefined) {
+    const page = { type: "application/octet-stream", text: proof };
+    return new OwnExchange({ status: 200, page }, { head, bytes, context, client });
+  }
   const found = route(head.host, head.target);
   if (found === undefined) {
     const place = head.host === "" ? "a request without a host" : head.host;

@@ -3,38 +3,34 @@ import { readAddress } from "../../spec/port-address.ts";
 import type { ProxyConfiguration } from "../control-protocol.ts";
 import { HostRouter } from "../host-router.ts";
 import { type Backend, type NarrowPort, portsOf, type RouteTable } from "../route-table.ts";
-import { bindingOf, keyOfPort, sharesHttpPort } from "./bindings.ts";
+import { type Hello, wildcardOf } from "../server-name.ts";
+import { bindingOf, keyOfPort, sharesHostsPort } from "./bindings.ts";
 import { ByServerName } from "./by-server-name.ts";
 import type { ProxyContext } from "./context.ts";
 import type { LiveRoute, RouteRequest } from "./dispatch.ts";
 import type { LiveBackend } from "./find-endpoint.ts";
 import type { WantedListener } from "./listener-set.ts";
+import { originOf } from "./origin.ts";
 import { routeTo, serveHttp, UndecidedConnection } from "./published-port.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 import { RelayedConnection } from "./tcp-relay.ts";
-
-/** Server names that the proxy answers for itself, at a port that a service may publish as well. */
-export type SecureHosts = {
-  readonly port: number;
-  /** Who is found gets the connection paused, with nothing of it consumed. */
-  readonly find: (serverName: string) => ServeSocket | undefined;
-};
+import { TlsTerminator } from "./tls-terminator.ts";
 
 type LivePort = NarrowPort & { readonly live: LiveBackend };
 
 /** Who gets a connection from outside: host names first, then the service that publishes the port. */
 export class Entrances {
   readonly #context: ProxyContext;
-  readonly #secureHosts: SecureHosts | undefined;
+  readonly #tls: TlsTerminator;
   #ports = new Map<string, LivePort>();
   #hosts = new HostRouter<LiveRoute>([]);
-  #hasHosts = false;
+  #names: ReadonlySet<string> = new Set();
   /** Numbers of the ports at which the address counts: asking for it costs a system call. */
   #narrow: ReadonlySet<number> = new Set();
 
-  constructor(context: ProxyContext, secureHosts: SecureHosts | undefined) {
+  constructor(context: ProxyContext) {
     this.#context = context;
-    this.#secureHosts = secureHosts;
+    this.#tls = new TlsTerminator(context);
   }
 
   goBy(table: RouteTable, keep: (key: string, backend: Backend) => LiveBackend): void {
@@ -46,7 +42,7 @@ export class Entrances {
     this.#narrow = new Set(
       table.narrowPorts?.flatMap(({ address, port }) => (address ? port : [])),
     );
-    this.#hasHosts = table.hostRoutes.length > 0;
+    this.#names = new Set(table.hostRoutes.map(({ host }) => host));
     this.#hosts = new HostRouter(
       table.hostRoutes.map(({ host, path, backend }) => ({
         host,
@@ -56,37 +52,73 @@ export class Entrances {
     );
   }
 
-  listeners(configuration: ProxyConfiguration): readonly WantedListener[] {
+  /** `httpsPort` is undefined while host names are not served there. */
+  listeners(
+    configuration: ProxyConfiguration,
+    httpsPort: number | undefined,
+  ): readonly WantedListener[] {
     const { httpPort } = configuration;
     const ofHosts: WantedListener = {
       ...bindingOf(configuration, { port: httpPort }),
       use: "the HTTP routes",
       serve: (socket) => this.#serveHosts(socket, httpPort),
     };
-    const apart = [...this.#ports].filter(([, port]) => !sharesHttpPort(configuration, port));
+    const secure = (port: number, use: string): WantedListener => ({
+      ...bindingOf(configuration, { port }),
+      use,
+      isShared: true,
+      serve: (socket) => this.#serveSecure(socket, port),
+    });
+    const apart = [...this.#ports.values()].filter(
+      (port) => !sharesHostsPort(configuration, httpsPort, port),
+    );
     return [
       ofHosts,
-      ...apart.map(([key, port]) => ({
-        ...bindingOf(configuration, port),
-        use: `service ${port.backend.service} (${port.appProtocol})`,
-        serve: this.#serverOf(key, port),
-      })),
+      ...(httpsPort === undefined ? [] : [secure(httpsPort, "the HTTPS routes")]),
+      ...apart.map((port): WantedListener => {
+        const use = `service ${port.backend.service} (${port.appProtocol})`;
+        if (port.port === configuration.httpsPort && !port.address) return secure(port.port, use);
+        return { ...bindingOf(configuration, port), use, serve: this.#serverOf(port) };
+      }),
     ];
   }
 
-  #serverOf(key: string, { port, appProtocol }: NarrowPort): ServeSocket {
+  #serverOf(port: NarrowPort): ServeSocket {
     const context = this.#context;
+    const key = keyOfPort(port);
     const current = () => this.#ports.get(key)?.live;
     const route = routeTo(current);
-    const servers: Record<typeof appProtocol, ServeSocket> = {
+    const servers: Record<NarrowPort["appProtocol"], ServeSocket> = {
       http: (socket) => serveHttp(socket, route, context),
       tcp: (socket) => new RelayedConnection(socket, current, { context }),
       auto: (socket) => new UndecidedConnection(socket, current, context),
     };
-    const secure = this.#secureHosts;
-    if (secure?.port !== port) return servers[appProtocol];
-    const choose = (name?: string) => (name && secure.find(name)) || servers[appProtocol];
-    return (socket) => new ByServerName(socket, choose, context);
+    return servers[port.appProtocol];
+  }
+
+  #serveSecure(socket: Socket, port: number): ServedConnection {
+    const { keys, nowMs } = this.#context;
+    const published = this.#publishedAt(socket, port);
+    const rest = published && this.#serverOf(published);
+    if (rest !== undefined && !keys.hasCertificates) return rest(socket);
+    const serve = (hello: Hello | undefined) =>
+      (hello && this.#endTls(socket, hello)) ?? rest?.(socket) ?? this.#tls.refuse(socket, hello);
+    return new ByServerName(socket, { serve, isShared: rest !== undefined, sinceMs: nowMs() });
+  }
+
+  #endTls(socket: Socket, hello: Hello): ServedConnection | undefined {
+    const proof = this.#tls.prove(socket, hello);
+    // A certificate may have more names than are routed.
+    if (proof !== undefined || !this.#isRouted(hello.serverName ?? "")) return proof;
+    const origin = originOf(socket, { isTls: true });
+    const route: RouteRequest = (host, target) => this.#hosts.find(host, target);
+    return this.#tls.accept(socket, hello, (secure) =>
+      serveHttp(secure, route, this.#context, { origin }),
+    );
+  }
+
+  #isRouted(name: string): boolean {
+    return this.#names.has(name) || this.#names.has(wildcardOf(name));
   }
 
   #serveHosts(socket: Socket, port: number): ServedConnection {
@@ -97,7 +129,7 @@ export class Entrances {
     const route: RouteRequest = (host, target) =>
       this.#hosts.find(host, target) ?? toRest(host, target);
     const { appProtocol = "http" } = published() ?? {};
-    const hasHosts = this.#hasHosts;
+    const hasHosts = this.#names.size > 0;
     if (appProtocol === "http") return serveHttp(socket, route, context);
     if (appProtocol === "tcp" && !hasHosts) return new RelayedConnection(socket, rest, { context });
     return new UndecidedConnection(socket, rest, context, { route, hasHosts });

@@ -1,6 +1,7 @@
-import { hash } from "node:crypto";
+import { constants, hash } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type Logger, messageOf } from "../../kernel/index.ts";
+import { wildcardOf } from "../server-name.ts";
 import type { ServingKeys } from "../serving-keys.ts";
 
 const challengePath = "/.well-known/acme-challenge/";
@@ -56,10 +57,10 @@ export class KeyRing {
     );
   }
 
-  /** That of the name itself before a wildcard, which stands for one label. */
+  /** That of the name itself before a wildcard. */
   certificateFor(name: string): SecureContext | undefined {
     const all = this.#certificates;
-    return this.#contextOf(name, all.get(name) ?? all.get(name.replace(/^[^.]+/, "*")));
+    return this.#contextOf(name, all.get(name) ?? all.get(wildcardOf(name)));
   }
 
   /** What an issuer is shown that asks by TLS-ALPN-01. */
@@ -87,6 +88,7 @@ export class KeyRing {
         ca: [],
         minVersion: "TLSv1.2",
         ciphers,
+        secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_PRIORITIZE_CHACHA,
         honorCipherOrder: true,
         // A session is resumed only under the certificate that it began with.
         sessionIdContext: hash("sha256", chainPem).slice(0, 32),

@@ -20,6 +20,13 @@ export const apiConnectionsPerSourceMax = 128;
 export const classifyTimeoutMs = 2_000;
 export const handshakeTimeoutMs = 5_000;
 
+/** On the HTTPS port: until the ClientHello, and from there to the handshake's end. */
+export const clientHandshakeTimeoutMs = 10_000;
+/** Handshakes under way; the oldest gives way to another. */
+export const clientHandshakesMax = 2_048;
+/** Who is silent there for so long belongs to the service that publishes the port. */
+export const helloSilenceMs = 2_000;
+
 /** From a request's first octet to the end of its head. */
 export const headTimeoutMs = 10_000;
 /** A client's connection between two requests. */

@@ -11,6 +11,8 @@ import { type ConnectionLimit, type ServeSocket, TcpListener } from "./tcp-liste
 /** A port that should be open. `use` tells uses of one port apart and names it in problems. */
 export type WantedListener = Binding & {
   readonly use: string;
+  /** `serve` finds for each connection who has the port then: it stays open when its use changes. */
+  readonly isShared?: boolean;
   readonly serve: ServeSocket;
 };
 
@@ -29,6 +31,8 @@ export class ListenerSet implements AsyncDisposable {
   readonly #draining = new Set<TcpListener>();
   /** Addresses of published ports that this machine does not have, and may get. */
   readonly #absent = new Set<string>();
+  /** Ports that another process had at the last try. */
+  readonly #taken = new Set<string>();
   #wanted: readonly WantedListener[] = [];
   #problems: readonly PortProblem[] = [];
   #pass: Promise<void> = Promise.resolve();
@@ -47,6 +51,14 @@ export class ListenerSet implements AsyncDisposable {
 
   get areAllOpen(): boolean {
     return this.#problems.length + this.#absent.size === 0;
+  }
+
+  isOpen(port: number): boolean {
+    return this.#open.has(keyOfPort({ port }));
+  }
+
+  isTaken(port: number): boolean {
+    return this.#taken.has(keyOfPort({ port }));
   }
 
   /** Resolves once every wanted port is open or has a problem. */
@@ -111,12 +123,14 @@ export class ListenerSet implements AsyncDisposable {
     }
     for (const [key, { wanted, listener }] of this.#open) {
       const now = wantedByPort.get(key);
-      if (now?.use === wanted.use && now.host === wanted.host) continue;
+      const isSameUse = now?.use === wanted.use || (now?.isShared && wanted.isShared);
+      if (isSameUse && now?.host === wanted.host) continue;
       this.#open.delete(key);
       this.#draining.add(listener);
       listener.drain();
     }
     this.#absent.clear();
+    this.#taken.clear();
     for (const [key, wanted] of wantedByPort) {
       if (this.#open.has(key) || this.#absent.has(wanted.host)) continue;
       const problem = await this.#bind(wanted);
@@ -136,6 +150,7 @@ export class ListenerSet implements AsyncDisposable {
       this.#open.set(key, { wanted, listener });
       return undefined;
     } catch (error) {
+      if (codeOf(error) === "EADDRINUSE") this.#taken.add(key);
       if (address === undefined || !isAbsentAddress(error))
         return { port, ...(address && { address }), message: explain(wanted, error) };
       this.#absent.add(address);

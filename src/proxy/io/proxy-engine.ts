@@ -8,6 +8,7 @@ import {
 } from "../../kernel/index.ts";
 import { Balancer } from "../balancer.ts";
 import type { PortProblem, ProxyConfiguration, ProxyStats } from "../control-protocol.ts";
+import { hostName } from "../host-router.ts";
 import type { Preamble } from "../preamble.ts";
 import {
   type Backend,
@@ -22,8 +23,9 @@ import type { Counters, ProxyContext } from "./context.ts";
 import { tlsIdentity } from "./data-path.ts";
 import { Dialer } from "./dialer.ts";
 import { Edge } from "./edge.ts";
-import { Entrances, type SecureHosts } from "./entrances.ts";
+import { Entrances } from "./entrances.ts";
 import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
+import { HttpsPort } from "./https-port.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { KeyRing } from "./key-ring.ts";
 import { clientConnectionsMax, sweepIntervalMs } from "./limits.ts";
@@ -44,8 +46,6 @@ export type ProxyEngineOptions = {
   readonly logger?: Logger;
   /** Ports that are open already. */
   readonly inherited?: Map<string, InheritedPort>;
-  /** Absent: who publishes a port gets every server name there. */
-  readonly secureHosts?: SecureHosts | undefined;
 };
 
 /**
@@ -67,6 +67,7 @@ export class ProxyEngine implements AsyncDisposable {
   readonly #timer: NodeJS.Timeout;
   readonly #context: ProxyContext;
   readonly #entrances: Entrances;
+  readonly #https: HttpsPort;
   #configuration: ProxyConfiguration | undefined;
   #edge: Edge | undefined;
   #table: RouteTable = emptyRouteTable;
@@ -87,8 +88,10 @@ export class ProxyEngine implements AsyncDisposable {
       usage: this.#usage,
       counters: this.#counters,
       keys: new KeyRing(options.logger ?? silentLogger),
+      httpsPortOf: (host) => this.#httpsPortOf(host),
     };
-    this.#entrances = new Entrances(this.#context, options.secureHosts);
+    this.#entrances = new Entrances(this.#context);
+    this.#https = new HttpsPort(options.logger ?? silentLogger);
     this.calls = new ServiceCalls({ logger: silentLogger, ...options, ...this.#context });
     this.#timer = setInterval(() => this.#sweep(), sweepIntervalMs);
   }
@@ -103,7 +106,11 @@ export class ProxyEngine implements AsyncDisposable {
   }
 
   get problems(): readonly PortProblem[] {
-    return [...this.#listeners.problems, ...this.calls.switchboard.problems];
+    return [
+      ...this.#listeners.problems,
+      ...this.#https.problems,
+      ...this.calls.switchboard.problems,
+    ];
   }
 
   async configure(configuration: ProxyConfiguration): Promise<void> {
@@ -125,12 +132,11 @@ export class ProxyEngine implements AsyncDisposable {
     } else {
       this.#edge.reconfigure(configuration);
     }
-    await this.#listeners.apply(this.#wantedListeners());
+    await this.#listen();
   }
 
-  async setKeys(keys: ServingKeys): Promise<void> {
+  setKeys(keys: ServingKeys): void {
     this.#context.keys.replace(keys);
-    await this.#listeners.apply(this.#wantedListeners());
   }
 
   /** Takes over a table; one that is not newer than the present one is ignored. */
@@ -168,10 +174,7 @@ export class ProxyEngine implements AsyncDisposable {
     );
     this.#retireMissing(before);
     this.#edge?.refuse(table.removedNodes ?? []);
-    await Promise.all([
-      this.#listeners.apply(this.#wantedListeners()),
-      this.calls.goBy(table, this.#configuration),
-    ]);
+    await Promise.all([this.#listen(), this.calls.goBy(table, this.#configuration)]);
   }
 
   inUse(task: TaskId): number {
@@ -251,6 +254,21 @@ export class ProxyEngine implements AsyncDisposable {
     }
   }
 
+  #httpsPortOf(host: string): number | undefined {
+    const { port } = this.#https;
+    if (port === undefined || !this.#listeners.isOpen(port)) return undefined;
+    return this.#context.keys.certificateFor(hostName(host)) && port;
+  }
+
+  async #listen(): Promise<void> {
+    const configuration = this.#configuration;
+    if (configuration === undefined) return;
+    do {
+      this.#https.goBy(configuration, this.#table);
+      await this.#listeners.apply(this.#wantedListeners());
+    } while (this.#https.leaveIfTaken(configuration, this.#listeners));
+  }
+
   #wantedListeners(): readonly WantedListener[] {
     const configuration = this.#configuration;
     const edge = this.#edge;
@@ -261,7 +279,8 @@ export class ProxyEngine implements AsyncDisposable {
       serve: edge.serve,
     };
     // Who is refused tries another machine; who is told that nothing is there does not.
-    const others = this.table === undefined ? [] : this.#entrances.listeners(configuration);
+    const others =
+      this.table === undefined ? [] : this.#entrances.listeners(configuration, this.#https.port);
     return [cluster, ...others].map((each) => ({ ...each, serve: this.calls.before(each.serve) }));
   }
 

@@ -132,7 +132,7 @@ async function answer(
         ...(switchboard.status && { names: switchboard.status }),
       };
     case "keys":
-      await engine.setKeys(request.keys);
+      engine.setKeys(request.keys);
       return { kind: "keys" };
     case "routes":
       return { kind: "routes", table: engine.table };

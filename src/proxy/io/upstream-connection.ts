@@ -255,7 +255,7 @@ export class UpstreamConnection {
     if (forward > 0)
       isOpen = exchange.respond(forward < chunk.length ? chunk.subarray(0, forward) : chunk);
     if (isDone) {
-      exchange.respond("\r\n");
+      exchange.respond(this.#chunked.ending);
       this.#end(exchange);
     } else if (!isOpen) {
       this.#socket.pause();
