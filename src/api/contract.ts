@@ -5,6 +5,7 @@ import { contentRoutes } from "./content-routes.ts";
 import { deliveryRoutes } from "./delivery-routes.ts";
 import type { RouteName } from "./endpoints.ts";
 import { eventRoutes } from "./event-routes.ts";
+import { firewallRoutes } from "./firewall-routes.ts";
 import { imageRoutes } from "./image-routes.ts";
 import { intentRoutes, queueQuery } from "./intent-routes.ts";
 import {
@@ -52,6 +53,7 @@ export const routes = {
     body: undefined,
   },
   ...nodeRoutes,
+  ...firewallRoutes,
   ...eventRoutes,
   ...intentRoutes,
   ...namespaceRoutes,
@@ -278,4 +280,5 @@ export type Handlers = {
   ) => AsyncIterable<RouteResponse<Name>>;
 };
 
+export type FirewallHandlers = Pick<Handlers, keyof typeof firewallRoutes>;
 export type SupplyHandlers = Pick<Handlers, keyof typeof supplyRoutes>;

@@ -11,6 +11,7 @@ export type { CreatedToken, RecoveryView, StatusView, TokenView } from "./cluste
 export type { Handlers, RouteName } from "./contract.ts";
 export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
 export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
+export type { FirewallView, OpenPort } from "./firewall-views.ts";
 export type { ImageCopy, ImageTransfer } from "./image-views.ts";
 export type { IntentView } from "./intent-views.ts";
 export type { KeptVolume, NamespaceView, Removed } from "./namespace-views.ts";

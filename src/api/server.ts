@@ -2,10 +2,11 @@
 
 export type { ApiAccess } from "./access.ts";
 export { changeOf, withRevision } from "./changes.ts";
-export type { RouteRequest, SupplyHandlers } from "./contract.ts";
+export type { FirewallHandlers, RouteRequest, SupplyHandlers } from "./contract.ts";
 export { type DeliveryCheck, deliveryCheckSchema } from "./delivery-routes.ts";
 export { obstaclesSchema } from "./delivery-views.ts";
 export type { EventsBackend } from "./event-handlers.ts";
+export { openPortSchema } from "./firewall-views.ts";
 export { type ApiBackend, makeHandlers } from "./handlers.ts";
 export type { imageRoutes } from "./image-routes.ts";
 export { imageCopySchema, imageTransferSchema } from "./image-views.ts";

@@ -4,6 +4,7 @@ import { addOptions, clientOptions, givenBefore, outputOptions, shared } from ".
 import { exitCode, exitCodeOf } from "./exit-code.ts";
 import { addChanging, addQueue } from "./groups/changing.ts";
 import { addExplaining } from "./groups/explaining.ts";
+import { addFirewall } from "./groups/firewall.ts";
 import { addImages } from "./groups/images.ts";
 import { addJobs } from "./groups/jobs.ts";
 import { addKeeping } from "./groups/keeping.ts";
@@ -35,6 +36,7 @@ export function makeProgram(version: string): Command {
   addOptions(program, clientOptions);
   addSeeing(program);
   addNodes(program);
+  addFirewall(program);
   addRunning(program);
   addChanging(program);
   addQueue(program);

@@ -37,6 +37,10 @@ export function addDaemonCommand(
       "--address-range <CIDR>",
       "of a new cluster: where services get their addresses (default: 198.18.0.0/15)",
     )
+    .option(
+      "--firewall-hook <PROGRAM>",
+      "is told the ports to open, for a cloud or a load balancer",
+    )
     .option("--label <K=V>", "a label for placement; may be given several times", collect)
     .option("--timing <PRESET>", "local, lan or wan: how fast failures are noticed (default: lan)")
     .option(

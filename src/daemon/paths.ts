@@ -24,6 +24,9 @@ export type Paths = {
   readonly killNotes: string;
   /** Which images this node has brought to its engine. */
   readonly images: string;
+  /** What was confirmed of the firewall, and which ports its hook was told to open. */
+  readonly firewall: string;
+  readonly hookedPorts: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
   /** Exists once port 443 was found to be another program's. */
@@ -55,6 +58,8 @@ export function pathsOf(dataDirectory: string): Paths {
     hookNotes: join(dataDirectory, "hooks.json"),
     killNotes: join(dataDirectory, "kills.json"),
     images: join(dataDirectory, "images.json"),
+    firewall: join(dataDirectory, "firewall.json"),
+    hookedPorts: join(dataDirectory, "firewall-hook.json"),
     run,
     apiSocket: join(run, "skein.sock"),
     remoteApiSocket,

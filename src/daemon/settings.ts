@@ -41,6 +41,8 @@ const settingsSchema = z.strictObject({
   names: z.enum(nameWays),
   /** From which services get their addresses, in a cluster that has none yet. */
   addressRange: z.string().optional(),
+  /** A program that is told which ports are to be open. */
+  firewallHook: z.string().optional(),
   labels: z.record(z.string(), z.string()),
   timing: z.enum(["local", "lan", "wan"]),
   /** How many nodes of a cluster that this node creates may vote. */
@@ -69,6 +71,7 @@ export type DaemonFlags = {
   readonly dockerNetwork?: string;
   readonly names?: string;
   readonly addressRange?: string;
+  readonly firewallHook?: string;
   readonly label?: readonly string[];
   readonly timing?: string;
   readonly voters?: string;
@@ -90,6 +93,7 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
   const advertise = flags.advertise ?? environment["SKEIN_ADVERTISE"];
   const join = from(flags.join, "SKEIN_JOIN", "");
   const dockerNetwork = flags.dockerNetwork ?? environment["SKEIN_DOCKER_NETWORK"];
+  const firewallHook = from(flags.firewallHook, "SKEIN_FIREWALL_HOOK", "");
   const voters = flags.voters ?? environment["SKEIN_VOTERS"];
   const listen = parseAddress(from(flags.listen, "SKEIN_LISTEN", everyAddress), "--listen");
   const httpPort = Number(from(flags.httpPort, "SKEIN_HTTP_PORT", "80"));
@@ -110,6 +114,7 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
     ...(dockerNetwork === undefined ? {} : { dockerNetwork }),
     names: from(flags.names, "SKEIN_NAMES", "nftables"),
     ...rangeSetting(flags.addressRange ?? environment["SKEIN_ADDRESS_RANGE"]),
+    ...(firewallHook && { firewallHook }),
     labels: parseLabels(flags.label ?? splitList(environment["SKEIN_LABELS"])),
     timing: from(flags.timing, "SKEIN_TIMING", "lan"),
     ...(voters === undefined ? {} : { maxVoters: Number(voters) }),

@@ -13,6 +13,7 @@ import { Recovery } from "./agreement/recovery.ts";
 import { makeBackend } from "./backend.ts";
 import type { Base, Submit } from "./base.ts";
 import { Doctor } from "./doctor/doctor.ts";
+import type { Firewall } from "./firewall/start-firewall.ts";
 import { ClusterEvents } from "./history/cluster-events.ts";
 import type { EventRecorder } from "./history/event-recorder.ts";
 import { startInquiries } from "./names/start-inquiries.ts";
@@ -34,6 +35,7 @@ export async function startApi(
     readonly runtime: ContainerRuntime;
     readonly proxy: ProxyClient;
     readonly supplies: Supplies;
+    readonly firewall: Firewall;
     readonly trust: Trust;
     readonly tokenTime: TokenTime;
     readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
@@ -113,7 +115,7 @@ export async function startApi(
     clock,
   });
   const api = logger.child({ part: "api" });
-  const handlers = { ...makeHandlers(backend), ...supplies.handlers };
+  const handlers = { ...makeHandlers(backend), ...supplies.handlers, ...parts.firewall.handlers };
   const access = new TokenAccess({
     self,
     state: store.state,

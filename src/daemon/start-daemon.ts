@@ -15,6 +15,7 @@ import { submitter } from "./agreement/submit.ts";
 import { startVoterLoop } from "./agreement/voter-loop.ts";
 import { sentencesOf } from "./backend.ts";
 import { type Base, type DaemonOptions, enter } from "./base.ts";
+import { startFirewall } from "./firewall/start-firewall.ts";
 import { startEvents } from "./history/start-events.ts";
 import { announceSelf } from "./identity/announce-self.ts";
 import { machineAddresses } from "./identity/own-address.ts";
@@ -146,6 +147,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
       signal: options.signal,
     }),
   );
+  const firewall = startFirewall(base, { observations, isReady, starting });
   const gate = new StartGate({
     state: base.store.state,
     observations,
@@ -204,6 +206,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     }),
   );
   const warnings = await startReporting(base, {
+    firewall,
     supplies,
     runtime,
     kind,
@@ -223,6 +226,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     starting,
   });
   const { createToken } = await startApi(base, {
+    firewall,
     supplies,
     network,
     raft,
@@ -233,7 +237,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     tokenTime,
     pending,
     warnings: () => [...digests.warnings(), ...warnings()],
-    troubles: () => [...gossip.warnings(), ...trust.warnings()],
+    troubles: () => [...gossip.warnings(), ...trust.warnings(), ...firewall.warnings()],
     portProblems: routes.problems,
     submit,
     events,

@@ -3,6 +3,7 @@ export type { Call, Caller, CallFailure, Destination, Way } from "./call.ts";
 export { callable, Directory, type Entry, takers } from "./directory.ts";
 export { expectationOf } from "./expectation.ts";
 export { lookUp } from "./look-up.ts";
+export { bridgesOf } from "./machine-routes.ts";
 export {
   type NamedService,
   type NamedTask,
@@ -21,6 +22,7 @@ export {
   type Refusal,
   refusalsSchema,
 } from "./names-status.ts";
+export { type NftChain, type NftSet, type NftTable, removalOf, scriptOf } from "./nft-script.ts";
 export { isAbsentAddress } from "./openings.ts";
 export { planNames } from "./plan-names.ts";
 export { withoutTasks } from "./plan-wiring.ts";

@@ -9,6 +9,7 @@ import { type RaftRunner, raftTimings } from "../../raft/index.ts";
 import type { ContainerRuntime } from "../../runtime/index.ts";
 import type { Base } from "../base.ts";
 import { clockWarnings } from "../doctor/clock-warning.ts";
+import type { Firewall } from "../firewall/start-firewall.ts";
 import { namesWarnings, ownNames } from "../names/own-names.ts";
 import type { startNodeAgent, startRuntime } from "../start-agent.ts";
 import { watchPortAddresses } from "../traffic/machine-ports.ts";
@@ -40,6 +41,7 @@ export async function startReporting(
     readonly eventsHead: ReadableCell<number>;
     readonly portProblems: ReadableCell<readonly PortProblem[]>;
     readonly proxy: ProxyClient;
+    readonly firewall: Firewall;
     readonly trust: Trust;
     readonly tokenTime: TokenTime;
     readonly starting: AsyncDisposableStack;
@@ -79,6 +81,7 @@ export async function startReporting(
     ...gossip.warnings(),
     ...trust.warnings(),
     ...parts.proxy.warnings(),
+    ...parts.firewall.warnings(),
     ...namesWarnings({
       self,
       state: store.state.get(),

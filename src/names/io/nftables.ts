@@ -43,7 +43,7 @@ async function letsContainersMeet(): Promise<boolean> {
 }
 
 /** Through a real pipe: Node gives a child a socket for input, which `/dev/stdin` does not open. */
-function nft(lines: readonly string[], flags: readonly string[] = []): Promise<string> {
+export function nft(lines: readonly string[], flags: readonly string[] = []): Promise<string> {
   const args = ["-c", 'cat | nft "$@" --file -', "nft", ...flags];
   return runTool("sh", args, `${lines.join("\n")}\n`).catch((error: unknown) => {
     throw new Error(messageOf(error).replace(/^sh /, "nft "));
