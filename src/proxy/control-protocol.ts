@@ -2,6 +2,7 @@ import { Packr } from "msgpackr";
 import { z } from "zod";
 import { nodeId, serviceKey, taskId } from "../kernel/index.ts";
 import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "../names/index.ts";
+import { balanceSpec } from "../spec/balance-spec.ts";
 import { routeOptionsSpec } from "../spec/ingress-spec.ts";
 import type { RouteTable } from "./route-table.ts";
 import { servingKeysSchema } from "./serving-keys.ts";
@@ -73,7 +74,17 @@ const endpointSchema = z.object({
   ]),
 });
 
-const backendSchema = z.object({ service, endpoints: z.array(endpointSchema).readonly() });
+const balancingSchema = z.object({
+  ...balanceSpec.shape,
+  affinity: z.enum(["cookie", "address"]).optional(),
+  canary: z.object({ taskIds: z.array(text).readonly(), share: z.number() }).optional(),
+});
+
+const backendSchema = z.object({
+  service,
+  endpoints: z.array(endpointSchema).readonly(),
+  balancing: balancingSchema.optional(),
+});
 
 const publishedSchema = z.object({
   port,

@@ -17,8 +17,10 @@ import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import { planNames } from "../names/index.ts";
 import { atAddress, isHttpPort, isLoopback, type PortSpec } from "../spec/index.ts";
 import { httpsPortHolder } from "./https-port-holder.ts";
+import { withBalancing } from "./plan-balancing.ts";
 import {
   type Backend,
+  type Balancing,
   type Endpoint,
   type HostRoute,
   type NarrowPort,
@@ -60,20 +62,21 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
   const services = [...facts.state.services].sort(([a], [b]) => compareText(a, b));
   for (const [service, { spec }] of services) {
     const byTarget = Map.groupBy(candidates.get(service) ?? [], ({ endpoint }) => endpoint.target);
-    const backendOf = (target: number): Backend => ({
-      service,
-      endpoints: preferred(byTarget.get(target) ?? []),
-    });
+    const backendOf = (target: number, affinity: Balancing["affinity"]): Backend => {
+      const endpoints = preferred(byTarget.get(target) ?? []);
+      return withBalancing({ service, endpoints }, facts.state, affinity);
+    };
     for (const port of spec.ports.filter(isRoutedPort)) {
-      const route = routeOf(port, backendOf(port.target));
+      const route = routeOf(port, backendOf(port.target, port.isSticky && "address"));
       const key = atAddress(route.address, route.port);
       // The cluster refuses a second claim; should one exist, all nodes obey the same one.
       if (!ports.has(key)) ports.set(key, route);
     }
     for (const { host, path, port, options } of spec.ingress) {
-      const key = `${host}${path}`;
+      const key = `${host}${path} ${options?.weight === undefined ? "" : service}`;
+      const backend = backendOf(port, options?.isSticky && "cookie");
       if (!hostRoutes.has(key))
-        hostRoutes.set(key, { host, path, backend: backendOf(port), ...(options && { options }) });
+        hostRoutes.set(key, { host, path, backend, ...(options && { options }) });
     }
   }
   const sorted = [...ports.values()].sort((a, b) => a.port - b.port);

@@ -1,5 +1,6 @@
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import { type NameTable, withoutTasks } from "../names/index.ts";
+import type { BalanceSpec } from "../spec/balance-spec.ts";
 import type { RouteOptions } from "../spec/ingress-spec.ts";
 
 /** One replica that traffic may go to. */
@@ -20,11 +21,19 @@ export type Endpoint = {
       };
 };
 
+/** How a backend's endpoints are chosen, where that is not as usual. */
+export type Balancing = BalanceSpec & {
+  readonly affinity?: "cookie" | "address" | undefined;
+  /** Some of the endpoints, and the part of the requests that they get, from 0 to 1. */
+  readonly canary?: { readonly taskIds: readonly string[]; readonly share: number } | undefined;
+};
+
 /** A service port and the replicas behind it. */
 export type Backend = {
   readonly service: ServiceKey;
   /** Healthy replicas on live nodes; when there are none, those on suspect nodes. */
   readonly endpoints: readonly Endpoint[];
+  readonly balancing?: Balancing | undefined;
 };
 
 export type PublishedPort = {

@@ -1,3 +1,4 @@
+import { mayShareRoute, type RouteClaim } from "./balance.ts";
 import type { CompiledService } from "./compile-service.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { claimText, PortClaims } from "./port-claims.ts";
@@ -5,10 +6,10 @@ import type { Position } from "./service-spec.ts";
 
 type Owner = { readonly name: string; readonly position: Position; readonly isOnHost?: boolean };
 
-/** A port of all nodes, and a route, can belong to one service only. */
+/** A port of all nodes, and a route without a weight, can belong to one service only. */
 export function checkUnique(services: readonly CompiledService[], diagnostics: Diagnostics): void {
   const claims = new PortClaims<Owner>();
-  const routes = new Map<string, Owner>();
+  const routes = new Map<string, Owner & RouteClaim>();
   const refuse = (at: Position, what: string, { name, position: { file, line } }: Owner) =>
     diagnostics.problem(at, `the ${what} is taken already by \`${name}\`, at ${file}:${line}`);
   for (const { spec, ports, rules } of services) {
@@ -24,7 +25,8 @@ export function checkUnique(services: readonly CompiledService[], diagnostics: D
     for (const { rule, position } of rules) {
       const route = `route ${rule.host}${rule.path}`;
       const rival = routes.get(route);
-      if (rival === undefined) routes.set(route, { name, position });
+      const claim = { name, position, spec, rule };
+      if (rival === undefined || mayShareRoute(rival, claim)) routes.set(route, claim);
       else refuse(position, route, rival);
     }
   }

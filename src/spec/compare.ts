@@ -128,7 +128,7 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
     "port",
     [...spec.ports, ...template.hostPorts].map((port) => [
       portText(port),
-      `${port.mode} ${port.appProtocol}`,
+      `${port.mode} ${port.appProtocol}${port.isSticky ? " sticky" : ""}`,
     ]),
   );
   set("exposed ports", template.exposedPorts);
@@ -146,6 +146,7 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
   networkFacts(facts, spec);
   set("update", spec.update);
   set("rollback", spec.rollback);
+  set("balance", spec.balance);
   set("failover", spec.failover);
   for (const [name, care] of Object.entries(spec.volumes ?? {})) set(`volume ${name}`, care);
   set("paths that must exist", spec.requiredPaths);

@@ -59,7 +59,9 @@ function writtenPorts(service: Section, diagnostics: Diagnostics): readonly Plac
     .items("ports")
     .flatMap((item) =>
       placed(
-        item instanceof Section ? longPort(item, diagnostics) : shortPort(item, diagnostics),
+        item instanceof Section
+          ? withAffinity(longPort(item, diagnostics), item, diagnostics)
+          : shortPort(item, diagnostics),
         item,
       ),
     );
@@ -172,6 +174,19 @@ function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] 
     item,
     diagnostics,
   );
+}
+
+function withAffinity(
+  ports: readonly PortSpec[],
+  item: Section,
+  diagnostics: Diagnostics,
+): readonly PortSpec[] {
+  if (item.boolean("x-sticky") !== true) return ports;
+  if (ports.some(({ mode, protocol }) => mode !== "ingress" || protocol !== "tcp")) {
+    const what = "`x-sticky` is for TCP ports in mode `ingress`";
+    diagnostics.problem(item.positionOf("x-sticky"), what, "remove it, or publish such a port");
+  }
+  return ports.map((port) => ({ ...port, isSticky: true }));
 }
 
 function pairUp(

@@ -1,3 +1,4 @@
+import { compileBalance } from "./balance.ts";
 import { compileUpdate } from "./compile-deploy.ts";
 import { compileFailover } from "./compile-failover.ts";
 import { compileRollback, compileStrategy } from "./compile-rollout.ts";
@@ -22,7 +23,7 @@ export function compileRolling(
     readonly position: Position;
     readonly diagnostics: Diagnostics;
   },
-): Pick<ServiceSpec, "update" | "rollback" | "failover"> {
+): Pick<ServiceSpec, "update" | "rollback" | "failover" | "balance"> {
   const failover = compileFailover(section, { kind, template, diagnostics });
   const rolling = compileUpdate(deploy, { stopsFirst: stopsFirst(template, failover) });
   if (failover?.isFenced === true && rolling.order === "start-first") {
@@ -39,5 +40,6 @@ export function compileRolling(
     update: { ...rolling, ...(strategy && { strategy }) },
     ...(rollback && { rollback }),
     ...(failover && { failover }),
+    ...compileBalance(section),
   };
 }

@@ -37,7 +37,7 @@ type CanaryShare = Extract<StrategySpec, { readonly kind: "canary" }>["share"];
 const keysOf = {
   rolling: [],
   "blue-green": ["keep"],
-  canary: ["canary", "bake", "pause"],
+  canary: ["canary", "weight", "bake", "pause"],
 } as const;
 
 /** `x-update`; nothing for what is usual. */
@@ -75,6 +75,7 @@ export function compileStrategy(
     return {
       kind: "canary",
       share: compileShare(section),
+      ...compileWeight(section),
       bakeMs: section.durationMs("bake") ?? 60_000,
       pauses: section.boolean("pause") ?? false,
     };
@@ -87,6 +88,15 @@ export function compileStrategy(
     );
   }
   return { kind: "blue-green", keepMs: section.durationMs("keep") ?? 300_000 };
+}
+
+function compileWeight(section: Section): { readonly weightPercent?: number } {
+  const text = section.text("weight");
+  if (text === undefined) return {};
+  const weightPercent = Number(/^(\d{1,3}(?:\.\d{1,3})?)%$/.exec(text)?.[1]);
+  if (weightPercent <= 100) return { weightPercent };
+  section.reject("weight", "a share from `0%` to `100%`");
+  return {};
 }
 
 function compileShare(section: Section): CanaryShare {

@@ -8,6 +8,16 @@ export const ingressKeys: SectionRules = {
     "9000",
     "The port of the container. Default: the only port of the service.",
   ),
+  sticky: supported(
+    boolean,
+    "true",
+    "A cookie keeps each client with its replica, on every machine.",
+  ),
+  weight: supported(
+    integer(0, 10_000),
+    "90",
+    "Services of one namespace may have the same host and path if each names a weight, by which they share the requests. 0: only while no other serves.",
+  ),
   strip_prefix: supported(
     boolean,
     "true",

@@ -16,6 +16,8 @@ type Field = keyof RouteOptions;
 const onlyTrue = (entry: Section, key: string) => entry.boolean(key) || undefined;
 
 const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>> } = {
+  isSticky: { key: "sticky", read: onlyTrue },
+  weight: { key: "weight", read: (entry, key) => entry.integer(key) },
   stripsPrefix: { key: "strip_prefix", read: onlyTrue },
 };
 

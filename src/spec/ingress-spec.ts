@@ -9,6 +9,10 @@ const optionalTrue = z.literal(true).optional();
  * written by `ingress-options.ts`.
  */
 export const routeOptionsSpec = z.strictObject({
+  /** A cookie keeps each client with its replica. */
+  isSticky: optionalTrue,
+  /** Its part of the requests, beside other services with the same host and path. */
+  weight: z.int().min(0).max(10_000).optional(),
   /** The replica is asked without the rule's path. */
   stripsPrefix: optionalTrue,
 });

@@ -43,6 +43,7 @@ export type SectionName =
   | "preference"
   | "x-placement"
   | "x-update"
+  | "x-balance"
   | "x-failover"
   | "x-schedule"
   | "x-job"

@@ -1,3 +1,4 @@
+import { xBalanceKeys } from "./balance-keys.ts";
 import { buildKeys, buildSecretKeys } from "./build-keys.ts";
 import {
   blkioKeys,
@@ -201,6 +202,7 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   preference: preferenceKeys,
   "x-placement": xPlacementKeys,
   "x-update": xUpdateKeys,
+  "x-balance": xBalanceKeys,
   "x-failover": xFailoverKeys,
   "x-schedule": xScheduleKeys,
   "x-job": xJobKeys,

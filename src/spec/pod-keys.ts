@@ -13,6 +13,7 @@ const podKeys = [
   "x-machines",
   "platform",
   "x-update",
+  "x-balance",
   "x-failover",
 ];
 /** Of `deploy`, these speak of one container. */

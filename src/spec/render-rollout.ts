@@ -38,11 +38,12 @@ export function renderStrategy({ update: { strategy } }: ServiceSpec): Keys {
   if (strategy.kind === "blue-green") {
     return present({ strategy: strategy.kind, keep: unless(strategy.keepMs, 300_000, duration) });
   }
-  const { share, bakeMs, pauses } = strategy;
+  const { share, weightPercent, bakeMs, pauses } = strategy;
   const text = share.kind === "count" ? String(share.count) : `${share.percent}%`;
   return present({
     strategy: strategy.kind,
     canary: unless(text, "1"),
+    weight: weightPercent === undefined ? undefined : `${weightPercent}%`,
     bake: unless(bakeMs, 60_000, duration),
     pause: pauses || undefined,
   });

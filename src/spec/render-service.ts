@@ -1,3 +1,4 @@
+import { renderBalance } from "./balance.ts";
 import type { DeclaredFiles } from "./compile-files.ts";
 import { isJobMode } from "./compile-job.ts";
 import { withExtensions } from "./extensions.ts";
@@ -59,6 +60,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     "x-machines": machinesOf(spec),
     "x-placement": present({ strategy: spec.placement.strategy }),
     "x-update": renderStrategy(spec),
+    "x-balance": renderBalance(spec),
     "x-failover": renderFailover(spec),
     "x-priority": spec.placement.priority,
     ...renderJob(spec),
@@ -130,7 +132,7 @@ function renderPort(port: PortSpec): Json {
   // docker-compose 1.29 knows an address or a range in the short form only.
   const fitsShort =
     mode === "ingress" && appProtocol === "auto" && (published ?? among) !== undefined;
-  if (fitsShort && (address ?? among) !== undefined) return portText(port);
+  if (fitsShort && !port.isSticky && (address ?? among) !== undefined) return portText(port);
   return present({
     target,
     published: among === undefined ? published : askedText(port),
@@ -138,6 +140,7 @@ function renderPort(port: PortSpec): Json {
     protocol: unless(protocol, "tcp"),
     mode,
     "x-app-protocol": unless(appProtocol, "auto"),
+    "x-sticky": port.isSticky,
   });
 }
 

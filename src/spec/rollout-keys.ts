@@ -29,6 +29,11 @@ export const xUpdateKeys: SectionRules = {
     '"25%"',
     "Of `canary`: how many tasks are updated first, a number or a share of all. Default 1.",
   ),
+  weight: supported(
+    text,
+    '"5%"',
+    "Of `canary`: the share of the requests from outside that they get. Default: the share that they have of the tasks.",
+  ),
   bake: supported(
     duration(),
     "10m",

@@ -159,6 +159,11 @@ const supportedServiceKeys: SectionRules = {
     "{strategy: pack}",
     "How nodes are chosen among those that may run a task.",
   ),
+  "x-balance": supported(
+    section("x-balance"),
+    "{slow_start: 1m}",
+    "How what comes from outside is spread over the replicas.",
+  ),
   "x-failover": supported(
     section("x-failover"),
     "{after: 1m}",
@@ -258,6 +263,11 @@ export const portKeys: SectionRules = {
     choice(portModes),
     "host",
     "`ingress` (the default) answers on every node and is balanced; `host` is bound on the node of each task.",
+  ),
+  "x-sticky": supported(
+    boolean,
+    "true",
+    "All that comes from one client address goes to one replica, the same on every machine. For TCP in mode `ingress`.",
   ),
   app_protocol: supported(
     text,

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { balanceSpec } from "./balance-spec.ts";
 import type { BuildSpec } from "./build-spec.ts";
 import { ingressRuleSpec } from "./ingress-spec.ts";
 import { maxPodContainers, maxPriority } from "./limits.ts";
@@ -75,6 +76,8 @@ const portSpec = z.strictObject({
   count: optionalPort,
   protocol: z.enum(["tcp", "udp"]),
   mode: z.enum(["ingress", "host"]),
+  /** All that comes from one address goes to one replica. */
+  isSticky: optionalTrue,
   /** What travels: `auto` looks at the first bytes of each connection. */
   appProtocol: z.enum(["auto", "http", "tcp"]),
 });
@@ -333,6 +336,8 @@ const strategySpec = z.discriminatedUnion("kind", [
       z.strictObject({ kind: z.literal("count"), count: positive }),
       z.strictObject({ kind: z.literal("percent"), percent: z.number().positive().max(100) }),
     ]),
+    /** Of the requests; absent: the share that its tasks have of all. */
+    weightPercent: z.number().min(0).max(100).optional(),
     bakeMs: natural,
     /** Whether a person has to let it go on. */
     pauses: flag,
@@ -428,6 +433,7 @@ export const serviceSpecSchema = z.strictObject({
     priority: integer.min(-maxPriority).max(maxPriority).optional(),
   }),
   failover: failoverSpec.optional(),
+  balance: balanceSpec.optional(),
   /** By the sources of their mounts; changing them restarts nothing. */
   volumes: z.record(text, volumeCare).optional(),
   /** Sources of bind mounts that are never made. */

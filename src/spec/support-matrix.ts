@@ -41,6 +41,7 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["preference", "Entries of `deploy.placement.preferences`"],
   ["x-placement", "`x-placement`"],
   ["x-update", "`x-update`"],
+  ["x-balance", "`x-balance`"],
   ["x-failover", "`x-failover`"],
   ["x-schedule", "`x-schedule`"],
   ["x-job", "`x-job`"],

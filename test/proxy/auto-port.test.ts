@@ -67,21 +67,26 @@ async function askOn(client: Client): Promise<string> {
   return client.received.split("\r\n\r\n")[1] ?? "";
 }
 
-t.test("a client that connects early has each request sent to the next replica", async (t) => {
-  const rig = await startRig(t);
-  const [a, b] = [await startBackend(t, "a"), await startBackend(t, "b")];
-  const port = await freePort();
-  const [atA, atB] = [local("a", a.port), local("b", b.port)];
-  await rig.route({ publishedPorts: [published(port, [atA, atB])] });
-  const client = connectSilently(t, port);
-  await until(() => a.seen.connections + b.seen.connections === 1, "a replica may speak first");
-  t.equal(rig.engine.inUse(taskId("a")) + rig.engine.inUse(taskId("b")), 0, "none is in use");
-  const answers = [await askOn(client), await askOn(client), await askOn(client)];
-  t.strictSame(new Set(answers), new Set(["a", "b"]));
-  await rig.route({ publishedPorts: [published(port, [atB])] });
-  a.close();
-  for (let i = 0; i < 3; i += 1) t.equal(await askOn(client), "b", "an update goes unnoticed");
-});
+t.test(
+  "a client that connects early stays with a replica only for as long as that is there",
+  async (t) => {
+    const rig = await startRig(t);
+    const [a, b] = [await startBackend(t, "a"), await startBackend(t, "b")];
+    const port = await freePort();
+    const [atA, atB] = [local("a", a.port), local("b", b.port)];
+    await rig.route({ publishedPorts: [published(port, [atA, atB])] });
+    const client = connectSilently(t, port);
+    await until(() => a.seen.connections + b.seen.connections === 1, "a replica may speak first");
+    t.equal(rig.engine.inUse(taskId("a")) + rig.engine.inUse(taskId("b")), 0, "none is in use");
+    const answers = [await askOn(client), await askOn(client), await askOn(client)];
+    t.equal(new Set(answers).size, 1);
+    const [old, next] = answers[0] === "a" ? [a, atB] : [b, atA];
+    await rig.route({ publishedPorts: [published(port, [next])] });
+    old.close();
+    for (let i = 0; i < 3; i += 1)
+      t.equal(await askOn(client), next.taskId, "an update goes unnoticed");
+  },
+);
 
 t.test("one request each of clients that connect early reaches all replicas", async (t) => {
   const rig = await startRig(t);

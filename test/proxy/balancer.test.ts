@@ -1,25 +1,30 @@
 import t from "tap";
-import { Balancer, EndpointHealth } from "../../src/proxy/balancer.ts";
+import { Balancer } from "../../src/proxy/balancer.ts";
+import { EndpointHealth } from "../../src/proxy/endpoint-health.ts";
+import type { Replica } from "../../src/proxy/pool.ts";
 
-type Named = { readonly name: string; readonly health: EndpointHealth };
-
-function endpoints(...names: readonly string[]): readonly Named[] {
-  return names.map((name) => ({ name, health: new EndpointHealth() }));
+function endpoints(...names: readonly string[]): readonly Replica[] {
+  return names.map((name) => ({
+    taskId: name,
+    isLocal: true,
+    load: 0,
+    health: new EndpointHealth(),
+  }));
 }
 
-function three(): readonly [Named, Named, Named] {
+function three(): readonly [Replica, Replica, Replica] {
   const [a, b, c] = endpoints("a", "b", "c");
   if (a === undefined || b === undefined || c === undefined) throw new Error("three are made");
   return [a, b, c];
 }
 
-function take(balancer: Balancer<Named>, count: number, nowMs: number): string {
-  return Array.from({ length: count }, () => balancer.next(nowMs)?.name ?? "-").join("");
+function take(balancer: Balancer<Replica>, count: number, nowMs: number): string {
+  return Array.from({ length: count }, () => balancer.next(nowMs)?.taskId ?? "-").join("");
 }
 
 t.test("goes round all endpoints in turn", async (t) => {
   t.equal(take(new Balancer(endpoints("a", "b", "c"), 1), 7, 0), "bcabcab");
-  t.equal(take(new Balancer<Named>([], 0), 1, 0), "-");
+  t.equal(take(new Balancer<Replica>([], 0), 1, 0), "-");
 });
 
 t.test("passes over an endpoint that refused, and spreads its share evenly", async (t) => {
@@ -35,7 +40,7 @@ t.test("probes it once per pause, and lets it back in when that succeeds", async
   a.health.failed(0);
   t.equal(take(balancer, 3, 260), "abb", "one probe after 250 ms");
   t.equal(take(balancer, 2, 300), "bb", "and no second one meanwhile");
-  a.health.succeeded();
+  a.health.succeeded(300);
   t.equal(take(balancer, 4, 310), "abab");
 });
 
@@ -51,11 +56,11 @@ t.test("pauses grow from 250 ms to 5 s", async (t) => {
 t.test("a retry goes where the request has not been yet", async (t) => {
   const all = endpoints("a", "b", "c");
   const balancer = new Balancer(all, 0);
-  const tried = new Set<Named>();
+  const tried = new Set<Replica>();
   const order = all.map(() => {
     const next = balancer.next(0, tried);
     if (next !== undefined) tried.add(next);
-    return next?.name;
+    return next?.taskId;
   });
   t.strictSame(order.toSorted(), ["a", "b", "c"]);
   t.equal(balancer.next(0, tried), undefined);
@@ -66,7 +71,7 @@ t.test("when all are ejected, the one that is free first is the last chance", as
   a.health.failed(0);
   a.health.failed(0);
   b.health.failed(0);
-  t.equal(new Balancer([a, b], 0).next(10)?.name, "b");
+  t.equal(new Balancer([a, b], 0).next(10)?.taskId, "b");
 });
 
 t.test("keeps its turn when the endpoints change", async (t) => {
@@ -83,7 +88,7 @@ t.test("a pause ends on time, and a probe begins another of the same length", as
   t.strictSame([health.isEjected(499), health.isEjected(500)], [true, false]);
   health.chosen(500);
   t.equal(health.skipUntilMs, 1_000);
-  health.succeeded();
+  health.succeeded(500);
   health.failed(600);
   t.equal(health.skipUntilMs, 850, "after a success it begins with the shortest");
 });
@@ -92,7 +97,7 @@ t.test("of last chances that are free at the same time, the next in turn is take
   const all = three();
   for (const { health } of all) health.failed(0);
   const balancer = new Balancer(all, 1);
-  t.equal(balancer.next(10)?.name, "b");
-  t.equal(balancer.next(10, new Set([all[1]]))?.name, "c");
+  t.equal(balancer.next(10)?.taskId, "b");
+  t.equal(balancer.next(10, new Set([all[1]]))?.taskId, "c");
   t.equal(balancer.size, 3, "they all still count");
 });

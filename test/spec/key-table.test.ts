@@ -99,6 +99,7 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
     service({
       "x-update": { strategy: "keep" in values ? "blue-green" : "rolling", ...inCanary(values) },
     }),
+  "x-balance": (values) => service({ "x-balance": values }),
   "x-failover": (values) =>
     service({ "x-failover": { ...("fence" in values && { after: "1m" }), ...values } }),
   "x-schedule": (values) => service({ "x-schedule": { cron: "0 3 * * *", ...values } }),
@@ -125,7 +126,7 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
 
 /** Some keys mean something with one strategy only. */
 function inCanary(values: Values): Values {
-  const isOne = ["canary", "bake", "pause"].some((key) => key in values);
+  const isOne = ["canary", "weight", "bake", "pause"].some((key) => key in values);
   return isOne ? { strategy: "canary", ...values } : values;
 }
 

@@ -6,9 +6,14 @@ import { forwardRequest } from "./forward-request.ts";
 import { HttpExchange } from "./http-exchange.ts";
 import type { Origin } from "./origin.ts";
 import { OwnExchange } from "./own-exchange.ts";
+import type { RouteSplit } from "./route-split.ts";
 
 /** A route of the present table. */
-export type LiveRoute = { readonly backend: LiveBackend };
+export type LiveRoute = {
+  readonly backend: LiveBackend;
+  /** Where it is only the first of several that share the requests. */
+  readonly split?: RouteSplit<LiveRoute>;
+};
 
 /** What a request leads to; undefined when nothing is published there. */
 export type RouteRequest = (host: string, target: string) => LiveRoute | undefined;
@@ -35,7 +40,9 @@ export function dispatch(
     const page = { type: "application/octet-stream", text: proof };
     return new OwnExchange({ status: 200, page }, { head, bytes, context, client });
   }
-  const found = route(head.host, head.target);
+  const first = route(head.host, head.target);
+  const found =
+    first?.split?.choose(bytes.toString("latin1", 0, head.end), context.nowMs()) ?? first;
   if (found === undefined) {
     const place = head.host === "" ? "a request without a host" : head.host;
     const message = `Nothing is published here for ${place} and this path.`;

@@ -12,6 +12,7 @@ import type { LiveBackend } from "./find-endpoint.ts";
 import type { WantedListener } from "./listener-set.ts";
 import { originOf } from "./origin.ts";
 import { routeTo, serveHttp, UndecidedConnection } from "./published-port.ts";
+import { withSplits } from "./route-split.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 import { RelayedConnection } from "./tcp-relay.ts";
 import { TlsTerminator } from "./tls-terminator.ts";
@@ -43,13 +44,13 @@ export class Entrances {
       table.narrowPorts?.flatMap(({ address, port }) => (address ? port : [])),
     );
     this.#names = new Set(table.hostRoutes.map(({ host }) => host));
-    this.#hosts = new HostRouter(
-      table.hostRoutes.map(({ host, path, backend }) => ({
-        host,
-        path,
-        value: { backend: keep(`${host}${path}`, backend) },
-      })),
-    );
+    const hosts = table.hostRoutes.map((route) => ({
+      ...route,
+      value: {
+        backend: keep(`${route.host}${route.path} ${route.backend.service}`, route.backend),
+      },
+    }));
+    this.#hosts = new HostRouter(withSplits<LiveRoute>(hosts, table.version));
   }
 
   /** `httpsPort` is undefined while host names are not served there. */

@@ -1,9 +1,10 @@
 import type { Socket } from "node:net";
 import type { ServiceKey } from "../../kernel/index.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
-import type { Balancer } from "../balancer.ts";
+import type { Asker, Balancer } from "../balancer.ts";
 import type { ProxyContext } from "./context.ts";
-import { findEndpointTimeoutMs, roundPausesMs } from "./limits.ts";
+import { dyingMs, findEndpointTimeoutMs, roundPausesMs } from "./limits.ts";
+import { originOf } from "./origin.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
 
 /** The search is bounded by itself. */
@@ -26,6 +27,12 @@ type SearchedBackend = {
   readonly service?: ServiceKey;
 };
 
+type Search = {
+  readonly first?: UpstreamEndpoint | undefined;
+  readonly tried: Set<UpstreamEndpoint>;
+  readonly asker?: Asker | undefined;
+};
+
 export type FoundEndpoint = { readonly endpoint: UpstreamEndpoint; readonly socket: Socket };
 
 /**
@@ -36,15 +43,17 @@ export type FoundEndpoint = { readonly endpoint: UpstreamEndpoint; readonly sock
 export async function findEndpoint(
   { balancer, service }: SearchedBackend,
   { dialer, nowMs, counters }: ProxyContext,
-  { first, tried }: { readonly first?: UpstreamEndpoint | undefined; tried: Set<UpstreamEndpoint> },
+  { first, tried, asker }: Search,
 ): Promise<FoundEndpoint | undefined> {
   const giveUpAtMs = nowMs() + findEndpointTimeoutMs;
-  let endpoint = first ?? balancer.next(nowMs(), tried);
+  let endpoint = first ?? balancer.next(nowMs(), tried, asker);
   for (const pauseMs of [...roundPausesMs, 0]) {
     while (endpoint !== undefined) {
+      endpoint.dials += 1;
       const socket = await dialer.dial(endpoint.endpoint, service).catch(() => undefined);
+      endpoint.dials -= 1;
       if (socket !== undefined) {
-        endpoint.health.succeeded();
+        endpoint.health.succeeded(nowMs());
         if (!endpoint.isRetired) return { endpoint, socket };
         // It left the table meanwhile, and its container may be about to stop.
         socket.destroy();
@@ -54,12 +63,29 @@ export async function findEndpoint(
       counters.retries += 1;
       if (nowMs() > giveUpAtMs) return undefined;
       tried.add(endpoint);
-      endpoint = balancer.next(nowMs(), tried);
+      endpoint = balancer.next(nowMs(), tried, asker);
     }
     if (balancer.size === 0) return undefined;
     tried.clear();
     await clock.sleep(pauseMs, { signal: uninterrupted });
-    endpoint = balancer.next(nowMs());
+    endpoint = balancer.next(nowMs(), tried, asker);
   }
   return undefined;
+}
+
+/** The search for a connection that is passed on unread. To ask for its address is a system call. */
+export function searchFor(client: Socket, { balancer }: LiveBackend): Search {
+  return { tried: new Set(), asker: balancer.goesByAddress ? originOf(client) : undefined };
+}
+
+/** Of an endpoint that has just dropped a request: whether it did so by dying. */
+export async function hasDied(
+  endpoint: UpstreamEndpoint,
+  { dialer }: ProxyContext,
+): Promise<boolean> {
+  await clock.sleep(dyingMs, { signal: uninterrupted });
+  if (endpoint.isRetired) return true;
+  const socket = await dialer.dial(endpoint.endpoint).catch(() => undefined);
+  socket?.destroy();
+  return socket === undefined;
 }

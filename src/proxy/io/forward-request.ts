@@ -16,6 +16,7 @@ export function forwardRequest(head: RequestHead, bytes: Buffer, origin: Origin)
   const body = isWhole && hasBody ? bytes.toString("latin1", head.end, bodyEnd) : "";
   return {
     text: forwardedHead(head, bytes, origin, asksUpgrade) + body,
+    origin,
     isWhole,
     isIdempotent: head.method !== "other" && !asksUpgrade,
     isHead: head.method === "head",

@@ -1,3 +1,4 @@
+import { tokenOf } from "../affinity.ts";
 import type { ProxyContext } from "./context.ts";
 import type {
   AnswerHook,
@@ -7,8 +8,9 @@ import type {
   ExchangeFailure,
   UpstreamFailure,
 } from "./exchange.ts";
-import { findEndpoint, type LiveBackend } from "./find-endpoint.ts";
+import { findEndpoint, hasDied, type LiveBackend } from "./find-endpoint.ts";
 import { resendsMax } from "./limits.ts";
+import type { Origin } from "./origin.ts";
 import { UpstreamConnection } from "./upstream-connection.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
 
@@ -16,6 +18,7 @@ import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
 export type ForwardedRequest = {
   /** Head, and body where it is short and already here: then it is the whole request. */
   readonly text: string;
+  readonly origin: Origin;
   readonly isWhole: boolean;
   /** Sending it twice is the same as sending it once. */
   readonly isIdempotent: boolean;
@@ -36,6 +39,9 @@ export class HttpExchange implements Exchange, ClientExchange {
   readonly asksUpgrade: boolean;
   keepsAlive: boolean;
   readonly #text: string;
+  readonly #origin: Origin;
+  /** Of the cookie by which it asks for a replica. */
+  readonly #token: string | undefined;
   readonly #onAnswer: AnswerHook | undefined;
   readonly #isRepeatable: boolean;
   readonly #backend: LiveBackend;
@@ -44,6 +50,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   readonly #tried = new Set<UpstreamEndpoint>();
   #isSent: boolean;
   #resends = 0;
+  #wasDropped = false;
   #isOver = false;
   #endpoint: UpstreamEndpoint | undefined;
   #upstream: UpstreamConnection | undefined;
@@ -58,6 +65,8 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.asksUpgrade = request.asksUpgrade;
     this.keepsAlive = request.keepsAlive;
     this.#text = request.text;
+    this.#origin = request.origin;
+    this.#token = backend.balancer.cookie?.tokenIn(request.text);
     this.#onAnswer = request.onAnswer;
     this.#isSent = request.isWhole;
     this.#isRepeatable = request.isWhole && request.isIdempotent;
@@ -70,7 +79,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   start(): void {
     this.#context.counters.requests += 1;
     const nowMs = this.#context.nowMs();
-    const endpoint = this.#backend.balancer.next(nowMs);
+    const endpoint = this.#backend.balancer.first(nowMs, this.#origin, this.#token);
     const idle = endpoint?.takeIdle({ mustBeFresh: !this.#isRepeatable, nowMs });
     if (endpoint !== undefined && idle !== undefined) this.#send(endpoint, idle);
     else void this.#connect(endpoint);
@@ -113,7 +122,14 @@ export class HttpExchange implements Exchange, ClientExchange {
   }
 
   answerHead(status: number, head: string): string {
-    return this.#onAnswer === undefined ? head : this.#onAnswer(status, head);
+    const ruled = this.#onAnswer === undefined ? head : this.#onAnswer(status, head);
+    const endpoint = this.#endpoint;
+    if (endpoint === undefined) return ruled;
+    const { balancer } = this.#backend;
+    balancer.answered(endpoint, status, this.#context);
+    if (balancer.cookie === undefined) return ruled;
+    const token = tokenOf(endpoint.taskId);
+    return token === this.#token ? ruled : ruled + balancer.cookie.field(token, this.#origin.isTls);
   }
 
   respond(data: string | Buffer): boolean {
@@ -145,14 +161,10 @@ export class HttpExchange implements Exchange, ClientExchange {
   upstreamFailed({ kind, hasAnswered, endsAtClose, wasReused }: UpstreamFailure): void {
     const endpoint = this.#endpoint;
     this.#upstream = undefined;
-    if (this.#isOver) return;
-    if (!wasReused && !hasAnswered) endpoint?.health.failed(this.#context.nowMs());
+    if (this.#isOver || endpoint === undefined) return;
+    if (!wasReused && !hasAnswered) endpoint.health.failed(this.#context.nowMs());
     if (kind === "closed" && !hasAnswered && this.#isRepeatable && this.#resends < resendsMax) {
-      this.#resends += 1;
-      this.#context.counters.retries += 1;
-      // A kept connection may just have timed out; a new one that dies says more.
-      if (!wasReused && endpoint !== undefined) this.#tried.add(endpoint);
-      void this.#connect(undefined);
+      void this.#resend(endpoint, wasReused);
       return;
     }
     const { service } = this.#backend;
@@ -176,8 +188,31 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.upstreamFailed({ kind: "closed", hasAnswered, endsAtClose, wasReused: true });
   }
 
+  /** Once is free, and so is each time that a replica has died: the budget is against storms. */
+  async #resend(endpoint: UpstreamEndpoint, wasReused: boolean): Promise<void> {
+    const { balancer, service } = this.#backend;
+    const isAllowed =
+      wasReused ||
+      !this.#wasDropped ||
+      balancer.spendRetry() ||
+      (await hasDied(endpoint, this.#context));
+    if (this.#isOver) return;
+    if (!isAllowed) {
+      const message = `Replicas of ${service} close connections before they answer, too often to try again.`;
+      this.#fail({ hasAnswered: false, endsAtClose: false, message });
+      return;
+    }
+    this.#resends += 1;
+    this.#context.counters.retries += 1;
+    // A kept connection may just have timed out, which ends no session; a new one that dies says more.
+    if (wasReused) return await this.#connect(endpoint.isRetired ? undefined : endpoint);
+    this.#wasDropped = true;
+    this.#tried.add(endpoint);
+    await this.#connect(undefined);
+  }
+
   async #connect(first: UpstreamEndpoint | undefined): Promise<void> {
-    const options = { first, tried: this.#tried };
+    const options = { first, tried: this.#tried, asker: this.#origin };
     const found = await findEndpoint(this.#backend, this.#context, options);
     if (found === undefined) {
       if (this.#isOver) return;
@@ -186,6 +221,8 @@ export class HttpExchange implements Exchange, ClientExchange {
       this.#fail({ hasAnswered: false, endsAtClose: false, message });
       return;
     }
+    if (found.endpoint !== first)
+      this.#backend.balancer.moved(this.#origin, found.endpoint, this.#context.nowMs());
     const upstream = new UpstreamConnection(found.socket, found.endpoint);
     if (this.#isOver) upstream.release(this.#context.nowMs());
     else this.#send(found.endpoint, upstream);

@@ -61,6 +61,8 @@ export const roundPausesMs: readonly number[] = [100, 300, 600];
 export const noticeMaxBytes = 1_048_576;
 /** How often a request that got no answer may be sent again. */
 export const resendsMax = 3;
+/** A process that ends may close its connections so long before its listener. */
+export const dyingMs = 100;
 
 /** Idle connections kept per endpoint, and for how long. */
 export const idlePerEndpointMax = 128;

@@ -211,10 +211,11 @@ export class ProxyEngine implements AsyncDisposable {
       readonly backendsBefore: ReadonlyMap<string, LiveBackend>;
     },
   ): LiveBackend {
+    const nowMs = this.#context.nowMs();
     const endpoints = backend.endpoints.map((endpoint) => {
       const name = endpointKey(endpoint);
       const known = this.#endpoints.get(name) ?? before.get(name);
-      const kept = known ?? new UpstreamEndpoint(endpoint, this.#usage);
+      const kept = known ?? new UpstreamEndpoint(endpoint, this.#usage, nowMs);
       this.#endpoints.set(name, kept);
       return kept;
     });
@@ -223,8 +224,8 @@ export class ProxyEngine implements AsyncDisposable {
     const start = randomBelow(this.#options.random, cursorRange);
     const balancer = known?.balancer ?? new Balancer(endpoints, start);
     const listenBalancer = known?.listenBalancer ?? new Balancer(endpoints, start);
-    balancer.replace(endpoints);
-    listenBalancer.replace(endpoints);
+    balancer.replace(endpoints, backend);
+    listenBalancer.replace(endpoints, backend);
     const live = { service: backend.service, balancer, listenBalancer };
     this.#backends.set(key, live);
     return live;

@@ -3,7 +3,7 @@ import { FirstLineWatch, readFirstWords } from "../first-words.ts";
 import { ClientConnection } from "./client-connection.ts";
 import type { ProxyContext } from "./context.ts";
 import type { RouteRequest } from "./dispatch.ts";
-import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
+import { type FoundEndpoint, findEndpoint, type LiveBackend, searchFor } from "./find-endpoint.ts";
 import { clientIdleTimeoutMs, refusalMs, sniffTimeoutMs } from "./limits.ts";
 import { type Origin, originOf } from "./origin.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
@@ -171,7 +171,7 @@ export class UndecidedConnection implements ServedConnection {
     const backend = this.#backend();
     if (backend === undefined) return;
     const inTurn = { ...backend, balancer: backend.listenBalancer };
-    const found = await findEndpoint(inTurn, this.#context, { tried: new Set() });
+    const found = await findEndpoint(inTurn, this.#context, searchFor(this.#socket, backend));
     if (found === undefined) return;
     if (this.#decided !== undefined || this.#socket.destroyed) {
       found.socket.destroy();

@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import type { ProxyContext } from "./context.ts";
 import { endWhenSilent } from "./end-when-silent.ts";
 import type { EndpointUse } from "./exchange.ts";
-import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
+import { type FoundEndpoint, findEndpoint, type LiveBackend, searchFor } from "./find-endpoint.ts";
 import { relay } from "./relay.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
@@ -46,7 +46,8 @@ export class RelayedConnection implements ServedConnection {
     { context, first, found: connected }: RelayOptions,
   ): Promise<void> {
     const found =
-      connected ?? (backend && (await findEndpoint(backend, context, { tried: new Set() })));
+      connected ??
+      (backend && (await findEndpoint(backend, context, searchFor(this.#socket, backend))));
     if (found === undefined) {
       this.#socket.destroy();
       return;

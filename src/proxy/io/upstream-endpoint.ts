@@ -1,4 +1,4 @@
-import { EndpointHealth } from "../balancer.ts";
+import { EndpointHealth } from "../endpoint-health.ts";
 import type { Endpoint } from "../index.ts";
 import type { EndpointUse } from "./exchange.ts";
 import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "./limits.ts";
@@ -18,14 +18,21 @@ export function endpointKey({ taskId, target, via }: Endpoint): string {
  */
 export class UpstreamEndpoint implements ConnectionOwner {
   readonly endpoint: Endpoint;
-  readonly health = new EndpointHealth();
+  readonly health: EndpointHealth;
+  readonly taskId: string;
+  readonly isLocal: boolean;
+  /** Connections that are being made to it. */
+  dials = 0;
   readonly #usage: LocalUsage;
   readonly #idle: UpstreamConnection[] = [];
   readonly #uses = new Set<EndpointUse>();
   readonly #retiredListeners = new Set<() => void>();
   #isRetired = false;
 
-  constructor(endpoint: Endpoint, usage: LocalUsage) {
+  constructor(endpoint: Endpoint, usage: LocalUsage, nowMs = 0) {
+    this.health = new EndpointHealth(nowMs);
+    this.taskId = endpoint.taskId;
+    this.isLocal = endpoint.via.kind === "local";
     this.endpoint = endpoint;
     this.#usage = usage;
   }
@@ -33,6 +40,10 @@ export class UpstreamEndpoint implements ConnectionOwner {
   /** Whether it has left the table. */
   get isRetired(): boolean {
     return this.#isRetired;
+  }
+
+  get load(): number {
+    return this.#uses.size + this.dials;
   }
 
   get isInUse(): boolean {
