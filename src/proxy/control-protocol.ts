@@ -82,6 +82,7 @@ const balancingSchema = z.object({
 
 const backendSchema = z.object({
   service,
+  isH2c: z.boolean().optional(),
   endpoints: z.array(endpointSchema).readonly(),
   balancing: balancingSchema.optional(),
 });
@@ -89,6 +90,7 @@ const backendSchema = z.object({
 const publishedSchema = z.object({
   port,
   appProtocol: z.enum(["auto", "http", "tcp"]),
+  readsHttp2: z.boolean().optional(),
   backend: backendSchema,
 });
 

@@ -18,7 +18,7 @@ const commonStarts: readonly string[] = [
 const requestStart = /^[^\s]+[ \t]+(?:[/*]|https?:)/i;
 /**
  * Servers differ in what they take before the version, but none does without it. That of
- * HTTP/2 with prior knowledge, as gRPC uses it, is not meant: the replica speaks that itself.
+ * HTTP/2 with prior knowledge, as gRPC uses it, is not meant: see `isHttp2Preface`.
  */
 const version = /HTTP\/[01]/;
 const versionLength = 6;
@@ -61,4 +61,10 @@ export class FirstLineWatch {
     this.#end = text.slice(1 - versionLength);
     return version.test(text);
   }
+}
+
+/** `PRI`, with which HTTP/2 begins where it was not negotiated (RFC 9113 §3.4). */
+export function isHttp2Preface(first: Buffer): boolean {
+  if (first[2] !== 0x49) return false;
+  return "PRI * HTTP/2.0".startsWith(first.toString("latin1", 0, 14));
 }

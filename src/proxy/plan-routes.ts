@@ -15,7 +15,13 @@ import {
 } from "../cluster/index.ts";
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import { planNames } from "../names/index.ts";
-import { atAddress, isHttpPort, isLoopback, type PortSpec } from "../spec/index.ts";
+import {
+  atAddress,
+  isHttpPort,
+  isLoopback,
+  type PortSpec,
+  type ServiceSpec,
+} from "../spec/index.ts";
 import { httpsPortHolder } from "./https-port-holder.ts";
 import { withBalancing } from "./plan-balancing.ts";
 import {
@@ -64,7 +70,8 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
     const byTarget = Map.groupBy(candidates.get(service) ?? [], ({ endpoint }) => endpoint.target);
     const backendOf = (target: number, affinity: Balancing["affinity"]): Backend => {
       const endpoints = preferred(byTarget.get(target) ?? []);
-      return withBalancing({ service, endpoints }, facts.state, affinity);
+      const spoken = speaksH2c(spec, target) && { isH2c: true };
+      return withBalancing({ service, ...spoken, endpoints }, facts.state, affinity);
     };
     for (const port of spec.ports.filter(isRoutedPort)) {
       const route = routeOf(port, backendOf(port.target, port.isSticky && "address"));
@@ -98,18 +105,30 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
   };
 }
 
+/** Said once, it holds for every way to that port of the containers. */
+function speaksH2c({ ports, ingress }: ServiceSpec, target: number): boolean {
+  return (
+    ports.some((port) => port.isH2c && port.target === target) ||
+    ingress.some(({ port, options }) => options?.isH2c && port === target)
+  );
+}
+
 /** Datagrams and long ranges travel as calls do, by the table of names. */
 function isRoutedPort({ mode, protocol, published, count }: PortSpec): boolean {
   return mode === "ingress" && protocol === "tcp" && published !== undefined && count === undefined;
 }
 
-function routeOf({ published = 0, address, appProtocol }: PortSpec, backend: Backend): NarrowPort {
+function routeOf(
+  { published = 0, address, appProtocol, isH2c }: PortSpec,
+  backend: Backend,
+): NarrowPort {
   // Who calls there is often the machine's own web server, whose X-Forwarded-For has to arrive.
   const isUnread = appProtocol === "auto" && isLoopback(address);
   return {
     port: published,
     ...(address && { address }),
     appProtocol: isUnread ? "tcp" : appProtocol,
+    ...(isH2c && { readsHttp2: true }),
     backend,
   };
 }

@@ -31,6 +31,8 @@ export type Balancing = BalanceSpec & {
 /** A service port and the replicas behind it. */
 export type Backend = {
   readonly service: ServiceKey;
+  /** They speak HTTP/2 without TLS. */
+  readonly isH2c?: boolean | undefined;
   /** Healthy replicas on live nodes; when there are none, those on suspect nodes. */
   readonly endpoints: readonly Endpoint[];
   readonly balancing?: Balancing | undefined;
@@ -39,6 +41,8 @@ export type Backend = {
 export type PublishedPort = {
   readonly port: number;
   readonly appProtocol: "auto" | "http" | "tcp";
+  /** Beside `tcp`, by which an older proxy goes: HTTP of both versions is balanced by request. */
+  readonly readsHttp2?: boolean | undefined;
   readonly backend: Backend;
 };
 

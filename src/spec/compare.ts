@@ -128,7 +128,7 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
     "port",
     [...spec.ports, ...template.hostPorts].map((port) => [
       portText(port),
-      `${port.mode} ${port.appProtocol}${port.isSticky ? " sticky" : ""}`,
+      `${port.mode} ${port.isH2c ? "h2c" : port.appProtocol}${port.isSticky ? " sticky" : ""}`,
     ]),
   );
   set("exposed ports", template.exposedPorts);

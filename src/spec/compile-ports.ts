@@ -1,5 +1,6 @@
 import type { Diagnostics } from "./diagnostics.ts";
 import { noticeHiddenClients } from "./hidden-clients.ts";
+import { h2cWords } from "./ingress-keys.ts";
 import { anyAddress, readAddress } from "./port-address.ts";
 import { portText } from "./port-claims.ts";
 import { type Placed, Section } from "./section.ts";
@@ -169,8 +170,10 @@ function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] 
   const mode = givenMode ?? (isDynamic ? "host" : "ingress");
   const targets = { first: target, last: target };
   const asked = published ?? (mode === "ingress" ? usualChoice : undefined);
+  const isH2c =
+    mode === "ingress" && protocol === "tcp" && h2cWords.some((word) => word === spoken);
   return pairUp(
-    { targets, published: asked, address, protocol, mode, appProtocol },
+    { targets, published: asked, address, protocol, mode, appProtocol, ...(isH2c && { isH2c }) },
     item,
     diagnostics,
   );
@@ -190,7 +193,7 @@ function withAffinity(
 }
 
 function pairUp(
-  ports: Pick<PortSpec, "protocol" | "mode" | "appProtocol"> & {
+  ports: Pick<PortSpec, "protocol" | "mode" | "appProtocol" | "isH2c"> & {
     readonly address: string;
     readonly targets: Range;
     readonly published: Range | undefined;

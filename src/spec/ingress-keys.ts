@@ -1,4 +1,6 @@
-import { boolean, integer, type SectionRules, supported, text } from "./key-rule.ts";
+import { boolean, choice, integer, type SectionRules, supported, text } from "./key-rule.ts";
+
+export const h2cWords = ["h2c", "grpc"] as const;
 
 export const ingressKeys: SectionRules = {
   host: supported(text, "other.example.com", "The host name, or `*.` and a domain. Required."),
@@ -17,6 +19,11 @@ export const ingressKeys: SectionRules = {
     integer(0, 10_000),
     "90",
     "Services of one namespace may have the same host and path if each names a weight, by which they share the requests. 0: only while no other serves.",
+  ),
+  app_protocol: supported(
+    choice(["http", ...h2cWords]),
+    "h2c",
+    "`h2c` or `grpc`: the replicas are asked by HTTP/2 without TLS. Default `http`: only calls of gRPC are.",
   ),
   strip_prefix: supported(
     boolean,

@@ -1,3 +1,4 @@
+import { h2cWords } from "./ingress-keys.ts";
 import type { RouteOptions } from "./ingress-spec.ts";
 import type { Section } from "./section.ts";
 import type { Json } from "./service-spec.ts";
@@ -18,6 +19,12 @@ const onlyTrue = (entry: Section, key: string) => entry.boolean(key) || undefine
 const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>> } = {
   isSticky: { key: "sticky", read: onlyTrue },
   weight: { key: "weight", read: (entry, key) => entry.integer(key) },
+  isH2c: {
+    key: "app_protocol",
+    read: (entry, key) =>
+      (entry.choice(key, ["http", ...h2cWords]) ?? "http") !== "http" || undefined,
+    render: () => "h2c",
+  },
   stripsPrefix: { key: "strip_prefix", read: onlyTrue },
 };
 

@@ -13,6 +13,8 @@ export const routeOptionsSpec = z.strictObject({
   isSticky: optionalTrue,
   /** Its part of the requests, beside other services with the same host and path. */
   weight: z.int().min(0).max(10_000).optional(),
+  /** The replicas speak HTTP/2 without TLS. */
+  isH2c: optionalTrue,
   /** The replica is asked without the rule's path. */
   stripsPrefix: optionalTrue,
 });

@@ -139,6 +139,7 @@ const alsoExtensions: readonly (readonly [SectionName, string])[] = [
   ["service", "pull_policy"],
   ["service", "depends_on"],
   ["port", "app_protocol"],
+  ["ingress", "app_protocol"],
   ["healthcheck", "start_interval"],
 ];
 

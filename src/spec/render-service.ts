@@ -139,7 +139,7 @@ function renderPort(port: PortSpec): Json {
     host_ip: address,
     protocol: unless(protocol, "tcp"),
     mode,
-    "x-app-protocol": unless(appProtocol, "auto"),
+    "x-app-protocol": port.isH2c ? "h2c" : unless(appProtocol, "auto"),
     "x-sticky": port.isSticky,
   });
 }

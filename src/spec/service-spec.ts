@@ -80,6 +80,8 @@ const portSpec = z.strictObject({
   isSticky: optionalTrue,
   /** What travels: `auto` looks at the first bytes of each connection. */
   appProtocol: z.enum(["auto", "http", "tcp"]),
+  /** Beside `tcp`: the replicas speak HTTP/2 without TLS, and each request is balanced. */
+  isH2c: z.literal(true).optional(),
 });
 
 /** What a path beside the manifest held when it was submitted. */

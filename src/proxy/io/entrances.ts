@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { readAddress } from "../../spec/port-address.ts";
 import type { ProxyConfiguration } from "../control-protocol.ts";
-import { HostRouter } from "../host-router.ts";
+import { HostRouter, hostName } from "../host-router.ts";
 import { type Backend, type NarrowPort, portsOf, type RouteTable } from "../route-table.ts";
 import { type Hello, wildcardOf } from "../server-name.ts";
 import { bindingOf, keyOfPort, sharesHostsPort } from "./bindings.ts";
@@ -9,6 +9,7 @@ import { ByServerName } from "./by-server-name.ts";
 import type { ProxyContext } from "./context.ts";
 import type { LiveRoute, RouteRequest } from "./dispatch.ts";
 import type { LiveBackend } from "./find-endpoint.ts";
+import { Http2Connection } from "./http2/http2-connection.ts";
 import type { WantedListener } from "./listener-set.ts";
 import { originOf } from "./origin.ts";
 import { routeTo, serveHttp, UndecidedConnection } from "./published-port.ts";
@@ -77,7 +78,7 @@ export class Entrances {
       ofHosts,
       ...(httpsPort === undefined ? [] : [secure(httpsPort, "the HTTPS routes")]),
       ...apart.map((port): WantedListener => {
-        const use = `service ${port.backend.service} (${port.appProtocol})`;
+        const use = `service ${port.backend.service} (${port.readsHttp2 ? "h2c" : port.appProtocol})`;
         if (port.port === configuration.httpsPort && !port.address) return secure(port.port, use);
         return { ...bindingOf(configuration, port), use, serve: this.#serverOf(port) };
       }),
@@ -89,6 +90,9 @@ export class Entrances {
     const key = keyOfPort(port);
     const current = () => this.#ports.get(key)?.live;
     const route = routeTo(current);
+    if (port.readsHttp2)
+      return (socket) =>
+        new UndecidedConnection(socket, current, context, { route, http2Route: route });
     const servers: Record<NarrowPort["appProtocol"], ServeSocket> = {
       http: (socket) => serveHttp(socket, route, context),
       tcp: (socket) => new RelayedConnection(socket, current, { context }),
@@ -102,19 +106,26 @@ export class Entrances {
     const published = this.#publishedAt(socket, port);
     const rest = published && this.#serverOf(published);
     if (rest !== undefined && !keys.hasCertificates) return rest(socket);
+    const isShared = rest !== undefined;
     const serve = (hello: Hello | undefined) =>
-      (hello && this.#endTls(socket, hello)) ?? rest?.(socket) ?? this.#tls.refuse(socket, hello);
-    return new ByServerName(socket, { serve, isShared: rest !== undefined, sinceMs: nowMs() });
+      (hello && this.#endTls(socket, hello, isShared)) ??
+      rest?.(socket) ??
+      this.#tls.refuse(socket, hello);
+    return new ByServerName(socket, { serve, isShared, sinceMs: nowMs() });
   }
 
-  #endTls(socket: Socket, hello: Hello): ServedConnection | undefined {
+  #endTls(socket: Socket, hello: Hello, isShared: boolean): ServedConnection | undefined {
     const proof = this.#tls.prove(socket, hello);
     // A certificate may have more names than are routed.
     if (proof !== undefined || !this.#isRouted(hello.serverName ?? "")) return proof;
     const origin = originOf(socket, { isTls: true });
     const route: RouteRequest = (host, target) => this.#hosts.find(host, target);
+    const context = this.#context;
+    const isMisdirected = (host: string) => isShared && !this.#isRouted(hostName(host));
     return this.#tls.accept(socket, hello, (secure) =>
-      serveHttp(secure, route, this.#context, { origin }),
+      secure.alpnProtocol === "h2"
+        ? new Http2Connection(secure, { origin, route, context, isMisdirected })
+        : serveHttp(secure, route, context, { origin }),
     );
   }
 
@@ -129,11 +140,20 @@ export class Entrances {
     const toRest = routeTo(rest);
     const route: RouteRequest = (host, target) =>
       this.#hosts.find(host, target) ?? toRest(host, target);
-    const { appProtocol = "http" } = published() ?? {};
-    const hasHosts = this.#names.size > 0;
-    if (appProtocol === "http") return serveHttp(socket, route, context);
-    if (appProtocol === "tcp" && !hasHosts) return new RelayedConnection(socket, rest, { context });
-    return new UndecidedConnection(socket, rest, context, { route, hasHosts });
+    const { appProtocol = "http", readsHttp2 } = published() ?? {};
+    const isHttpOnly = appProtocol === "http";
+    if (this.#names.size === 0 && !readsHttp2) {
+      if (isHttpOnly) return serveHttp(socket, route, context);
+      if (appProtocol === "tcp") return new RelayedConnection(socket, rest, { context });
+      return new UndecidedConnection(socket, rest, context, { route });
+    }
+    // Without host names the service would get HTTP/2 as it comes.
+    const http2Route: RouteRequest = (host, target) => {
+      const found = route(host, target);
+      if (isHttpOnly || found === undefined || found.backend !== rest()) return found;
+      return { ...found, backend: { ...found.backend, isH2c: true } };
+    };
+    return new UndecidedConnection(socket, rest, context, { route, http2Route, isHttpOnly });
   }
 
   /** The listener has all addresses; the connection tells which was called. */

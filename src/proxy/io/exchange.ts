@@ -56,6 +56,7 @@ export interface ClientExchange {
 
 /** The client's side of an exchange. */
 export interface ExchangeClient {
+  /** The answer as HTTP/1.1 has it; each head comes in one piece. */
   respond(data: string | Buffer): boolean;
   /** The head has been sent: the body may follow. */
   upstreamReady(): void;

@@ -13,6 +13,7 @@ const uninterrupted = new AbortController().signal;
 /** A backend of the present table; it lives on, with its turn, from table to table. */
 export type LiveBackend = {
   readonly service: ServiceKey;
+  readonly isH2c?: boolean | undefined;
   readonly balancer: Balancer<UpstreamEndpoint>;
   /**
    * The turns of connections on which nobody has spoken yet. If they took those of requests,

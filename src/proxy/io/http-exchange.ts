@@ -9,6 +9,7 @@ import type {
   UpstreamFailure,
 } from "./exchange.ts";
 import { findEndpoint, hasDied, type LiveBackend } from "./find-endpoint.ts";
+import { H2cUpstream } from "./http2/h2c-upstream.ts";
 import { resendsMax } from "./limits.ts";
 import type { Origin } from "./origin.ts";
 import { UpstreamConnection } from "./upstream-connection.ts";
@@ -44,6 +45,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   readonly #token: string | undefined;
   readonly #onAnswer: AnswerHook | undefined;
   readonly #isRepeatable: boolean;
+  readonly #isH2c: boolean;
   readonly #backend: LiveBackend;
   readonly #context: ProxyContext;
   readonly #client: ExchangeClient;
@@ -53,7 +55,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   #wasDropped = false;
   #isOver = false;
   #endpoint: UpstreamEndpoint | undefined;
-  #upstream: UpstreamConnection | undefined;
+  #upstream: UpstreamConnection | H2cUpstream | undefined;
 
   constructor(
     request: ForwardedRequest,
@@ -70,6 +72,8 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#onAnswer = request.onAnswer;
     this.#isSent = request.isWhole;
     this.#isRepeatable = request.isWhole && request.isIdempotent;
+    // Few servers take WebSockets by HTTP/2, and most that speak it speak HTTP/1 as well.
+    this.#isH2c = (backend.isH2c ?? request.origin.isGrpc) === true && !request.asksUpgrade;
     this.#backend = backend;
     this.#context = context;
     this.#client = client;
@@ -80,7 +84,9 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#context.counters.requests += 1;
     const nowMs = this.#context.nowMs();
     const endpoint = this.#backend.balancer.first(nowMs, this.#origin, this.#token);
-    const idle = endpoint?.takeIdle({ mustBeFresh: !this.#isRepeatable, nowMs });
+    const idle = this.#isH2c
+      ? endpoint && H2cUpstream.take(endpoint, this.#context.dialer)
+      : endpoint?.takeIdle({ mustBeFresh: !this.#isRepeatable, nowMs });
     if (endpoint !== undefined && idle !== undefined) this.#send(endpoint, idle);
     else void this.#connect(endpoint);
   }
@@ -93,6 +99,8 @@ export class HttpExchange implements Exchange, ClientExchange {
   /** The body has been sent completely. */
   requestSent(): void {
     this.#isSent = true;
+    // HTTP/1 has told the end within the body.
+    if (this.#isH2c) this.#upstream?.endTunnel();
   }
 
   get isSent(): boolean {
@@ -223,12 +231,14 @@ export class HttpExchange implements Exchange, ClientExchange {
     }
     if (found.endpoint !== first)
       this.#backend.balancer.moved(this.#origin, found.endpoint, this.#context.nowMs());
-    const upstream = new UpstreamConnection(found.socket, found.endpoint);
+    const upstream = this.#isH2c
+      ? H2cUpstream.on(found.socket, found.endpoint, this.#context.dialer)
+      : new UpstreamConnection(found.socket, found.endpoint);
     if (this.#isOver) upstream.release(this.#context.nowMs());
     else this.#send(found.endpoint, upstream);
   }
 
-  #send(endpoint: UpstreamEndpoint, upstream: UpstreamConnection): void {
+  #send(endpoint: UpstreamEndpoint, upstream: UpstreamConnection | H2cUpstream): void {
     this.#endpoint = endpoint;
     this.#upstream = upstream;
     upstream.begin(this, this.#text);

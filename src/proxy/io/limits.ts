@@ -50,6 +50,17 @@ export const pipelinedMaxBytes = 65_536;
 /** Messages up to this size travel as one string and one write. */
 export const singleWriteMaxBytes = 12_288;
 
+/** Streams at a time on one connection of HTTP/2. */
+export const streamsPerSessionMax = 128;
+/** Each client may have as many as a browser opens connections; all share the rest. */
+export const fairStreams = 6;
+export const sharedStreamsMax = 10_000;
+/** What the other side may send ahead, on one stream and on all of a connection. */
+export const streamWindowBytes = 262_144;
+export const sessionWindowBytes = 4 * streamWindowBytes;
+/** Kept of a request's body, for the case that a replica refuses its stream. */
+export const replayMaxBytes = 65_536;
+
 export const connectTimeoutMs = 1_000;
 /** TCP, TLS and the owner's answer together. */
 export const tunnelTimeoutMs = 3_000;

@@ -7,6 +7,8 @@ export type Origin = {
   readonly isTls: boolean;
   /** The replicas that it has used. Absent: each request is balanced by itself. */
   readonly stays?: Stays | undefined;
+  /** Of one call of gRPC, which only HTTP/2 can carry on. */
+  readonly isGrpc?: boolean;
 };
 
 export function originOf(socket: Socket, { isTls = false } = {}): Origin {

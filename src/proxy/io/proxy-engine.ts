@@ -28,7 +28,7 @@ import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpo
 import { HttpsPort } from "./https-port.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { KeyRing } from "./key-ring.ts";
-import { clientConnectionsMax, sweepIntervalMs } from "./limits.ts";
+import { clientConnectionsMax, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
 import { ListenerSet, type WantedListener } from "./listener-set.ts";
 import { LocalUsage } from "./local-usage.ts";
 import { RemovalTeller } from "./removal-teller.ts";
@@ -87,6 +87,7 @@ export class ProxyEngine implements AsyncDisposable {
       dialer: this.#dialer,
       usage: this.#usage,
       counters: this.#counters,
+      streams: new ConnectionLimit(sharedStreamsMax),
       keys: new KeyRing(options.logger ?? silentLogger),
       httpsPortOf: (host) => this.#httpsPortOf(host),
     };
@@ -226,7 +227,7 @@ export class ProxyEngine implements AsyncDisposable {
     const listenBalancer = known?.listenBalancer ?? new Balancer(endpoints, start);
     balancer.replace(endpoints, backend);
     listenBalancer.replace(endpoints, backend);
-    const live = { service: backend.service, balancer, listenBalancer };
+    const live = { service: backend.service, isH2c: backend.isH2c, balancer, listenBalancer };
     this.#backends.set(key, live);
     return live;
   }

@@ -1,10 +1,11 @@
 import type { Socket } from "node:net";
-import { FirstLineWatch, readFirstWords } from "../first-words.ts";
+import { FirstLineWatch, isHttp2Preface, readFirstWords } from "../first-words.ts";
 import { ClientConnection } from "./client-connection.ts";
 import type { ProxyContext } from "./context.ts";
 import type { RouteRequest } from "./dispatch.ts";
 import { type FoundEndpoint, findEndpoint, type LiveBackend, searchFor } from "./find-endpoint.ts";
-import { clientIdleTimeoutMs, refusalMs, sniffTimeoutMs } from "./limits.ts";
+import { Http2Connection } from "./http2/http2-connection.ts";
+import { clientIdleTimeoutMs, headTimeoutMs, refusalMs, sniffTimeoutMs } from "./limits.ts";
 import { type Origin, originOf } from "./origin.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 import { RelayedConnection } from "./tcp-relay.ts";
@@ -34,11 +35,16 @@ export function serveHttp(
   return connection;
 }
 
-/** Of a port that a service shares with host names. */
+/** Of a port that a service shares with host names, or on which HTTP/2 is read. */
 type Shared = {
   readonly route: RouteRequest;
-  /** Who is silent may yet ask for one of them, and must not depend on the service's replicas. */
-  readonly hasHosts: boolean;
+  /**
+   * Of those who begin with HTTP/2; without it they are relayed. With it no replica is listened to:
+   * who is silent may yet ask for a host name, and servers of HTTP/2 do not wait to speak.
+   */
+  readonly http2Route?: RouteRequest | undefined;
+  /** Nothing is relayed. */
+  readonly isHttpOnly?: boolean;
 };
 
 type FirstOctets = { readonly first?: Buffer | undefined; readonly mayBecomeHttp?: boolean };
@@ -64,6 +70,7 @@ export class UndecidedConnection implements ServedConnection {
   readonly #socket: Socket;
   readonly #backend: () => LiveBackend | undefined;
   readonly #route: RouteRequest;
+  readonly #shared: Shared | undefined;
   readonly #context: ProxyContext;
   readonly #deadlineMs: number;
   readonly #listenTimer: NodeJS.Timeout | undefined;
@@ -79,13 +86,14 @@ export class UndecidedConnection implements ServedConnection {
     shared?: Shared,
   ) {
     this.#route = shared?.route ?? routeTo(backend);
+    this.#shared = shared;
     this.#socket = socket;
     this.#backend = backend;
     this.#context = context;
-    this.#deadlineMs = context.nowMs() + clientIdleTimeoutMs;
+    this.#deadlineMs = context.nowMs() + (shared?.isHttpOnly ? headTimeoutMs : clientIdleTimeoutMs);
     // What has arrived is read before: a busy process may be late, and not the client.
     const listen = () => setImmediate(() => void this.#listenFirst());
-    this.#listenTimer = shared?.hasHosts ? undefined : setTimeout(listen, sniffTimeoutMs);
+    this.#listenTimer = shared?.http2Route ? undefined : setTimeout(listen, sniffTimeoutMs);
     socket.once("data", this.#onClient);
     socket.once("end", this.#onClient);
     socket.once("close", this.#onClose);
@@ -113,10 +121,18 @@ export class UndecidedConnection implements ServedConnection {
 
   /** The client has spoken, or has ended its side without a word. */
   readonly #onClient = (first?: Buffer): void => {
+    const { http2Route, isHttpOnly } = this.#shared ?? {};
+    if (first && http2Route && isHttp2Preface(first)) this.#serveHttp2(first, http2Route);
+    else if (!isHttpOnly) this.#goByWords(first);
+    else if (first === undefined) this.#socket.destroy();
+    else this.#serveHttp(first);
+  };
+
+  #goByWords(first: Buffer | undefined): void {
     const words = first === undefined ? "other" : readFirstWords(first);
     if (words === "http") this.#serveHttp(first);
     else this.#relay({ first, mayBecomeHttp: words === "unclear" });
-  };
+  }
 
   /** The server has spoken or closed. */
   readonly #onServer = (): void => {
@@ -142,6 +158,17 @@ export class UndecidedConnection implements ServedConnection {
   #serveHttp(first?: Buffer): void {
     this.#stopWaiting()?.socket.destroy();
     this.#decided = serveHttp(this.#socket, this.#route, this.#context, { first });
+  }
+
+  #serveHttp2(first: Buffer, route: RouteRequest): void {
+    const socket = this.#socket;
+    this.#stopWaiting();
+    socket.unshift(first);
+    this.#decided = new Http2Connection(socket, {
+      origin: originOf(socket),
+      route,
+      context: this.#context,
+    });
   }
 
   #relay({ first, mayBecomeHttp = false }: FirstOctets = {}): void {

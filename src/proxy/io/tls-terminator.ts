@@ -10,7 +10,7 @@ import type { ServedConnection } from "./tcp-listener.ts";
 
 const proofProtocol = "acme-tls/1";
 /** As ALPN writes them, the preferred one first. */
-const webProtocols = Buffer.from("\x08http/1.1\x08http/1.0");
+const webProtocols = Buffer.from("\x02h2\x08http/1.1\x08http/1.0");
 /** A fatal alert `unrecognized_name` (RFC 6066 §3). */
 const unknownName = Buffer.of(0x15, 3, 3, 0, 2, 2, 112);
 

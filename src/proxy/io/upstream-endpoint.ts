@@ -1,6 +1,7 @@
 import { EndpointHealth } from "../endpoint-health.ts";
 import type { Endpoint } from "../index.ts";
 import type { EndpointUse } from "./exchange.ts";
+import { H2cSessions } from "./http2/h2c-sessions.ts";
 import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "./limits.ts";
 import type { LocalUsage } from "./local-usage.ts";
 import type { ConnectionOwner, UpstreamConnection } from "./upstream-connection.ts";
@@ -27,6 +28,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   readonly #idle: UpstreamConnection[] = [];
   readonly #uses = new Set<EndpointUse>();
   readonly #retiredListeners = new Set<() => void>();
+  #h2c: H2cSessions | undefined;
   #isRetired = false;
 
   constructor(endpoint: Endpoint, usage: LocalUsage, nowMs = 0) {
@@ -44,6 +46,13 @@ export class UpstreamEndpoint implements ConnectionOwner {
 
   get load(): number {
     return this.#uses.size + this.dials;
+  }
+
+  /** Its connections of HTTP/2. */
+  get h2c(): H2cSessions {
+    this.#h2c ??= new H2cSessions();
+    if (this.#isRetired) this.#h2c.retire();
+    return this.#h2c;
   }
 
   get isInUse(): boolean {
@@ -91,6 +100,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   }
 
   closeIdleSince(nowMs: number): void {
+    this.#h2c?.closeIdleSince(nowMs);
     // The longest idle ones are at the bottom.
     while (this.#idle[0] && nowMs - this.#idle[0].idleSinceMs > upstreamIdleTimeoutMs) {
       this.#idle.shift()?.destroy();
@@ -100,6 +110,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   /** It left the table: nothing new goes there, and what is idle is closed. */
   retire(): void {
     this.#isRetired = true;
+    this.#h2c?.retire();
     for (const connection of this.#idle.splice(0)) connection.destroy();
     for (const listener of [...this.#retiredListeners]) listener();
   }

@@ -1,0 +1,61 @@
+import type { Http2Stream } from "node:http2";
+import { ChunkedScanner } from "../../chunked.ts";
+import { byName, type FieldList, linesOf, readLines } from "../../http2-fields.ts";
+import { mayTrail } from "../../known-fields.ts";
+
+const lineEnd = Buffer.from("\r\n");
+
+export function chunkOf(data: Buffer): Buffer {
+  return Buffer.concat([Buffer.from(`${data.length.toString(16)}\r\n`), data, lineEnd]);
+}
+
+export function lastChunk(trailers: FieldList): string {
+  const kept = linesOf(trailers)
+    .split("\r\n")
+    .filter((line) => mayTrail(line));
+  return ["0", ...kept, "\r\n"].join("\r\n");
+}
+
+/** Writes a body that is framed as in HTTP/1 to a stream, which waits for trailers if it is chunked. */
+export class BodyWriter {
+  readonly #stream: Http2Stream;
+  readonly #chunks: ChunkedScanner | undefined;
+
+  constructor(stream: Http2Stream, { isChunked }: { readonly isChunked: boolean }) {
+    this.#stream = stream;
+    this.#chunks = isChunked ? new ChunkedScanner() : undefined;
+  }
+
+  get mayTrail(): boolean {
+    return this.#chunks !== undefined;
+  }
+
+  /** `false`: wait for the stream to drain. */
+  write(data: string | Buffer): boolean {
+    const stream = this.#stream;
+    if (!stream.writable || data.length === 0) return true;
+    if (this.#chunks === undefined) return stream.write(data, "latin1");
+    const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
+    const pass = (start: number, end: number) => stream.write(bytes.subarray(start, end));
+    if (this.#chunks.scan(bytes, 0, bytes.length, pass) < 0) breakOff(stream);
+    return !stream.writableNeedDrain;
+  }
+
+  /** `instead` of the trailers that the body had. */
+  end(instead?: FieldList): void {
+    const stream = this.#stream;
+    if (!stream.writable) return;
+    if (this.#chunks !== undefined) {
+      const trailers = instead ?? readLines(this.#chunks.ending, 0).fields;
+      stream.once("wantTrailers", () => stream.sendTrailers(byName(trailers)));
+    }
+    stream.end();
+  }
+}
+
+const brokenOff = new Error("The message broke off.");
+
+/** Resets a stream. `close` would end it first, and half a message must not look like a whole one. */
+export function breakOff(stream: Http2Stream): void {
+  stream.destroy(brokenOff);
+}

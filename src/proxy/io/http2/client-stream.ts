@@ -1,0 +1,220 @@
+import { randomBytes } from "node:crypto";
+import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import { parseRequestHead, type RequestHead } from "../../http-head.ts";
+import type { Conduct } from "../../http2-conduct.ts";
+import { type FieldList, isGrpcType } from "../../http2-fields.ts";
+import { requestHeadText } from "../../http2-request.ts";
+import { type Arrival, dispatch } from "../dispatch.ts";
+import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../exchange.ts";
+import {
+  bodyStallTimeoutMs,
+  lingerTimeoutMs,
+  singleWriteMaxBytes,
+  slowReaderTimeoutMs,
+} from "../limits.ts";
+import { breakOff, chunkOf, lastChunk } from "./bodies.ts";
+import { StreamAnswer, type StreamKind } from "./stream-answer.ts";
+
+const makeSocketKey = () => randomBytes(16).toString("base64");
+
+export type Http2Arrival = Arrival & {
+  /** Browsers ask on one connection for all that its certificate names, also for what is another's. */
+  readonly isMisdirected?: ((host: string) => boolean) | undefined;
+};
+
+function kindOf(named: IncomingHttpHeaders): StreamKind {
+  if (named[":protocol"] === "websocket") return "websocket";
+  return isGrpcType(named["content-type"]) ? "grpc" : "plain";
+}
+
+/** One request of an HTTP/2 client, which goes the same way as those of HTTP/1. */
+export class ClientStream implements ExchangeClient {
+  readonly #stream: ServerHttp2Stream;
+  readonly #arrival: Http2Arrival;
+  readonly #conduct: Conduct;
+  readonly #kind: StreamKind;
+  readonly #head: string;
+  readonly #answer: StreamAnswer;
+  #exchange: ClientExchange | undefined;
+  #trailers: FieldList = [];
+  /** How what the client still sends is passed on; undefined when it is not. */
+  #input: "length" | "chunked" | "tunnel" | undefined;
+  #isReading = false;
+  /** Since when the client is waited for, as far as `checkDeadline` has seen. */
+  #stalledSinceMs: number | undefined;
+
+  constructor(
+    stream: ServerHttp2Stream,
+    { named, fields }: { readonly named: IncomingHttpHeaders; readonly fields: FieldList },
+    arrival: Http2Arrival,
+    conduct: Conduct,
+  ) {
+    const hasBody = !stream.endAfterHeaders;
+    this.#stream = stream;
+    this.#arrival = arrival;
+    this.#conduct = conduct;
+    this.#kind = kindOf(named);
+    this.#head = requestHeadText({ named, fields, hasBody, makeSocketKey });
+    this.#answer = new StreamAnswer(stream, this.#kind);
+    conduct.carried(this.#head.length);
+    stream.on("drain", () => {
+      this.#stalledSinceMs = undefined;
+      this.#exchange?.clientDrained();
+    });
+    if (!hasBody) return;
+    stream.once("trailers", (_named, _flags, trailers: FieldList = []) => {
+      this.#trailers = trailers;
+    });
+    // After a reset without an error Node keeps the stream until its body has been read.
+    stream.once("aborted", () => process.nextTick(breakOff, stream));
+  }
+
+  get hasAnswered(): boolean {
+    return this.#answer.hasBegun;
+  }
+
+  get heldBytes(): number {
+    return this.#stream.readableLength;
+  }
+
+  start(): void {
+    if (this.#stream.closed) return;
+    const bytes = Buffer.from(this.#head, "latin1");
+    const head = parseRequestHead(bytes, 0, bytes.length);
+    if (head.kind === "malformed") this.#refuse(head.status);
+    else if (head.kind === "incomplete" || head.end < bytes.length) this.#refuse(400);
+    else if (this.#arrival.isMisdirected?.(head.host)) this.#refuse(421);
+    else this.#dispatch(head, bytes);
+  }
+
+  /** The stream has closed. */
+  abort(): void {
+    const exchange = this.#exchange;
+    this.#exchange = undefined;
+    exchange?.abort();
+  }
+
+  checkDeadline(nowMs: number): void {
+    const stream = this.#stream;
+    const patienceMs = this.#patienceMs();
+    this.#stalledSinceMs = patienceMs === undefined ? undefined : (this.#stalledSinceMs ?? nowMs);
+    if (patienceMs === undefined || nowMs - (this.#stalledSinceMs ?? nowMs) < patienceMs) return;
+    this.abort();
+    if (!this.hasAnswered) this.#refuse(408, "The request's body did not arrive in time.");
+    else if (stream.writableFinished) stream.close();
+    else breakOff(stream);
+  }
+
+  respond(data: string | Buffer): boolean {
+    this.#conduct.carried(data.length);
+    if (this.#stream.writableLength === 0) this.#stalledSinceMs = undefined;
+    return this.#answer.write(data);
+  }
+
+  upstreamReady(): void {
+    if (this.#input !== undefined) this.#read();
+  }
+
+  upstreamDrained(): void {
+    if (this.#isReading) this.#stream.resume();
+  }
+
+  upgraded(): void {
+    this.#input = "tunnel";
+    this.#read();
+  }
+
+  tunnelEnded(): void {
+    this.#answer.end();
+  }
+
+  exchangeEnded(): void {
+    this.#answer.end();
+    this.#discardInput();
+  }
+
+  exchangeFailed({ message }: ExchangeFailure): void {
+    // That is how each tunnel ends.
+    if (this.#kind === "websocket" && this.#isReading) this.exchangeEnded();
+    else this.#refuse(502, message);
+  }
+
+  #dispatch(head: RequestHead, headBytes: Buffer): void {
+    const stream = this.#stream;
+    const { contentLength } = head;
+    const isHere =
+      contentLength > 0 &&
+      contentLength <= singleWriteMaxBytes &&
+      stream.readableLength === contentLength;
+    const body: Buffer | undefined = isHere ? stream.read(contentLength) : undefined;
+    const bytes = body === undefined ? headBytes : Buffer.concat([headBytes, body]);
+    const exchange = dispatch(head, bytes, this.#ownArrival(), this);
+    this.#exchange = exchange;
+    if (exchange.isSent) {
+      this.#conduct.carried(body?.length ?? 0);
+    } else {
+      this.#input = head.isChunked ? "chunked" : "length";
+      if (body !== undefined) stream.unshift(body);
+    }
+    exchange.start();
+  }
+
+  /** A channel of gRPC is one connection for life: each call is balanced as if it had its own. */
+  #ownArrival(): Arrival {
+    const arrival = this.#arrival;
+    if (this.#kind !== "grpc") return arrival;
+    return { ...arrival, origin: { ...arrival.origin, isGrpc: true, stays: undefined } };
+  }
+
+  #read(): void {
+    if (!this.#isReading) {
+      this.#isReading = true;
+      this.#stream.on("data", (data: Buffer) => this.#onData(data)).on("end", () => this.#onEnd());
+      // An empty body ends without being read.
+      if (this.#stream.readableEnded) this.#onEnd();
+    }
+    this.#stream.resume();
+  }
+
+  #onData(data: Buffer): void {
+    this.#conduct.carried(data.length);
+    if (this.#exchange === undefined) return;
+    if (this.#stream.writableLength === 0) this.#stalledSinceMs = undefined;
+    if (!this.#exchange.write(this.#input === "chunked" ? chunkOf(data) : data))
+      this.#stream.pause();
+  }
+
+  #onEnd(): void {
+    const input = this.#input;
+    this.#input = undefined;
+    // Node ends the body of a stream that was reset, too.
+    if (this.#stream.closed && input !== "tunnel") return;
+    if (input === "chunked") this.#exchange?.write(lastChunk(this.#trailers));
+    if (input === "tunnel") this.#exchange?.endTunnel();
+    else this.#exchange?.requestSent();
+  }
+
+  /** How long the client may keep the stream as it is now; undefined when it is not its turn. */
+  #patienceMs(): number | undefined {
+    const stream = this.#stream;
+    if (stream.writableLength > 0) return slowReaderTimeoutMs;
+    // Trailers wait for the client's window as data does.
+    if (this.#exchange === undefined)
+      return stream.state.localClose ? lingerTimeoutMs : slowReaderTimeoutMs;
+    // Calls and sockets may rest for hours.
+    const isUploading = this.#kind === "plain" && this.#input !== undefined && !this.hasAnswered;
+    return isUploading && stream.readableFlowing ? bodyStallTimeoutMs : undefined;
+  }
+
+  #refuse(status: number, message?: string): void {
+    if (!this.hasAnswered) this.#arrival.context.counters.refusals += 1;
+    this.#answer.fail(status, message);
+    this.#discardInput();
+  }
+
+  #discardInput(): void {
+    this.#exchange = undefined;
+    this.#stalledSinceMs = undefined;
+    if (!this.#stream.endAfterHeaders) this.#read();
+  }
+}

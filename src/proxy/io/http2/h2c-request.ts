@@ -1,0 +1,65 @@
+import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
+import { readLines } from "../../http2-fields.ts";
+import { replayMaxBytes } from "../limits.ts";
+import { BodyWriter } from "./bodies.ts";
+
+/** The sending half of a request to a replica. While it is short, it can be sent once more. */
+export class H2cRequest {
+  readonly #fields: string[];
+  readonly #isChunked: boolean;
+  readonly #hasBody: boolean;
+  #body: BodyWriter | undefined;
+  #kept: (string | Buffer)[] | undefined = [];
+  #keptBytes = 0;
+  #hasEnded = false;
+
+  /** `text` is a head of HTTP/1, with its body when that is short. */
+  constructor(text: string) {
+    const [method = "", path = ""] = text.split(" ", 2);
+    const { fields, host, isChunked, contentLength, end } = readLines(text, text.indexOf("\n") + 1);
+    // Servers of gRPC refuse who does not promise to pass trailers on.
+    fields.push(":method", method, ":path", path, "te", "trailers");
+    if (host) fields.push(":authority", host);
+    this.#fields = fields;
+    this.#isChunked = isChunked;
+    this.#hasBody = isChunked || contentLength > 0;
+    if (end < text.length) this.write(text.slice(end));
+  }
+
+  /** With all of the body that was written so far. */
+  sendOn(session: ClientHttp2Session): ClientHttp2Stream {
+    const isChunked = this.#isChunked;
+    const stream = session.request(this.#fields, {
+      endStream: !this.#hasBody,
+      waitForTrailers: isChunked,
+    });
+    this.#body = new BodyWriter(stream, { isChunked });
+    for (const data of this.#kept ?? []) this.#body.write(data);
+    if (this.#hasEnded) this.#body.end();
+    return stream;
+  }
+
+  /** `false`: wait until it is sent on a stream, and that has drained. */
+  write(data: string | Buffer): boolean {
+    this.#kept?.push(data);
+    this.#keptBytes += data.length;
+    if (this.#body === undefined) return false;
+    if (this.#keptBytes > replayMaxBytes) this.forget();
+    return this.#body.write(data);
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.#body?.end();
+  }
+
+  /** Takes it off its stream; false when it cannot be sent on another. */
+  takeBack(): boolean {
+    this.#body = undefined;
+    return this.#kept !== undefined;
+  }
+
+  forget(): void {
+    this.#kept = undefined;
+  }
+}

@@ -1,0 +1,117 @@
+import type { ClientHttp2Session } from "node:http2";
+import type { Socket } from "node:net";
+import { responseFieldsMax } from "../../header-fields.ts";
+import {
+  lingerTimeoutMs,
+  streamsPerSessionMax,
+  streamWindowBytes,
+  upstreamIdleTimeoutMs,
+} from "../limits.ts";
+import { http2, sessionOptions, setUp } from "./sessions.ts";
+
+/** Numbers of streams end at 2^31, and a client has every other one. */
+const streamsInLifeMax = 1_000_000_000;
+
+/** A connection to a replica that speaks HTTP/2 without TLS. */
+export class H2cSession {
+  readonly session: ClientHttp2Session;
+  readonly #socket: Socket;
+  /** What the replica takes at a time; undefined until it has said anything. */
+  #capacity: number | undefined;
+  #open = 0;
+  #begun = 0;
+  #idleSinceMs: number | undefined;
+  #isRetired = false;
+
+  constructor(socket: Socket) {
+    this.#socket = socket;
+    this.session = http2().connect("http://replica", {
+      ...sessionOptions,
+      createConnection: () => socket,
+      maxHeaderListPairs: responseFieldsMax,
+      settings: { enablePush: false, initialWindowSize: streamWindowBytes },
+    });
+    setUp(this.session, socket);
+    this.session.on("remoteSettings", ({ maxConcurrentStreams = streamsPerSessionMax }) => {
+      this.#capacity = Math.min(maxConcurrentStreams, streamsPerSessionMax);
+    });
+  }
+
+  /** Whether the replica has shown that it speaks HTTP/2. */
+  get isProven(): boolean {
+    return this.#capacity !== undefined;
+  }
+
+  get isSpent(): boolean {
+    const { closed, destroyed } = this.session;
+    return closed || destroyed || this.#socket.destroyed || this.#begun >= streamsInLifeMax;
+  }
+
+  get hasRoom(): boolean {
+    return !this.isSpent && this.#open < (this.#capacity ?? streamsPerSessionMax);
+  }
+
+  enter(): void {
+    this.#open += 1;
+    this.#begun += 1;
+    this.#idleSinceMs = undefined;
+  }
+
+  leave(): void {
+    this.#open -= 1;
+    if (this.#isRetired) this.retire();
+  }
+
+  hasIdledOut(nowMs: number): boolean {
+    if (this.#open > 0) return false;
+    this.#idleSinceMs ??= nowMs;
+    return nowMs - this.#idleSinceMs > upstreamIdleTimeoutMs;
+  }
+
+  /** It ends with its last stream, also where the other side does not do its part. */
+  retire(): void {
+    this.#isRetired = true;
+    if (this.#open > 0) return;
+    this.session.close();
+    setTimeout(() => this.#socket.destroy(), lingerTimeoutMs).unref();
+  }
+}
+
+/** The connections to one endpoint, which its requests share. Another is opened when all are full. */
+export class H2cSessions {
+  readonly #all = new Set<H2cSession>();
+  #isRetired = false;
+
+  take(): H2cSession | undefined {
+    for (const each of this.#all) if (each.hasRoom) return each;
+    return undefined;
+  }
+
+  /** Of those that were opened at the same time, only as many are kept as are needed. */
+  adopt(socket: Socket): H2cSession {
+    const known = this.take();
+    if (known !== undefined) {
+      socket.destroy();
+      return known;
+    }
+    const opened = new H2cSession(socket);
+    // Once the request for which it was opened has entered.
+    if (this.#isRetired) setImmediate(() => opened.retire());
+    else this.#all.add(opened);
+    return opened;
+  }
+
+  closeIdleSince(nowMs: number): void {
+    for (const each of this.#all) {
+      if (!each.isSpent && !each.hasIdledOut(nowMs)) continue;
+      this.#all.delete(each);
+      each.retire();
+    }
+  }
+
+  retire(): void {
+    this.#isRetired = true;
+    for (const each of this.#all) each.retire();
+    this.#all.clear();
+  }
+}

@@ -1,0 +1,203 @@
+import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
+import type { Socket } from "node:net";
+import { http } from "../../../kernel/io/http.ts";
+import { chunkedLine, type FieldList, linesOf } from "../../http2-fields.ts";
+import { framingLine } from "../../http2-request.ts";
+import { endOfHead } from "../answers.ts";
+import { absorbErrors } from "../connect-tcp.ts";
+import type { Dialer } from "../dialer.ts";
+import type { Exchange, UpstreamFailure } from "../exchange.ts";
+import { interimAnswersMax, resendsMax } from "../limits.ts";
+import type { UpstreamEndpoint } from "../upstream-endpoint.ts";
+import { chunkOf, lastChunk } from "./bodies.ts";
+import { H2cRequest } from "./h2c-request.ts";
+import type { H2cSession } from "./h2c-sessions.ts";
+import { http2 } from "./sessions.ts";
+
+const endStreamFlag = 1;
+
+/** One exchange with a replica that speaks HTTP/2: to the exchange, a connection of its own. */
+export class H2cUpstream {
+  readonly #endpoint: UpstreamEndpoint;
+  readonly #dialer: Dialer;
+  #session: H2cSession;
+  #exchange: Exchange | undefined;
+  #request: H2cRequest | undefined;
+  #stream: ClientHttp2Stream | undefined;
+  /** How the client learns of the answer's end; undefined before its head. */
+  #framing: "length" | "chunked" | "until-close" | undefined;
+  /** Of the length that the replica has told; not a number without one. */
+  #leftBytes = Number.NaN;
+  #trailers: FieldList = [];
+  #interimAnswers = 0;
+  #refusals = 0;
+
+  /** Undefined when no open connection has room. */
+  static take(endpoint: UpstreamEndpoint, dialer: Dialer): H2cUpstream | undefined {
+    const session = endpoint.h2c.take();
+    return session && new H2cUpstream(endpoint, dialer, session);
+  }
+
+  static on(socket: Socket, endpoint: UpstreamEndpoint, dialer: Dialer): H2cUpstream {
+    return new H2cUpstream(endpoint, dialer, endpoint.h2c.adopt(socket));
+  }
+
+  private constructor(endpoint: UpstreamEndpoint, dialer: Dialer, session: H2cSession) {
+    this.#endpoint = endpoint;
+    this.#dialer = dialer;
+    this.#session = session;
+  }
+
+  get hasAnswered(): boolean {
+    return this.#framing !== undefined;
+  }
+
+  get endsAtClose(): boolean {
+    return this.#framing === "until-close";
+  }
+
+  begin(exchange: Exchange, text: string): void {
+    this.#exchange = exchange;
+    this.#endpoint.beginUse(exchange);
+    this.#request = new H2cRequest(text);
+    if (exchange.isSent) this.#request.end();
+    this.#send(this.#request);
+  }
+
+  write(data: string | Buffer): boolean {
+    return this.#request?.write(data) ?? true;
+  }
+
+  /** The request has ended. */
+  endTunnel(): void {
+    this.#request?.end();
+  }
+
+  resume(): void {
+    this.#stream?.resume();
+  }
+
+  release(): void {
+    this.destroy();
+  }
+
+  /** Cancels what is left of it, without telling its exchange. */
+  destroy(): void {
+    if (this.#exchange !== undefined) this.#endpoint.endUse(this.#exchange);
+    this.#exchange = undefined;
+    this.#leaveStream();
+  }
+
+  #leaveStream(): void {
+    const stream = this.#stream;
+    if (stream === undefined) return;
+    this.#stream = undefined;
+    // Half a body does not look whole by this: it falls short of its length, or lacks its trailers.
+    if (!(stream.readableEnded && stream.writableFinished))
+      stream.close(http2().constants.NGHTTP2_CANCEL);
+    stream.resume();
+    this.#session.leave();
+  }
+
+  #send(request: H2cRequest): void {
+    if (this.#session.isSpent) {
+      queueMicrotask(() => this.#fail("closed"));
+      return;
+    }
+    const stream = request.sendOn(this.#session.session);
+    this.#stream = stream;
+    this.#session.enter();
+    absorbErrors(stream);
+    stream.on("headers", (named, _flags, fields) =>
+      this.#onInterim(Number(named[":status"]), fields),
+    );
+    stream.on("response", (named, flags, fields) =>
+      this.#onHead(named, fields, (flags & endStreamFlag) !== 0),
+    );
+    stream.on("trailers", (_named, _flags, fields: FieldList = []) => {
+      this.#trailers = fields;
+    });
+    stream.on("drain", () => this.#exchange?.upstreamDrained());
+    stream.on("close", () => this.#onClose(stream, request));
+    stream.on("data", (data: Buffer) => this.#onData(data));
+    stream.on("end", () => {
+      // Node ends the body of a stream that was reset, or whose connection is gone, too.
+      if (stream.destroyed || stream.rstCode) return;
+      if (this.hasAnswered && !(this.#leftBytes > 0)) this.#onEnd();
+      else this.#fail("closed");
+    });
+  }
+
+  #onInterim(status: number, fields: FieldList): void {
+    this.#interimAnswers += 1;
+    if (this.#interimAnswers > interimAnswersMax || this.hasAnswered) this.#fail("malformed");
+    else if (this.#exchange?.isHttp10 === false)
+      this.#exchange.respond(`${headOf(status, fields)}\r\n`);
+  }
+
+  #onHead(named: IncomingHttpHeaders, fields: FieldList, isLast: boolean): void {
+    const exchange = this.#exchange;
+    if (exchange === undefined) return;
+    this.#request?.forget();
+    const status = Number(named[":status"]);
+    const length = named["content-length"];
+    let line = isLast ? "content-length: 0\r\n" : framingLine(named);
+    if (exchange.isHead || status === 204 || status === 304)
+      line = length === undefined ? "" : `content-length: ${length}\r\n`;
+    else this.#leftBytes = Number(length);
+    if (line !== chunkedLine) this.#framing = "length";
+    else this.#framing = exchange.isHttp10 ? "until-close" : "chunked";
+    if (this.endsAtClose || !exchange.isSent) exchange.keepsAlive = false;
+    const head = headOf(status, fields) + (this.endsAtClose ? "" : line);
+    exchange.respond(exchange.answerHead(status, head) + endOfHead(exchange));
+  }
+
+  #onData(data: Buffer): void {
+    this.#leftBytes -= data.length;
+    const isOpen = this.#exchange?.respond(this.#framing === "chunked" ? chunkOf(data) : data);
+    if (isOpen === false) this.#stream?.pause();
+  }
+
+  #onEnd(): void {
+    if (this.#framing === "chunked") this.#exchange?.respond(lastChunk(this.#trailers));
+    const exchange = this.#exchange;
+    this.destroy();
+    exchange?.responseEnded({ isReusable: false });
+  }
+
+  /** A replica that takes leave of a connection refuses what was on its way, untouched (RFC 9113 §8.7). */
+  #onClose(stream: ClientHttp2Stream, request: H2cRequest): void {
+    if (this.#exchange === undefined) return;
+    const isRefused = stream.rstCode === http2().constants.NGHTTP2_REFUSED_STREAM;
+    this.#leaveStream();
+    this.#refusals += 1;
+    if (isRefused && this.#refusals <= resendsMax && request.takeBack())
+      void this.#sendAgain(request);
+    else this.#fail(this.#session.isProven ? "closed" : "malformed");
+  }
+
+  async #sendAgain(request: H2cRequest): Promise<void> {
+    const { h2c, endpoint } = this.#endpoint;
+    const open = h2c.take();
+    const socket = open ? undefined : await this.#dialer.dial(endpoint).catch(() => undefined);
+    const session = open ?? (socket && h2c.adopt(socket));
+    if (session === undefined || this.#exchange === undefined) {
+      this.#fail("closed");
+      return;
+    }
+    this.#session = session;
+    this.#send(request);
+    this.#exchange.upstreamDrained();
+  }
+
+  #fail(kind: UpstreamFailure["kind"]): void {
+    const exchange = this.#exchange;
+    const { hasAnswered, endsAtClose } = this;
+    this.destroy();
+    exchange?.upstreamFailed({ kind, hasAnswered, endsAtClose, wasReused: this.#session.isProven });
+  }
+}
+
+function headOf(status: number, fields: FieldList): string {
+  return `HTTP/1.1 ${status} ${http.STATUS_CODES[status] ?? ""}\r\n${linesOf(fields)}`;
+}

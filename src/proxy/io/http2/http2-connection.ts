@@ -1,0 +1,138 @@
+import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
+import type { Socket } from "node:net";
+import { requestHeadMaxBytes } from "../../http-head.ts";
+import { Conduct, vainBurst, vainPerSecond } from "../../http2-conduct.ts";
+import type { FieldList } from "../../http2-fields.ts";
+import { absorbErrors } from "../connect-tcp.ts";
+import {
+  clientIdleTimeoutMs,
+  fairStreams,
+  headTimeoutMs,
+  lingerTimeoutMs,
+  streamsPerSessionMax,
+  streamWindowBytes,
+} from "../limits.ts";
+import type { ServedConnection } from "../tcp-listener.ts";
+import { ClientStream, type Http2Arrival } from "./client-stream.ts";
+import { http2, sessionOptions, setUp } from "./sessions.ts";
+
+const options = {
+  ...sessionOptions,
+  // Both wider than the parser's limits, which tells the client what is too large. Each cookie is a field.
+  maxHeaderListPairs: 512,
+  settings: {
+    maxHeaderListSize: 4 * requestHeadMaxBytes,
+    maxConcurrentStreams: streamsPerSessionMax,
+    initialWindowSize: streamWindowBytes,
+    enableConnectProtocol: true,
+  },
+  // nghttp2 counts also those after a whole answer, with which some clients of gRPC end each call.
+  streamResetBurst: 100 * vainBurst,
+  streamResetRate: 100 * vainPerSecond,
+};
+
+/** A client's HTTP/2 connection. Frames are nghttp2's business; here it is bounded and ended. */
+export class Http2Connection implements ServedConnection {
+  readonly #socket: Socket;
+  readonly #session: ServerHttp2Session;
+  readonly #arrival: Http2Arrival;
+  readonly #conduct: Conduct;
+  readonly #streams = new Set<ClientStream>();
+  readonly #unstarted: ClientStream[] = [];
+  /** Counts while there is no stream. */
+  #deadlineMs: number;
+
+  constructor(socket: Socket, arrival: Http2Arrival) {
+    const nowMs = arrival.context.nowMs();
+    this.#socket = socket.setKeepAlive(true, clientIdleTimeoutMs);
+    this.#arrival = arrival;
+    this.#conduct = new Conduct(nowMs);
+    this.#deadlineMs = nowMs + headTimeoutMs;
+    const session = http2().performServerHandshake(socket, options);
+    this.#session = session;
+    setUp(session, socket);
+    session.on("stream", (stream, named, _flags, fields) => this.#onStream(stream, named, fields));
+    session.once("remoteSettings", () => this.#rest());
+    session.on("remoteSettings", () => {
+      this.#conduct.settingsChanged();
+      this.#endFlood();
+    });
+  }
+
+  /** GOAWAY tells which streams will be answered; the client asks for the others elsewhere. */
+  drain(): void {
+    this.#session.close();
+    this.#rest();
+  }
+
+  drainSoon(): void {
+    this.drain();
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+
+  checkDeadline(nowMs: number): void {
+    let heldBytes = 0;
+    for (const stream of this.#streams) {
+      heldBytes += stream.heldBytes;
+      stream.checkDeadline(nowMs);
+    }
+    this.#conduct.look(nowMs, { readBytes: this.#socket.bytesRead, heldBytes });
+    this.#endFlood();
+    if (this.#streams.size > 0 || nowMs < this.#deadlineMs) return;
+    if (this.#isEnding) this.destroy();
+    else this.drain();
+  }
+
+  get #isEnding(): boolean {
+    return this.#session.closed || this.#session.destroyed;
+  }
+
+  #onStream(stream: ServerHttp2Stream, named: IncomingHttpHeaders, fields: FieldList): void {
+    absorbErrors(stream);
+    const { streams: limit } = this.#arrival.context;
+    const isExtra = this.#streams.size >= fairStreams;
+    if (stream.closed || (isExtra && !limit.enter())) {
+      stream.close(http2().constants.NGHTTP2_REFUSED_STREAM);
+      this.#onClosed(stream, { hasAnswered: false });
+      return;
+    }
+    const request = new ClientStream(stream, { named, fields }, this.#arrival, this.#conduct);
+    this.#streams.add(request);
+    stream.on("close", () => {
+      if (isExtra) limit.leave();
+      this.#streams.delete(request);
+      request.abort();
+      this.#onClosed(stream, request);
+    });
+    // After all that came with it: a short body travels with its head, and a reset reaches no replica.
+    if (this.#unstarted.push(request) === 1) setImmediate(this.#startAll);
+  }
+
+  readonly #startAll = (): void => {
+    for (const request of this.#unstarted.splice(0)) request.start();
+  };
+
+  #onClosed(stream: ServerHttp2Stream, { hasAnswered }: { readonly hasAnswered: boolean }): void {
+    if (this.#streams.size === 0) this.#rest();
+    // A window of its body may have been on its way.
+    if (!stream.endAfterHeaders) this.#conduct.carried(streamWindowBytes);
+    if (hasAnswered) return;
+    this.#conduct.streamWasVain();
+    this.#endFlood();
+  }
+
+  #rest(): void {
+    const timeoutMs = this.#isEnding ? lingerTimeoutMs : clientIdleTimeoutMs;
+    this.#deadlineMs = this.#arrival.context.nowMs() + timeoutMs;
+  }
+
+  #endFlood(): void {
+    if (!this.#conduct.isFlooding || this.#session.destroyed) return;
+    this.#arrival.context.counters.refusals += 1;
+    this.#session.destroy(undefined, http2().constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    this.#deadlineMs = 0;
+  }
+}
