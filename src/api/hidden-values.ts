@@ -45,9 +45,16 @@ export function withSecretsRestored(
 }
 
 function shownAt(text: string, path: Path): string {
+  if (path[0] === "ingress") return shownInRoute(text, path);
   if (path.at(-3) === "driver") return shownOption(path.at(-1) ?? "", text, mask);
   if (path.at(-2) === "environment") return shownValue(path.at(-1) ?? "", text);
   return path.some((key) => freeText.has(key)) ? shownText(text) : text;
+}
+
+function shownInRoute(text: string, path: Path): string {
+  if (path.at(-1) === "hash") return mask;
+  if (path.at(-1) !== "value") return text;
+  return path.at(-3) === "requestHeaders" ? shownValue(path.at(-2) ?? "", text) : text;
 }
 
 /** Items of a list go by their name where they have one, as the containers of a pod do. */

@@ -27,6 +27,12 @@ export function addDaemonCommand(
       "--https-port <PORT>",
       "the same over TLS, or off (default: 443 beside port 80, else off)",
     )
+    .option(
+      "--trusted-proxy <CIDR,…>",
+      "proxies in front that are believed about their clients: addresses, networks or private",
+      collect,
+    )
+    .option("--proxy-protocol <PORT,…>", "where trusted proxies begin with a PROXY header")
     .option("--runtime <KIND>", "docker, process or auto (default: auto)")
     .option("--docker-network <NAME>", "the engine's network for tasks (default: its bridge)")
     .option(

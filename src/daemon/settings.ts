@@ -5,6 +5,8 @@ import { validationText } from "../api/server.ts";
 import { rangeProblem, voterCounts } from "../cluster/index.ts";
 import { CodedError } from "../kernel/index.ts";
 import { nameWays } from "../names/index.ts";
+import { isAddressRange, rangeShapes } from "../spec/index.ts";
+import { readPort } from "../spec/values.ts";
 
 /** A setting that cannot be used; the message names it and the remedy. */
 export class SettingsError extends CodedError<"usage"> {}
@@ -34,6 +36,9 @@ const settingsSchema = z.strictObject({
   httpsPort: z.int(httpsHint).min(1, httpsHint).max(65_535, httpsHint).optional(),
   /** Nobody has asked for that port, so it is left to another program that has it. */
   isHttpsPortDefault: z.boolean().optional(),
+  /** Proxies in front that are believed about their clients, and where they send a PROXY header. */
+  trustedProxies: z.array(z.string()).optional(),
+  proxyProtocolPorts: z.array(z.number()).optional(),
   runtime: z.enum(["docker", "process", "auto"]),
   /** Engine network that tasks attach to; the engine's default bridge when absent. */
   dockerNetwork: z.string().optional(),
@@ -67,6 +72,8 @@ export type DaemonFlags = {
   readonly tokenFile?: string;
   readonly httpPort?: string;
   readonly httpsPort?: string;
+  readonly trustedProxy?: readonly string[];
+  readonly proxyProtocol?: string;
   readonly runtime?: string;
   readonly dockerNetwork?: string;
   readonly names?: string;
@@ -110,6 +117,10 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
     ...tokenOf(flags, environment),
     httpPort,
     ...httpsSetting(flags.httpsPort ?? environment["SKEIN_HTTPS_PORT"], httpPort, listen.port),
+    ...proxiesInFront(
+      from(flags.trustedProxy?.join(), "SKEIN_TRUSTED_PROXY", ""),
+      from(flags.proxyProtocol, "SKEIN_PROXY_PROTOCOL", ""),
+    ),
     runtime: from(flags.runtime, "SKEIN_RUNTIME", "auto"),
     ...(dockerNetwork === undefined ? {} : { dockerNetwork }),
     names: from(flags.names, "SKEIN_NAMES", "nftables"),
@@ -148,6 +159,24 @@ function rangeSetting(addressRange: string | undefined): Pick<Settings, "address
   const problem = rangeProblem(addressRange);
   if (problem !== undefined) throw new SettingsError("usage", `--address-range: ${problem}`);
   return { addressRange };
+}
+
+function proxiesInFront(
+  ranges: string,
+  ports: string,
+): Pick<Settings, "trustedProxies" | "proxyProtocolPorts"> {
+  const trustedProxies = splitList(ranges).map((each) => {
+    if (isAddressRange(each.trim())) return each.trim();
+    throw new SettingsError("usage", `--trusted-proxy: "${each}" is not ${rangeShapes}`);
+  });
+  const proxyProtocolPorts = splitList(ports).map((each) => {
+    const port = readPort(each.trim());
+    if (port !== undefined) return port;
+    throw new SettingsError("usage", `--proxy-protocol: "${each}" is no port. Write 80,443`);
+  });
+  if (trustedProxies.length > 0) return { trustedProxies, proxyProtocolPorts };
+  if (proxyProtocolPorts.length === 0) return {};
+  throw new SettingsError("usage", "--proxy-protocol: name who sends it with --trusted-proxy");
 }
 
 const unitMs: Readonly<Record<string, number>> = {

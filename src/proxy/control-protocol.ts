@@ -44,6 +44,10 @@ const configurationSchema = z.object({
   httpsPort: port.optional(),
   /** Where nobody has asked for that port: the file that says that it is left to another program. */
   httpsLeftPath: text.optional(),
+  /** Addresses and networks of proxies that are believed about their clients, */
+  trustedProxies: z.array(text).optional(),
+  /** and the ports at which they speak the PROXY protocol. */
+  proxyProtocolPorts: z.array(port).optional(),
   /** PEM: this node's key, its certificate, and the cluster's CA. */
   tls: z.object({ key: z.string(), cert: z.string(), ca: z.string() }),
   /** The daemon's own libp2p listener. */
@@ -89,6 +93,7 @@ const backendSchema = z.object({
 
 const publishedSchema = z.object({
   port,
+  proxyProtocol: z.enum(["v1", "v2"]).optional(),
   appProtocol: z.enum(["auto", "http", "tcp"]),
   readsHttp2: z.boolean().optional(),
   backend: backendSchema,

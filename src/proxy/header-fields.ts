@@ -1,4 +1,4 @@
-import { type FieldAction, knownByLength, protectedFields } from "./known-fields.ts";
+import { claimPrefix, type FieldAction, knownByLength, protectedFields } from "./known-fields.ts";
 import {
   bytesOf,
   equalsFolded,
@@ -101,6 +101,14 @@ export class HeaderFields {
     let valueEnd = position;
     while (valueEnd > valueStart && isBlank(bytes[valueEnd - 1])) valueEnd -= 1;
     const lineEnd = position + 2;
+    if (
+      this.#isRequest &&
+      nameLength > claimPrefix.length &&
+      equalsFolded(bytes, start, claimPrefix)
+    ) {
+      this.#drop(start, lineEnd);
+      return lineEnd;
+    }
     for (const { name, action } of knownByLength[nameLength] ?? []) {
       if (!equalsFolded(bytes, start, name)) continue;
       const noted = equalsIgnoringCase(bytes, start, name) ? action : "drop-from-request";

@@ -1,52 +1,110 @@
-type Rule<T> = { readonly path: string; readonly value: T };
+import type { RouteOptions } from "../spec/ingress-spec.ts";
+import { isGuarded, movesPath } from "./rules/kinds.ts";
+import { hostName, wildcardOf } from "./server-name.ts";
+import {
+  isPlain,
+  loosely,
+  looseReadings,
+  meaningOf,
+  pathOf,
+  resolved,
+  withoutLastSlash,
+} from "./url-path.ts";
+
+type Route<T> = {
+  readonly host: string;
+  readonly path: string;
+  readonly options?: RouteOptions | undefined;
+  readonly value: T;
+};
+
+/** What is to be said of a target that was not plain. */
+export type Reading = {
+  /** As it was compared, and must go on: it begins with its rule's path as that is written. */
+  readonly target?: string | undefined;
+  /** Why it must go nowhere. */
+  readonly refusal?: string | undefined;
+};
+
+type Match<T> = { readonly value: T; readonly reading?: Reading };
+
+type Rule<T> = Match<T> & {
+  readonly path: string;
+  readonly meaning: string;
+  /** Of one that no request may get past: its path as lenient applications read it. */
+  readonly guarded: string | undefined;
+  readonly mindsPath: boolean;
+};
 
 /**
  * Finds what a host and path lead to: an exact host before a wildcard of one label, and
- * within a host the longest path prefix, by whole segments.
+ * within a host the longest path prefix, by whole segments and by what they mean.
  */
 export class HostRouter<T> {
-  readonly #rules = new Map<string, Rule<T>[]>();
+  /** In the order in which they are tried, those of a host's wildcard included. */
+  readonly #rules = new Map<string, readonly Rule<T>[]>();
 
-  constructor(
-    routes: readonly { readonly host: string; readonly path: string; readonly value: T }[],
-  ) {
-    for (const { host, path, value } of routes) {
-      const rules = this.#rules.get(host);
-      if (rules === undefined) this.#rules.set(host, [{ path, value }]);
-      else rules.push({ path, value });
+  constructor(routes: readonly Route<T>[]) {
+    const byHost = Map.groupBy(routes, ({ host }) => host);
+    const rulesOf = (host: string) => (byHost.get(host) ?? []).map(ruleOf).sort(byPrecedence);
+    for (const host of byHost.keys()) {
+      this.#rules.set(host, [...new Set([host, wildcardOf(host)])].flatMap(rulesOf));
     }
-    for (const rules of this.#rules.values()) rules.sort((a, b) => b.path.length - a.path.length);
   }
 
   /** `host` is a Host field, with or without a port; `target` a request target. */
-  find(host: string, target: string): T | undefined {
+  match(host: string, target: string): Match<T> | undefined {
     const name = hostName(host);
+    const rules = this.#rules.get(name) ?? this.#rules.get(wildcardOf(name));
+    if (rules === undefined || target === "*") return undefined;
+    if (rules[0]?.mindsPath === false) return rules[0];
     const path = pathOf(target);
-    const exact = longest(this.#rules.get(name), path);
-    if (exact !== undefined) return exact;
-    const dot = name.indexOf(".");
-    return dot > 0 ? longest(this.#rules.get(`*${name.slice(dot)}`), path) : undefined;
+    if (!isPlain(path)) return matchWithCare(rules, target);
+    for (const rule of rules) {
+      if (rule.guarded !== undefined || rule.path !== rule.meaning)
+        return matchWithCare(rules, target);
+      if (isPrefix(rule.path, path)) return rule;
+    }
+    return undefined;
   }
 }
 
-function longest<T>(rules: readonly Rule<T>[] | undefined, path: string): T | undefined {
-  return rules?.find((rule) => isPrefix(rule.path, path))?.value;
+function ruleOf<T>({ path: written, options = {}, value }: Route<T>): Rule<T> {
+  const guarded = isGuarded(options) ? loosely(written) : undefined;
+  // To many applications `/admin` is the same page as `/admin/`.
+  const path = guarded === undefined ? written : withoutLastSlash(written) || "/";
+  const mindsPath = path !== "/" || movesPath(options);
+  return { value, path, meaning: meaningOf(path), guarded, mindsPath };
+}
+
+function byPrecedence<T>(a: Rule<T>, b: Rule<T>): number {
+  return b.meaning.length - a.meaning.length || Number(!a.guarded) - Number(!b.guarded);
+}
+
+/** Nobody knows how the replica reads a path: where that would decide, the request is refused. */
+function matchWithCare<T>(rules: readonly Rule<T>[], target: string): Match<T> | undefined {
+  const written = pathOf(target);
+  const path = resolved(written);
+  const meaning = meaningOf(path);
+  const index = rules.findIndex((rule) => isPrefix(rule.meaning, meaning));
+  const rule = rules[index];
+  if (rule === undefined) return undefined;
+  const { value } = rule;
+  for (const loose of looseReadings(path)) {
+    if (loose.includes("/../")) return { value, reading: { refusal: "This path hides a `..`." } };
+    const passed = rules
+      .slice(0, index)
+      .find(({ guarded }) => guarded && loose.startsWith(guarded));
+    if (passed === undefined) continue;
+    return { value, reading: { refusal: `This path may be read as ${passed.path}. Spell it so.` } };
+  }
+  const prefix = withoutLastSlash(rule.path).split("/");
+  const spelled = [...prefix, ...path.split("/").slice(prefix.length)].join("/");
+  if (spelled === written) return rule;
+  return { value, reading: { target: spelled + target.slice(written.length) } };
 }
 
 function isPrefix(prefix: string, path: string): boolean {
   if (!path.startsWith(prefix)) return false;
   return prefix.endsWith("/") || path.length === prefix.length || path[prefix.length] === "/";
-}
-
-/** Lower-case, without port and without the root's dot. */
-export function hostName(host: string): string {
-  const lower = host.toLowerCase();
-  const colon = lower.startsWith("[") ? lower.indexOf("]:") + 1 : lower.indexOf(":");
-  const name = colon > 0 ? lower.slice(0, colon) : lower;
-  return name.endsWith(".") ? name.slice(0, -1) : name;
-}
-
-function pathOf(target: string): string {
-  const query = target.indexOf("?");
-  return query < 0 ? target : target.slice(0, query);
 }

@@ -14,6 +14,11 @@ const claims: readonly string[] = [
   "x-forwarded-port",
   "x-forwarded-proto",
   "x-original-forwarded-for",
+  // Other words for the scheme, and for a path that no rule has seen.
+  "front-end-https",
+  "x-url-scheme",
+  "x-original-url",
+  "x-rewrite-url",
   // Middleware for Go and Node, Rails, and what is copied from answer to answer for PHP and Java.
   "client-ip",
   "http-client-ip",
@@ -41,6 +46,9 @@ const claims: readonly string[] = [
   // CGI programs would take it for the proxy of their own requests, which HTTP_PROXY names.
   "proxy",
 ];
+
+/** So does every field whose name begins like this. */
+export const claimPrefix = bytesOf("x-forwarded-");
 
 export type FieldAction =
   | "connection"

@@ -119,7 +119,7 @@ function isRoutedPort({ mode, protocol, published, count }: PortSpec): boolean {
 }
 
 function routeOf(
-  { published = 0, address, appProtocol, isH2c }: PortSpec,
+  { published = 0, address, proxyProtocol, appProtocol, isH2c }: PortSpec,
   backend: Backend,
 ): NarrowPort {
   // Who calls there is often the machine's own web server, whose X-Forwarded-For has to arrive.
@@ -127,8 +127,9 @@ function routeOf(
   return {
     port: published,
     ...(address && { address }),
-    appProtocol: isUnread ? "tcp" : appProtocol,
-    ...(isH2c && { readsHttp2: true }),
+    appProtocol: isUnread || proxyProtocol ? "tcp" : appProtocol,
+    ...(proxyProtocol && { proxyProtocol }),
+    ...(isH2c && !proxyProtocol && { readsHttp2: true }),
     backend,
   };
 }

@@ -44,6 +44,8 @@ export type PublishedPort = {
   /** Beside `tcp`, by which an older proxy goes: HTTP of both versions is balanced by request. */
   readonly readsHttp2?: boolean | undefined;
   readonly backend: Backend;
+  /** The header with which relayed connections begin. */
+  readonly proxyProtocol?: "v1" | "v2" | undefined;
 };
 
 /** One that answers on one address only, or for the tasks of this node only. */

@@ -1,5 +1,3 @@
-import { hostName } from "./host-router.ts";
-
 /** Of a ClientHello: whom it wants, and the first protocol that it offers (RFC 7301). */
 export type Hello = { readonly serverName?: string; readonly protocol?: string };
 
@@ -61,4 +59,12 @@ function endOf(bytes: Buffer, at: number, lengthBytes: number): number {
 /** The wildcard that stands for a name: for its first label, and no more. */
 export function wildcardOf(name: string): string {
   return name.replace(/^[^.]+/, "*");
+}
+
+/** Lower-case, without port and without the root's dot. */
+export function hostName(host: string): string {
+  const lower = host.toLowerCase();
+  const colon = lower.startsWith("[") ? lower.indexOf("]:") + 1 : lower.indexOf(":");
+  const name = colon > 0 ? lower.slice(0, colon) : lower;
+  return name.endsWith(".") ? name.slice(0, -1) : name;
 }

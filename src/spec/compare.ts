@@ -30,7 +30,7 @@ function canonical(value: unknown): string {
  * history, has them in a log or on a screen.
  */
 const privateFacts =
-  /^(?:service label|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
+  /^(?:service label|ingress \S+ (?:basic_auth|request_headers)|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
 const maxShownLength = 60;
 /** Of longer values: so much before the first difference, and at least so much from there on. */
 const shownBefore = 20;
@@ -131,6 +131,7 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
       `${port.mode} ${port.isH2c ? "h2c" : port.appProtocol}${port.isSticky ? " sticky" : ""}`,
     ]),
   );
+  for (const port of spec.ports) set(`port ${portText(port)} proxy protocol`, port.proxyProtocol);
   set("exposed ports", template.exposedPorts);
   containerFacts(facts, "", main);
   set("main container", pod?.main);
@@ -141,7 +142,12 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
   }
   for (const { host, path, port, options } of spec.ingress) {
     set(`ingress ${host}${path}`, port);
-    set(`ingress ${host}${path}`, renderRouteOptions(options));
+    const keys = Object.entries(renderRouteOptions(options));
+    each(
+      facts,
+      `ingress ${host}${path}`,
+      keys.map(([key, value]) => [key, typeof value === "string" ? value : JSON.stringify(value)]),
+    );
   }
   networkFacts(facts, spec);
   set("update", spec.update);

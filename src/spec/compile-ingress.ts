@@ -1,12 +1,13 @@
 import { splitPort } from "./compile-ports.ts";
+import { escaped } from "./compile-route-rules.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { readRouteOptions } from "./ingress-options.ts";
 import type { RouteOptions } from "./ingress-spec.ts";
+import { plainPath } from "./route-texts.ts";
 import { type Placed, Section } from "./section.ts";
 import type { IngressRule, Position } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
 
-const maxPathLength = 1_024;
 const hostName =
   /^(?:\*\.)?(?!.{254})[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)*$/;
 
@@ -26,8 +27,11 @@ export function compileIngress(
     if (!(item instanceof Section) && !item.text.endsWith("@host"))
       drafts.push(unclouded(item, options.diagnostics));
   }
+  // A redirect needs no port, and must add none to the container, which would be made anew.
+  const anyPort = options.ports[0] ?? drafts.find((draft) => draft?.port)?.port ?? 80;
   return drafts.flatMap((draft) => {
-    const rule = draft === undefined ? undefined : finish(draft, options);
+    const port = draft?.port ?? (draft?.options?.redirect && anyPort);
+    const rule = draft === undefined ? undefined : finish({ ...draft, port }, options);
     return rule === undefined ? [] : [rule];
   });
 }
@@ -60,6 +64,10 @@ function longRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
   if (!item.has("host")) {
     diagnostics.problem(item.position, "the ingress rule has no `host`", "name the host to route");
   }
+  if ([options?.stripsPrefix, options?.rewrite, options?.redirect].filter(Boolean).length > 1) {
+    const what = "`strip_prefix`, `rewrite` and `redirect` each say what becomes of the path";
+    diagnostics.problem(item.position, what, "keep one of them");
+  }
   const isPortWrong = item.has("port") && port === undefined;
   if (host === undefined || isPortWrong) return undefined;
   return { host, path, port, options, position: item.position };
@@ -80,19 +88,26 @@ function unclouded(item: Placed, diagnostics: Diagnostics): Draft | undefined {
   return undefined;
 }
 
+/** As browsers ask for it: `bücher.example` is `xn--bcher-kva.example`. */
+function asciiHost(host: string): string {
+  const isInternational = /\P{ASCII}/u.test(host) && /^[\P{ASCII}\w.*-]+$/u.test(host);
+  return (isInternational && URL.parse(`http://${host}`)?.hostname) || host.toLowerCase();
+}
+
 function finish(
   draft: Draft,
   options: { readonly ports: readonly number[]; readonly diagnostics: Diagnostics },
 ): PlacedRule | undefined {
-  const { path, position } = draft;
+  const { position } = draft;
+  const path = escaped(draft.path);
   const { diagnostics } = options;
-  const host = draft.host.toLowerCase();
+  const host = asciiHost(draft.host);
   if (!hostName.test(host)) {
     const what = `\`${shortened(draft.host)}\` is not a host name`;
     diagnostics.problem(position, what, "write a name such as `shop.example.com:8080`");
     return undefined;
   }
-  if (!/^\/[\x21-\x7e]*$/.test(path) || /[?#]/.test(path) || path.length > maxPathLength) {
+  if (!plainPath.test(path)) {
     const what = `\`${shortened(path)}\` is not a path`;
     diagnostics.problem(position, what, "a path starts with `/` and has no spaces, `?` or `#`");
     return undefined;

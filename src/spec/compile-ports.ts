@@ -4,7 +4,7 @@ import { h2cWords } from "./ingress-keys.ts";
 import { anyAddress, readAddress } from "./port-address.ts";
 import { portText } from "./port-claims.ts";
 import { type Placed, Section } from "./section.ts";
-import { appProtocols, portModes, protocols } from "./service-keys.ts";
+import { appProtocols, portModes, protocols, proxyProtocols } from "./service-keys.ts";
 import type { PortSpec, Position } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
 import { readPort, readPortRange } from "./values.ts";
@@ -168,12 +168,22 @@ function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] 
   }
   if (item.has("published") && publishedText === undefined) return [];
   const mode = givenMode ?? (isDynamic ? "host" : "ingress");
+  const header = proxyHeaderOf(item, { protocol, mode, appProtocol });
   const targets = { first: target, last: target };
   const asked = published ?? (mode === "ingress" ? usualChoice : undefined);
   const isH2c =
     mode === "ingress" && protocol === "tcp" && h2cWords.some((word) => word === spoken);
   return pairUp(
-    { targets, published: asked, address, protocol, mode, appProtocol, ...(isH2c && { isH2c }) },
+    {
+      targets,
+      published: asked,
+      address,
+      protocol,
+      mode,
+      appProtocol,
+      ...header,
+      ...(isH2c && { isH2c }),
+    },
     item,
     diagnostics,
   );
@@ -190,6 +200,22 @@ function withAffinity(
     diagnostics.problem(item.positionOf("x-sticky"), what, "remove it, or publish such a port");
   }
   return ports.map((port) => ({ ...port, isSticky: true }));
+}
+
+function proxyHeaderOf(
+  item: Section,
+  { protocol, mode, appProtocol }: Pick<PortSpec, "protocol" | "mode" | "appProtocol">,
+): Pick<PortSpec, "proxyProtocol"> {
+  const proxyProtocol = item.choice("x-proxy-protocol", proxyProtocols);
+  if (proxyProtocol === undefined) return {};
+  if (protocol !== "tcp" || mode !== "ingress" || !["auto", "tcp"].includes(appProtocol)) {
+    item.diagnostics.problem(
+      item.positionOf("x-proxy-protocol"),
+      "`x-proxy-protocol` needs a TCP port in mode `ingress` that is passed on unread",
+      "in mode `host` the client's address arrives by itself, and with HTTP in `X-Forwarded-For`",
+    );
+  }
+  return { proxyProtocol };
 }
 
 function pairUp(

@@ -17,11 +17,15 @@ export function noticeHiddenClients(
   diagnostics: Diagnostics,
 ): void {
   for (const { port, position } of ports) {
-    if (port.address !== undefined && isLoopback(port.address)) continue;
+    if (isLoopback(port.address) || port.proxyProtocol !== undefined) continue;
     const server = port.mode === "ingress" ? trusting.get(port.target) : undefined;
     if (server !== undefined) {
       const what = `all clients of this port seem to come from a private address, so ${server} that trusts those serves anybody`;
-      diagnostics.notice(position, what, "with `mode: host` it sees their own");
+      diagnostics.notice(
+        position,
+        what,
+        "with `mode: host` it sees their own; `x-proxy-protocol` tells one that reads it",
+      );
     } else if (port.mode === "host" && port.published === 80 && port.protocol === "tcp") {
       const what =
         "clients of the daemons' HTTP port seem to come from a private address, also in mode `host`";

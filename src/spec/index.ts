@@ -4,6 +4,7 @@
  * a command that only reads a manifest does without.
  */
 
+export { AddressRanges, addressBits, isAddressRange, rangeShapes } from "./address-ranges.ts";
 export { mayShareRoute, type RouteClaim } from "./balance.ts";
 export { type BuildSpec, builtImageName, isLocalContext, serviceOfContext } from "./build-spec.ts";
 export { replaceAddresses, soleSubnet } from "./chosen-addresses.ts";

@@ -1,5 +1,16 @@
+import {
+  readHeaders,
+  readHsts,
+  readPage,
+  readRanges,
+  readRateLimit,
+  readRedirect,
+  readRewrite,
+  readUsers,
+} from "./compile-route-rules.ts";
 import { h2cWords } from "./ingress-keys.ts";
 import type { RouteOptions } from "./ingress-spec.ts";
+import { bytes, duration, present } from "./render-values.ts";
 import type { Section } from "./section.ts";
 import type { Json } from "./service-spec.ts";
 
@@ -15,6 +26,14 @@ type Option<Value> = {
 type Field = keyof RouteOptions;
 
 const onlyTrue = (entry: Section, key: string) => entry.boolean(key) || undefined;
+const time: Omit<Option<number>, "key"> = {
+  read: (entry, key) => entry.durationMs(key),
+  render: duration,
+};
+const headers: Omit<Option<NonNullable<RouteOptions["requestHeaders"]>>, "key"> = {
+  read: readHeaders,
+  render: (rules) => Object.fromEntries(rules.map(({ name, value }) => [name, value])),
+};
 
 const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>> } = {
   isSticky: { key: "sticky", read: onlyTrue },
@@ -26,6 +45,42 @@ const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>> } = {
     render: () => "h2c",
   },
   stripsPrefix: { key: "strip_prefix", read: onlyTrue },
+  rewrite: { key: "rewrite", read: readRewrite },
+  redirect: {
+    key: "redirect",
+    read: readRedirect,
+    render: ({ to, isPermanent, dropsPath }) =>
+      present({ to, permanent: isPermanent, keep_path: dropsPath && false }),
+  },
+  requestHeaders: { key: "request_headers", ...headers },
+  responseHeaders: { key: "response_headers", ...headers },
+  maxBodyBytes: { key: "max_body", read: (entry, key) => entry.bytes(key), render: bytes },
+  timeoutMs: { key: "timeout", ...time },
+  idleTimeoutMs: { key: "idle_timeout", ...time },
+  rateLimit: {
+    key: "rate_limit",
+    read: readRateLimit,
+    render: ({ requests, perMs, burst }) => ({ requests, per: duration(perMs), burst }),
+  },
+  users: {
+    key: "basic_auth",
+    read: readUsers,
+    render: (users) => users.map(({ name, hash }) => `${name}:${hash}`),
+  },
+  compresses: { key: "compress", read: onlyTrue },
+  isInMaintenance: { key: "maintenance", read: onlyTrue },
+  maintenancePage: { key: "maintenance_page", read: readPage },
+  hsts: {
+    key: "hsts",
+    read: readHsts,
+    render: ({ maxAgeMs, includesSubdomains, isPreloaded }) =>
+      present({
+        max_age: duration(maxAgeMs),
+        include_subdomains: includesSubdomains,
+        preload: isPreloaded,
+      }),
+  },
+  trustedProxies: { key: "trusted_proxies", read: readRanges },
 };
 
 const fields = Object.keys(table) as readonly Field[];

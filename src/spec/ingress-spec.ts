@@ -1,7 +1,29 @@
 import { z } from "zod";
+import {
+  fieldName,
+  fieldValue,
+  framingField,
+  maxPageLength,
+  plainPath,
+  redirectTarget,
+} from "./route-texts.ts";
 
 const text = z.string();
 const optionalTrue = z.literal(true).optional();
+const positive = z.int().positive();
+const optionalPositive = positive.optional();
+
+/** Each takes the place of the headers of its name; one without a value only removes them. */
+const headerRules = z
+  .array(
+    z.strictObject({
+      name: text
+        .regex(fieldName)
+        .refine((name) => !framingField.test(name), "is written by the proxy alone"),
+      value: text.regex(fieldValue),
+    }),
+  )
+  .optional();
 
 /**
  * What a rule asks of the proxy besides where requests go. It reaches the route table as it is,
@@ -17,6 +39,37 @@ export const routeOptionsSpec = z.strictObject({
   isH2c: optionalTrue,
   /** The replica is asked without the rule's path. */
   stripsPrefix: optionalTrue,
+  /** It is asked with this in the place of that path. */
+  rewrite: text.regex(plainPath).optional(),
+  redirect: z
+    .strictObject({
+      to: text.regex(redirectTarget),
+      isPermanent: optionalTrue,
+      dropsPath: optionalTrue,
+    })
+    .optional(),
+  requestHeaders: headerRules,
+  responseHeaders: headerRules,
+  maxBodyBytes: optionalPositive,
+  /** From the end of a request to the head of its answer. */
+  timeoutMs: optionalPositive,
+  idleTimeoutMs: optionalPositive,
+  /** For each client, on each node. */
+  rateLimit: z.strictObject({ requests: positive, perMs: positive, burst: positive }).optional(),
+  /** Who alone gets in. A hash of an unknown kind fits no password. */
+  users: z.array(z.strictObject({ name: text, hash: text })).optional(),
+  compresses: optionalTrue,
+  isInMaintenance: optionalTrue,
+  maintenancePage: text.max(maxPageLength).optional(),
+  hsts: z
+    .strictObject({
+      maxAgeMs: z.int().nonnegative(),
+      includesSubdomains: optionalTrue,
+      isPreloaded: optionalTrue,
+    })
+    .optional(),
+  /** Besides those of the daemon. */
+  trustedProxies: z.array(text).optional(),
 });
 
 /** One `host[/path] -> port` rule of `x-ingress`, served by every node. */

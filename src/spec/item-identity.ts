@@ -3,8 +3,8 @@ import type { Tree } from "./tree.ts";
 
 /**
  * What makes two items of two lists the same one: a port by its numbers and protocol, a
- * mount or device by where it appears in the container, an address by its host, anything else
- * by its whole text.
+ * mount or device by where it appears in the container, an address by its host, a route by host
+ * and path, anything else by its whole text.
  */
 export function itemIdentity(item: Tree, type: ValueType): string {
   const identity = type.kind === "items" ? type.identity : undefined;
@@ -25,6 +25,7 @@ export function itemIdentity(item: Tree, type: ValueType): string {
   if (identity === "target") return trimmed(field("target"));
   if (identity === "file") return fileOf(field("target") || field("source"));
   const path = field("path");
+  if (field("host") !== "") return field("host") + (path || "/");
   return path === "" ? JSON.stringify(plainOf(item)) : path;
 }
 

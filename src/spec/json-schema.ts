@@ -35,6 +35,8 @@ const required: Partial<Record<SectionName, readonly string[]>> = {
   blkio_weight: ["path", "weight"],
   blkio_rate: ["path", "rate"],
   ingress: ["host"],
+  redirect: ["to"],
+  rate_limit: ["requests"],
   "x-update": ["strategy"],
 };
 

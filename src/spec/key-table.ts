@@ -25,7 +25,7 @@ import { deviceRequestKeys, discreteResourceKeys, genericResourceKeys } from "./
 import { xFailoverKeys } from "./failover-keys.ts";
 import { hookKeys } from "./hook-keys.ts";
 import { modelsNote } from "./idle-keys.ts";
-import { ingressKeys } from "./ingress-keys.ts";
+import { hstsKeys, ingressKeys, rateLimitKeys, redirectKeys } from "./ingress-keys.ts";
 import {
   neverIgnored,
   noEffect,
@@ -185,6 +185,9 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   blkio_weight: blkioWeightKeys,
   blkio_rate: blkioRateKeys,
   ingress: ingressKeys,
+  redirect: redirectKeys,
+  rate_limit: rateLimitKeys,
+  hsts: hstsKeys,
   healthcheck: healthcheckKeys,
   "x-healthcheck": daemonHealthcheckKeys,
   depends_on: dependsOnKeys,

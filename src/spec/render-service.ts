@@ -132,7 +132,8 @@ function renderPort(port: PortSpec): Json {
   // docker-compose 1.29 knows an address or a range in the short form only.
   const fitsShort =
     mode === "ingress" && appProtocol === "auto" && (published ?? among) !== undefined;
-  if (fitsShort && !port.isSticky && (address ?? among) !== undefined) return portText(port);
+  if (fitsShort && !port.isSticky && !port.proxyProtocol && (address ?? among) !== undefined)
+    return portText(port);
   return present({
     target,
     published: among === undefined ? published : askedText(port),
@@ -141,6 +142,7 @@ function renderPort(port: PortSpec): Json {
     mode,
     "x-app-protocol": port.isH2c ? "h2c" : unless(appProtocol, "auto"),
     "x-sticky": port.isSticky,
+    "x-proxy-protocol": port.proxyProtocol,
   });
 }
 

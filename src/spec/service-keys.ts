@@ -30,6 +30,7 @@ import { serviceValueKeys } from "./value-keys.ts";
 export const protocols = ["tcp", "udp"] as const;
 export const portModes = ["ingress", "host"] as const;
 export const appProtocols = ["auto", "http", "tcp"] as const;
+export const proxyProtocols = ["v1", "v2"] as const;
 export const mountKinds = ["bind", "volume", "tmpfs", "image"] as const;
 export const recursions = ["enabled", "disabled", "writable", "readonly"] as const;
 
@@ -273,6 +274,11 @@ export const portKeys: SectionRules = {
     text,
     "http",
     "What travels: `http` is balanced by request, and so is `h2c` or `grpc`, whose replicas speak HTTP/2; `tcp`, and any other word, is passed on unread. Default `auto`: who speaks first on a connection tells, and one on which nobody does for a minute is closed.",
+  ),
+  "x-proxy-protocol": supported(
+    choice(proxyProtocols),
+    "v2",
+    "Each connection to a replica begins with a header of the PROXY protocol, which names the client, and is passed on unread. For TCP in mode `ingress`.",
   ),
   name: noEffect("A name for people."),
   host_ip: supported(

@@ -82,6 +82,8 @@ const portSpec = z.strictObject({
   appProtocol: z.enum(["auto", "http", "tcp"]),
   /** Beside `tcp`: the replicas speak HTTP/2 without TLS, and each request is balanced. */
   isH2c: z.literal(true).optional(),
+  /** Each connection to a replica begins with this header, which names the client. */
+  proxyProtocol: z.enum(["v1", "v2"]).optional(),
 });
 
 /** What a path beside the manifest held when it was submitted. */

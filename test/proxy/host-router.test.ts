@@ -1,5 +1,8 @@
+import { posix } from "node:path";
 import t from "tap";
-import { HostRouter, hostName } from "../../src/proxy/host-router.ts";
+import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { HostRouter } from "../../src/proxy/host-router.ts";
+import { hostName } from "../../src/proxy/server-name.ts";
 
 const router = new HostRouter(
   ["a.example/", "a.example/api", "a.example/api/v2/", "*.b.example/", "x.b.example/only"].map(
@@ -30,7 +33,7 @@ const cases: readonly (readonly [host: string, target: string, expected: string 
 
 t.test("an exact host before a wildcard of one label, the longest path by segments", async (t) => {
   for (const [host, target, expected] of cases) {
-    t.equal(router.find(host, target), expected, `${host}${target}`);
+    t.equal(router.match(host, target)?.value, expected, `${host}${target}`);
   }
 });
 
@@ -42,7 +45,60 @@ t.test("the longest path wins in whatever order the rules come", async (t) => {
   const paths = ["/a/b", "/", "/a"];
   const mixed = new HostRouter(paths.map((path) => ({ host: "h", path, value: path })));
   t.strictSame(
-    paths.map((path) => mixed.find("h", path)),
+    paths.map((path) => mixed.match("h", path)?.value),
     paths,
+  );
+});
+
+const shop = new HostRouter(
+  ["/", "/admin", "/admin/open", "/b%C3%BCcher"].map((path) => ({
+    host: "h",
+    path,
+    value: path,
+    options: path === "/admin" ? { users: [] } : {},
+  })),
+);
+
+/** The rule, and what its replica is asked for. */
+function outcome(target: string): readonly [rule: string | undefined, target: string] {
+  const match = shop.match("h", target);
+  return [match?.reading?.refusal ? "refused" : match?.value, match?.reading?.target ?? target];
+}
+
+t.test("paths are compared as they mean, and go on as they were compared", async (t) => {
+  t.strictSame(outcome("/%61dmin/%61?a=/../%61"), ["/admin", "/admin/%61?a=/../%61"]);
+  t.strictSame(outcome("/admin/open/%2E./x/."), ["/admin", "/admin/x/"]);
+  t.strictSame(outcome("//admin"), ["/admin", "/admin"]);
+  t.strictSame(outcome("/admin/../../x"), ["/", "/x"]);
+  t.strictSame(outcome("/b%c3%bccher"), ["/b%C3%BCcher", "/b%C3%BCcher"]);
+  for (const same of ["/a%2Fb;c//d%", "/Administrator"]) t.strictSame(outcome(same), ["/", same]);
+  for (const unclear of ["/ADMIN", "/admin;x/y", "/admin%2Fx", "/admin/open/..;/x", "/%2561dmin"]) {
+    t.equal(outcome(unclear)[0], "refused", unclear);
+  }
+  t.equal(router.match("y.b.example", "//a/..%2f")?.reading, undefined, "unless no path counts");
+});
+
+t.test("no spelling gets past a password, however the application reads it", async (t) => {
+  const readers: readonly ((path: string) => string)[] = [
+    (path) => path.toLowerCase(),
+    (path) => URL.parse(path, "http://h")?.pathname ?? "",
+    (path) => posix.normalize(decodeURIComponent(path)),
+    (path) => posix.normalize(decodeURIComponent(path).replaceAll("\\", "/")).toLowerCase(),
+    (path) => posix.normalize(decodeURIComponent(path.replace(/;[^/]*/g, ""))),
+  ];
+  const parts = "/ / / / admin admin Admin %61dmin open x .. . %2e %2f %5c \\ ;".split(" ");
+  const random = seededRandom(1);
+  const part = () => parts[randomBelow(random, parts.length)];
+  const targets = Array.from(
+    { length: 20_000 },
+    (_, i) => `/${Array.from({ length: 2 + (i % 8) }, part).join("")}`,
+  );
+  const isSecret = (path: string) =>
+    readers.some((read) => /^\/admin\/(?!open\/)/.test(`${read(path)}/`));
+  const open = targets.map(outcome).filter(([rule]) => rule !== "refused" && rule !== "/admin");
+  t.ok(targets.filter(isSecret).length > 1_000 && open.length > 10_000);
+  t.strictSame(
+    open.filter(([, path]) => isSecret(path)),
+    [],
   );
 });

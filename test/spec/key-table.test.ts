@@ -71,6 +71,9 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
     service({ blkio_config: { device_read_bps: [{ path: "/dev/sda", rate: 10, ...values }] } }),
   ingress: (values) =>
     service({ expose: ["80"], "x-ingress": [{ host: "a.example.com", ...values }] }),
+  redirect: (values) => manifests.ingress({ redirect: { to: "/old", ...values } }),
+  rate_limit: (values) => manifests.ingress({ rate_limit: { requests: 1, ...values } }),
+  hsts: (values) => manifests.ingress({ hsts: values }),
   healthcheck: (values) => service({ healthcheck: { test: "true", ...values } }),
   "x-healthcheck": (values) =>
     service({ "x-healthcheck": { ...("tcp" in values ? {} : { http: ":1" }), ...values } }),

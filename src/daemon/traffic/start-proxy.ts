@@ -46,6 +46,8 @@ export function proxyConfiguration(
     httpPort: settings.httpPort,
     httpsPort: settings.httpsPort,
     ...(settings.isHttpsPortDefault && { httpsLeftPath: paths.httpsLeft }),
+    trustedProxies: settings.trustedProxies,
+    proxyProtocolPorts: settings.proxyProtocolPorts,
     tls: tlsFiles(credentials),
     libp2p: { host: "127.0.0.1", port: network.listenPort },
     apiSocketPath: paths.remoteApiSocket,

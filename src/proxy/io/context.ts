@@ -1,6 +1,7 @@
 import type { Dialer } from "./dialer.ts";
 import type { KeyRing } from "./key-ring.ts";
 import type { LocalUsage } from "./local-usage.ts";
+import type { Gate } from "./rules/gate.ts";
 import type { ConnectionLimit } from "./tcp-listener.ts";
 
 /** What the proxy has done since it started. */
@@ -15,6 +16,7 @@ export type ProxyContext = {
   readonly counters: Counters;
   /** Of HTTP/2, each of which may take a connection to a replica. */
   readonly streams: ConnectionLimit;
+  readonly gate: Gate;
   readonly keys: KeyRing;
   /** Where this machine serves a Host over TLS; undefined when it does not. */
   readonly httpsPortOf: (host: string) => number | undefined;

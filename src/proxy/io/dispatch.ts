@@ -1,15 +1,20 @@
 import type { RequestHead } from "../http-head.ts";
+import { isWatched } from "../rules/kinds.ts";
+import type { OwnAnswer } from "./answers.ts";
 import type { ProxyContext } from "./context.ts";
 import type { ClientExchange, ExchangeClient } from "./exchange.ts";
 import type { LiveBackend } from "./find-endpoint.ts";
 import { forwardRequest } from "./forward-request.ts";
-import { HttpExchange } from "./http-exchange.ts";
+import { type ForwardedRequest, HttpExchange } from "./http-exchange.ts";
 import type { Origin } from "./origin.ts";
 import { OwnExchange } from "./own-exchange.ts";
 import type { RouteSplit } from "./route-split.ts";
+import { maintenance } from "./rules/own-answers.ts";
+import { type Demands, isUnruled, RuledRequest } from "./rules/ruled-request.ts";
+import { WatchedExchange } from "./rules/watched-exchange.ts";
 
 /** A route of the present table. */
-export type LiveRoute = {
+export type LiveRoute = Demands & {
   readonly backend: LiveBackend;
   /** Where it is only the first of several that share the requests. */
   readonly split?: RouteSplit<LiveRoute>;
@@ -32,26 +37,69 @@ export type Arrival = {
 export function dispatch(
   head: RequestHead,
   bytes: Buffer,
-  { origin, route, context }: Arrival,
+  arrival: Arrival,
   client: ExchangeClient,
 ): ClientExchange {
+  const { origin, route, context } = arrival;
   const proof = context.keys.answerTo(head.target);
   if (proof !== undefined) {
     const page = { type: "application/octet-stream", text: proof };
     return new OwnExchange({ status: 200, page }, { head, bytes, context, client });
   }
   const first = route(head.host, head.target);
-  const found =
-    first?.split?.choose(bytes.toString("latin1", 0, head.end), context.nowMs()) ?? first;
+  const share = first?.split?.choose(bytes.toString("latin1", 0, head.end), context.nowMs());
+  const found = share === undefined ? first : { ...share, reading: first?.reading };
   if (found === undefined) {
     const place = head.host === "" ? "a request without a host" : head.host;
     const message = `Nothing is published here for ${place} and this path.`;
     return new OwnExchange({ status: 404, message }, { head, bytes, context, client });
   }
-  const { backend } = found;
-  if (backend.balancer.size === 0) {
-    const message = `Service ${backend.service} has no replica that can take requests now.`;
-    return new OwnExchange({ status: 503, message }, { head, bytes, context, client });
+  if (!isUnruled(found, arrival)) return dispatchByRules(found, { head, bytes, arrival, client });
+  const absence = absenceAt(found);
+  if (absence !== undefined) return new OwnExchange(absence, { head, bytes, context, client });
+  return toReplica(forwardRequest(head, bytes, origin), found, arrival, client);
+}
+
+type Asked = {
+  readonly head: RequestHead;
+  readonly bytes: Buffer;
+  readonly arrival: Arrival;
+  readonly client: ExchangeClient;
+};
+
+function dispatchByRules(
+  found: LiveRoute,
+  { head, bytes, arrival, client }: Asked,
+): ClientExchange {
+  const { context } = arrival;
+  const ruled = new RuledRequest(head, bytes, found, arrival);
+  const judged = ruled.judge();
+  const orAbsence = (answer: OwnAnswer | undefined) => answer ?? absenceAt(found);
+  const refusal = judged instanceof Promise ? judged.then(orAbsence) : orAbsence(judged);
+  if (refusal !== undefined && !(refusal instanceof Promise)) {
+    return new OwnExchange(ruled.own(refusal), { head, bytes, context, client });
   }
-  return new HttpExchange(forwardRequest(head, bytes, origin), backend, { context, client });
+  const request = forwardRequest(head, bytes, ruled.origin, ruled.forwardedHead);
+  const send = (sent: ForwardedRequest, from: ExchangeClient) =>
+    toReplica(sent, found, arrival, from);
+  return isWatched(ruled.rules.options)
+    ? new WatchedExchange({ ruled, request, refusal, context, client, toReplica: send })
+    : send({ ...request, onAnswer: (_status, lines) => ruled.answerHead(lines) }, client);
+}
+
+/** The answer while there is nobody to ask. */
+function absenceAt({ backend, rules }: LiveRoute): OwnAnswer | undefined {
+  if (backend.balancer.size > 0) return undefined;
+  if (rules?.options.maintenancePage !== undefined) return maintenance(rules.options);
+  const message = `Service ${backend.service} has no replica that can take requests now.`;
+  return { status: 503, message };
+}
+
+function toReplica(
+  request: ForwardedRequest,
+  { backend }: LiveRoute,
+  { context }: Arrival,
+  client: ExchangeClient,
+): ClientExchange {
+  return new HttpExchange(request, backend, { context, client });
 }

@@ -1,19 +1,19 @@
 import type { Socket } from "node:net";
 import { readAddress } from "../../spec/port-address.ts";
 import type { ProxyConfiguration } from "../control-protocol.ts";
-import { HostRouter, hostName } from "../host-router.ts";
 import { type Backend, type NarrowPort, portsOf, type RouteTable } from "../route-table.ts";
-import { type Hello, wildcardOf } from "../server-name.ts";
+import { type Hello, hostName, wildcardOf } from "../server-name.ts";
+import { behindRelay } from "./behind-relay.ts";
 import { bindingOf, keyOfPort, sharesHostsPort } from "./bindings.ts";
 import { ByServerName } from "./by-server-name.ts";
 import type { ProxyContext } from "./context.ts";
-import type { LiveRoute, RouteRequest } from "./dispatch.ts";
+import type { RouteRequest } from "./dispatch.ts";
 import type { LiveBackend } from "./find-endpoint.ts";
 import { Http2Connection } from "./http2/http2-connection.ts";
 import type { WantedListener } from "./listener-set.ts";
+import { LiveHosts } from "./live-hosts.ts";
 import { originOf } from "./origin.ts";
 import { routeTo, serveHttp, UndecidedConnection } from "./published-port.ts";
-import { withSplits } from "./route-split.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 import { RelayedConnection } from "./tcp-relay.ts";
 import { TlsTerminator } from "./tls-terminator.ts";
@@ -25,7 +25,7 @@ export class Entrances {
   readonly #context: ProxyContext;
   readonly #tls: TlsTerminator;
   #ports = new Map<string, LivePort>();
-  #hosts = new HostRouter<LiveRoute>([]);
+  readonly #hosts = new LiveHosts();
   #names: ReadonlySet<string> = new Set();
   /** Numbers of the ports at which the address counts: asking for it costs a system call. */
   #narrow: ReadonlySet<number> = new Set();
@@ -39,19 +39,15 @@ export class Entrances {
     this.#ports = new Map();
     for (const port of portsOf(table)) {
       const key = keyOfPort(port);
-      this.#ports.set(key, { ...port, live: keep(key, port.backend) });
+      const { proxyProtocol } = port;
+      const live = keep(key, port.backend);
+      this.#ports.set(key, { ...port, live: proxyProtocol ? { ...live, proxyProtocol } : live });
     }
     this.#narrow = new Set(
       table.narrowPorts?.flatMap(({ address, port }) => (address ? port : [])),
     );
     this.#names = new Set(table.hostRoutes.map(({ host }) => host));
-    const hosts = table.hostRoutes.map((route) => ({
-      ...route,
-      value: {
-        backend: keep(`${route.host}${route.path} ${route.backend.service}`, route.backend),
-      },
-    }));
-    this.#hosts = new HostRouter(withSplits<LiveRoute>(hosts, table.version));
+    this.#hosts.goBy(table, keep);
   }
 
   /** `httpsPort` is undefined while host names are not served there. */
@@ -74,7 +70,7 @@ export class Entrances {
     const apart = [...this.#ports.values()].filter(
       (port) => !sharesHostsPort(configuration, httpsPort, port),
     );
-    return [
+    const all = [
       ofHosts,
       ...(httpsPort === undefined ? [] : [secure(httpsPort, "the HTTPS routes")]),
       ...apart.map((port): WantedListener => {
@@ -83,6 +79,10 @@ export class Entrances {
         return { ...bindingOf(configuration, port), use, serve: this.#serverOf(port) };
       }),
     ];
+    return all.map((each) => ({
+      ...each,
+      serve: behindRelay(each.port, each.serve, this.#context),
+    }));
   }
 
   #serverOf(port: NarrowPort): ServeSocket {

@@ -12,6 +12,8 @@ const uninterrupted = new AbortController().signal;
 
 /** A backend of the present table; it lives on, with its turn, from table to table. */
 export type LiveBackend = {
+  /** The header with which relayed connections begin. */
+  readonly proxyProtocol?: "v1" | "v2";
   readonly service: ServiceKey;
   readonly isH2c?: boolean | undefined;
   readonly balancer: Balancer<UpstreamEndpoint>;

@@ -1,13 +1,19 @@
 import { isKeptAlive, keptFields, type RequestHead } from "../http-head.ts";
+import { forwardingLines } from "../rules/forwarded.ts";
 import type { ForwardedRequest } from "./http-exchange.ts";
 import { singleWriteMaxBytes } from "./limits.ts";
 import type { Origin } from "./origin.ts";
 
 /**
  * A request as the replica gets it. A short body that is already here goes with the head;
- * any other follows piece by piece.
+ * any other follows piece by piece. `lines`: its start line and fields.
  */
-export function forwardRequest(head: RequestHead, bytes: Buffer, origin: Origin): ForwardedRequest {
+export function forwardRequest(
+  head: RequestHead,
+  bytes: Buffer,
+  origin: Origin,
+  lines = plainHead(head, bytes, origin),
+): ForwardedRequest {
   const hasBody = head.isChunked || head.contentLength > 0;
   const bodyEnd = head.end + Math.max(0, head.contentLength);
   const isShort = !head.isChunked && head.contentLength <= singleWriteMaxBytes;
@@ -15,7 +21,7 @@ export function forwardRequest(head: RequestHead, bytes: Buffer, origin: Origin)
   const asksUpgrade = !hasBody && isUpgrade(head);
   const body = isWhole && hasBody ? bytes.toString("latin1", head.end, bodyEnd) : "";
   return {
-    text: forwardedHead(head, bytes, origin, asksUpgrade) + body,
+    text: lines + lastLines(head, asksUpgrade) + body,
     origin,
     isWhole,
     isIdempotent: head.method !== "other" && !asksUpgrade,
@@ -26,18 +32,14 @@ export function forwardRequest(head: RequestHead, bytes: Buffer, origin: Origin)
   };
 }
 
-function forwardedHead(
-  head: RequestHead,
-  bytes: Buffer,
-  origin: Origin,
-  asksUpgrade: boolean,
-): string {
-  let text =
-    `${head.startLine}${keptFields(bytes, head)}X-Forwarded-For: ${origin.address}\r\n` +
-    `X-Forwarded-Proto: ${origin.isTls ? "https" : "http"}\r\nX-Forwarded-Host: ${head.host}\r\n`;
-  if (asksUpgrade) text += `Connection: Upgrade\r\nUpgrade: ${head.upgrade}\r\n`;
-  else if (head.isHttp10) text += "Connection: close\r\n";
-  return `${text}\r\n`;
+/** Start line and fields of a request that no rule changes. */
+function plainHead(head: RequestHead, bytes: Buffer, origin: Origin): string {
+  return head.startLine + keptFields(bytes, head) + forwardingLines(origin, head.host);
+}
+
+function lastLines(head: RequestHead, asksUpgrade: boolean): string {
+  if (asksUpgrade) return `Connection: Upgrade\r\nUpgrade: ${head.upgrade}\r\n\r\n`;
+  return head.isHttp10 ? "Connection: close\r\n\r\n" : "\r\n";
 }
 
 /** h2c is left out: it would let a client speak to the replica past all these checks. */

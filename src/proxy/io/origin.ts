@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import type { Ends } from "../proxy-header.ts";
 import { Stays } from "../stays.ts";
 
 /** Where requests come from: one for each connection of a client, shared by all its requests. */
@@ -11,8 +12,30 @@ export type Origin = {
   readonly isGrpc?: boolean;
 };
 
+/** Of connections that came by a relay: those of its client's connection. */
+const relayed = new WeakMap<Socket, Ends>();
+
+export function noteEnds(socket: Socket, ends: Ends): void {
+  relayed.set(socket, ends);
+}
+
+/** Who called, and what. */
+export function endsOf(socket: Socket): Ends {
+  const end = (address = "0.0.0.0", port = 0) => ({ address: plainAddress(address), port });
+  return (
+    relayed.get(socket) ?? {
+      source: end(socket.remoteAddress, socket.remotePort),
+      destination: end(socket.localAddress, socket.localPort),
+    }
+  );
+}
+
 export function originOf(socket: Socket, { isTls = false } = {}): Origin {
-  return { address: plainAddress(socket.remoteAddress ?? "unknown"), isTls, stays: new Stays() };
+  return {
+    address: relayed.get(socket)?.source.address ?? plainAddress(socket.remoteAddress ?? "unknown"),
+    isTls,
+    stays: new Stays(),
+  };
 }
 
 /** An IPv4 address as such, also where the listener is an IPv6 one. */

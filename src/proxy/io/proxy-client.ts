@@ -20,7 +20,7 @@ import type {
   ServingKeys,
   TableAck,
 } from "../index.ts";
-import { httpsRevision, portsUnknownTo } from "../older-proxy.ts";
+import { hostsClosedAt, httpsRevision, planFor, portsUnknownTo } from "../older-proxy.ts";
 import { allBindings } from "./bindings.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { HeldPorts } from "./held-ports.ts";
@@ -114,9 +114,11 @@ export class ProxyClient implements AsyncDisposable {
 
   /** What a person has to look at: when connections may be cut is not for a daemon to choose. */
   warnings(): readonly string[] {
-    if ((this.#session.get()?.revision ?? proxyRevision) >= proxyRevision) return [];
+    const revision = this.#session.get()?.revision ?? proxyRevision;
+    if (revision >= proxyRevision) return [];
+    const closed = [...hostsClosedAt(revision, this.#wanted?.plan)].join(", ");
     return [
-      `the proxy of this machine runs since before the upgrade, and lacks what that has mended. To have it replaced, which cuts its open connections, run there: skein proxy --stop --socket ${this.#options.socketPath}`,
+      `the proxy of this machine runs since before the upgrade, and lacks what that has mended.${closed && ` It answers 503 for ${closed}, whose rules it does not know.`} To have it replaced, which cuts its open connections, run there: skein proxy --stop --socket ${this.#options.socketPath}`,
     ];
   }
 
@@ -377,7 +379,7 @@ export class ProxyClient implements AsyncDisposable {
     try {
       while (this.#wanted !== undefined && this.#wanted.sequence !== sent) {
         const { sequence, plan } = this.#wanted;
-        const table = { ...plan, version: session.version + 1 };
+        const table = { ...planFor(session.revision, plan), version: session.version + 1 };
         const { version, problems, names } = await session.connection.request(
           { kind: "table", table },
           { signal: this.#stopping.signal },

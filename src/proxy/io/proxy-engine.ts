@@ -8,7 +8,6 @@ import {
 } from "../../kernel/index.ts";
 import { Balancer } from "../balancer.ts";
 import type { PortProblem, ProxyConfiguration, ProxyStats } from "../control-protocol.ts";
-import { hostName } from "../host-router.ts";
 import type { Preamble } from "../preamble.ts";
 import {
   type Backend,
@@ -17,6 +16,7 @@ import {
   standIns,
   withoutNodes,
 } from "../route-table.ts";
+import { hostName } from "../server-name.ts";
 import type { ServingKeys } from "../serving-keys.ts";
 import { bindingOf } from "./bindings.ts";
 import type { Counters, ProxyContext } from "./context.ts";
@@ -32,6 +32,7 @@ import { clientConnectionsMax, sharedStreamsMax, sweepIntervalMs } from "./limit
 import { ListenerSet, type WantedListener } from "./listener-set.ts";
 import { LocalUsage } from "./local-usage.ts";
 import { RemovalTeller } from "./removal-teller.ts";
+import { Gate } from "./rules/gate.ts";
 import { ServiceCalls } from "./service-calls.ts";
 import { ConnectionLimit } from "./tcp-listener.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
@@ -88,6 +89,7 @@ export class ProxyEngine implements AsyncDisposable {
       usage: this.#usage,
       counters: this.#counters,
       streams: new ConnectionLimit(sharedStreamsMax),
+      gate: new Gate(),
       keys: new KeyRing(options.logger ?? silentLogger),
       httpsPortOf: (host) => this.#httpsPortOf(host),
     };
@@ -118,6 +120,7 @@ export class ProxyEngine implements AsyncDisposable {
     // Throws when the key or a certificate is unusable, before anything has changed.
     this.#dialer.configure(tlsIdentity(configuration.tls), configuration.detourSocketPath);
     this.#configuration = configuration;
+    this.#context.gate.configure(configuration);
     if (this.#edge === undefined) {
       this.#edge = new Edge(configuration, {
         targets: {
@@ -195,6 +198,7 @@ export class ProxyEngine implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#timer);
+    this.#context.gate[Symbol.dispose]();
     await this.calls[Symbol.asyncDispose]();
     await this.#listeners[Symbol.asyncDispose]();
     for (const endpoint of this.#endpoints.values()) endpoint.retire();

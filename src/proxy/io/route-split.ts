@@ -47,6 +47,8 @@ export function withSplits<Route extends { readonly backend: LiveBackend }>(
     }));
     // Each table begins elsewhere: there may be more tables than requests.
     const split = new RouteSplit(shares, new EvenDraws(tableVersion));
-    return { ...first, value: { ...first.value, split } };
+    // The path is guarded where one of them guards it.
+    const options = Object.assign({}, ...same.map((each) => each.options));
+    return { ...first, options, value: { ...first.value, split } };
   });
 }

@@ -1,8 +1,10 @@
 import type { Socket } from "node:net";
+import { writeProxyHeader } from "../proxy-header.ts";
 import type { ProxyContext } from "./context.ts";
 import { endWhenSilent } from "./end-when-silent.ts";
 import type { EndpointUse } from "./exchange.ts";
 import { type FoundEndpoint, findEndpoint, type LiveBackend, searchFor } from "./find-endpoint.ts";
+import { endsOf } from "./origin.ts";
 import { relay } from "./relay.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
@@ -45,6 +47,8 @@ export class RelayedConnection implements ServedConnection {
     backend: LiveBackend | undefined,
     { context, first, found: connected }: RelayOptions,
   ): Promise<void> {
+    const header =
+      backend?.proxyProtocol && writeProxyHeader(backend.proxyProtocol, endsOf(this.#socket));
     const found =
       connected ??
       (backend && (await findEndpoint(backend, context, searchFor(this.#socket, backend))));
@@ -53,6 +57,7 @@ export class RelayedConnection implements ServedConnection {
       return;
     }
     this.#socket.setKeepAlive(true, 10_000);
+    if (header !== undefined) found.socket.write(header);
     if (first !== undefined) found.socket.write(first);
     await relayTo(found, this.#socket);
   }

@@ -1,0 +1,42 @@
+import { isDeepStrictEqual } from "node:util";
+import { HostRouter } from "../host-router.ts";
+import type { Backend, HostRoute, RouteTable } from "../route-table.ts";
+import { hasRules } from "../rules/kinds.ts";
+import { RouteRules } from "../rules/route-rules.ts";
+import type { LiveRoute } from "./dispatch.ts";
+import type { LiveBackend } from "./find-endpoint.ts";
+import { withSplits } from "./route-split.ts";
+
+/** The routes of host names in the present table. */
+export class LiveHosts {
+  #router = new HostRouter<LiveRoute>([]);
+  #rules = new Map<string, RouteRules>();
+
+  /** Rules that stay the same keep what they have counted. */
+  goBy(table: RouteTable, keep: (key: string, backend: Backend) => LiveBackend): void {
+    const before = this.#rules;
+    this.#rules = new Map();
+    const rulesOf = (key: string, { path, options }: HostRoute) => {
+      if (options === undefined || !hasRules(options)) return undefined;
+      const known = before.get(key);
+      const rules =
+        known && isDeepStrictEqual(known.options, options) ? known : new RouteRules(path, options);
+      this.#rules.set(key, rules);
+      return rules;
+    };
+    const routes = table.hostRoutes.map((route) => {
+      const { host, path, backend, redirectsToHttps } = route;
+      const key = `${host}${path} ${backend.service}`;
+      return {
+        ...route,
+        value: { backend: keep(key, backend), rules: rulesOf(key, route), redirectsToHttps },
+      };
+    });
+    this.#router = new HostRouter(withSplits<LiveRoute>(routes, table.version));
+  }
+
+  find(host: string, target: string): LiveRoute | undefined {
+    const match = this.#router.match(host, target);
+    return match?.reading === undefined ? match?.value : { ...match.value, reading: match.reading };
+  }
+}

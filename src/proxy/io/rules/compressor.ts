@@ -1,0 +1,71 @@
+import type { Transform } from "node:stream";
+import { constants, createBrotliCompress, createGzip } from "node:zlib";
+import { ChunkedScanner } from "../../chunked.ts";
+import type { Coding } from "../../rules/compression.ts";
+
+/** Each flushes what it is given, so that nothing waits for what the replica says next. */
+const streams: Record<Coding, () => Transform> = {
+  gzip: () => createGzip({ level: 5, flush: constants.Z_SYNC_FLUSH }),
+  br: () =>
+    createBrotliCompress({
+      flush: constants.BROTLI_OPERATION_FLUSH,
+      params: { [constants.BROTLI_PARAM_QUALITY]: 4, [constants.BROTLI_PARAM_LGWIN]: 18 },
+    }),
+};
+
+type Outlet = {
+  /** `false`: wait for `resume`. */
+  readonly respond: (data: Buffer) => boolean;
+  readonly onDrain: () => void;
+  readonly onError: () => void;
+  readonly onClose: () => void;
+};
+
+/** Passes an answer on: its head as it is, its body compressed in Node's pool of threads, in chunks. */
+export class Compressor {
+  readonly #stream: Transform;
+  readonly #outlet: Outlet;
+  readonly #chunks: ChunkedScanner | undefined;
+  #isAtHead = true;
+
+  constructor(coding: Coding, { isChunked }: { readonly isChunked: boolean }, outlet: Outlet) {
+    const stream = streams[coding]();
+    this.#stream = stream;
+    this.#outlet = outlet;
+    this.#chunks = isChunked ? new ChunkedScanner() : undefined;
+    stream.on("drain", outlet.onDrain).on("error", outlet.onError).on("close", outlet.onClose);
+    stream.on("data", (data: Buffer) => {
+      const chunk = [Buffer.from(`${data.length.toString(16)}\r\n`), data, Buffer.from("\r\n")];
+      if (!stream.destroyed && !outlet.respond(Buffer.concat(chunk))) stream.pause();
+    });
+  }
+
+  /** The first piece holds the whole head. `false`: wait for `onDrain`. */
+  write(data: string | Buffer): boolean {
+    const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
+    const start = this.#isAtHead ? bytes.indexOf("\r\n\r\n") + 4 : 0;
+    if (this.#isAtHead) this.#outlet.respond(bytes.subarray(0, start));
+    this.#isAtHead = false;
+    const parts = this.#chunks === undefined ? [bytes.subarray(start)] : [];
+    this.#chunks?.scan(bytes, start, bytes.length, (from, to) =>
+      parts.push(bytes.subarray(from, to)),
+    );
+    const body = Buffer.concat(parts);
+    return body.length === 0 || this.#stream.write(body);
+  }
+
+  resume(): void {
+    this.#stream.resume();
+  }
+
+  end(onEnd: () => void): void {
+    this.#stream.end().once("end", () => {
+      this.#outlet.respond(Buffer.from("0\r\n\r\n"));
+      onEnd();
+    });
+  }
+
+  destroy(): void {
+    this.#stream.destroy();
+  }
+}

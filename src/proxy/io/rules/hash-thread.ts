@@ -1,0 +1,53 @@
+import { argon2Sync, hash as digest, timingSafeEqual } from "node:crypto";
+import { parentPort, Worker, workerData } from "node:worker_threads";
+import apacheMd5 from "apache-md5";
+import { compareSync } from "bcryptjs";
+import { kindOfHash } from "../../../spec/route-texts.ts";
+
+export type Attempt = { readonly password: Uint8Array; readonly hash: string };
+
+/** Its types describe an ES module, which it is not. */
+const md5Crypt = apacheMd5 as unknown as typeof apacheMd5.default;
+
+const role = "hashes of passwords";
+
+/**
+ * A thread that answers each {@link Attempt} with whether it is right. It runs this very file,
+ * which stays a file of its own in the bundle as long as it is only imported dynamically.
+ */
+export function startHashThread(): Worker {
+  return new Worker(import.meta.filename, { workerData: role, execArgv: [] });
+}
+
+if (workerData === role) {
+  parentPort?.on("message", ({ password, hash }: Attempt) => {
+    parentPort?.postMessage(matches(Buffer.from(password), hash));
+  });
+}
+
+function matches(password: Buffer, hash: string): boolean {
+  switch (kindOfHash(hash)) {
+    case "bcrypt":
+      return compareSync(password.toString(), hash);
+    case "md5":
+      return isSame(md5Crypt(password.toString("latin1"), hash), hash);
+    case "sha1":
+      return isSame(`{SHA}${digest("sha1", password, "base64")}`, hash);
+    case "argon2id":
+      return matchesArgon2(password, hash);
+    case undefined:
+      return false;
+  }
+}
+
+function matchesArgon2(message: Buffer, hash: string): boolean {
+  const [costs = "", salt = "", sum = ""] = hash.split("$").slice(3);
+  const [memory = 0, passes = 0, parallelism = 0] = costs.match(/\d+/g)?.map(Number) ?? [];
+  const [nonce, tag] = [Buffer.from(salt, "base64"), Buffer.from(sum, "base64")];
+  const given = { message, nonce, memory, passes, parallelism, tagLength: tag.length };
+  return timingSafeEqual(argon2Sync("argon2id", given), tag);
+}
+
+function isSame(left: string, right: string): boolean {
+  return timingSafeEqual(digest("sha256", left, "buffer"), digest("sha256", right, "buffer"));
+}

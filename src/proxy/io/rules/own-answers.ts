@@ -1,0 +1,42 @@
+import type { RouteOptions } from "../../../spec/ingress-spec.ts";
+import type { OwnAnswer } from "../answers.ts";
+
+/** What rules say in the place of a replica. */
+
+export const notAdmitted: Record<"wrong" | "busy", OwnAnswer> = {
+  wrong: { status: 401, fields: 'WWW-Authenticate: Basic realm="restricted", charset="UTF-8"\r\n' },
+  busy: {
+    ...tooMany(1_000),
+    message: "The password cannot be checked now. Try again in a moment.",
+  },
+};
+
+export function tooMany(waitMs: number): OwnAnswer {
+  return { status: 429, fields: `Retry-After: ${Math.ceil(waitMs / 1_000)}\r\n` };
+}
+
+export function tooLarge(maxBytes: number): OwnAnswer {
+  return { status: 413, message: `A body may have at most ${maxBytes} bytes here.` };
+}
+
+export function tooLate(key: string, ms: number): OwnAnswer {
+  return { status: 504, message: `The route's ${key} of ${ms / 1_000} s has passed.` };
+}
+
+export function maintenance({ maintenancePage: text }: RouteOptions): OwnAnswer {
+  return {
+    status: 503,
+    message: "This service is down for maintenance.",
+    page: text === undefined ? undefined : { type: "text/html; charset=utf-8", text },
+    fields: "Retry-After: 30\r\nCache-Control: no-store\r\n",
+  };
+}
+
+/** After 301 and 302 clients ask with GET, whatever they asked with before. */
+export function redirect(
+  location: string,
+  { isPermanent, isRead }: { readonly isPermanent: boolean; readonly isRead: boolean },
+): OwnAnswer {
+  const [ofReads, ofOthers] = isPermanent ? [301, 308] : [302, 307];
+  return { status: isRead ? ofReads : ofOthers, fields: `Location: ${location}\r\n` };
+}

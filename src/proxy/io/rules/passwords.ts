@@ -1,0 +1,106 @@
+import { hash as digest, randomUUID } from "node:crypto";
+import { once } from "node:events";
+import type { Worker } from "node:worker_threads";
+import type { RouteOptions } from "../../../spec/ingress-spec.ts";
+import { fieldReader } from "../../rules/field-lines.ts";
+import { clientKey } from "../../rules/rate-limiter.ts";
+import type { Attempt } from "./hash-thread.ts";
+
+/** `busy`: it could not be checked now. */
+export type Verdict = "right" | "wrong" | "busy";
+
+/** Different passwords that wait to be checked. */
+const waitingMax = 64;
+export const waitingPerClientMax = 8;
+const rememberedMax = 4_096;
+const threadIdleMs = 30_000;
+
+const authorization = fieldReader("authorization");
+
+/**
+ * Checks the passwords of basic authentication. A good hash takes up to seconds, so a thread makes
+ * one after another, and who was right once waits for it no more.
+ */
+export class Passwords implements Disposable {
+  readonly #salt = randomUUID();
+  readonly #right = new Set<string>();
+  readonly #waiting = new Map<
+    string,
+    { readonly client: string; readonly verdict: Promise<Verdict> }
+  >();
+  readonly #stopping = new AbortController();
+  #last: Promise<unknown> = Promise.resolve();
+  #thread: Worker | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
+
+  /** `lines`: the fields of a request. Never rejects. */
+  check(
+    lines: string,
+    users: NonNullable<RouteOptions["users"]>,
+    address: string,
+  ): Verdict | Promise<Verdict> {
+    const [, token = ""] = /^Basic +([\w+/=]{1,1024})$/i.exec(authorization(lines) ?? "") ?? [];
+    const pair = Buffer.from(token, "base64");
+    const colon = pair.indexOf(":");
+    if (colon < 0) return "wrong";
+    const name = pair.toString("utf8", 0, colon);
+    const user = users.find((each) => each.name === name);
+    // An unknown name takes as long as a known one.
+    const hash = (user ?? users[0])?.hash ?? "";
+    const key = digest("sha256", [this.#salt, user !== undefined, hash, token].join());
+    if (this.#right.has(key)) return "right";
+    const same = this.#waiting.get(key);
+    if (same !== undefined) return same.verdict;
+    const client = clientKey(address);
+    if (!this.#hasRoomFor(client)) return "busy";
+    const verdict = this.#last
+      .then(() => this.#ask({ password: Uint8Array.from(pair.subarray(colon + 1)), hash }))
+      .then((found) =>
+        this.#settle(key, found === "right" && user === undefined ? "wrong" : found),
+      );
+    this.#waiting.set(key, { client, verdict });
+    this.#last = verdict;
+    return verdict;
+  }
+
+  [Symbol.dispose](): void {
+    this.#stopping.abort();
+    this.#endThread();
+  }
+
+  #hasRoomFor(client: string): boolean {
+    const own = [...this.#waiting.values()].filter((each) => each.client === client);
+    return this.#waiting.size < waitingMax && own.length < waitingPerClientMax;
+  }
+
+  #settle(key: string, verdict: Verdict): Verdict {
+    this.#waiting.delete(key);
+    if (verdict === "right") this.#right.add(key);
+    const [oldest = ""] = this.#right;
+    if (this.#right.size > rememberedMax) this.#right.delete(oldest);
+    return verdict;
+  }
+
+  async #ask(attempt: Attempt): Promise<Verdict> {
+    const { signal } = this.#stopping;
+    clearTimeout(this.#idleTimer);
+    try {
+      const { startHashThread } = await import("./hash-thread.ts");
+      signal.throwIfAborted();
+      this.#thread ??= startHashThread();
+      this.#thread.postMessage(attempt);
+      const [isRight] = await once(this.#thread, "message", { signal });
+      this.#idleTimer = setTimeout(() => this.#endThread(), threadIdleMs);
+      return isRight === true ? "right" : "wrong";
+    } catch {
+      this.#endThread();
+      return "busy";
+    }
+  }
+
+  #endThread(): void {
+    clearTimeout(this.#idleTimer);
+    void this.#thread?.terminate();
+    this.#thread = undefined;
+  }
+}

@@ -1,0 +1,214 @@
+import { longestTimerMs } from "../../../kernel/io/system.ts";
+import { ChunkedScanner } from "../../chunked.ts";
+import { compressedHead, isCompressible, withVary } from "../../rules/compression.ts";
+import { type OwnAnswer, ownAnswerText } from "../answers.ts";
+import type { ProxyContext } from "../context.ts";
+import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../exchange.ts";
+import type { ForwardedRequest } from "../http-exchange.ts";
+import { Compressor } from "./compressor.ts";
+import { tooLarge, tooLate } from "./own-answers.ts";
+import type { RuledRequest } from "./ruled-request.ts";
+
+type Parts = {
+  readonly ruled: RuledRequest;
+  readonly request: ForwardedRequest;
+  /** Where it is not known yet whether the request may go on. */
+  readonly refusal: Promise<OwnAnswer | undefined> | undefined;
+  readonly context: ProxyContext;
+  readonly client: ExchangeClient;
+  readonly toReplica: (request: ForwardedRequest, client: ExchangeClient) => ClientExchange;
+};
+
+/**
+ * Stands between a client and its exchange with a replica, for the rules that act while that is
+ * under way: it waits for a password's check, counts the body, keeps the time, and compresses.
+ */
+export class WatchedExchange implements ClientExchange, ExchangeClient {
+  readonly #parts: Parts;
+  readonly #client: ExchangeClient;
+  readonly #inner: ClientExchange;
+  #keepsAlive: boolean;
+  #isOver = false;
+  #isAborted = false;
+  #answerHead: string | undefined;
+  #body: ChunkedScanner | undefined;
+  #bodyBytes = 0;
+  #compressor: Compressor | undefined;
+  #answerTimer: NodeJS.Timeout | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#client = parts.client;
+    this.#keepsAlive = parts.request.keepsAlive && parts.request.isWhole;
+    const onAnswer = (status: number, head: string) => this.#onAnswer(status, head);
+    this.#inner = parts.toReplica({ ...parts.request, onAnswer }, this);
+  }
+
+  get isSent(): boolean {
+    return this.#inner.isSent;
+  }
+
+  start(): void {
+    const { refusal } = this.#parts;
+    if (refusal === undefined) this.#send();
+    else void refusal.then((answer) => (answer ? this.#giveUp(answer) : this.#send()));
+  }
+
+  write(data: string | Buffer): boolean {
+    this.#idleTimer?.refresh();
+    this.#count(data);
+    return this.#isOver || this.#inner.write(data);
+  }
+
+  requestSent(): void {
+    if (this.#isOver) return;
+    this.#inner.requestSent();
+    this.#awaitAnswer();
+  }
+
+  endsConnection(): void {
+    this.#keepsAlive = false;
+    this.#inner.endsConnection();
+  }
+
+  clientDrained(): void {
+    this.#idleTimer?.refresh();
+    if (this.#compressor === undefined) this.#inner.clientDrained();
+    else this.#compressor.resume();
+  }
+
+  endTunnel(): void {
+    this.#inner.endTunnel();
+  }
+
+  abort(): void {
+    this.#isAborted = true;
+    this.#finish();
+    this.#inner.abort();
+  }
+
+  respond(data: string | Buffer): boolean {
+    this.#idleTimer?.refresh();
+    return this.#compressor?.write(data) ?? this.#client.respond(data);
+  }
+
+  upstreamReady(): void {
+    this.#client.upstreamReady();
+  }
+
+  upstreamDrained(): void {
+    this.#client.upstreamDrained();
+  }
+
+  upgraded(): void {
+    this.#client.upgraded();
+  }
+
+  tunnelEnded(): void {
+    this.#client.tunnelEnded();
+  }
+
+  exchangeEnded(how: { readonly keepsAlive: boolean }): void {
+    const end = () => {
+      this.#finish();
+      this.#client.exchangeEnded(how);
+    };
+    if (this.#compressor === undefined) end();
+    else this.#compressor.end(end);
+  }
+
+  exchangeFailed(failure: ExchangeFailure): void {
+    this.#finish();
+    this.#client.exchangeFailed(failure);
+  }
+
+  #send(): void {
+    if (this.#isOver) return;
+    this.#idleTimer = this.#timer("idle_timeout", this.#parts.ruled.rules.options.idleTimeoutMs);
+    if (this.isSent) this.#awaitAnswer();
+    this.#inner.start();
+  }
+
+  #awaitAnswer(): void {
+    if (this.#answerHead !== undefined) return;
+    this.#answerTimer = this.#timer("timeout", this.#parts.ruled.rules.options.timeoutMs);
+  }
+
+  #timer(key: string, ms: number | undefined): NodeJS.Timeout | undefined {
+    if (ms === undefined) return undefined;
+    return setTimeout(() => this.#giveUp(tooLate(key, ms)), Math.min(ms, longestTimerMs));
+  }
+
+  /** A body that tells its length was judged by that. */
+  #count(data: string | Buffer): void {
+    const { head, rules } = this.#parts.ruled;
+    const { maxBodyBytes } = rules.options;
+    if (maxBodyBytes === undefined || !head.isChunked) return;
+    const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
+    this.#body ??= new ChunkedScanner();
+    this.#body.scan(bytes, 0, bytes.length, (start, end) => {
+      this.#bodyBytes += end - start;
+    });
+    if (this.#bodyBytes > maxBodyBytes) this.#giveUp(tooLarge(maxBodyBytes));
+  }
+
+  #onAnswer(status: number, given: string): string {
+    const { ruled } = this.#parts;
+    clearTimeout(this.#answerTimer);
+    const head = ruled.answerHead(given);
+    const varies = ruled.rules.options.compresses && isCompressible(status, head);
+    this.#answerHead = varies ? this.#compress(withVary(head)) : head;
+    return this.#answerHead;
+  }
+
+  #compress(head: string): string {
+    const { coding } = this.#parts.ruled;
+    const { compressors } = this.#parts.context.gate;
+    if (coding === undefined || !compressors.enter()) return head;
+    const framing = { isChunked: /^transfer-encoding:/im.test(head) };
+    this.#compressor = new Compressor(coding, framing, {
+      respond: (data) => this.#client.respond(data),
+      onDrain: () => this.#inner.clientDrained(),
+      onError: () => this.#giveUp({ status: 502, message: "The answer could not be compressed." }),
+      onClose: () => compressors.leave(),
+    });
+    return compressedHead(head, coding);
+  }
+
+  #giveUp(answer: OwnAnswer): void {
+    if (this.#isOver) return;
+    this.#finish();
+    this.#inner.abort();
+    // The client may be in the middle of a write.
+    queueMicrotask(() => this.#isAborted || this.#tell(answer));
+  }
+
+  /** In the replica's place, or by cutting what that has begun to say. */
+  #tell(answer: OwnAnswer): void {
+    if (this.#answerHead !== undefined) {
+      const endsAtClose = !/^(?:content-length|transfer-encoding|upgrade):/im.test(
+        this.#answerHead,
+      );
+      this.#client.exchangeFailed({
+        hasAnswered: true,
+        endsAtClose,
+        message: answer.message ?? "",
+      });
+      return;
+    }
+    const { ruled, request, context } = this.#parts;
+    const keepsAlive = this.#keepsAlive;
+    if (answer.status >= 400) context.counters.refusals += 1;
+    this.#client.respond(ownAnswerText(ruled.own(answer), { ...request, keepsAlive }));
+    this.#client.exchangeEnded({ keepsAlive });
+  }
+
+  #finish(): void {
+    this.#isOver = true;
+    clearTimeout(this.#answerTimer);
+    clearTimeout(this.#idleTimer);
+    this.#idleTimer = undefined;
+    this.#compressor?.destroy();
+  }
+}

@@ -1,0 +1,57 @@
+import { fieldReader } from "./field-lines.ts";
+
+/** The better one first. */
+const codings = ["br", "gzip"] as const;
+export type Coding = (typeof codings)[number];
+
+/** Less fits a packet anyway. */
+const worthwhileBytes = 1_024;
+/** Not event streams: each would hold the memory of a compressor for hours. */
+const textTypes =
+  /^(?:text\/(?!event-stream)|font\/[ot]tf|image\/svg|application\/(?!grpc)(?:[\w.-]+\+|x-)?(?:json|ndjson|xml|javascript|yaml|wasm)\b)/i;
+
+const read = {
+  accepted: fieldReader("accept-encoding"),
+  coding: fieldReader("content-encoding"),
+  type: fieldReader("content-type"),
+  length: fieldReader("content-length"),
+  caching: fieldReader("cache-control"),
+  vary: fieldReader("vary"),
+};
+
+/** The one that the fields of a request like best. */
+export function acceptedCoding(lines: string): Coding | undefined {
+  const weights = new Map<string, number>();
+  for (const item of read.accepted(lines)?.toLowerCase().split(",") ?? []) {
+    const [name = "", weight = "q=1"] = item.split(";").map((part) => part.trim());
+    weights.set(name, Number(weight.slice("q=".length)));
+  }
+  const weightOf = (coding: Coding) => weights.get(coding) ?? weights.get("*") ?? 0;
+  return codings.filter((each) => weightOf(each) > 0).sort((a, b) => weightOf(b) - weightOf(a))[0];
+}
+
+export function isCompressible(status: number, head: string): boolean {
+  if (status < 200 || [204, 205, 206, 304].includes(status)) return false;
+  if (read.coding(head) !== undefined || /no-transform/i.test(read.caching(head) ?? ""))
+    return false;
+  const length = Number(read.length(head) ?? worthwhileBytes);
+  return length >= worthwhileBytes && textTypes.test(read.type(head) ?? "");
+}
+
+/** Also of an answer that goes as it is: a cache must not give it to all. */
+export function withVary(head: string): string {
+  return /accept-encoding|\*/i.test(read.vary(head) ?? "")
+    ? head
+    : `${head}Vary: Accept-Encoding\r\n`;
+}
+
+/** Without what held only for the octets as they were. */
+export function compressedHead(head: string, coding: Coding): string {
+  const kept = head
+    .replace(
+      /^(?:content-(?:length|md5|digest)|transfer-encoding|accept-ranges|trailer):.*\r\n/gim,
+      "",
+    )
+    .replace(/^(etag:[ \t]*)"/im, '$1W/"');
+  return `${kept}Content-Encoding: ${coding}\r\nTransfer-Encoding: chunked\r\n`;
+}

@@ -1,0 +1,71 @@
+import { AddressRanges } from "../../spec/index.ts";
+import type { RouteOptions } from "../../spec/ingress-spec.ts";
+import { pathOf, rebased, withoutLastSlash } from "../url-path.ts";
+import { fieldWriter } from "./field-lines.ts";
+import { type Caller, forwardingLines } from "./forwarded.ts";
+import { RateLimiter } from "./rate-limiter.ts";
+
+/** The options of a route, made ready for its requests. It outlives tables that leave them alone. */
+export class RouteRules {
+  readonly options: RouteOptions;
+  readonly trustedProxies: AddressRanges | undefined;
+  readonly limiter: RateLimiter | undefined;
+  readonly #path: string;
+  readonly #ofRequest: (lines: string) => string;
+  readonly #ofAnswer: (lines: string) => string;
+  readonly #ofSecureAnswer: (lines: string) => string;
+
+  constructor(path: string, options: RouteOptions) {
+    const { trustedProxies, rateLimit, requestHeaders = [], responseHeaders = [], hsts } = options;
+    this.options = options;
+    this.trustedProxies = trustedProxies && new AddressRanges(trustedProxies);
+    this.limiter = rateLimit && new RateLimiter(rateLimit);
+    this.#path = path;
+    this.#ofRequest = fieldWriter(requestHeaders);
+    this.#ofAnswer = fieldWriter(responseHeaders);
+    this.#ofSecureAnswer = fieldWriter([...responseHeaders, ...(hsts ? [hstsField(hsts)] : [])]);
+  }
+
+  /** What the replica is asked for. */
+  targetFor(target: string): string {
+    const { stripsPrefix, rewrite = stripsPrefix && "/" } = this.options;
+    return rewrite === undefined ? target : rebased(target, this.#path, rewrite);
+  }
+
+  /** Where the client is sent instead, if it is. */
+  locationFor(target: string): string | undefined {
+    const { redirect } = this.options;
+    if (redirect === undefined) return undefined;
+    const { to, dropsPath } = redirect;
+    return dropsPath || /[?#]/.test(to) ? to : rebased(target, this.#path, to);
+  }
+
+  requestLines(kept: string, caller: Caller): string {
+    const stripped = this.options.stripsPrefix ? this.#path : "";
+    const prefix = withoutLastSlash(caller.prefix ?? "") + withoutLastSlash(stripped);
+    const said = forwardingLines(caller, caller.host) + (caller.vouched ?? "");
+    return this.#ofRequest(kept + said + (prefix && `X-Forwarded-Prefix: ${prefix}\r\n`));
+  }
+
+  answerLines(lines: string, { isTls }: Caller): string {
+    return isTls ? this.#ofSecureAnswer(lines) : this.#ofAnswer(lines);
+  }
+}
+
+/** A service may get certificates of its own, and its issuer asks in plain HTTP. */
+export function isChallenge(target: string): boolean {
+  return /^\/\.well-known\/acme-challenge\/[\w-]+$/.test(pathOf(target));
+}
+
+function hstsField({
+  maxAgeMs,
+  includesSubdomains,
+  isPreloaded,
+}: NonNullable<RouteOptions["hsts"]>) {
+  const parts = [
+    `max-age=${Math.floor(maxAgeMs / 1_000)}`,
+    includesSubdomains && "includeSubDomains",
+    isPreloaded && "preload",
+  ];
+  return { name: "Strict-Transport-Security", value: parts.filter(Boolean).join("; ") };
+}

@@ -1,0 +1,27 @@
+/** The texts of a rule that the proxy writes into heads as they stand. */
+
+export const fieldName = /^[\w!#$%&'*+.^`|~-]{1,128}$/;
+export const fieldValue = /^[\t -~]{0,8192}$/;
+/** They say where a message ends and what becomes of the connection: that is the proxy's word. */
+export const framingField =
+  /^(?:connection|content-length|expect|keep-alive|te|trailer|transfer-encoding|upgrade)$/i;
+
+/** Visible ASCII without `?` and `#`. */
+export const plainPath = /^\/[!"$->@-~]{0,1023}$/;
+export const redirectTarget = /^(?:https?:\/\/[\w[]|\/)[!-~]{0,2048}$/;
+
+export const maxPageLength = 32_768;
+
+/** With the costs that a proxy can bear: bcrypt up to 17, Argon2 below a gigabyte. */
+const hashShapes = {
+  bcrypt: /^\$2[aby]\$(?:0[4-9]|1[0-7])\$[./A-Za-z\d]{53}$/,
+  md5: /^\$(?:apr)?1\$[^$\s]{1,8}\$[./A-Za-z\d]{22}$/,
+  sha1: /^\{SHA\}[+/A-Za-z\d]{27}=$/,
+  argon2id: /^\$argon2id\$v=19\$m=\d{2,6},t=[1-9]\d?,p=[1-9]\d?(?:\$[+/A-Za-z\d]{11,128}){2}$/,
+} as const;
+
+type HashKind = keyof typeof hashShapes;
+
+export function kindOfHash(hash: string): HashKind | undefined {
+  return (Object.keys(hashShapes) as HashKind[]).find((kind) => hashShapes[kind].test(hash));
+}
