@@ -13,6 +13,7 @@ version: "3.8"
 x-node: &node
   image: skein:local
   entrypoint: ["/opt/skein/deploy/compose-node"]
+  environment: { SKEIN_ISSUER: local }
   restart: unless-stopped
   stop_grace_period: 10s
   networks: [skein]

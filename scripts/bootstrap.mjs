@@ -95,6 +95,8 @@ const end = await run(node, [join(root, "scripts", `${task}.ts`), ...args], {
   stdio: "inherit",
   env: {
     ...process.env,
+    // No daemon of a test, a bench or the demo asks a public issuer.
+    SKEIN_ISSUER: "local",
     // Tools started by name must be the installed ones, and run on the pinned Node.
     PATH: [dirname(node), join(modules, ".bin"), process.env.PATH].join(":"),
   },

@@ -13,6 +13,7 @@ const packages: readonly Package[] = [
   { name: "docker-registry", file: "/usr/bin/docker-registry" },
   { name: "tcpdump", file: "/usr/bin/tcpdump" },
   { name: "nftables", file: "/usr/sbin/nft" },
+  { name: "pebble", file: "/usr/bin/pebble" },
   { name: "gcc", file: "/usr/bin/gcc" },
   { name: "libc6-dev", file: "/usr/include/netdb.h" },
   { name: "musl-tools", file: "/usr/bin/musl-gcc" },

@@ -23,7 +23,7 @@ if (unknown !== undefined) {
 /** Their files share nothing but code, so one process runs all of a folder. */
 const together = [
   ...["agent", "api", "cluster", "daemon", "docs", "events", "fuzz", "gossip", "intents"],
-  ...["kernel", "raft", "raft-log", "scheduler", "spec"],
+  ...["certificates", "kernel", "raft", "raft-log", "scheduler", "spec"],
 ].map((name) => `test/${name}`);
 
 /** They hold the product to what it may use and to short times: nothing may run beside them. */
@@ -91,7 +91,12 @@ async function runRound(name: string, jobs: readonly TestJob[], atOnce: number):
   const result = await runJobs(jobs, {
     atOnce,
     // Daemons on this host itself leave its firewall and routes alone.
-    env: { ...compileCache, SKEIN_NAMES: "off", ...(isLong && { SKEIN_LONG: "1" }) },
+    env: {
+      ...compileCache,
+      SKEIN_NAMES: "off",
+      SKEIN_ISSUER: "local",
+      ...(isLong && { SKEIN_LONG: "1" }),
+    },
     signal: stopping.signal,
     onLine: (line) => {
       report.write(`${line}\n`);

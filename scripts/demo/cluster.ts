@@ -62,7 +62,11 @@ export class DemoNode {
       stdio: ["ignore", "pipe", "pipe"],
       // A terminal's Ctrl-C goes to the demo, which stops the daemons itself.
       detached: true,
-      env: { ...process.env, ...(join === undefined ? {} : { SKEIN_TOKEN: join.token }) },
+      env: {
+        ...process.env,
+        SKEIN_ISSUER: "local",
+        ...(join === undefined ? {} : { SKEIN_TOKEN: join.token }),
+      },
     });
     child.stdout?.pipe(log);
     child.stderr?.pipe(log);

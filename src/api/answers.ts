@@ -14,6 +14,7 @@ const node = () => import("./node-views.ts");
 const planning = () => import("./planning-views.ts");
 const service = () => import("./service-views.ts");
 const task = () => import("./task-views.ts");
+const certificate = () => import("./certificate-views.ts");
 const value = () => import("./value-views.ts");
 const volume = () => import("./volume-views.ts");
 
@@ -96,6 +97,11 @@ export const answers = {
   removeValue: decided,
   checkLogin: async () => (await value()).loginCheckSchema,
   backupValue: async () => (await value()).envelopeSchema,
+  listCertificates: async () => z.array((await certificate()).certificateViewSchema),
+  renewCertificate: decided,
+  localAuthority: async () => z.object({ rootPem: z.string(), fingerprint: z.string() }),
+  backupHttps: async () => (await certificate()).httpsBackupSchema,
+  restoreHttps: async () => z.object({ hasOtherAuthority: z.boolean() }),
   backup: async () => (await backup()).backupSchema,
   recovery: async () => (await cluster()).recoveryViewSchema,
   recover: decided,

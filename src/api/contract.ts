@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { voterCounts } from "../cluster/voter-counts.ts";
 import type { RouteResponse } from "./answers.ts";
+import { certificateRoutes } from "./certificate-routes.ts";
 import { contentRoutes } from "./content-routes.ts";
 import { deliveryRoutes } from "./delivery-routes.ts";
 import type { RouteName } from "./endpoints.ts";
@@ -31,6 +32,7 @@ const supplyRoutes = {
   ...contentRoutes,
   ...volumeRoutes,
   ...valueRoutes,
+  ...certificateRoutes,
   ...deliveryRoutes,
   ...imageRoutes,
 } as const;

@@ -57,11 +57,12 @@ export function isLasting({ removedAtEnd, template }: ServiceSpec): boolean {
 
 /** The text of a backup file. */
 export function backupText(backup: Backup & SavedValues & SavedPieces): string {
-  const { clusterId, index, takenAt, services, maxVoters, quotas, values, lock, pieces } = backup;
+  const { clusterId, index, takenAt, services, maxVoters, quotas } = backup;
+  const { values, lock, pieces, https } = backup;
   // Older versions go on reading what has nothing that they would miss.
   const isPlain = values === undefined && newerSetting(services) === undefined;
   const about = { skeinBackup: isPlain ? 2 : newestFormat, clusterId, index, takenAt };
-  const content = { ...about, services, maxVoters, quotas, values, lock, pieces };
+  const content = { ...about, services, maxVoters, quotas, values, lock, pieces, https };
   return `${JSON.stringify({ ...content, checksum: checksumOf(content) }, undefined, 2)}\n`;
 }
 

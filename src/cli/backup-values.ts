@@ -2,10 +2,12 @@ import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import type { ValueView } from "../api/index.ts";
+import { savedHttpsSchema } from "../api/saved-https.ts";
 import { codeOf } from "../kernel/index.ts";
 import { keysOfPassphrase, type Lock } from "../secrets/io/passphrase.ts";
 import { type ServiceSpec, valueUsesOf } from "../spec/index.ts";
 import { valueKinds } from "../spec/value-spec.ts";
+import { hasHttpsKeys, httpsKeysText, saveHttps } from "./backup-https.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 import { readValueBytes } from "./value-bytes.ts";
@@ -23,7 +25,7 @@ const savedValueSchema = z.object({
 });
 
 /** What a backup holds of configs, secrets and logins: of each the current version comes first. */
-export const savedValuesSchema = z.object({
+export const savedValuesSchema = savedHttpsSchema.extend({
   values: z.array(savedValueSchema).optional(),
   lock: z.object({ salt: z.string(), publicKey: z.string() }).optional(),
 });
@@ -57,11 +59,15 @@ export async function saveValues(
       else values.push({ kind, name, version, isCurrent, isTemplate, goesWithUsers, labels, body });
     }
   }
+  const { isLeftOut, ...https } = await saveHttps(session, lock);
+  if (isLeftOut) leftOut.add(httpsKeysText);
   if (leftOut.size > 0) {
     const names = [...leftOut].join(", ");
     session.note(`warning: left out without a passphrase (${passphraseRemedy}): ${names}\n`);
   }
-  return values.length === 0 ? {} : { values, ...(lock && { lock }) };
+  return values.length === 0 && !hasHttpsKeys(https)
+    ? https
+    : { ...https, values, ...(lock && { lock }) };
 }
 
 async function bodyOf(

@@ -2,6 +2,7 @@ import { Command, CommanderError } from "commander";
 import { codeOf, messageOf } from "../kernel/index.ts";
 import { addOptions, clientOptions, givenBefore, outputOptions, shared } from "./client-command.ts";
 import { exitCode, exitCodeOf } from "./exit-code.ts";
+import { addCertificates } from "./groups/certificates.ts";
 import { addChanging, addQueue } from "./groups/changing.ts";
 import { addExplaining } from "./groups/explaining.ts";
 import { addFirewall } from "./groups/firewall.ts";
@@ -43,6 +44,7 @@ export function makeProgram(version: string): Command {
   addVolumes(program);
   addNamespaces(program);
   addValues(program);
+  addCertificates(program);
   addTokens(program);
   addManifests(program);
   addImages(program);

@@ -1,7 +1,8 @@
 import { openEnvelope } from "../secrets/io/envelope.ts";
 import { keysOfPassphrase } from "../secrets/io/passphrase.ts";
-import { mapValueUses, type ServiceSpec, valueUsesOf } from "../spec/index.ts";
+import { ingressValuesOf, mapValueUses, type ServiceSpec, valueUsesOf } from "../spec/index.ts";
 import { type ValueUse, valueKey } from "../spec/value-spec.ts";
+import { hasHttpsKeys, httpsKeysText, restoreHttps } from "./backup-https.ts";
 import {
   allValues,
   type PassphraseFlags,
@@ -24,11 +25,16 @@ export async function checkValues(
   backup: SavedValues & { readonly services: readonly ServiceSpec[] },
   flags: PassphraseFlags,
 ): Promise<{ readonly services: readonly ServiceSpec[]; store(): Promise<void> }> {
-  const opened = openValues(backup, await readPassphrase(session, flags));
+  const seed = seedOf(backup, await readPassphrase(session, flags));
+  const opened = openValues(backup, seed);
   const given = new Set(opened.map(valueKey));
-  const uses = backup.services.flatMap(({ template }) => valueUsesOf(template));
+  const uses = backup.services.flatMap((spec) => [
+    ...valueUsesOf(spec.template),
+    ...ingressValuesOf(spec),
+  ]);
   const locked = new Set(backup.values?.map(valueKey)).difference(given);
   await requireHere(session, new Set(uses.map(valueKey)).difference(given), locked);
+  if (seed === undefined && hasHttpsKeys(backup)) locked.add(httpsKeysText);
   if (locked.size > 0) {
     const names = [...locked].join(", ");
     session.note(`warning: not restored without the passphrase (${passphraseRemedy}): ${names}\n`);
@@ -40,18 +46,25 @@ export async function checkValues(
   };
   return {
     services: backup.services.map((spec) => mapValueUses(spec, fitted)),
-    store: () => putValues(session, opened, { dryRun: false }),
+    store: async () => {
+      await putValues(session, opened, { dryRun: false });
+      await restoreHttps(session, backup, seed);
+    },
   };
 }
 
-function openValues({ values = [], lock }: SavedValues, passphrase?: string): OpenedValue[] {
+function seedOf({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
   const keys = lock && passphrase ? keysOfPassphrase(passphrase, lock.salt) : undefined;
   if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
     throw new CliError("usage", "That is not the passphrase of this backup. Nothing was changed.");
   }
+  return keys?.seed;
+}
+
+function openValues({ values = [] }: SavedValues, seed?: Uint8Array): OpenedValue[] {
   return values.flatMap(({ body, ...value }) => {
     if (typeof body === "string") return { ...value, data: body };
-    return keys ? { ...value, data: openEnvelope(value, body, keys.seed).toString("base64") } : [];
+    return seed ? { ...value, data: openEnvelope(value, body, seed).toString("base64") } : [];
   });
 }
 

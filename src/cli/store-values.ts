@@ -1,7 +1,7 @@
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { messageOf } from "../kernel/index.ts";
-import { type FileSpec, mapValueUses, valueUsesOf } from "../spec/index.ts";
+import { type FileSpec, ingressValuesOf, mapValueUses, valueUsesOf } from "../spec/index.ts";
 import { maxValueBytes, type ValueUse, valueKey } from "../spec/value-spec.ts";
 import { CliError } from "./cli-error.ts";
 import { fittedToDaemon } from "./first-daemons.ts";
@@ -19,9 +19,11 @@ export const storeValues: SubmissionStep = async (session, manifest, { files, is
   const used = new Set(
     manifest.services.flatMap(({ template }) => valueUsesOf(template)).map(valueKey),
   );
+  // No revision names a version of these, so there is nothing that they could wait for.
+  const ofRoutes = new Set(manifest.services.flatMap(ingressValuesOf).map(valueKey));
   const declared = (["config", "secret"] as const)
     .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
-    .filter((file) => used.has(valueKey(file)));
+    .filter((file) => used.has(valueKey(file)) || ofRoutes.has(valueKey(file)));
   // All are read before any is stored.
   const read = new Map<Declared, Buffer>();
   const problems: string[] = [];
@@ -38,15 +40,16 @@ export const storeValues: SubmissionStep = async (session, manifest, { files, is
   const versions = new Map<string, number>();
   for (const [file, bytes] of read) {
     const { kind, name, labels = {}, isTemplate = false } = file;
+    const isStaged = used.has(valueKey(file));
     const data = bytes.toString("base64");
     const { version, before } = await session.client.call("putValue", {
       params: { kind, name },
-      body: { data, labels, isTemplate, isStaged: true, goesWithUsers: true, dryRun: isDryRun },
+      body: { data, labels, isTemplate, isStaged, goesWithUsers: true, dryRun: isDryRun },
       signal: session.signal,
     });
     versions.set(valueKey(file), version);
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
-    if (version === before?.version || others.length === 0) continue;
+    if (!isStaged || version === before?.version || others.length === 0) continue;
     session.note(`notice: the ${valueKey(file)} changes, which rolls ${others.join(", ")} too\n`);
   }
   const withVersion = (use: ValueUse) => {

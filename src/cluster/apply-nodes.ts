@@ -1,5 +1,6 @@
 import type { NodeId, TaskId } from "../kernel/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, withEntry } from "./applied.ts";
+import { withPlainHosts } from "./apply-https.ts";
 import {
   type ClusterNode,
   type ClusterState,
@@ -10,7 +11,7 @@ import {
   type Token,
   tokenMemoryMs,
 } from "./cluster-state.ts";
-import { rulesOf } from "./rules.ts";
+import { httpsRules, rulesOf } from "./rules.ts";
 import type { Task } from "./task.ts";
 import { withoutHomesOn } from "./volume-homes.ts";
 
@@ -31,8 +32,9 @@ export function bootstrap(
 }
 
 export function raiseRules(state: ClusterState, { rules }: CommandOf<"raise_rules">): Applied {
+  const bringsHttps = rulesOf(state) < httpsRules && rules >= httpsRules;
   return rules > rulesOf(state)
-    ? accepted({ ...state, rules })
+    ? accepted({ ...(bringsHttps ? withPlainHosts(state) : state), rules })
     : rejected(state, "conflict", `The cluster goes by rules ${rulesOf(state)} already.`);
 }
 

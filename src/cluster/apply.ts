@@ -1,6 +1,7 @@
 import { assertNever } from "../kernel/index.ts";
 import { type Applied, accepted, rejected } from "./applied.ts";
 import { withAddresses } from "./apply-addresses.ts";
+import { putHosts, putHttps } from "./apply-https.ts";
 import { suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { removeNamespace } from "./apply-namespaces.ts";
 import {
@@ -80,6 +81,10 @@ function applyCommand(state: ClusterState, command: Command): Applied {
       return putValue(state, command);
     case "remove_value":
       return removeValue(state, command);
+    case "put_https":
+      return putHttps(state, command);
+    case "put_hosts":
+      return putHosts(state, command);
     case "bind_volume":
       return bindVolume(state, command);
     case "update_tasks":

@@ -6,6 +6,7 @@ import {
   usualRollback,
 } from "../spec/index.ts";
 import type { AddressBook } from "./address-book.ts";
+import type { Https } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
 import type { Task } from "./task.ts";
 import type { Values } from "./values.ts";
@@ -138,6 +139,8 @@ export type ClusterState = {
   readonly addresses?: AddressBook;
   /** Configs, secrets and logins; absent while there are none. */
   readonly values?: Values;
+  /** Certificates of host names; absent until a name is served over TLS. */
+  readonly https?: Https;
 };
 
 export const defaultMaxVoters = 5;

@@ -5,6 +5,7 @@ import { serviceSpecSchema } from "../spec/service-spec.ts";
 import { rangeProblem } from "./address-range.ts";
 import type { Authority } from "./authority.ts";
 import type { Command } from "./command.ts";
+import { httpsCommandSchemas } from "./https.ts";
 import { namespaceProblem, serviceNameProblem } from "./names.ts";
 import { valueCommandSchemas } from "./value-codec.ts";
 import { voterCounts } from "./voter-counts.ts";
@@ -239,6 +240,7 @@ const commandSchema = z.discriminatedUnion("kind", [
     nowMs: z.number(),
   }),
   ...valueCommandSchemas,
+  ...httpsCommandSchemas,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),
   z.object({
     kind: z.literal("suspend_schedule"),

@@ -1,6 +1,7 @@
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import type { ServiceSpec } from "../spec/index.ts";
 import type { ClusterNode, PauseCause, Quota, RolloutState, Token } from "./cluster-state.ts";
+import type { HttpsCommand } from "./https.ts";
 import type { RunChange, TaskResult } from "./job-run.ts";
 import type { Task } from "./task.ts";
 import type { ValueBody, ValueName } from "./values.ts";
@@ -109,6 +110,7 @@ export type Command =
       readonly nowMs: number;
     }
   | { readonly kind: "remove_value"; readonly value: ValueName }
+  | HttpsCommand
   /** Said by its node: the task has written to a volume of delivered files, which stays there. */
   | { readonly kind: "bind_volume"; readonly taskId: TaskId; readonly volume: string }
   /** The scheduler's decisions. Rejected as stale when a named service has changed since. */

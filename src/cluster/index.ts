@@ -53,6 +53,14 @@ export type {
 export { decodeCommand, encodeCommand } from "./command-codec.ts";
 export { isRoaming, writesDeliveries } from "./delivered-volumes.ts";
 export { heldBy, heldOf, holdersOf, staticHostPorts } from "./held.ts";
+export {
+  type HostCertificate,
+  type HostProblem,
+  type HostRecord,
+  type HttpsCommand,
+  type StoredHost,
+  storedHost,
+} from "./https.ts";
 export { imagesAhead, imagesAheadOn, imagesOf } from "./images-ahead.ts";
 export {
   countResults,
@@ -90,6 +98,7 @@ export { type NamespaceUsage, usageOf } from "./quota.ts";
 export { withRealAddresses } from "./real-addresses.ts";
 export { decodeReport, encodeReport } from "./report-codec.ts";
 export {
+  httpsRules,
   imageRules,
   knownRules,
   membersWithout,

@@ -1,5 +1,5 @@
 import type { ClusterState } from "./cluster-state.ts";
-import { referencesOf } from "./value-uses.ts";
+import { referencesOfService } from "./value-uses.ts";
 import { lastVersion, type StoredValue, type Values, valueKey } from "./values.ts";
 
 /** So many of the newest versions are remembered by when they were made. */
@@ -19,7 +19,7 @@ export function withValues(
 /** Forgets the versions that neither a task nor a rollback can need. */
 export function withoutUnneededValues(before: ClusterState, after: ClusterState): ClusterState {
   if (after.values === undefined) return after;
-  if (after.values === before.values && hasSameTemplates(before, after)) return after;
+  if (after.values === before.values && hasSameUsers(before, after)) return after;
   const [namedBefore, named] = [namedBy(before), namedBy(after)];
   const values = new Map<string, StoredValue>();
   for (const [key, value] of after.values) {
@@ -30,10 +30,13 @@ export function withoutUnneededValues(before: ClusterState, after: ClusterState)
   return withValues(after, values);
 }
 
-function hasSameTemplates({ services: before }: ClusterState, { services }: ClusterState): boolean {
+function hasSameUsers({ services: before }: ClusterState, { services }: ClusterState): boolean {
   if (before === services) return true;
   if (before.size !== services.size) return false;
-  return [...services].every(([key, { templates }]) => before.get(key)?.templates === templates);
+  return [...services].every(([key, { templates, spec }]) => {
+    const was = before.get(key);
+    return was?.templates === templates && was.spec.ingress === spec.ingress;
+  });
 }
 
 /** The current version, those that revisions name, and the one that was staged last. */
@@ -59,11 +62,9 @@ function trimmed(
 function namedBy({ services }: ClusterState): Named {
   const named = new Map<string, Set<number | undefined>>();
   for (const { spec, templates } of services.values()) {
-    for (const template of templates.values()) {
-      for (const reference of referencesOf(spec.namespace, template)) {
-        const key = valueKey(reference);
-        named.set(key, (named.get(key) ?? new Set<number | undefined>()).add(reference.version));
-      }
+    for (const reference of referencesOfService(spec, [...templates.values()])) {
+      const key = valueKey(reference);
+      named.set(key, (named.get(key) ?? new Set<number | undefined>()).add(reference.version));
     }
   }
   return named;

@@ -20,6 +20,8 @@ export type NodeReport = {
   readonly httpPort: number;
   /** The same over TLS; absent where it serves none. */
   readonly httpsPort?: number | undefined;
+  /** Of certificates, where its daemon was told one. */
+  readonly issuer?: string | undefined;
   /** State index whose routes this node's proxy has confirmed. */
   readonly routesIndex: number;
   /** Tasks of revisions that roll out which this node does not know to serve, as of `routesIndex`. */

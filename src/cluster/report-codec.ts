@@ -109,6 +109,7 @@ const reportSchema = z.object({
     .optional(),
   httpPort: port,
   httpsPort: port.optional(),
+  issuer: z.string().max(300).optional(),
   routesIndex: z.number(),
   awaited: z.array(z.string().max(64).transform(taskId)).max(maxAwaitedTasks).optional(),
   appliedIndex: z.number(),

@@ -16,6 +16,8 @@ export const knownRules = 3;
 export const namesRules = 3;
 /** From these on every member knows what to do with an image that is pinned by content. */
 export const imageRules = 3;
+/** From these on host names get certificates. */
+export const httpsRules = 3;
 const firstRules = 1;
 
 /** The rules by which the next command is applied, everywhere. */
@@ -81,6 +83,11 @@ const novelties: readonly {
     rules: 3,
     name: "What configs, secrets and logins are",
     isIn: ({ kind }) => kind === "put_value" || kind === "remove_value",
+  },
+  {
+    rules: httpsRules,
+    name: "HTTPS",
+    isIn: ({ kind }) => kind === "put_https" || kind === "put_hosts",
   },
 ];
 

@@ -2,6 +2,7 @@ import { Packr } from "msgpackr";
 import type { NodeId, ServiceKey } from "../kernel/index.ts";
 import type { AddressBook } from "./address-book.ts";
 import type { ClusterState, Service } from "./cluster-state.ts";
+import type { Https } from "./https.ts";
 import { knownRules, rulesOf } from "./rules.ts";
 import type { StoredDigest } from "./state-digest.ts";
 import type { Values } from "./values.ts";
@@ -40,6 +41,7 @@ type Stored = {
     readonly services: Entries<AddressBook["services"]>;
   };
   readonly values?: Entries<Values>;
+  readonly https?: Omit<Https, "hosts"> & { readonly hosts: Entries<Https["hosts"]> };
   /** Absent in what is digested itself, and in snapshots from before there were digests. */
   readonly digest?: StoredDigest;
 };
@@ -66,6 +68,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
       addresses: { ...state.addresses, services: [...state.addresses.services] },
     }),
     ...(state.values && { values: [...state.values] }),
+    ...(state.https && { https: { ...state.https, hosts: [...state.https.hosts] } }),
     ...(digest === undefined ? {} : { digest }),
   };
   return packr.pack(stored);
@@ -106,6 +109,7 @@ export function decodeState(bytes: Uint8Array): {
     quotas: new Map(stored.quotas ?? []),
     ...(rules === rulesOf({}) ? {} : { rules }),
     ...(stored.values && { values: new Map(stored.values) }),
+    ...(stored.https && { https: { ...stored.https, hosts: new Map(stored.https.hosts) } }),
     ...(stored.addresses && {
       addresses: { ...stored.addresses, services: new Map(stored.addresses.services) },
     }),

@@ -2,6 +2,7 @@ import type { ServiceKey } from "../kernel/index.ts";
 import {
   containersOf,
   imagesOfContainer,
+  ingressValuesOf,
   mapValueUses,
   type ServiceSpec,
   type TaskTemplate,
@@ -25,6 +26,17 @@ export function referencesOf(namespace: string, template: TaskTemplate): readonl
   return [...valueUsesOf(template), ...logins.map((name) => ({ kind: "login", name }) as const)];
 }
 
+/** Those of its routes, and of these of its templates. */
+export function referencesOfService(
+  spec: ServiceSpec,
+  templates: readonly TaskTemplate[],
+): readonly ValueReference[] {
+  return [
+    ...templates.flatMap((each) => referencesOf(spec.namespace, each)),
+    ...ingressValuesOf(spec),
+  ];
+}
+
 export type ValueUser = { readonly service: ServiceKey; readonly version: number | undefined };
 
 /** By {@link valueKey}: the services that name it, or still have a task that does. */
@@ -36,7 +48,7 @@ export function valueUsers(state: ClusterState): ReadonlyMap<string, readonly Va
       .filter(({ desired, result }) => desired === "running" && result === undefined)
       .flatMap((task) => templateOf(state, task) ?? []);
     const templates = [...new Set([spec.template, ...running])];
-    for (const reference of templates.flatMap((each) => referencesOf(spec.namespace, each))) {
+    for (const reference of referencesOfService(spec, templates)) {
       const known = users.get(valueKey(reference)) ?? [];
       known.push({ service, version: reference.version });
       users.set(valueKey(reference), known);

@@ -54,6 +54,16 @@ export function addDaemonCommand(
       "of a new cluster at most so many nodes vote: 1, 3, 5 or 7 (default: 5)",
     )
     .option("--certificate-lifetime <DURATION>", "of nodes' certificates (default: 90d)")
+    .option(
+      "--issuer <URL>",
+      "of host names' certificates: an ACME directory, or local (default: Let's Encrypt, on its terms)",
+    )
+    .option("--issuer-email <ADDRESS>", "where the issuer may write to")
+    .option(
+      "--issuer-resolver <ADDR>",
+      "the DNS server that is asked where a name leads (default: this machine's)",
+    )
+    .option("--dns-hook <PROGRAM>", "sets the DNS records by which wildcards are proved")
     .option("--log-level <LEVEL>", "debug, info, warn or error (default: info)")
     .exitOverride()
     .action(async (flags: DaemonFlags) => {

@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
@@ -56,6 +57,18 @@ const settingsSchema = z.strictObject({
   certificateLifetimeMs: z
     .number("certificate lifetime: a number and s, m, h or d, such as 90d")
     .min(10_000, "certificate lifetime: at least 10s"),
+  /** Of the certificates of host names. Absent: what other machines say, else Let's Encrypt. */
+  issuer: z
+    .string()
+    .refine(isIssuer, "--issuer: local, or the https:// URL of an ACME directory")
+    .optional(),
+  issuerEmail: z.email("--issuer-email: an address such as admin@example.com").optional(),
+  /** Asked where a name leads before it is ordered. Absent: the resolver of this machine. */
+  issuerResolver: z
+    .string()
+    .refine(isResolver, "--issuer-resolver: an IP address, or ADDRESS:PORT")
+    .optional(),
+  dnsHook: z.string().startsWith("/", "--dns-hook: the whole path of a program").optional(),
   logLevel: z.enum(["debug", "info", "warn", "error"]),
 });
 
@@ -83,6 +96,10 @@ export type DaemonFlags = {
   readonly timing?: string;
   readonly voters?: string;
   readonly certificateLifetime?: string;
+  readonly issuer?: string;
+  readonly issuerEmail?: string;
+  readonly issuerResolver?: string;
+  readonly dnsHook?: string;
   readonly logLevel?: string;
 };
 
@@ -132,6 +149,7 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
     certificateLifetimeMs: durationMs(
       from(flags.certificateLifetime, "SKEIN_CERTIFICATE_LIFETIME", "90d"),
     ),
+    ...issuerSettings(flags, environment),
     logLevel: from(flags.logLevel, "SKEIN_LOG_LEVEL", "info"),
   });
   if (parsed.success) return parsed.data;
@@ -152,6 +170,25 @@ function httpsSetting(
   if (!isTaken) return { httpsPort };
   const other = httpsPort === httpPort ? "--http-port" : "--listen";
   throw new SettingsError("usage", `--https-port: ${given} is that of ${other}. Choose another`);
+}
+
+function issuerSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
+  const all = {
+    issuer: flags.issuer ?? environment["SKEIN_ISSUER"],
+    issuerEmail: flags.issuerEmail ?? environment["SKEIN_ISSUER_EMAIL"],
+    issuerResolver: flags.issuerResolver ?? environment["SKEIN_ISSUER_RESOLVER"],
+    dnsHook: flags.dnsHook ?? environment["SKEIN_DNS_HOOK"],
+  };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+}
+
+function isIssuer(text: string): boolean {
+  return text === "local" || (/^https:\/\/\S{1,290}$/.test(text) && URL.canParse(text));
+}
+
+function isResolver(text: string): boolean {
+  const [, v6, v4, port] = /^(?:\[(.+)\]|([\d.]+)):([1-9]\d*)$/.exec(text) ?? [];
+  return isIP(v6 ?? v4 ?? text) !== 0 && Number(port ?? 53) <= 65_535;
 }
 
 function rangeSetting(addressRange: string | undefined): Pick<Settings, "addressRange"> {

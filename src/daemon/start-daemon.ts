@@ -170,6 +170,8 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     }),
   );
   const supplies = await startSupplies(base, {
+    proxy,
+    isReady,
     network,
     raft,
     observations,
@@ -236,7 +238,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     trust,
     tokenTime,
     pending,
-    warnings: () => [...digests.warnings(), ...warnings()],
+    warnings: () => [...digests.warnings(), ...warnings(), ...supplies.warnings()],
     troubles: () => [...gossip.warnings(), ...trust.warnings(), ...firewall.warnings()],
     portProblems: routes.problems,
     submit,

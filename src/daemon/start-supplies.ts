@@ -4,6 +4,7 @@ import type { Content } from "../content/index.ts";
 import type { ReadableCell } from "../kernel/index.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
 import type { Base } from "./base.ts";
+import { type ProxyParts, startCertificates } from "./certificates/start-certificates.ts";
 import { contentHandlers } from "./content/content-handlers.ts";
 import { startContent } from "./content/start-content.ts";
 import { startDeliveries } from "./deliveries/start-deliveries.ts";
@@ -22,16 +23,19 @@ export type Supplies = {
   readonly ensureImage: ContainerRuntime["ensureImage"];
   readonly pinImage: PinImage;
   readonly soughtVolumes: ReadableCell<readonly SoughtVolume[]>;
+  /** Of the whole cluster, for `skein status`. */
+  readonly warnings: () => readonly string[];
   readonly handlers: SupplyHandlers;
 };
 
-/** Starts the parts that bring to this machine what its containers need. */
+/** Starts the parts that bring to this machine what its containers and its proxy need. */
 export async function startSupplies(
   base: Base,
-  given: Omit<SupplyParts, "content">,
+  given: Omit<SupplyParts, "content"> & ProxyParts,
 ): Promise<Supplies> {
-  const parts: SupplyParts = { ...given, content: await startContent(base, given) };
+  const parts = { ...given, content: await startContent(base, given) };
   const values = startValues(base, parts);
+  const certificates = startCertificates(base, parts, values.desk);
   const volumes = startVolumes(base, parts);
   const deliveries = startDeliveries(base, parts);
   const registries = startRegistries(base, parts, values.open);
@@ -49,12 +53,14 @@ export async function startSupplies(
     ensureImage: images.ensure,
     pinImage: images.pin,
     soughtVolumes: volumes.sought,
+    warnings: certificates.warnings,
     handlers: {
       ...images.handlers,
       ...volumes.handlers,
       ...contentHandlers(parts.content),
       ...deliveries.handlers,
       ...values.handlers,
+      ...certificates.handlers,
       ...registries.handlers,
     },
   };

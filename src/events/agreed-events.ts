@@ -1,3 +1,4 @@
+import { certificateEvents } from "./agreed-certificate-events.ts";
 import { nodeEvents } from "./agreed-node-events.ts";
 import { serviceEvents } from "./agreed-service-events.ts";
 import type { AgreedStep } from "./agreed-step.ts";
@@ -30,6 +31,7 @@ function draftsOf(step: AgreedStep): EventDraft[] {
     ...clusterEvents(step),
     ...nodeEvents(step),
     ...valueEvents(step),
+    ...certificateEvents(step),
     ...serviceEvents(step),
     ...taskEvents(step),
   ];

@@ -29,5 +29,10 @@ export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<str
       if (body?.kind === "sealed") keys.add(body.key);
     }
   }
+  // Every machine serves every host name.
+  for (const { record } of state.https?.hosts.values() ?? []) {
+    if (record.certificate) keys.add(record.certificate.key.key);
+  }
+  if (state.https?.tickets) keys.add(state.https.tickets.key.key);
   return keys;
 }

@@ -1,3 +1,4 @@
+import { renderHttps } from "./ingress-https.ts";
 import { renderRouteOptions } from "./ingress-options.ts";
 import { networkName, usualAttachment } from "./network-names.ts";
 import { portText } from "./port-claims.ts";
@@ -140,9 +141,9 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
     set(`container ${name} image`, other.image);
     containerFacts(facts, `container ${name} `, other);
   }
-  for (const { host, path, port, options } of spec.ingress) {
+  for (const { host, path, port, options, https } of spec.ingress) {
     set(`ingress ${host}${path}`, port);
-    const keys = Object.entries(renderRouteOptions(options));
+    const keys = Object.entries({ ...renderHttps(https), ...renderRouteOptions(options) });
     each(
       facts,
       `ingress ${host}${path}`,

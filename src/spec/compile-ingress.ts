@@ -1,6 +1,7 @@
 import { splitPort } from "./compile-ports.ts";
 import { escaped } from "./compile-route-rules.ts";
 import type { Diagnostics } from "./diagnostics.ts";
+import { readHttps } from "./ingress-https.ts";
 import { readRouteOptions } from "./ingress-options.ts";
 import type { RouteOptions } from "./ingress-spec.ts";
 import { plainPath } from "./route-texts.ts";
@@ -41,6 +42,7 @@ type Draft = {
   readonly path: string;
   readonly port: number | undefined;
   readonly options?: RouteOptions | undefined;
+  readonly https?: IngressRule["https"];
   readonly position: Position;
 };
 
@@ -61,6 +63,7 @@ function longRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
   const path = item.text("path") ?? "/";
   const port = item.integer("port");
   const options = readRouteOptions(item);
+  const https = readHttps(item);
   if (!item.has("host")) {
     diagnostics.problem(item.position, "the ingress rule has no `host`", "name the host to route");
   }
@@ -70,20 +73,18 @@ function longRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
   }
   const isPortWrong = item.has("port") && port === undefined;
   if (host === undefined || isPortWrong) return undefined;
-  return { host, path, port, options, position: item.position };
+  return { host, path, port, options, https, position: item.position };
 }
 
-/** uncloud's `HOST:PORT/http`. */
+/** uncloud's `HOST:PORT/http` and `/https`. */
 function unclouded(item: Placed, diagnostics: Diagnostics): Draft | undefined {
-  const match = /^([^:/@]+):(\d+)\/(\w+)$/.exec(item.text);
-  if (match?.[3] === "http")
-    return shortRule({ ...item, text: item.text.slice(0, -"/http".length) });
+  const [, text, scheme] = /^([^:/@]+:\d+)\/(https?)$/.exec(item.text) ?? [];
+  const https = scheme === "https" ? { redirects: true } : undefined;
+  if (text !== undefined) return { ...shortRule({ ...item, text }), https };
   diagnostics.notYet(
     item.position,
     `\`x-ports: ${shortened(item.text)}\` is not supported yet`,
-    match?.[3] === "https"
-      ? "HTTPS is not served; write `/http`, or use `x-ingress`"
-      : "write `HOST:PORT/http`, or use `ports` and `x-ingress`",
+    "write `HOST:PORT/http`, or use `ports` and `x-ingress`",
   );
   return undefined;
 }
@@ -123,5 +124,14 @@ function finish(
     );
     return undefined;
   }
-  return { rule: { host, path, port, ...(draft.options && { options: draft.options }) }, position };
+  return {
+    rule: {
+      host,
+      path,
+      port,
+      ...(draft.options && { options: draft.options }),
+      ...(draft.https && { https: draft.https }),
+    },
+    position,
+  };
 }

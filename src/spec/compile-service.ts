@@ -29,6 +29,7 @@ import { compileStorage, type Volumes } from "./compile-volumes.ts";
 import { compileWords } from "./compile-words.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { isImageName, lowerCaseImageName } from "./image-name.ts";
+import { withSecretNames } from "./ingress-https.ts";
 import { compilePullPolicy } from "./pull-policy.ts";
 import type { Section } from "./section.ts";
 import { serviceNameRule, servicePattern } from "./service-name.ts";
@@ -107,7 +108,7 @@ export function compileService(
     ...(schedule !== undefined && { schedule }),
     template,
     ports: ports.map(({ port }) => port).filter((port) => port.mode === "ingress"),
-    ingress: rules.map(({ rule }) => rule),
+    ingress: rules.map((rule) => withSecretNames(rule, context)),
     ...compileRolling(section, deploy, { kind, template, position, diagnostics }),
     placement: {
       ...placement,

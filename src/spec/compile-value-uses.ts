@@ -43,7 +43,7 @@ export function compileValueUses(
 function compileUse(item: Placed | Section, context: Context): ValueUse | undefined {
   const { kind } = context;
   if (!(item instanceof Section)) {
-    const name = nameOf(item, context);
+    const name = declaredName(item, context);
     return name === undefined ? undefined : { kind, name, target: valuePath(kind, item.text) };
   }
   if (!item.has("source")) item.reject("source", `a key of the top-level \`${kind}s\``);
@@ -63,7 +63,7 @@ function compileUse(item: Placed | Section, context: Context): ValueUse | undefi
 }
 
 /** What the cluster calls the one with this key. */
-function nameOf({ text, position }: Placed, context: Context): string | undefined {
+export function declaredName({ text, position }: Placed, context: Context): string | undefined {
   const { kind, declared, diagnostics } = context;
   const it = `the ${kind} \`${shortened(text)}\``;
   const file = declared.find(({ key }) => key === text);

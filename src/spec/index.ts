@@ -95,7 +95,13 @@ export type {
 export { filledIn, filledText, holdsSwarmTemplate } from "./swarm-templates.ts";
 export { templateFacts } from "./template-facts.ts";
 export type { ManifestFile } from "./tree-builder.ts";
-export { mapValueUses, valuePath, valueUsesOf } from "./value-uses.ts";
+export {
+  certificateSecretsOf,
+  ingressValuesOf,
+  mapValueUses,
+  valuePath,
+  valueUsesOf,
+} from "./value-uses.ts";
 export {
   driverText,
   isSharedVolume,

@@ -40,6 +40,26 @@ export const ingressKeys: SectionRules = {
     "h2c",
     "`h2c` or `grpc`: the replicas are asked by HTTP/2 without TLS. Default `http`: only calls of gRPC are.",
   ),
+  tls: supported(
+    choice(["auto", "local", "off"]),
+    "local",
+    "Who signs the [certificate](../how-to/serve-https.md) of the name: the cluster's issuer (default), its local authority, or nobody.",
+  ),
+  certificate: supported(
+    text,
+    "first",
+    "A key of the top-level `secrets`: an own certificate with its chain, as PEM.",
+  ),
+  key: supported(
+    text,
+    "motd",
+    "The same for its private key, where `certificate` does not hold it.",
+  ),
+  https_redirect: supported(
+    boolean,
+    "false",
+    "Whether HTTP is redirected while the name has a valid certificate. Default: yes, but for one of the local authority, and for names that version 0.1 has routed.",
+  ),
   strip_prefix: supported(
     boolean,
     "true",

@@ -81,6 +81,17 @@ export const ingressRuleSpec = z.strictObject({
   port: z.int().min(1).max(65_535),
   /** Absent when nothing of it is set. */
   options: routeOptionsSpec.optional(),
+  /** For the daemons, not the proxy. Absent: a certificate of the cluster's issuer. */
+  https: z
+    .strictObject({
+      mode: z.enum(["local", "off"]).optional(),
+      /** Absent: once clients trust the certificate, unless the name is older than HTTPS. */
+      redirects: z.boolean().optional(),
+      /** The names of secrets. Without `key`, the first has that too. */
+      certificate: text.optional(),
+      key: text.optional(),
+    })
+    .optional(),
 });
 
 export type RouteOptions = z.infer<typeof routeOptionsSpec>;

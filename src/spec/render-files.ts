@@ -2,7 +2,7 @@ import type { DeclaredFiles } from "./compile-files.ts";
 import { present, unless } from "./render-values.ts";
 import type { FileSpec, Json, Manifest } from "./service-spec.ts";
 import type { ValueUse } from "./value-spec.ts";
-import { valuePath, valueUsesOf } from "./value-uses.ts";
+import { ingressValuesOf, valuePath, valueUsesOf } from "./value-uses.ts";
 
 type Keys = Record<string, Json>;
 
@@ -13,6 +13,7 @@ export function filesToRender(
   const ofBuilds = manifest.builds?.flatMap(({ keys }) => keys.secrets.map(({ source }) => source));
   const uses = [
     ...manifest.services.flatMap(({ template }) => valueUsesOf(template)),
+    ...manifest.services.flatMap(ingressValuesOf),
     ...(manifest.secrets ?? [])
       .filter(({ key }) => ofBuilds?.includes(key))
       .map(({ name }) => ({ kind: "secret", name })),

@@ -2,6 +2,7 @@ import { renderBalance } from "./balance.ts";
 import type { DeclaredFiles } from "./compile-files.ts";
 import { isJobMode } from "./compile-job.ts";
 import { withExtensions } from "./extensions.ts";
+import { renderHttps } from "./ingress-https.ts";
 import { renderRouteOptions } from "./ingress-options.ts";
 import { askedText, portText } from "./port-claims.ts";
 import { renderEngine } from "./render-engine.ts";
@@ -51,10 +52,11 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     stop_signal: template.stopSignal,
     stop_grace_period: unless(template.stopGracePeriodMs, 10_000, duration),
     restart: isJobMode(spec.mode) ? undefined : plainRestart(template.restart),
-    "x-ingress": spec.ingress.map(({ host, path, port, options }) => ({
+    "x-ingress": spec.ingress.map(({ host, path, port, options, https }) => ({
       host,
       path,
       port,
+      ...renderHttps(https, context.files.secrets),
       ...renderRouteOptions(options),
     })),
     "x-machines": machinesOf(spec),

@@ -126,7 +126,7 @@ const supportedServiceKeys: SectionRules = {
   "x-ports": supported(
     { kind: "items", shape: "HOST:PORT/http" },
     '["shop.example.com:8080/http"]',
-    "The same as `x-ingress` in the words of uncloud, for plain HTTP only; and `PUBLISHED:TARGET[/PROTOCOL]@host`, the same as a port in mode `host`.",
+    "The same as `x-ingress` in the words of uncloud, with `/http` or `/https`; and `PUBLISHED:TARGET[/PROTOCOL]@host`, the same as a port in mode `host`.",
   ),
   "x-machines": supported(
     texts,

@@ -6,7 +6,7 @@ export type ValueKind = (typeof valueKinds)[number];
 export type ValueName = { readonly kind: ValueKind; readonly name: string };
 
 /** Also how people read it: `secret shop_db`. */
-export function valueKey({ kind, name }: ValueName): string {
+export function valueKey({ kind, name }: Readonly<Record<keyof ValueName, string>>): string {
   return `${kind} ${name}`;
 }
 

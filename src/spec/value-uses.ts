@@ -1,6 +1,6 @@
 import { joinPath } from "./paths.ts";
-import type { ServiceSpec, TaskTemplate } from "./service-spec.ts";
-import type { ValueUse } from "./value-spec.ts";
+import type { IngressRule, ServiceSpec, TaskTemplate } from "./service-spec.ts";
+import type { ValueName, ValueUse } from "./value-spec.ts";
 
 /** The configs and secrets of all containers of a task. */
 export function valueUsesOf({ values = [], pod }: TaskTemplate): readonly ValueUse[] {
@@ -23,4 +23,14 @@ export function mapValueUses(spec: ServiceSpec, change: (use: ValueUse) => Value
 export function valuePath(kind: ValueUse["kind"], target: string): string {
   const isBeside = kind === "secret" && !target.startsWith("/");
   return joinPath(isBeside ? "/run/secrets" : "/", `./${target}`);
+}
+
+/** The names of the secrets that hold the own certificate of a rule, and its key. */
+export function certificateSecretsOf({ https }: IngressRule): readonly string[] {
+  return [...new Set([https?.certificate, https?.key])].filter((name) => name !== undefined);
+}
+
+/** Those of all rules of a service. No container gets them, and their current version counts. */
+export function ingressValuesOf({ ingress }: ServiceSpec): readonly ValueName[] {
+  return ingress.flatMap(certificateSecretsOf).map((name) => ({ kind: "secret", name }));
 }

@@ -20,6 +20,7 @@ async function cluster(t: Test) {
   const handlers = {
     ...contentHandlers(content),
     listValues: async () => [],
+    backupHttps: async () => ({}),
     backup: async () => ({ ...agreed, services }),
     applyServices: async ({ body }: Parameters<Handlers["applyServices"]>[0]) => {
       if (!body.dryRun) services.push(...body.services);

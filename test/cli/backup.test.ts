@@ -27,7 +27,7 @@ const quotas = { team: { tasks: 20, memoryBytes: 2 ** 33 } };
 
 /** A cluster that answers what `given` holds, at the far end of the real client. */
 function clusterWith(directory: string, given: Readonly<Record<string, unknown>>) {
-  const answers: typeof given = { "/v1/values": [], ...given };
+  const answers: typeof given = { "/v1/values": [], "/v1/certificates/backup": {}, ...given };
   const calls: Call[] = [];
   const printed: string[] = [];
   const noted: string[] = [];

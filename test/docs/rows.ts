@@ -14,6 +14,7 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
       A6: "A daemon that stops leaves its containers running, and adopts them again",
       A7: "What was acknowledged survives the death of all daemons at once",
       A9: "The same on one machine and on a hundred",
+      A12: "From two bare machines to a page over HTTPS in four commands",
     },
   ],
   [

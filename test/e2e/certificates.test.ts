@@ -1,114 +1,149 @@
+import { spawn } from "node:child_process";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import tls from "node:tls";
 import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
-import type { CreatedToken, NodeView, StatusView } from "../../src/api/index.ts";
-import { decodeToken } from "../../src/network/index.ts";
+import { ApiClient } from "../../src/api/index.ts";
+import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { mint } from "../../src/certificates/io/mint.ts";
+import { filesIn, filesWithKeys, noPebble, Outside } from "../certificates/outside.ts";
+import { notLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 
-/** Certificates that live for seconds: what happens in months, with real daemons. */
+/** One daemon and pebble on loopback. The service has no replica: its 503 comes over TLS. */
 
-const lifetimeMs = 15_000;
-const flags = [`--certificate-lifetime=${lifetimeMs / 1_000}s`];
+const [address, outsideAddress] = ["127.0.170.1", "127.0.170.2"];
+const ports = { dns: 14053, http: 8080, https: 8443 };
+const { signal } = new AbortController();
 
-function open(address: string): tls.TLSSocket {
-  const [port, ALPNProtocols] = [7946, ["http/1.1"]];
-  const socket = tls.connect({ host: address, port, ALPNProtocols, rejectUnauthorized: false });
-  socket.on("error", () => undefined);
-  return socket;
+const compose = `name: shop
+services:
+  web:
+    image: web
+    command: [sleep, "60"]
+    expose: [80]
+    deploy: { replicas: 0 }
+    x-ingress:
+      - shop.test
+      - "*.shop.test"
+      - late.test
+      - shop.localhost
+      - { host: own.test, certificate: chain, key: key }
+secrets:
+  chain: { file: ./chain.pem }
+  key: { file: ./key.pem }
+`;
+
+async function until<T>(look: () => Promise<T>, isDone: (value: T) => unknown): Promise<T> {
+  for (const deadline = performance.now() + 60_000; ; await sleep(100)) {
+    const value = await look();
+    if (isDone(value)) return value;
+    if (performance.now() > deadline) throw new Error(`still ${JSON.stringify(value)}`);
+  }
 }
 
-/** The serial number of the certificate that a node shows to a new connection, and its end. */
-async function shown(address: string): Promise<{ serial: string; untilMs: number }> {
-  const socket = open(address);
-  await new Promise((resolve) => socket.once("secureConnect", resolve));
-  const { serialNumber, valid_to } = socket.getPeerCertificate();
-  socket.destroy();
-  return { serial: serialNumber, untilMs: Date.parse(valid_to) };
-}
-
-t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
+t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) => {
   const directory = shortDirectory(t);
-  const [n1, n2] = [1, 2].map(
-    (number) =>
-      new DemoNode({
-        ...{ name: `n${number}`, address: `127.0.93.${number}`, directory },
-        ...{ runtime: "process", flags },
-      }),
-  );
-  if (n1 === undefined || n2 === undefined) throw new Error("there are nodes");
-  t.teardown(async () => {
-    await Promise.all([n1.remove(), n2.remove()]);
-  });
-  await n1.start(undefined);
-  const { token } = await n1.json<CreatedToken>("token", "create");
-  await n2.start({ seed: `${n1.address}:7946`, token });
-  const admin = decodeToken(
-    (await n1.json<CreatedToken>("token", "create", "--role", "admin")).token,
-  );
-  const bearer = `${admin.tokenId}.${admin.secret}`;
+  const file = (name: string) => join(directory, name);
+  const setup = { address: outsideAddress, directory, ports };
+  await using outside = new Outside(setup, ([node = "", ...args]) => spawn(node, args));
+  for (const name of ["shop.test", "*.shop.test"]) await outside.call("point", name, [address]);
+  Object.assign(process.env, outside.environment, { SKEIN_BACKUP_PASSPHRASE: "open sesame" });
+  const flags = [
+    ...["--names=off", `--https-port=${ports.https}`, `--dns-hook=${outside.dnsHook}`],
+    ...[`--issuer=${outside.issuer}`, `--issuer-resolver=${outsideAddress}:${ports.dns}`],
+  ];
+  await using nodes = new AsyncDisposableStack();
+  const start = async (name: string) => {
+    const node = new DemoNode({ name, address, directory, runtime: "process", flags });
+    nodes.defer(() => node.remove());
+    await node.start(undefined);
+    return node;
+  };
+  const node = await start("n1");
+  const api = new ApiClient(socketTransport(node.socketPath));
+  const renew = (host: string) => api.call("renewCertificate", { body: { host }, signal });
+  const problemOf = async (host: string) => {
+    const look = async () =>
+      (await api.call("listCertificates", { signal })).find((each) => each.host === host)?.problem;
+    return await until(look, Boolean);
+  };
+  const served = (host: string, { not = "", ...trust }: { ca?: string; not?: string } = {}) =>
+    until(
+      () => outside.call("https", { address, host, ...trust }),
+      ({ status, serial }) => status === 503 && serial !== not,
+    );
+  const plain = (host: string) => outside.call("http", { address, host });
+  const company = await mint.newAuthority("company");
+  const own = await mint.sign(company, "own.test", Date.now());
+  writeFileSync(file("chain.pem"), own.chainPem);
+  writeFileSync(file("key.pem"), own.keyPem);
+  writeFileSync(file("compose.yaml"), compose);
+  t.match(await node.skein("up", "-d", "-f", file("compose.yaml")), { status: 0 });
+  const { stdout: ca } = await node.skein("ca", "--pem");
 
-  // One connection that stays open all the time, through the proxies of both.
-  const kept = open(n2.address);
-  t.teardown(() => kept.destroy());
-  await new Promise((resolve) => kept.once("secureConnect", resolve));
-  let answers = 0;
-  kept.on("data", (chunk: Buffer) => {
-    if (chunk.toString("latin1").startsWith("HTTP/1.1 200")) answers += 1;
-  });
-  let isClosed = false;
-  kept.on("close", () => {
-    isClosed = true;
+  await t.test("a name that leads here is ordered, a wildcard by the hook", async (t) => {
+    await Promise.all([served("shop.test"), served("any.shop.test")]);
+    t.match(await outside.call("seen"), { orders: 2, finalized: 2 });
+    t.notOk(existsSync(file("_acme-challenge.shop.test.")), "the record is taken away");
   });
 
-  const seen = new Map<DemoNode, Set<string>>([
-    [n1, new Set()],
-    [n2, new Set()],
-  ]);
-  const startedAt = performance.now();
-  let asked = 0;
-  while (performance.now() - startedAt < 3 * lifetimeMs) {
-    for (const node of [n1, n2]) {
-      const { serial, untilMs } = await shown(node.address);
-      seen.get(node)?.add(serial);
-      if (untilMs <= Date.now()) t.fail(`${node.name} shows a certificate that has ended`);
-    }
-    kept.write(`GET /v1/status HTTP/1.1\r\nhost: x\r\nauthorization: Bearer ${bearer}\r\n\r\n`);
-    asked += 1;
-    await sleep(500);
-  }
-  for (const [node, serials] of seen) {
-    t.comment(`${node.name} has shown ${serials.size} certificates in three lifetimes`);
-    t.ok(serials.size >= 4, `${node.name} renewed its certificate in time, again and again`);
-  }
-  t.notOk(isClosed, "an open connection stays");
-  t.ok(answers >= asked - 1, `${answers} answers to ${asked} requests on it`);
-  const nodes = (await n1.get<NodeView[]>("/v1/nodes")) ?? [];
-  t.strictSame(
-    nodes.map(({ name, status }) => [name, status]),
-    [
-      ["n1", "ready"],
-      ["n2", "ready"],
-    ],
+  await t.test("HTTP is redirected, but not to the local authority's certificate", async (t) => {
+    await served("shop.localhost", { ca });
+    const { headers } = await until(
+      () => plain("shop.test"),
+      ({ status }) => status !== 503,
+    );
+    t.match(headers.location, /^https:\/\/shop\.test/);
+    t.match(await plain("shop.localhost"), { status: 503 });
+  });
+
+  await t.test("a name that leads nowhere is told of, and not ordered", async (t) => {
+    t.match(await problemOf("late.test"), { cause: /no address/, remedy: /A and AAAA/ });
+    const { warnings } = await api.call("status", { signal });
+    t.match(warnings.join(), /late\.test has no certificate\. The name has no address/);
+    t.match(await outside.call("seen"), { orders: 2 });
+  });
+
+  await t.test("an own certificate serves until its successor is whole", async (t) => {
+    const trust = { ca: company.rootPem };
+    const { serial } = await served("own.test", trust);
+    const next = await mint.sign(company, "own.test", Date.now());
+    const store = (name: string, pem: string) =>
+      api.call("putValue", { params: { kind: "secret", name }, body: { data: btoa(pem) }, signal });
+    await store("shop_chain", next.chainPem);
+    t.match(await problemOf("own.test"), { cause: /the key is not that of the certificate/ });
+    t.equal((await served("own.test", trust)).serial, serial);
+    await store("shop_key", next.keyPem);
+    await served("own.test", { ...trust, not: serial });
+  });
+
+  await t.test("a limit is waited for as long as the issuer says", async (t) => {
+    await outside.call("fail", "limit");
+    await renew("shop.test");
+    const problem = await problemOf("shop.test");
+    t.match(problem, { cause: /limit of the issuer is reached: too many orders/ });
+    t.ok(Date.parse(problem?.retryAt ?? "") > Date.now() + 3_600_000);
+    await t.rejects(renew("shop.test"), { code: "conflict" });
+    t.match(await outside.call("seen"), { turnedAway: 1 });
+  });
+
+  t.strictSame(filesWithKeys([...filesIn(node.dataDirectory), file("n1.log")]), []);
+
+  await t.test(
+    "a backup brings all back without an order",
+    { skip: notLong ?? false },
+    async (t) => {
+      const { serial } = await served("shop.test");
+      t.match(await node.skein("backup", file("backup")), { status: 0 });
+      t.strictSame(filesWithKeys([file("backup")]), []);
+      await node.remove();
+      t.match(await (await start("n2")).skein("restore", "-d", file("backup")), { status: 0 });
+      t.equal((await served("shop.test")).serial, serial);
+      await served("shop.localhost", { ca });
+      await served("own.test", { ca: company.rootPem });
+      t.match(await outside.call("seen"), { orders: 2, turnedAway: 1 });
+    },
   );
-  const { warnings = [] } = (await n2.get<StatusView>("/v1/status")) ?? {};
-  const onTrust = warnings.filter((line) => !line.includes("a write to the replicated log"));
-  t.strictSame(onTrust, [], "no warning but for a disk that is slow just now");
-
-  await t.test("after a pause longer than a lifetime they meet again", async (t) => {
-    await n1.stop("SIGTERM");
-    await n2.stop("SIGTERM");
-    await sleep(lifetimeMs + 1_000);
-    await Promise.all([n1.start(undefined), n2.start(undefined)]);
-    const from = performance.now();
-    for (;;) {
-      const list = (await n1.get<NodeView[]>("/v1/nodes")) ?? [];
-      const isReady = list.length === 2 && list.every(({ status }) => status === "ready");
-      const ends = await Promise.all([n1, n2].map(({ address }) => shown(address)));
-      if (isReady && ends.every(({ untilMs }) => untilMs > Date.now())) break;
-      if (performance.now() - from > 30_000) throw new Error("they do not find each other");
-      await sleep(100);
-    }
-    t.pass(`after ${Math.round(performance.now() - from)} ms`);
-  });
 });

@@ -186,7 +186,7 @@ export class Machines implements AsyncDisposable {
   ): ChildProcess {
     const log = openSync(logFile, "a");
     // Names are off for the sake of this host's firewall; a machine has its own.
-    const env = { ...process.env, SKEIN_NAMES: undefined };
+    const env = { ...process.env, SKEIN_NAMES: undefined, SKEIN_ISSUER: "local" };
     const child = spawn("nsenter", this.#enter(number, argv), { stdio: ["ignore", log, log], env });
     closeSync(log);
     return child;

@@ -335,10 +335,10 @@ const cases: readonly {
     ],
   },
   {
-    name: "HTTPS in uncloud's words is refused, not served in the clear",
-    lines: 'x-ports: ["a.example.com:80/https"]',
+    name: "a host name with TCP in uncloud's words is refused",
+    lines: 'x-ports: ["a.example.com:80/tcp"]',
     expected: [
-      "c.yaml:4:15: `x-ports: a.example.com:80/https` is not supported yet; HTTPS is not served; write `/http`, or use `x-ingress`",
+      "c.yaml:4:15: `x-ports: a.example.com:80/tcp` is not supported yet; write `HOST:PORT/http`, or use `ports` and `x-ingress`",
     ],
   },
   {

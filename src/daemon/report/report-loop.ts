@@ -38,6 +38,7 @@ type ReportOptions = {
     | "equipment"
     | "httpPort"
     | "httpsPort"
+    | "issuer"
   >;
   readonly state: ReadableCell<ClusterState>;
   readonly statuses: ReadableCell<readonly TaskStatus[]>;

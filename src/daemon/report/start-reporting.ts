@@ -106,6 +106,7 @@ export async function startReporting(
         platform: { os: info.os, arch: info.arch },
         capacity: { cpuMillis: info.cpuMillis, memoryBytes: info.memoryBytes },
         ...(info.equipment && { equipment: info.equipment }),
+        ...(settings.issuer && { issuer: settings.issuer }),
         httpPort: settings.httpPort,
         ...(settings.httpsPort && { httpsPort: settings.httpsPort }),
       },

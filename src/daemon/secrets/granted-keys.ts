@@ -39,9 +39,9 @@ export class GrantedKeys {
     return this.#grants.get(agreedKey)?.key;
   }
 
-  add(agreedKey: string, grant: Grant): void {
+  add(agreedKey: string, grant: Grant, { isSavedLater = false } = {}): void {
     this.#grants.set(agreedKey, grant);
-    this.#save();
+    if (!isSavedLater) this.save();
   }
 
   keepNeeded(state: ClusterState, self: NodeId): void {
@@ -51,16 +51,16 @@ export class GrantedKeys {
     for (const [key, { index }] of this.#grants) {
       if (index <= state.index && !needed.has(key)) this.#grants.delete(key);
     }
-    if (this.#grants.size < size) this.#save();
+    if (this.#grants.size < size) this.save();
   }
 
   clear(): void {
     this.#grants.clear();
-    this.#save();
+    this.save();
   }
 
   /** A full disk keeps no container from starting. */
-  #save(): void {
+  save(): void {
     try {
       if (this.#grants.size === 0) rmSync(this.#file, { force: true });
       else writeSecretFile(this.#file, JSON.stringify(Object.fromEntries(this.#grants)));

@@ -1,18 +1,16 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
-import {
-  type ClusterState,
-  type Envelope,
-  findValue,
-  nodeName,
-  type ValueName,
-  valueKey,
-} from "../../cluster/index.ts";
+import { type ClusterState, type Envelope, nodeName, valueKey } from "../../cluster/index.ts";
 import { messageOf, type NodeId, type ReadableCell, whenCell } from "../../kernel/index.ts";
 import { NetworkError, PeerCodec, type PeerNetwork } from "../../network/index.ts";
-import { keysNeededOn, SecretsError } from "../../secrets/index.ts";
+import {
+  envelopesOf,
+  keysNeededOn,
+  type SealedName,
+  SecretsError,
+  sealedKinds,
+} from "../../secrets/index.ts";
 import { closeEnvelope, openEnvelope, passKeyOn } from "../../secrets/io/envelope.ts";
-import { valueKinds } from "../../spec/value-spec.ts";
 import type { GrantedKeys } from "./granted-keys.ts";
 
 const protocol = "/skein/value-key/1";
@@ -20,7 +18,7 @@ const answerMs = 5_000;
 const codec = new PeerCodec();
 
 const questionSchema = z.object({
-  value: z.object({ kind: z.enum(valueKinds), name: z.string().max(400) }),
+  value: z.object({ kind: z.enum(sealedKinds), name: z.string().max(400) }),
   /** Says which envelope is meant. */
   key: z.string().max(256),
   /** How far the asker's log is: the voter's may be behind. */
@@ -60,24 +58,43 @@ export class KeyDesk {
     });
   }
 
-  seal(value: ValueName, plain: Uint8Array): Envelope {
+  seal(value: SealedName, plain: Uint8Array): Envelope {
     return closeEnvelope(value, plain, this.#options.clusterPublicKey);
   }
 
-  async open(value: ValueName, { key, box }: Envelope, wanted: Wanted): Promise<Uint8Array> {
+  async open(
+    value: SealedName,
+    { key, box }: Envelope,
+    wanted: Wanted & { readonly isSavedLater?: boolean },
+  ): Promise<Uint8Array> {
     const { grants, ownSeed, state } = this.#options;
     const { index } = state.get();
     const known = grants.get(key);
     const own = known ?? z.string().parse(await this.#ask({ value, key, index }, wanted));
     const plain = openEnvelope(value, { key: own, box }, ownSeed);
     // A voter keeps it too: it may have lost its vote when it needs it next.
-    if (known === undefined) grants.add(key, { key: own, index });
+    if (known === undefined) grants.add(key, { key: own, index }, wanted);
     return plain;
+  }
+
+  /** Whether it opens without a voter. */
+  isGranted({ key }: Envelope): boolean {
+    return this.#options.grants.get(key) !== undefined;
+  }
+
+  /** After many were opened with `isSavedLater`. */
+  saveGrants(): void {
+    this.#options.grants.save();
+  }
+
+  /** For the leader's own work: nothing is kept that would open it without the cluster key. */
+  openAsVoter(value: SealedName, envelope: Envelope): Buffer {
+    return openEnvelope(value, envelope, this.#clusterSeed());
   }
 
   /** Whether an envelope holds these bytes. Nothing in the log lets anybody try that by himself. */
   async holds(
-    value: ValueName,
+    value: SealedName,
     { envelope, plain }: { readonly envelope: Envelope; readonly plain: Uint8Array },
     wanted: Wanted,
   ): Promise<boolean> {
@@ -89,7 +106,7 @@ export class KeyDesk {
   }
 
   /** For a backup. No voter does it for another machine, which could name a key of its own. */
-  sealFor(publicKey: Uint8Array, value: ValueName, { key, box }: Envelope): Envelope {
+  sealFor(publicKey: Uint8Array, value: SealedName, { key, box }: Envelope): Envelope {
     return { key: passKeyOn(value, key, { seed: this.#clusterSeed(), publicKey }), box };
   }
 
@@ -107,9 +124,7 @@ export class KeyDesk {
     const { network, publicKeyOf } = this.#options;
     const state = this.#options.state.get();
     const seed = this.#clusterSeed();
-    const envelope = findValue(state, value)
-      ?.versions.flatMap(({ body }) => (body?.kind === "sealed" ? body : []))
-      .find((each) => each.key === key);
+    const envelope = envelopesOf(state, value).find((each) => each.key === key);
     if (envelope === undefined) {
       throw new SecretsError("not_found", `That version of ${valueKey(value)} is not kept.`);
     }

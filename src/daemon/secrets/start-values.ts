@@ -80,7 +80,7 @@ export function startValues(base: Base, parts: SupplyParts) {
   };
 
   const handlers = valueHandlers({ state, submit, desk, content, now: () => clock.now() });
-  return { open, prepare, handlers };
+  return { open, prepare, handlers, desk };
 }
 
 function startKeyDesk(base: Base, { network, raft, trust }: SupplyParts, grants: GrantedKeys) {

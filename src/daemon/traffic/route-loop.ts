@@ -15,6 +15,7 @@ import { expectationOf } from "../../names/index.ts";
 import { planRoutes, type RoutePlan, type RoutingFacts } from "../../proxy/index.ts";
 import type { StartGate } from "../names/start-gate.ts";
 import { awaitedTasks } from "./awaited-tasks.ts";
+import { redirectFacts, withRedirects } from "./https-redirects.ts";
 
 /** The daemon's end of the proxy process. */
 interface RouteSink {
@@ -96,14 +97,15 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
           found,
         };
         const coming = starting.get();
-        const from = [coming, ...routedFacts(facts)];
+        const nowMs = clock.now();
+        const from = [coming, ...routedFacts(facts), ...redirectFacts(facts.state, nowMs)];
         // Most changes are of no route: with many nodes, planning for each would cost the most.
         const isSame = confirmed !== undefined && areIdentical(from, confirmedFrom);
         if (isSame && problems.get().length === 0) {
           routesIndex.set(facts.state.index);
           return;
         }
-        const table = expecting(planRoutes(facts), coming);
+        const table = expecting(withRedirects(planRoutes(facts), facts.state, nowMs), coming);
         const { stateIndex, ...routes } = table;
         if (!sameValue(routes, confirmed)) {
           const answer = await proxy.setTable(table, { signal });

@@ -1,6 +1,7 @@
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
-import type { Envelope, ValueName } from "../../cluster/index.ts";
+import type { Envelope } from "../../cluster/index.ts";
 import { seal, unseal } from "../../network/io/seal.ts";
+import type { SealedName } from "../sealed-name.ts";
 
 /**
  * A value is encrypted once, with a random key. Only that key is sealed anew for whoever else may
@@ -16,7 +17,11 @@ const blockBytes = 128;
 /** Stands between a value and the zeros that fill it up, as in ISO/IEC 7816-4. */
 const endMark = 0x80;
 
-export function closeEnvelope(name: ValueName, plain: Uint8Array, publicKey: Uint8Array): Envelope {
+export function closeEnvelope(
+  name: SealedName,
+  plain: Uint8Array,
+  publicKey: Uint8Array,
+): Envelope {
   const padded = Buffer.alloc((Math.floor(plain.length / blockBytes) + 1) * blockBytes);
   padded.set(plain);
   padded[plain.length] = endMark;
@@ -27,7 +32,7 @@ export function closeEnvelope(name: ValueName, plain: Uint8Array, publicKey: Uin
 }
 
 /** @throws for what was sealed for somebody else or under another name, or was altered. */
-export function openEnvelope(name: ValueName, { key, box }: Envelope, seed: Uint8Array): Buffer {
+export function openEnvelope(name: SealedName, { key, box }: Envelope, seed: Uint8Array): Buffer {
   const bytes = Buffer.from(box, "base64");
   const options = { authTagLength: tagBytes };
   const decipher = createDecipheriv(cipherName, unsealKey(name, key, seed), nonce, options);
@@ -38,21 +43,21 @@ export function openEnvelope(name: ValueName, { key, box }: Envelope, seed: Uint
 
 /** The key of an envelope that `seed` opens, sealed for the holder of `publicKey`. */
 export function passKeyOn(
-  name: ValueName,
+  name: SealedName,
   key: string,
   { seed, publicKey }: { readonly seed: Uint8Array; readonly publicKey: Uint8Array },
 ): string {
   return sealKey(name, unsealKey(name, key, seed), publicKey);
 }
 
-function sealKey(name: ValueName, key: Uint8Array, publicKey: Uint8Array): string {
+function sealKey(name: SealedName, key: Uint8Array, publicKey: Uint8Array): string {
   return Buffer.from(seal(publicKey, key, purposeOf(name))).toString("base64");
 }
 
-function unsealKey(name: ValueName, key: string, seed: Uint8Array): Uint8Array {
+function unsealKey(name: SealedName, key: string, seed: Uint8Array): Uint8Array {
   return unseal(seed, Buffer.from(key, "base64"), purposeOf(name));
 }
 
-function purposeOf({ kind, name }: ValueName): string {
+function purposeOf({ kind, name }: SealedName): string {
   return `key of ${kind} ${name}`;
 }

@@ -1,6 +1,5 @@
 # verdict: refused
 # keys: 5:5 x-caddy
-# values: 4:15
 services:
   web:
     image: registry.example.com/web:1.4.2

@@ -1,0 +1,26 @@
+import { generateKeyPairSync, randomBytes } from "node:crypto";
+import type { Mint } from "../parts.ts";
+import { readKeyPair } from "./key-pair.ts";
+
+const x509 = () => import("./x509.ts");
+
+/** What writes X.509 is large, and loaded only where something is signed. */
+export const mint: Mint = {
+  newKey,
+  newTicketKey: () => randomBytes(48).toString("base64"),
+  newAuthority: async (clusterId) => (await x509()).createRoot(clusterId, newKey()),
+  sign: async (authority, host, nowMs) =>
+    (await x509()).createLeaf(authority, { host, nowMs, keyPem: newKey() }),
+  read: readKeyPair,
+};
+
+/** What answers TLS-ALPN-01. Its key proves nothing, so each machine makes its own. */
+export async function challengeCertificate(name: string, answer: string) {
+  const keyPem = newKey();
+  return { name, keyPem, chainPem: await (await x509()).createAnswer(name, answer, keyPem) };
+}
+
+function newKey(): string {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  return privateKey.export({ format: "pem", type: "pkcs8" }).toString();
+}
