@@ -4,10 +4,12 @@ import type { HealthCheckSpec } from "../spec/index.ts";
 import {
   type ContainerHealth,
   healthOfImage,
+  longestPauseMs,
   nextHealth,
   type ProbeResult,
   type Probes,
   probePauseMs,
+  type Start,
   startingHealth,
 } from "./health.ts";
 import { type PortTarget, PortWatch, type PortWatchOptions } from "./port-watch.ts";
@@ -24,10 +26,9 @@ export type HealthTarget =
       readonly imageHealth: NonNullable<Container["imageHealth"]>;
     };
 
-type ProbeTarget = {
+type ProbeTarget = Start & {
   readonly containerId: string;
   readonly spec: HealthCheckSpec;
-  readonly startedAtMs: number;
   readonly endpoints: Container["endpoints"];
   /** By which an application is asked for over HTTP. */
   readonly host: string;
@@ -128,7 +129,12 @@ export class HealthMonitor implements AsyncDisposable {
       const times = { now: clock.now(), startedAtMs: target.startedAtMs };
       if (result !== undefined) watch.health = nextHealth(target.spec, before, result, times);
       if (watch.health.health !== before.health) onChange();
-      await clock.sleep(probePauseMs(target.spec, watch.health), { signal });
+      const pauseMs = probePauseMs(target.spec, watch.health);
+      const isStarting = watch.health.health === "starting";
+      const mostMs = isStarting
+        ? longestPauseMs(target, target.spec.test.kind, times.now)
+        : pauseMs;
+      await clock.sleep(Math.min(pauseMs, mostMs), { signal });
     }
   }
 

@@ -108,3 +108,22 @@ export function probePauseMs(
   const growingMs = firstProbeIntervalMs * 2 ** Math.min(failuresInARow, 10);
   return Math.min(growingMs, spec.startIntervalMs, spec.intervalMs);
 }
+
+export type Start = {
+  readonly startedAtMs: number;
+  /** Of a service that may sleep: for so long, requests may be waiting for this container. */
+  readonly awaitedMs?: number;
+};
+
+/** While requests wait, each pause is theirs too. A command costs more than a connection. */
+const awaitedPausesMs = { tcp: 20, http: 20, command: 100 };
+
+/** The longest pause between the probes of a container that does not serve yet. */
+export function longestPauseMs(
+  { startedAtMs, awaitedMs }: Start,
+  kind: HealthCheckSpec["test"]["kind"],
+  now: number,
+): number {
+  const isAwaited = awaitedMs !== undefined && now - startedAtMs < awaitedMs;
+  return isAwaited ? awaitedPausesMs[kind] : Number.POSITIVE_INFINITY;
+}

@@ -73,7 +73,7 @@ export function mayStart(
 }
 
 /** How a service is reached. */
-export type Access = Pick<ServiceSpec, "ports" | "ingress">;
+export type Access = Pick<ServiceSpec, "ports" | "ingress" | "autoscale">;
 
 /**
  * What is to be found out of a task's containers. The ports of a pod are those of its main
@@ -82,9 +82,10 @@ export type Access = Pick<ServiceSpec, "ports" | "ingress">;
 export function healthTargetsOf(
   template: TaskTemplate,
   containers: readonly Container[],
-  { ports, ingress }: Access = { ports: [], ingress: [] },
+  { ports, ingress, autoscale }: Access = { ports: [], ingress: [] },
 ): readonly HealthTarget[] {
   const known = containersByName(template);
+  const awaited = autoscale?.min === 0 && { awaitedMs: autoscale.holdMs };
   return containers.flatMap((each): HealthTarget[] => {
     const container = known.get(containerNameOf(each));
     if (container === undefined || container.role === "init" || each.state.kind !== "running")
@@ -101,7 +102,7 @@ export function healthTargetsOf(
       const isServer = container.role === "main" && own.length > 0;
       const published = [...ports, ...template.hostPorts];
       const hasUdp = published.some(({ protocol }) => protocol === "udp");
-      return isServer ? [{ containerId, startedAtMs, ports: own, hasUdp }] : [];
+      return isServer ? [{ containerId, startedAtMs, ports: own, hasUdp, ...awaited }] : [];
     }
     const main = containers.find(
       (other) =>
@@ -109,7 +110,7 @@ export function healthTargetsOf(
     );
     const endpoints = main?.endpoints ?? [];
     const host = hostOf(spec, ingress);
-    return [{ containerId, spec, startedAtMs, endpoints, host }];
+    return [{ containerId, spec, startedAtMs, endpoints, host, ...awaited }];
   });
 }
 

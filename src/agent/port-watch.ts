@@ -1,6 +1,12 @@
 import type { Clock } from "../kernel/index.ts";
 import type { Container } from "../runtime/index.ts";
-import { type ContainerHealth, type Probes, startingHealth } from "./health.ts";
+import {
+  type ContainerHealth,
+  longestPauseMs,
+  type Probes,
+  type Start,
+  startingHealth,
+} from "./health.ts";
 import { withTimeout } from "./with-timeout.ts";
 
 const firstPauseMs = 100;
@@ -10,9 +16,8 @@ const timeoutMs = 1_000;
 const othersWithinMs = 10_000;
 
 /** A container without a health check, and where it is to be reached. */
-export type PortTarget = {
+export type PortTarget = Start & {
   readonly containerId: string;
-  readonly startedAtMs: number;
   readonly ports: Container["endpoints"];
   /** It has UDP ports as well, which nobody can try: they may be all that it serves. */
   readonly hasUdp: boolean;
@@ -103,7 +108,7 @@ export class PortWatch implements AsyncDisposable {
       const isKnown = watch.health?.message === message;
       watch.health = { ...startingHealth, message };
       if (!isKnown) onChange();
-      await clock.sleep(pauseMs, { signal });
+      await clock.sleep(Math.min(pauseMs, longestPauseMs(target, "tcp", clock.now())), { signal });
     }
     await beforeServing?.(containerId);
     watch.health = { ...startingHealth, health: "none", healthySinceMs: clock.now() };

@@ -1,4 +1,4 @@
-import { keyOf, type Service, sameValue } from "../cluster/index.ts";
+import { keyOf, replicasOf, type Service, sameValue } from "../cluster/index.ts";
 import { type ServiceKey, serviceKey } from "../kernel/index.ts";
 import {
   type DifferenceOptions,
@@ -23,6 +23,15 @@ export function changeOf(
   if (sameValue(before.spec, after)) return { namespace, name, action: "none", details: [] };
   const details = [...describeDifference(before.spec, after, options)];
   return { namespace, name, action: "update", details };
+}
+
+/** From those that it has, which are not those of its spec where it scales by itself. */
+export function changeOfReplicas(before: Service, wanted: number): Change {
+  const having = (replicas: number): ServiceSpec => ({
+    ...before.spec,
+    mode: { kind: "replicated", replicas },
+  });
+  return changeOf({ spec: having(replicasOf(before)) }, having(wanted));
 }
 
 /** With the revision as of an entry of the log, whatever has come after it since. */

@@ -66,6 +66,8 @@ export const statusViewSchema = z.object({
     .default([]),
   /** When this node's certificate ends; it is renewed long before. */
   certificateExpiresAt: time.nullable().default(null),
+  /** How many services have scaled themselves to zero; absent: none. */
+  asleep: z.number().optional(),
   tasks: z.object({ desired: z.number(), running: z.number() }),
 });
 

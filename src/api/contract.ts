@@ -116,6 +116,17 @@ export const routes = {
         )
         .max(1_000)
         .default([]),
+      /** Lasting loads of services that scale by themselves, for all replicas together. */
+      load: z
+        .array(
+          z.strictObject({
+            ...serviceParams.shape,
+            concurrency: z.number().min(0).optional(),
+            cpuMillis: z.number().min(0).optional(),
+          }),
+        )
+        .max(1_000)
+        .optional(),
       /** Nodes, by name or id, that fail for good. */
       kill: z.array(z.string()).max(1_000).default([]),
       addNodes: z

@@ -12,7 +12,7 @@ import {
 import { codeOf, type ServiceKey, serviceKey } from "../kernel/index.ts";
 import { isPinned, type ServiceSpec } from "../spec/index.ts";
 import type { Change } from "./change-views.ts";
-import { changeOf, othersThan, withRevision } from "./changes.ts";
+import { changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
 import type { CreatedToken, RecoveryView } from "./cluster-views.ts";
 import type { FirewallHandlers, Handlers, SupplyHandlers } from "./contract.ts";
 import { type EventsBackend, eventHandlers } from "./event-handlers.ts";
@@ -88,6 +88,11 @@ export interface ApiBackend extends EventsBackend, LogsBackend {
   /** Plays through what would happen. @throws ApiError `not_found`, `conflict` */
   whatIf(supposition: {
     readonly commands: readonly Command[];
+    readonly load?: readonly {
+      readonly service: ServiceKey;
+      readonly concurrency?: number | undefined;
+      readonly cpuMillis?: number | undefined;
+    }[];
     readonly kill: readonly string[];
     readonly addNodes: readonly { readonly cpuMillis: number; readonly memoryBytes: number }[];
   }): Omit<WhatIfView, "changes" | "others">;
@@ -206,17 +211,13 @@ export function makeHandlers(
     scaleService: async (request) => {
       const { params, body } = request;
       const service = serviceKey(params.namespace, params.name);
-      const { spec } = find(service);
-      const wanted: ServiceSpec = {
-        ...spec,
-        mode: { kind: "replicated", replicas: body.replicas },
-      };
+      const before = find(service);
       const { replicas } = body;
       const index = await change(
         { kind: "scale_service", service, replicas, nowMs: backend.now() },
         request,
       );
-      return { index, changes: [changeOf({ spec }, wanted)] };
+      return { index, changes: [changeOfReplicas(before, replicas)] };
     },
     why: ({ params, signal }) => backend.why(serviceKey(params.namespace, params.name), { signal }),
     whatIf: async ({ body, query, signal }) => {
@@ -226,8 +227,7 @@ export function makeHandlers(
       const nowMs = backend.now();
       const scaled = body.scale.map(({ namespace, name, replicas }) => {
         const service = serviceKey(namespace, name);
-        const { spec } = find(service);
-        return { service, replicas, before: spec };
+        return { service, replicas, before: find(service) };
       });
       const commands: Command[] = [
         ...supposedValues(backend.facts().state, specs),
@@ -239,13 +239,19 @@ export function makeHandlers(
       const before = backend.facts().state.services;
       const changes = [
         ...specs.map((spec) => changeOf(before.get(keyOf(spec)), spec, options)),
-        ...scaled.map(({ before: spec, replicas }) =>
-          changeOf({ spec }, { ...spec, mode: { kind: "replicated", replicas } }),
-        ),
+        ...scaled.map((each) => changeOfReplicas(each.before, each.replicas)),
       ];
       const { kill, addNodes } = body;
+      const load = body.load?.map(({ namespace, name, ...amounts }) => ({
+        service: serviceKey(namespace, name),
+        ...amounts,
+      }));
       const others = othersThan(specs, before);
-      return { changes, others, ...backend.whatIf({ commands, kill, addNodes }) };
+      return {
+        changes,
+        others,
+        ...backend.whatIf({ commands, kill, addNodes, ...(load && { load }) }),
+      };
     },
     serviceHistory: async ({ params, query }) =>
       historyView(find(serviceKey(params.namespace, params.name)), {

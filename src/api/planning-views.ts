@@ -27,6 +27,10 @@ export const whyViewSchema = z.object({
   leader: z.string().nullable(),
   /** Why an update does not go on; empty where nothing holds it. */
   rollout: z.string().default(""),
+  /** Of a service that scales by itself: its file, its last step and its load, in sentences. */
+  scaling: z
+    .object({ replicas: z.number(), rule: z.string(), because: z.string(), now: z.string() })
+    .optional(),
   tasks: z.array(taskViewSchema.extend({ stopReason: z.string() })),
   pending: z.array(pendingViewSchema),
   /** What each node would say to one more task. */
@@ -68,6 +72,10 @@ export const whatIfViewSchema = z.object({
     }),
   ),
   pending: z.array(pendingViewSchema),
+  /** What the supposed loads would lead to. */
+  loads: z
+    .array(z.object({ service: z.string(), replicas: z.number(), reason: z.string() }))
+    .optional(),
   isComplete: z.boolean(),
   /** Why nothing could be decided any more; empty where a majority of voters is left. */
   undecided: z.string().default(""),

@@ -43,6 +43,8 @@ export const serviceViewSchema = z.object({
   mode: z.enum(["replicated", "global", "replicated-job", "global-job"]),
   /** How many should run now: those that have ended well, and are not started again, should not. */
   desired: z.number(),
+  /** It has scaled itself to zero, and the next request wakes it. */
+  isAsleep: z.literal(true).optional(),
   /** Tasks that serve and get traffic, of any revision. */
   running: z.number(),
   /** Tasks of the newest revision that serve. */

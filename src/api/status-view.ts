@@ -1,6 +1,7 @@
 import {
   compareText,
   defaultMaxVoters,
+  isAsleep,
   memberStatus,
   nodeName,
   type PauseCause,
@@ -31,6 +32,7 @@ export function statusView(facts: Facts): StatusView {
   const wanted = [...state.tasks.values()].filter(
     (task) => isWanted(task) && !hasCompleted(facts, task),
   );
+  const asleep = [...state.services.values()].filter(isAsleep).length;
   return {
     version: facts.version,
     clusterId: state.clusterId,
@@ -71,6 +73,7 @@ export function statusView(facts: Facts): StatusView {
     certificateExpiresAt:
       facts.certificateExpiresAtMs === undefined ? null : timeText(facts.certificateExpiresAtMs),
     services: state.services.size,
+    ...(asleep > 0 && { asleep }),
     tasks: {
       desired: wanted.length,
       running: wanted.filter((task) => isServingNow(facts, task)).length,

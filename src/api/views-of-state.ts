@@ -5,11 +5,13 @@ import {
   containerNames,
   getsTraffic,
   isAlike,
+  isAsleep,
   isServing,
   type LogStatus,
   memberStatus,
   nodeName,
   type Observations,
+  replicasOf,
   type Service,
   serviceAddress,
   statusOf,
@@ -71,6 +73,7 @@ export function serviceView(facts: Facts, key: ServiceKey, service: Service): Se
     name: spec.name,
     mode: spec.mode.kind,
     desired: isJob ? wanted.length : Math.max(0, desiredCount(facts, service) - completed),
+    ...(isAsleep(service) && { isAsleep: true }),
     running: serving.length,
     // By what it is made of: after a roll-back the old tasks are up to date again.
     updated: serving.filter((task) => isAlike(service, task.revision, service.revision)).length,
@@ -93,9 +96,10 @@ export function serviceView(facts: Facts, key: ServiceKey, service: Service): Se
   };
 }
 
-function desiredCount({ state, observations }: Facts, { spec }: Service): number {
+function desiredCount({ state, observations }: Facts, service: Service): number {
+  const { spec } = service;
   if (spec.isStopped === true) return 0;
-  if (spec.mode.kind === "replicated") return spec.mode.replicas;
+  if (spec.mode.kind === "replicated") return replicasOf(service);
   const isHost = (node: ClusterNode) =>
     memberStatus(observations, node.id) !== "failed" &&
     node.eligibility === "active" &&

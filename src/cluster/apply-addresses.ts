@@ -6,6 +6,7 @@ import { type Applied, rejected } from "./applied.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Command } from "./command.ts";
 import { namesRules, rulesOf } from "./rules.ts";
+import { mostReplicas } from "./scaling.ts";
 import type { Task } from "./task.ts";
 
 /**
@@ -89,11 +90,10 @@ function entryOf(known: ServiceAddresses | undefined, wants: Wants): ServiceAddr
 }
 
 /** A job may have more slots than there are addresses: only those under way have one. */
-function* wantedPlaces({ spec: { mode }, tasks }: Wants): Iterable<string> {
-  if (mode.kind === "replicated")
-    for (let slot = 1; slot <= mode.replicas; slot += 1) yield `${slot}`;
+function* wantedPlaces({ spec, tasks }: Wants): Iterable<string> {
+  for (let slot = 1; slot <= mostReplicas(spec); slot += 1) yield `${slot}`;
   for (const task of tasks) {
-    if (task.result === undefined) yield runsPerNode(mode) ? task.nodeId : `${task.slot}`;
+    if (task.result === undefined) yield runsPerNode(spec.mode) ? task.nodeId : `${task.slot}`;
   }
 }
 

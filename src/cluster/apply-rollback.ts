@@ -4,6 +4,7 @@ import type { ClusterState, RevisionRecord, Service } from "./cluster-state.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 import { quotaRefusal } from "./quota.ts";
 import { sameValue } from "./same-value.ts";
+import { withReplicasKept } from "./scaling.ts";
 import { withTrafficHeld } from "./traffic.ts";
 
 /** So many of the newest templates are kept, and as many to go back to. */
@@ -66,7 +67,7 @@ export function withRevision(
     templates: withEntry(service.templates, revision, template),
     revisions: [...(service.revisions ?? []), { revision, ...record }].slice(-maxRevisionRecords),
   };
-  return withTrafficHeld(service, next);
+  return withTrafficHeld(service, withReplicasKept(service, next));
 }
 
 /** Revisions whose templates are kept though no task is made of them any more. */

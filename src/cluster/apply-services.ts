@@ -3,6 +3,7 @@ import type { ServiceSpec } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, stopped, withEntry } from "./applied.ts";
 import { dueAfterChange, isOtherWork } from "./apply-jobs.ts";
 import { withRevision } from "./apply-rollback.ts";
+import { scaleByHand } from "./apply-scaling.ts";
 import { noFreePort, withChosenPorts } from "./chosen-ports.ts";
 import { type ClusterState, keyOf, type Service } from "./cluster-state.ts";
 import { unexpectedChange } from "./expected-versions.ts";
@@ -11,6 +12,7 @@ import { quotaRefusal } from "./quota.ts";
 import { findRouteConflict } from "./route-conflict.ts";
 import { rulesOf } from "./rules.ts";
 import { sameValue } from "./same-value.ts";
+import { withReplicasKept } from "./scaling.ts";
 import type { Task } from "./task.ts";
 import { withTrafficHeld } from "./traffic.ts";
 
@@ -60,13 +62,13 @@ export function nextService(
   }
   // Submitting the same file again must change nothing, not even the version.
   if (sameValue(before.spec, spec)) return before;
-  const changed = {
+  const changed = withReplicasKept(before, {
     ...before,
     spec,
     version: index,
     updatedAtMs: nowMs,
     ...dueAfterChange(before, spec, nowMs),
-  };
+  });
   if (sameValue(before.spec.template, spec.template) && !isOtherWork(before, spec)) {
     return withTrafficHeld(before, changed);
   }
@@ -80,6 +82,8 @@ export function scaleService(state: ClusterState, command: CommandOf<"scale_serv
   if (service.spec.mode.kind !== "replicated") {
     return rejected(state, "invalid", command.service + whyNotScaled(service.spec.mode));
   }
+  const { autoscale } = service.spec;
+  if (autoscale !== undefined) return scaleByHand(state, command, { service, autoscale });
   const { isStopped: _before, ...described } = service.spec;
   const spec: ServiceSpec = {
     ...described,

@@ -17,6 +17,7 @@ import {
 } from "./apply-nodes.ts";
 import { rollBackService } from "./apply-rollback.ts";
 import { steerRollout } from "./apply-rollout.ts";
+import { autoscaleService } from "./apply-scaling.ts";
 import { putServices, removeServices, scaleService } from "./apply-services.ts";
 import { steerService } from "./apply-steering.ts";
 import { updateTasks } from "./apply-tasks.ts";
@@ -71,6 +72,8 @@ function applyCommand(state: ClusterState, command: Command): Applied {
       return putServices(state, command);
     case "scale_service":
       return scaleService(state, command);
+    case "autoscale_service":
+      return autoscaleService(state, command);
     case "remove_services":
       return removeServices(state, command);
     case "remove_namespace":

@@ -60,6 +60,19 @@ export type Traffic = {
   readonly sinceMs: number;
 };
 
+export type ListeningPorts = { readonly tcp: readonly number[]; readonly udp: readonly number[] };
+
+/** The last step of a service that scales by itself. */
+export type Scaling = {
+  readonly replicas: number;
+  /** Of the log. */
+  readonly index: number;
+  /** A sentence for people. */
+  readonly reason: string;
+  /** Where it listened when it last fell asleep: calls there wake it. */
+  readonly ports?: ListeningPorts;
+};
+
 export type Service = {
   readonly spec: ServiceSpec;
   /** Counts up when the template changes; scaling keeps it. */
@@ -85,6 +98,8 @@ export type Service = {
   readonly templates: ReadonlyMap<number, TaskTemplate>;
   /** The newest revisions in order; absent in services from before they were noted. */
   readonly revisions?: readonly RevisionRecord[];
+  /** Beside the spec, which stays what its file says. Absent before the first step. */
+  readonly scaling?: Scaling;
   /** Of a job: the runs that go on and the last ones that ended, by number. */
   readonly runs?: readonly JobRun[];
   /** Of a schedule: due times up to this one were dealt with, wall clock, ms. */

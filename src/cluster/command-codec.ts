@@ -7,6 +7,7 @@ import type { Authority } from "./authority.ts";
 import type { Command } from "./command.ts";
 import { httpsCommandSchemas } from "./https.ts";
 import { namespaceProblem, serviceNameProblem } from "./names.ts";
+import { maxListeningPorts } from "./task.ts";
 import { valueCommandSchemas } from "./value-codec.ts";
 import { voterCounts } from "./voter-counts.ts";
 
@@ -168,6 +169,16 @@ const commandSchema = z.discriminatedUnion("kind", [
     replicas: z.number().int().min(0).max(10_000),
     nowMs: z.number(),
     expected: expectedSchema,
+  }),
+  z.object({
+    kind: z.literal("autoscale_service"),
+    service: serviceKeySchema,
+    basedOn: z.number(),
+    replicas: z.int().nonnegative(),
+    reason: z.string().max(1_000),
+    ports: z
+      .record(z.enum(["tcp", "udp"]), z.array(z.int().min(1).max(65_535)).max(maxListeningPorts))
+      .optional(),
   }),
   z.object({
     kind: z.literal("remove_services"),

@@ -1,6 +1,13 @@
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import type { ServiceSpec } from "../spec/index.ts";
-import type { ClusterNode, PauseCause, Quota, RolloutState, Token } from "./cluster-state.ts";
+import type {
+  ClusterNode,
+  ListeningPorts,
+  PauseCause,
+  Quota,
+  RolloutState,
+  Token,
+} from "./cluster-state.ts";
 import type { HttpsCommand } from "./https.ts";
 import type { RunChange, TaskResult } from "./job-run.ts";
 import type { Task } from "./task.ts";
@@ -79,6 +86,17 @@ export type Command =
       readonly replicas: number;
       readonly nowMs: number;
       readonly expected?: ExpectedVersions;
+    }
+  /** A step that the load asks for. */
+  | {
+      readonly kind: "autoscale_service";
+      readonly service: ServiceKey;
+      /** Rejected as stale unless this is its `scalingVersion`. */
+      readonly basedOn: number;
+      readonly replicas: number;
+      readonly reason: string;
+      /** Of one that falls asleep. */
+      readonly ports?: ListeningPorts;
     }
   | {
       readonly kind: "remove_services";

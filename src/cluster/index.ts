@@ -25,6 +25,7 @@ export {
   effectiveLabels,
   emptyClusterState,
   keyOf,
+  type ListeningPorts,
   type PauseCause,
   type Quota,
   type RevisionRecord,
@@ -108,6 +109,15 @@ export {
   upgradeRemedy,
 } from "./rules.ts";
 export { sameValue } from "./same-value.ts";
+export {
+  autoscaleOf,
+  awakeWithin,
+  isAsleep,
+  isMetered,
+  mostReplicas,
+  replicasOf,
+  scalingVersion,
+} from "./scaling.ts";
 export type { StateDigest } from "./state-digest.ts";
 export {
   type BoundHostPort,

@@ -3,6 +3,7 @@ import { servicesIn } from "./apply-namespaces.ts";
 import { type ClusterState, keyOf, type Service } from "./cluster-state.ts";
 import type { Command, Outcome } from "./command.ts";
 import { sameValue } from "./same-value.ts";
+import { replicasOf } from "./scaling.ts";
 
 /**
  * What came of a command whose entry was never applied here, because a snapshot overtook it,
@@ -57,5 +58,5 @@ function isAsAsked(command: Command, services: readonly (Service | undefined)[])
 
 function hasReplicas(service: Service | undefined, replicas: number): boolean {
   if (service?.spec.mode.kind !== "replicated" || service.spec.isStopped) return false;
-  return service.spec.mode.replicas === replicas;
+  return replicasOf(service) === replicas;
 }

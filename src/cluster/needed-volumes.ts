@@ -1,5 +1,6 @@
 import type { NodeId, ServiceKey } from "../kernel/index.ts";
 import { type ClusterState, compareText, type Service, tasksOf } from "./cluster-state.ts";
+import { mostReplicas } from "./scaling.ts";
 import { boundVolumes } from "./volume-homes.ts";
 
 /** A named volume, and the services that need the data in it. */
@@ -34,7 +35,7 @@ export function placesOf(state: ClusterState, key: ServiceKey, { spec }: Service
   const { mode, template } = spec;
   if (boundVolumes(spec, template, 1).length === 0) return [];
   const count =
-    mode.kind === "replicated" ? mode.replicas : "completions" in mode ? mode.completions : 1;
+    mode.kind === "replicated" ? mostReplicas(spec) : "completions" in mode ? mode.completions : 1;
   const slots = new Set(Array.from({ length: Math.max(1, count) }, (_, i) => i + 1));
   // After scaling down, those that are left may be any.
   for (const { slot } of tasksOf(state, key)) slots.add(slot);

@@ -4,6 +4,7 @@ import { type Applied, accepted, type CommandOf, rejected } from "./applied.ts";
 import type { ClusterState, Quota, Service } from "./cluster-state.ts";
 import { rulesOf } from "./rules.ts";
 import { sameValue } from "./same-value.ts";
+import { mostReplicas } from "./scaling.ts";
 
 /** What the services of a namespace ask for together, as a quota counts it. */
 export type NamespaceUsage = Required<Quota>;
@@ -39,7 +40,7 @@ export function usageOf(
   const usage = { services: 0, tasks: 0, cpuMillis: 0, memoryBytes: 0 };
   for (const { spec } of services.values()) {
     if (spec.namespace !== namespace) continue;
-    const tasks = tasksOf(spec.mode, nodes);
+    const tasks = tasksOf(spec, nodes);
     usage.services += 1;
     usage.tasks += tasks;
     usage.cpuMillis += tasks * (countedOf(spec.template, "cpuMillis") ?? 0);
@@ -108,7 +109,7 @@ function unmeasured(
 
 function isShrunk(before: Service | undefined, { spec }: Service, nodes: number): boolean {
   if (before === undefined || !sameValue(before.spec.template, spec.template)) return false;
-  return tasksOf(spec.mode, nodes) < tasksOf(before.spec.mode, nodes);
+  return tasksOf(spec, nodes) < tasksOf(before.spec, nodes);
 }
 
 function countedOf(
@@ -118,10 +119,11 @@ function countedOf(
   return reservationOf(template)[amount] ?? template.limits[amount];
 }
 
-function tasksOf(mode: Service["spec"]["mode"], nodes: number): number {
+function tasksOf(spec: Service["spec"], nodes: number): number {
+  const { mode } = spec;
   switch (mode.kind) {
     case "replicated":
-      return mode.replicas;
+      return mostReplicas(spec);
     case "replicated-job":
       return mode.parallelism;
     default:

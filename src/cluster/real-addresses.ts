@@ -7,6 +7,7 @@ import {
 } from "../spec/index.ts";
 import { serviceAddress, taskAddress } from "./address-book.ts";
 import { type ClusterState, tasksOf } from "./cluster-state.ts";
+import { mostReplicas } from "./scaling.ts";
 
 /** A container of a service, told the cluster's addresses in place of those that its file chose. */
 export function withRealAddresses(
@@ -26,8 +27,8 @@ export function withRealAddresses(
 }
 
 /** That of a single replica's place is also the one from which its calls come. */
-function addressOf(state: ClusterState, service: ServiceKey, { mode }: ServiceSpec) {
-  if (mode.kind !== "replicated" || mode.replicas !== 1) return serviceAddress(state, service);
+function addressOf(state: ClusterState, service: ServiceKey, spec: ServiceSpec) {
+  if (mostReplicas(spec) !== 1) return serviceAddress(state, service);
   const task = tasksOf(state, service).find(({ desired }) => desired === "running");
   return taskAddress(state, task ?? { service, slot: 1, nodeId: nodeId("") });
 }

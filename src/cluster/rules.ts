@@ -79,6 +79,7 @@ const novelties: readonly {
     name: "What `networks`, `x-network`, `x-external` and other names of services mean",
     isIn: inSomeService(({ network }) => network !== undefined),
   },
+  { rules: 3, name: "Scaling by load", isIn: ({ kind }) => kind === "autoscale_service" },
   {
     rules: 3,
     name: "What configs, secrets and logins are",

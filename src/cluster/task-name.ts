@@ -1,6 +1,7 @@
 import type { NodeId } from "../kernel/index.ts";
 import { runsPerNode } from "../spec/index.ts";
 import type { ClusterState } from "./cluster-state.ts";
+import { mostReplicas } from "./scaling.ts";
 import type { Task } from "./task.ts";
 
 type Placed = Pick<Task, "service" | "slot" | "nodeId">;
@@ -23,7 +24,8 @@ export function containerNames(state: ClusterState, { service, slot, nodeId }: P
   const spec = state.services.get(service)?.spec;
   if (spec === undefined) return [];
   const { mode, network } = spec;
-  const count = "replicas" in mode ? mode.replicas : "completions" in mode ? mode.completions : 2;
+  const count =
+    "replicas" in mode ? mostReplicas(spec) : "completions" in mode ? mode.completions : 2;
   const place = runsPerNode(mode) ? nodeName(state, nodeId) : slot;
   return (network?.aliases ?? []).map((name) => (count > 1 ? `${name}-${place}` : name));
 }

@@ -10,6 +10,7 @@ import { onChange } from "./coalesce.ts";
 import type { ClusterEvents } from "./history/cluster-events.ts";
 import { eventsBackend, lately } from "./history/events-backend.ts";
 import { whatIfView, whyView } from "./planning.ts";
+import type { ExplainScaling } from "./scaling/start-scaling.ts";
 import type { TaskLogs } from "./streams/task-logs.ts";
 import { isPortTaken } from "./traffic/machine-ports.ts";
 import { newSecret } from "./trust/tokens.ts";
@@ -36,6 +37,7 @@ type BackendOptions = {
     readonly caFingerprint: string;
   };
   readonly submit: Submit;
+  readonly explainScaling: ExplainScaling;
   readonly change: ApiBackend["change"];
   readonly intents: ApiBackend["intents"];
   readonly catchUp: ApiBackend["catchUp"];
@@ -84,7 +86,11 @@ export function makeBackend(options: BackendOptions): ApiBackend {
     why: async (service, wanted) => {
       const now = clock.now();
       const view = whyView(facts(), service, now);
-      return { ...view, ...(await lately(options.events, service, { ...wanted, now })) };
+      const [events, scaling] = await Promise.all([
+        lately(options.events, service, { ...wanted, now }),
+        options.explainScaling(service, wanted),
+      ]);
+      return { ...view, ...events, ...scaling };
     },
     whatIf: (supposition) => whatIfView(facts(), supposition, clock.now()),
     logs: (isWanted, wanted) => taskLogs.of(isWanted, wanted),

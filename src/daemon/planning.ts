@@ -1,6 +1,14 @@
 import { ApiError, type PendingView, type WhatIfView, type WhyView } from "../api/index.ts";
 import { type Facts, rejectionError, rolloutText, taskViews } from "../api/server.ts";
-import { type Command, compareText, memberStatus, nodeName } from "../cluster/index.ts";
+import { type SupposedLoad, supposeLoad } from "../autoscale/index.ts";
+import {
+  apply,
+  type ClusterState,
+  type Command,
+  compareText,
+  memberStatus,
+  nodeName,
+} from "../cluster/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../kernel/index.ts";
 import {
   compareOutcome,
@@ -43,13 +51,41 @@ export function whyView(
   };
 }
 
+type Supposed = {
+  readonly commands: readonly Command[];
+  readonly kill: readonly string[];
+  readonly addNodes: readonly { readonly cpuMillis: number; readonly memoryBytes: number }[];
+};
+
+/** With the steps that the supposed loads would bring, after all else that is supposed. */
 export function whatIfView(
   facts: Facts,
-  wanted: {
-    readonly commands: readonly Command[];
-    readonly kill: readonly string[];
-    readonly addNodes: readonly { readonly cpuMillis: number; readonly memoryBytes: number }[];
-  },
+  { load = [], ...wanted }: Supposed & { readonly load?: readonly SupposedLoad[] },
+  now: number,
+): Omit<WhatIfView, "changes" | "others"> {
+  if (load.length === 0) return outcomeView(facts, wanted, now);
+  let state = wanted.commands.reduce(stateAfter, facts.state);
+  const steps = load.map((supposed) => {
+    const step = supposeLoad(state, supposed);
+    if (typeof step === "string") throw new ApiError("conflict", step);
+    state = stateAfter(state, step);
+    return step;
+  });
+  return {
+    ...outcomeView(facts, { ...wanted, commands: [...wanted.commands, ...steps] }, now),
+    loads: steps.map(({ service, replicas, reason }) => ({ service, replicas, reason })),
+  };
+}
+
+function stateAfter(before: ClusterState, command: Command): ClusterState {
+  const { state, outcome } = apply(before, before.index + 1, command);
+  if (outcome.kind === "rejected") throw rejectionError(outcome);
+  return state;
+}
+
+function outcomeView(
+  facts: Facts,
+  wanted: Supposed,
   now: number,
 ): Omit<WhatIfView, "changes" | "others"> {
   const { state, observations } = facts;

@@ -17,6 +17,7 @@ import type { Firewall } from "./firewall/start-firewall.ts";
 import { ClusterEvents } from "./history/cluster-events.ts";
 import type { EventRecorder } from "./history/event-recorder.ts";
 import { startInquiries } from "./names/start-inquiries.ts";
+import type { ExplainScaling } from "./scaling/start-scaling.ts";
 import { startIntents } from "./start-intents.ts";
 import type { Supplies } from "./start-supplies.ts";
 import { Consoles } from "./streams/consoles.ts";
@@ -45,6 +46,7 @@ export async function startApi(
     readonly troubles: () => readonly string[];
     readonly portProblems: ReadableCell<readonly PortProblem[]>;
     readonly submit: Submit;
+    readonly explainScaling: ExplainScaling;
     readonly events: EventRecorder;
     readonly starting: AsyncDisposableStack;
   },
@@ -99,6 +101,7 @@ export async function startApi(
       caFingerprint: caFingerprint(credentials.caPem),
     },
     submit,
+    explainScaling: parts.explainScaling,
     change: changes.change,
     intents: changes.intents,
     catchUp: async (wanted) => {

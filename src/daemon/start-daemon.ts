@@ -24,6 +24,7 @@ import { noteAddress, refuseTwinAt } from "./identity/twin.ts";
 import { StartGate } from "./names/start-gate.ts";
 import { followHead, startObserving } from "./report/start-observing.ts";
 import { startReporting } from "./report/start-reporting.ts";
+import { startScaling } from "./scaling/start-scaling.ts";
 import { startNodeAgent, startRuntime } from "./start-agent.ts";
 import { startApi } from "./start-api.ts";
 import { startNetwork } from "./start-network.ts";
@@ -195,6 +196,18 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     runtime,
     starting,
   });
+  const explainScaling = startScaling(base, {
+    network,
+    raft,
+    observations,
+    isLeader,
+    runtime,
+    proxy,
+    statuses: agent.statuses,
+    submit,
+    events,
+    starting,
+  });
   const pending = new Cell(sentencesOf(scheduler.explanations.get()));
   starting.defer(
     scheduler.explanations.subscribe(() => pending.set(sentencesOf(scheduler.explanations.get()))),
@@ -229,6 +242,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   });
   const { createToken } = await startApi(base, {
     firewall,
+    explainScaling,
     supplies,
     network,
     raft,

@@ -2,6 +2,7 @@ import {
   type ClusterState,
   type JobRun,
   type RevisionRecord,
+  replicasOf,
   type Service,
   sameValue,
 } from "../cluster/index.ts";
@@ -33,9 +34,10 @@ export function serviceEvents({ before, after }: AgreedStep): readonly EventDraf
   return drafts;
 }
 
-function created(object: EventObject, { spec, revision }: Service): EventDraft {
+function created(object: EventObject, service: Service): EventDraft {
+  const { spec, revision } = service;
   const { mode, template } = spec;
-  const replicas = "replicas" in mode ? `, ${counted(mode.replicas, "replica")}` : "";
+  const replicas = "replicas" in mode ? `, ${counted(replicasOf(service), "replica")}` : "";
   const message = `Revision ${revision}: image ${template.image}, mode ${mode.kind}${replicas}.`;
   return { reason: "ServiceCreated", object, revision, message };
 }
@@ -51,13 +53,7 @@ function changed(state: ClusterState, key: ServiceKey, change: Change): EventDra
   const { revision } = service;
   const drafts: EventDraft[] = [];
   if (revision !== known.revision) drafts.push(newRevision(state, key, change));
-  const [old, now] = [known.spec.mode, service.spec.mode];
-  const isScaled =
-    old.kind === "replicated" && now.kind === "replicated" && old.replicas !== now.replicas;
-  if (isScaled) {
-    const message = `${old.replicas} -> ${counted(now.replicas, "replica")}.`;
-    drafts.push({ reason: "ServiceScaled", object, revision, message });
-  }
+  drafts.push(...scalingEvents(change));
   if (known.spec.isStopped !== service.spec.isStopped) {
     drafts.push(
       service.spec.isStopped === true
@@ -81,6 +77,17 @@ function changed(state: ClusterState, key: ServiceKey, change: Change): EventDra
     if (message !== "") drafts.push({ reason: "ServiceChanged", object, revision, message });
   }
   return drafts;
+}
+
+function scalingEvents({ object, known, service }: Change): EventDraft[] {
+  const [old, now] = [replicasOf(known), replicasOf(service)];
+  if (old === now || [known, service].some(({ spec }) => spec.mode.kind !== "replicated"))
+    return [];
+  const { revision, scaling } = service;
+  const step = `${old} -> ${counted(now, "replica")}.`;
+  if (scaling === undefined) return [{ reason: "ServiceScaled", object, revision, message: step }];
+  const reason = now === 0 ? "ServiceAsleep" : old === 0 ? "ServiceWoken" : "ServiceScaled";
+  return [{ reason, object, revision, message: `${step} ${scaling.reason}` }];
 }
 
 function rolloutEvents(

@@ -13,6 +13,13 @@ export const eventReasons = {
   ServiceUpdated: normal("A service has got a new revision, which rolls out."),
   ServiceChanged: normal("A service was changed without a new revision: nothing restarts."),
   ServiceScaled: normal("Another number of replicas is wanted."),
+  ServiceAsleep: normal(
+    "Nobody has used a service for its `idle` time: it has no replica until somebody does.",
+  ),
+  ServiceWoken: normal("A service that was asleep gets a replica."),
+  LoadUnknown: warning(
+    "Figures of a service that scales by itself are missing: it does not shrink.",
+  ),
   ServiceRestarted: normal("Somebody asked for new containers of a service."),
   ServiceStopped: normal("Somebody stopped a service: it runs nowhere."),
   ServiceStarted: normal("A service that was stopped is to run again."),

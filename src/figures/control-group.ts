@@ -4,6 +4,8 @@ export interface ControlGroup {
   oomKills(): number | undefined;
   /** For how long it had work and was not let run, summed over the CPUs. */
   throttledMs(): number | undefined;
+  /** For how long it has run, summed over the CPUs. */
+  cpuMs(): number | undefined;
 }
 
 /** What the kernel of this machine counts. */
@@ -30,7 +32,7 @@ export function controlGroupOf(
   if (folders.size === 0) return undefined;
   const counter = (controller: string, file: string, name: string, unit = 1) => {
     const folder = folders.get(controller);
-    const line = new RegExp(`^${name} (\\d+)$`, "m");
+    const line = new RegExp(`^${name} ?(\\d+)$`, "m");
     return () => {
       const value = folder && line.exec(read(`${folder}/${file}`) ?? "")?.[1];
       return value ? Number(value) / unit : undefined;
@@ -44,6 +46,9 @@ export function controlGroupOf(
     throttledMs: folders.has("cpu")
       ? counter("cpu", "cpu.stat", "throttled_time", 1e6)
       : counter("", "cpu.stat", "throttled_usec", 1e3),
+    cpuMs: folders.has("cpuacct")
+      ? counter("cpuacct", "cpuacct.usage", "", 1e6)
+      : counter("", "cpu.stat", "usage_usec", 1e3),
   };
 }
 

@@ -70,6 +70,10 @@ const serviceSchema = z.object({
     .optional(),
   /** Those on one address, and long ranges. Apart, so that an older proxy opens none of them. */
   openings: z.array(openingSchema).readonly().optional(),
+  /** It scales by its calls: all pass the proxy, which counts them. */
+  isMetered: optionalTrue,
+  /** It may sleep: calls to these ports wait for a task that listens there. */
+  wakesAt: z.object({ tcp: ports, udp: ports }).optional(),
   /** Named by slot, or by node. */
   places: z.array(z.object({ name: text, address })).readonly(),
   tasks: z.array(taskSchema).readonly(),

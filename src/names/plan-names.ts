@@ -5,10 +5,13 @@ import {
   compareText,
   factsOfTask,
   getsTraffic,
+  isAsleep,
   nodeName,
   type Observations,
   placeOf,
   rangeOf,
+  replicasOf,
+  type Service,
   type ServiceAddresses,
   standingOf,
   type Task,
@@ -16,9 +19,10 @@ import {
   wayToNode,
 } from "../cluster/index.ts";
 import { type NodeId, nodeId, type TaskId } from "../kernel/index.ts";
-import { filledText, holdsSwarmTemplate, type ServiceSpec } from "../spec/index.ts";
+import { filledText, holdsSwarmTemplate } from "../spec/index.ts";
 import { type NamedTask, type NameTable, ranks } from "./name-table.ts";
 import { describeServices, plainName } from "./named-services.ts";
+import { planWaking } from "./waking.ts";
 
 export type NamingFacts = {
   readonly state: ClusterState;
@@ -44,12 +48,14 @@ export function planNames(facts: NamingFacts): NameTable | undefined {
     const entry = book.services.get(described.key);
     if (entry === undefined) return [];
     const tasks = tasksOf.get(described.key) ?? [];
-    const places = placesInUse(entry, tasks, state.services.get(described.key)?.spec);
+    const service = state.services.get(described.key);
+    const places = placesInUse(entry, tasks, service);
     const addresses = new Map(
       places.map(([place, offset]) => [place, addressText(first + offset)]),
     );
     return {
       ...described,
+      ...(service && planWaking(service)),
       address: addressText(first + entry.own),
       places: [...addresses].map(([place, address]) => ({
         name: nodeName(state, nodeId(place)),
@@ -85,9 +91,10 @@ function filledHostname(task: Task, { state, observations }: NamingFacts) {
 function placesInUse(
   entry: ServiceAddresses,
   tasks: readonly Task[],
-  spec: ServiceSpec | undefined,
+  service: Service | undefined,
 ) {
-  const replicas = spec?.mode.kind === "replicated" ? spec.mode.replicas : 0;
+  // Who calls the first replica wakes it too.
+  const replicas = service === undefined ? 0 : isAsleep(service) ? 1 : replicasOf(service);
   const taken = new Set(tasks.map((task) => placeOf(entry, task)));
   return Object.entries(entry.places).filter(
     ([place]) => Number(place) <= replicas || taken.has(place),

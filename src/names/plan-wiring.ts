@@ -16,6 +16,7 @@ function doorsOf(entry: Entry): readonly Door[] {
   const tasks = callable(entry);
   return protocols.flatMap((protocol) => {
     const ports = new Set(tasks.flatMap((task) => task[protocol]));
+    for (const port of entry.service.wakesAt?.[protocol] ?? []) ports.add(port);
     return [...ports].map((port) => ({ protocol, address: entry.address, port }));
   });
 }
@@ -37,7 +38,7 @@ export function planWiring(
     shortcuts: machine.doors.flatMap((door) => shortcutOf(directory, door) ?? []),
     soleTargets: [...directory.entries.values()].flatMap((entry) => {
       const tasks = callable(entry);
-      const targets = tasks.length === 1 ? bridgeAddresses(tasks) : [];
+      const targets = tasks.length === 1 && !entry.service.isMetered ? bridgeAddresses(tasks) : [];
       return targets.map((target) => ({ address: entry.address, target }));
     }),
     expects: directory.table.expects,
@@ -66,7 +67,7 @@ function circlesOf({ containers, table: { services } }: Directory): readonly Cir
 /** Not for UDP: the kernel would keep sending a flow to a replica that is gone. */
 function shortcutOf(directory: Directory, { protocol, address, port }: Door): Shortcut | undefined {
   const entry = directory.entries.get(address);
-  if (entry === undefined || protocol !== "tcp") return undefined;
+  if (entry === undefined || protocol !== "tcp" || entry.service.isMetered) return undefined;
   const tasks = takers(entry, protocol, port);
   const targets = bridgeAddresses(tasks);
   return targets.length === 0 ? undefined : { address, port, targets, of: tasks.length };

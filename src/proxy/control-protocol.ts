@@ -124,8 +124,15 @@ const tableSchema = z.object({
     .array(z.object({ nodeId: node, host: text, port }))
     .readonly()
     .optional(),
+  metered: z
+    .array(z.object({ service, holdMs: z.number().optional() }))
+    .readonly()
+    .optional(),
   names: nameTableSchema.optional(),
 }) satisfies z.ZodType<RouteTable>;
+
+/** For which of these something is held. The one question that is answered out of turn. */
+const wantedSchema = z.object({ kind: z.literal("wanted"), services: z.array(service).readonly() });
 
 export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("hello") }),
@@ -136,6 +143,9 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("routes") }),
   z.object({ kind: z.literal("inUse"), taskIds: z.array(task).readonly() }),
   z.object({ kind: z.literal("stats") }),
+  /** What was asked of metered services since the last such question. */
+  z.object({ kind: z.literal("demand") }),
+  wantedSchema,
   /** How names are, and what was refused since the last such question. */
   z.object({ kind: z.literal("names") }),
   z.object({ kind: z.literal("stop") }),
@@ -184,6 +194,10 @@ const statsSchema = z.object({
   problems: z.array(problemSchema).readonly().optional(),
 });
 
+const demandSchema = z.record(text, z.object({ concurrency: z.number(), isUsed: z.boolean() }));
+
+export type DemandFigures = z.infer<typeof demandSchema>;
+
 export const controlAnswerSchema = z.discriminatedUnion("kind", [
   helloAnswerSchema,
   z.object({ kind: z.literal("configure"), problems: z.array(problemSchema).readonly() }),
@@ -192,6 +206,8 @@ export const controlAnswerSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("routes"), table: tableSchema.optional() }),
   z.object({ kind: z.literal("inUse"), counts: z.record(z.string(), z.number()) }),
   statsSchema,
+  z.object({ kind: z.literal("demand"), services: demandSchema }),
+  wantedSchema,
   z.object({
     kind: z.literal("names"),
     status: namesStatusSchema.optional(),

@@ -24,6 +24,7 @@ import {
 } from "../spec/index.ts";
 import { httpsPortHolder } from "./https-port-holder.ts";
 import { withBalancing } from "./plan-balancing.ts";
+import { planMetering } from "./plan-metering.ts";
 import {
   type Backend,
   type Balancing,
@@ -101,6 +102,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
     local: localEndpoints(facts),
     silentNodes: silentNodes(facts),
     ...removals(facts),
+    ...planMetering(facts.state),
     ...(names && { names }),
   };
 }

@@ -93,6 +93,10 @@ export type RouteTable = {
   readonly unattendedNodes?:
     | readonly { readonly nodeId: NodeId; readonly host: string; readonly port: number }[]
     | undefined;
+  /** Services that scale by what is asked of them. With `holdMs`: one that may sleep. */
+  readonly metered?:
+    | readonly { readonly service: ServiceKey; readonly holdMs?: number | undefined }[]
+    | undefined;
   /** Absent until all machines are upgraded. */
   readonly names?: NameTable | undefined;
 };

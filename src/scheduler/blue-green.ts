@@ -2,6 +2,7 @@ import {
   getsTraffic,
   hadTraffic,
   hasMoved,
+  replicasOf,
   rolloutOf,
   type Service,
   type Task,
@@ -10,7 +11,6 @@ import type { ServiceKey } from "../kernel/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { globalPositions, occupiedSlots } from "./positions.ts";
-import { replicasOf } from "./replicas.ts";
 import { isEstablished } from "./update-watch.ts";
 
 /** Brings what is in view to what the service asks for. */

@@ -1,4 +1,4 @@
-import type { JobRun, Service, Task } from "../cluster/index.ts";
+import { isAsleep, type JobRun, type Service, type Task } from "../cluster/index.ts";
 import { type ServiceKey, serviceKey } from "../kernel/index.ts";
 import { type DependencySpec, isJobMode } from "../spec/index.ts";
 import type { Draft } from "./draft.ts";
@@ -62,6 +62,8 @@ function whyUnmet(draft: Draft, service: Service, dependency: DependencySpec): s
     if (run === undefined) return what;
     return run.state === "active" ? `${what} (run ${run.number})` : `${what}: ${endOf(run)}`;
   }
+  // It has served, and the first call wakes it.
+  if (isAsleep(other)) return undefined;
   const tasks = draft
     .everyTaskOf(key)
     .filter((task) => task.desired === "running" && isUpToDate(other, task.revision));

@@ -1,4 +1,4 @@
-import { rolloutOf, type Service, type Task } from "../cluster/index.ts";
+import { replicasOf, rolloutOf, type Service, type Task } from "../cluster/index.ts";
 import type { ServiceKey } from "../kernel/index.ts";
 import { isJobMode } from "../spec/index.ts";
 import type { Draft } from "./draft.ts";
@@ -51,24 +51,25 @@ function isNeeded(draft: Draft, service: Service, task: Task): boolean {
 }
 
 /** After scaling down the slots that are left may be any, and another one has other volumes. */
-function keepsSlot(draft: Draft, { spec: { mode } }: Service, task: Task): boolean {
-  if (mode.kind !== "replicated" || !wasLockedOut(task)) return false;
+function keepsSlot(draft: Draft, service: Service, task: Task): boolean {
+  if (service.spec.mode.kind !== "replicated" || !wasLockedOut(task)) return false;
   const running = draft.runningOf(task.service);
-  return running.length < mode.replicas && !running.some(({ slot }) => slot === task.slot);
+  return running.length < replicasOf(service) && !running.some(({ slot }) => slot === task.slot);
 }
 
 /** Nothing else tells where volumes without a name are, until the next task of the place runs. */
-function showsWhereVolumesLie(draft: Draft, { spec: { mode } }: Service, task: Task): boolean {
-  if (mode.kind !== "replicated" || !leftVolumes(task)) return false;
+function showsWhereVolumesLie(draft: Draft, service: Service, task: Task): boolean {
+  if (service.spec.mode.kind !== "replicated" || !leftVolumes(task)) return false;
   if (lastWithVolumes(draft, task) !== task) return false;
   const running = draft.runningOf(task.service);
   const next = running.filter(({ slot }) => slot === task.slot);
-  if (next.length === 0) return running.length < mode.replicas;
+  if (next.length === 0) return running.length < replicasOf(service);
   return !next.some((each) => draft.facts.isSettled(each));
 }
 
-function wantsNothing({ spec: { isStopped, mode } }: Service): boolean {
-  return isStopped === true || (mode.kind === "replicated" && mode.replicas === 0);
+function wantsNothing(service: Service): boolean {
+  const { isStopped, mode } = service.spec;
+  return isStopped === true || (mode.kind === "replicated" && replicasOf(service) === 0);
 }
 
 function rolloutSign(
@@ -112,7 +113,7 @@ function isMissed(draft: Draft, service: Service, task: Task): boolean {
   const isAlike = isOfUpdate ? wasStoppedFirst : wasPreempted;
   const newest = draft.stoppedOf(task.service).filter(isSamePlace).filter(isAlike).at(-1);
   if (newest !== task) return false;
-  return !isOfUpdate || mode.kind !== "replicated" || running.length < mode.replicas;
+  return !isOfUpdate || mode.kind !== "replicated" || running.length < replicasOf(service);
 }
 
 function isRememberedFailure(draft: Draft, service: Service, task: Task): boolean {

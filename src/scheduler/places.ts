@@ -1,4 +1,4 @@
-import { type Service, unmetConstraint } from "../cluster/index.ts";
+import { replicasOf, type Service, unmetConstraint } from "../cluster/index.ts";
 import type { Facts } from "./facts.ts";
 
 /** The nodes that a service may run on, whether they are there just now or not. */
@@ -11,5 +11,5 @@ export function eligibleNodes(facts: Facts, { spec }: Service): Facts["nodesInOr
 /** How many tasks a service should have: what shares of it are reckoned from. */
 export function countPlaces(facts: Facts, service: Service): number {
   const { mode } = service.spec;
-  return mode.kind === "replicated" ? mode.replicas : eligibleNodes(facts, service).length;
+  return mode.kind === "replicated" ? replicasOf(service) : eligibleNodes(facts, service).length;
 }

@@ -1,4 +1,4 @@
-import { rolloutOf, type Service, type Task } from "../cluster/index.ts";
+import { replicasOf, rolloutOf, type Service, type Task } from "../cluster/index.ts";
 import { counted, type ServiceKey } from "../kernel/index.ts";
 import { countByNode, type Draft } from "./draft.ts";
 import { mayRunUnseen } from "./fencing.ts";
@@ -55,10 +55,6 @@ export function vacantSlots(
   for (const task of draft.tasksOf(key)) if (leavesTraces(draft, service, task)) offer(task.slot);
   for (let slot = 1; slots.length < missing; slot += 1) offer(slot);
   return slots.map((slot) => ({ service: key, slot, only: undefined, staying: [], leaving: [] }));
-}
-
-export function replicasOf(service: Service): number {
-  return service.spec.mode.kind === "replicated" ? service.spec.mode.replicas : 0;
 }
 
 function leavesTraces(draft: Draft, service: Service, task: Task): boolean {

@@ -1,4 +1,9 @@
-import { boundVolumes, type ClusterState, unmetConstraint } from "../cluster/index.ts";
+import {
+  boundVolumes,
+  type ClusterState,
+  mostReplicas,
+  unmetConstraint,
+} from "../cluster/index.ts";
 import type { ServiceSpec } from "../spec/index.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -37,7 +42,7 @@ export function sharersOf(
     }
   }
   group.delete(service.spec);
-  return [...group].filter(({ mode }) => slot <= ("replicas" in mode ? mode.replicas : 1));
+  return [...group].filter((each) => slot <= ("replicas" in each.mode ? mostReplicas(each) : 1));
 }
 
 function tyingVolumes(spec: ServiceSpec, slot: number) {

@@ -1,3 +1,4 @@
+import { compileAutoscale } from "./autoscale.ts";
 import { isJobMode } from "./compile-job.ts";
 import type { Dependency } from "./compile-relations.ts";
 import { compileRolling } from "./compile-rolling.ts";
@@ -71,6 +72,7 @@ export function compilePod(
       ports: together.flatMap((each) => each.spec.ports),
       ingress: together.flatMap((each) => each.spec.ingress),
       ...rolling,
+      ...compileAutoscale(head.compiled.section, { mode: spec.mode, template }),
       ...storageOf(members.map(({ compiled }) => compiled.spec)),
       ...extensions,
     },

@@ -1,3 +1,4 @@
+import { compileAutoscale } from "./autoscale.ts";
 import { builtImageName } from "./build-spec.ts";
 import { checkTemplates } from "./check-templates.ts";
 import { compileAccess } from "./compile-access.ts";
@@ -100,11 +101,13 @@ export function compileService(
     section.reject("memswap_limit", "together with a limit of memory", "add `mem_limit`");
   }
   const { position } = service;
+  const mode = compileMode(section, deploy, { retries, kind, diagnostics });
   const spec: ServiceSpec = {
     namespace: context.namespace,
     name,
     labels: compileLabels(deploy, diagnostics),
-    mode: compileMode(section, deploy, { retries, kind, diagnostics }),
+    mode,
+    ...compileAutoscale(section, { mode, template }),
     ...(schedule !== undefined && { schedule }),
     template,
     ports: ports.map(({ port }) => port).filter((port) => port.mode === "ingress"),

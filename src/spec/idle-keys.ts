@@ -21,7 +21,6 @@ const notYetKeys: Readonly<Record<string, string>> = {
   provider:
     "Services that another program provides. That is a plugin of Compose on one machine, which the cluster can neither start nor watch: run it yourself, and name its address in `x-external`.",
   use_api_socket: "The engine's API inside the container.",
-  "x-autoscale": "Scaling by itself. Set `deploy.replicas`, or use `skein scale`.",
   "x-driver": "Another way to run tasks on some nodes.",
 };
 

@@ -5,6 +5,8 @@
  */
 
 export { AddressRanges, addressBits, isAddressRange, rangeShapes } from "./address-ranges.ts";
+export { wayPastProxy } from "./autoscale.ts";
+export type { AutoscaleSpec } from "./autoscale-spec.ts";
 export { mayShareRoute, type RouteClaim } from "./balance.ts";
 export { type BuildSpec, builtImageName, isLocalContext, serviceOfContext } from "./build-spec.ts";
 export { replaceAddresses, soleSubnet } from "./chosen-addresses.ts";
@@ -66,6 +68,7 @@ export {
 export { neverPulls, refreshAfterMs } from "./pull-policy.ts";
 export { type RenderedManifest, renderManifest, renderManifestText } from "./render-manifest.ts";
 export { tmpfsOptionsOf } from "./render-mounts.ts";
+export { duration as durationText } from "./render-values.ts";
 export type {
   Amounts,
   DependencySpec,

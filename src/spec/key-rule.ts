@@ -48,6 +48,7 @@ export type SectionName =
   | "x-update"
   | "x-balance"
   | "x-failover"
+  | "x-autoscale"
   | "x-schedule"
   | "x-job"
   | "x-network"

@@ -1,3 +1,4 @@
+import { xAutoscaleKeys } from "./autoscale-keys.ts";
 import { xBalanceKeys } from "./balance-keys.ts";
 import { buildKeys, buildSecretKeys } from "./build-keys.ts";
 import {
@@ -207,6 +208,7 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   "x-placement": xPlacementKeys,
   "x-update": xUpdateKeys,
   "x-balance": xBalanceKeys,
+  "x-autoscale": xAutoscaleKeys,
   "x-failover": xFailoverKeys,
   "x-schedule": xScheduleKeys,
   "x-job": xJobKeys,

@@ -89,6 +89,7 @@ function checkLimits({ spec }: CompiledService, warn: Warn): void {
 
 function checkReplicas({ spec }: CompiledService, warn: Warn): void {
   if (spec.mode.kind !== "replicated" || spec.mode.replicas !== 1 || !isServing(spec)) return;
+  if (spec.autoscale !== undefined) return;
   if (spec.template.mounts.some(({ kind, source }) => kind === "volume" && source)) return;
   const what = `the service \`${spec.name}\` has one replica, so it is away while its node is replaced`;
   warn("deploy", what, "set `deploy.replicas` to 2 or more");
@@ -110,7 +111,7 @@ function checkRollout({ spec }: CompiledService, warn: Warn): void {
   if (
     update.order === "stop-first" &&
     spec.mode.kind === "replicated" &&
-    spec.mode.replicas === 1
+    (spec.autoscale === undefined ? spec.mode.replicas === 1 : spec.autoscale.min <= 1)
   ) {
     if (isServing(spec) && template.healthCheck !== undefined) {
       const what = `each update of the service \`${spec.name}\` stops its only task before the new one starts`;

@@ -7,6 +7,7 @@ type Member = Related & { readonly compiled: CompiledService };
 /** Keys of a service that speak of the whole pod, not of one container. */
 const podKeys = [
   "scale",
+  "x-autoscale",
   "x-schedule",
   "x-job",
   "x-placement",

@@ -1,3 +1,4 @@
+import { renderAutoscale } from "./autoscale.ts";
 import { renderBalance } from "./balance.ts";
 import type { DeclaredFiles } from "./compile-files.ts";
 import { isJobMode } from "./compile-job.ts";
@@ -63,6 +64,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     "x-placement": present({ strategy: spec.placement.strategy }),
     "x-update": renderStrategy(spec),
     "x-balance": renderBalance(spec),
+    "x-autoscale": renderAutoscale(spec),
     "x-failover": renderFailover(spec),
     "x-priority": spec.placement.priority,
     ...renderJob(spec),

@@ -165,6 +165,11 @@ const supportedServiceKeys: SectionRules = {
     "{slow_start: 1m}",
     "How what comes from outside is spread over the replicas.",
   ),
+  "x-autoscale": supported(
+    section("x-autoscale"),
+    "{max: 5, concurrency: 20}",
+    "As many replicas as the load needs. `deploy.replicas` is then the number to begin with.",
+  ),
   "x-failover": supported(
     section("x-failover"),
     "{after: 1m}",

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { autoscaleSpec } from "./autoscale-spec.ts";
 import { balanceSpec } from "./balance-spec.ts";
 import type { BuildSpec } from "./build-spec.ts";
 import { ingressRuleSpec } from "./ingress-spec.ts";
@@ -403,6 +404,8 @@ export const serviceSpecSchema = z.strictObject({
       retries: natural,
     }),
   ]),
+  /** With it, the replicas of `mode` are only those that it begins with. */
+  autoscale: autoscaleSpec.optional(),
   /** When a job runs; absent: once after each change of its template. */
   schedule: scheduleSpec.optional(),
   /** Somebody stopped it: it runs nowhere until it is started or submitted again. */

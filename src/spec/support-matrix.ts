@@ -45,6 +45,7 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["x-placement", "`x-placement`"],
   ["x-update", "`x-update`"],
   ["x-balance", "`x-balance`"],
+  ["x-autoscale", "`x-autoscale`"],
   ["x-failover", "`x-failover`"],
   ["x-schedule", "`x-schedule`"],
   ["x-job", "`x-job`"],

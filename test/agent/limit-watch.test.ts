@@ -21,6 +21,7 @@ function watching(first: Container = running, notes = new Map<string, number>())
       oomKills: () => kernel.allKills,
       groupOf: () => ({
         oomKills: () => kernel.kills,
+        cpuMs: () => 0,
         throttledMs: () => (clock.monotonic() - fromMs) * kernel.share,
       }),
     },

@@ -100,6 +100,13 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
     },
   ],
   [
+    "Scaling by itself",
+    {
+      I1: "Replicas follow the use of CPU within stated windows, without flapping",
+      I2: "And the requests that the proxies count, to zero and back",
+    },
+  ],
+  [
     "Settings, secrets and data",
     {
       J1: "Settings reach a program as variables",

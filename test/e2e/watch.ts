@@ -7,7 +7,7 @@ import type { CommandResult, Machines } from "./machines.ts";
 
 const pollMs = 100;
 const answerMs = 5_000;
-const defaultSocket = "/run/skein/skein.sock";
+export const defaultSocket = "/run/skein/skein.sock";
 
 /**
  * What was promised for machines of their own, on this one that plays all of them: longer while

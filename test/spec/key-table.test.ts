@@ -105,6 +105,8 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   "x-balance": (values) => service({ "x-balance": values }),
   "x-failover": (values) =>
     service({ "x-failover": { ...("fence" in values && { after: "1m" }), ...values } }),
+  "x-autoscale": (values) =>
+    service({ "x-autoscale": { min: 0, max: 5, concurrency: 20, ...values } }),
   "x-schedule": (values) => service({ "x-schedule": { cron: "0 3 * * *", ...values } }),
   "x-job": (values) =>
     service({ deploy: { mode: "replicated-job", replicas: 5 }, "x-job": values }),

@@ -179,10 +179,9 @@ const cases: readonly {
   },
   {
     name: "a key of the specification that is not supported yet, with what to do instead",
-    lines: "x-autoscale: {max: 2}\nprovider: {type: a}",
+    lines: "provider: {type: a}",
     expected: [
-      "c.yaml:4:5: `x-autoscale` is not supported yet; set `deploy.replicas`, or use `skein scale`",
-      "c.yaml:5:5: `provider` is not supported yet; that is a plugin of Compose on one machine, which the cluster can neither start nor watch: run it yourself, and name its address in `x-external`",
+      "c.yaml:4:5: `provider` is not supported yet; that is a plugin of Compose on one machine, which the cluster can neither start nor watch: run it yourself, and name its address in `x-external`",
     ],
   },
   {

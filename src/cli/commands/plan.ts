@@ -17,6 +17,7 @@ type PlanOptions = ManifestFlags &
     readonly kill?: readonly string[];
     readonly addNode?: readonly string[];
     readonly scale?: readonly string[];
+    readonly load?: readonly string[];
     readonly exitCode?: boolean;
     readonly values?: boolean;
   };
@@ -24,7 +25,8 @@ type PlanOptions = ManifestFlags &
 /** `skein plan`: what a file, or an event, would change. Changes nothing. */
 export async function plan(session: Session, options: PlanOptions): Promise<void> {
   const { kill = [], addNode = [], scale = [] } = options;
-  const isSupposed = kill.length + addNode.length + scale.length > 0;
+  const loads = (options.load ?? []).map(parseLoad);
+  const isSupposed = loads.length + kill.length + addNode.length + scale.length > 0;
   const readsFile = options.file !== undefined || !isSupposed;
   const files = readsFile ? await manifestOptions(session, options) : undefined;
   const services = files
@@ -39,9 +41,24 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     const { namespace, name: service } = await findService(session, name);
     scaled.push({ namespace, name: service, replicas });
   }
+  const load = await Promise.all(
+    loads.map(async ({ service, ...amounts }) => {
+      // That of the file need not run yet.
+      const { namespace, name } =
+        services.find((each) => [each.name, `${each.namespace}/${each.name}`].includes(service)) ??
+        (await findService(session, service));
+      return { namespace, name, ...amounts };
+    }),
+  );
   const view = await session.client.call("whatIf", {
     ...(options.values && { query: { values: "true" as const } }),
-    body: { services, scale: scaled, kill: [...kill], addNodes: addNode.map(parseMachine) },
+    body: {
+      services,
+      scale: scaled,
+      kill: [...kill],
+      addNodes: addNode.map(parseMachine),
+      ...(load.length > 0 && { load }),
+    },
     signal: session.signal,
   });
   show(session, view, planText);
@@ -65,7 +82,32 @@ function planText(view: WhatIfView): string {
   const none = moves.length === 0 ? "no task would start, stop or move\n" : "";
   const open = view.isComplete ? "" : "The plan is longer than what was looked at.\n";
   const undecided = view.undecided === "" ? "" : `${view.undecided}\n`;
-  return [changes, none, ...moves, ...view.pending.map(pendingText), open, undecided].join("");
+  const loads = (view.loads ?? []).map(
+    ({ service, replicas, reason }) =>
+      `${service}: ${counted(replicas, "replica")} for ${reason}\n`,
+  );
+  return [
+    changes,
+    ...loads,
+    none,
+    ...moves,
+    ...view.pending.map(pendingText),
+    open,
+    undecided,
+  ].join("");
+}
+
+/** `web=200`, `web=1.5cpu`, `web=200,1.5cpu` */
+function parseLoad(text: string) {
+  const [, service, requests = "0", cpus = "0"] =
+    /^([^=]+)=(?=.)(?:(\d{1,9})(?:,(?=.)|$))?(?:(\d{1,6}(?:\.\d+)?)cpus?)?$/i.exec(text) ?? [];
+  if (service === undefined) {
+    throw new CliError(
+      "usage",
+      `"${text}" is not a load such as web=200 (requests at a time) or web=3cpu`,
+    );
+  }
+  return { service, concurrency: Number(requests), cpuMillis: Number(cpus) * 1_000 };
 }
 
 /** `4cpu/8g` */

@@ -1,4 +1,5 @@
 import type { JobView, PendingView, RevisionView, TaskView, WhyView } from "../../api/index.ts";
+import { counted } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { clockText } from "../clock-text.ts";
@@ -49,11 +50,18 @@ function whyText(view: WhyView, job: JobView | null, nowMs: number): string {
     `${view.service}  revision ${view.revision}  (${where})\n`,
     view.rollout === "" ? "" : `Its roll-out stands: ${view.rollout}.\n`,
     job === null ? "" : scheduleText(view.service, job, nowMs),
+    scalingText(view),
     ...view.tasks.map((task) => taskText(task, view.events, nowMs)),
     ...view.pending.map(pendingText),
     "One more task:\n",
     ...nodes,
   ].join("");
+}
+
+function scalingText({ scaling }: WhyView): string {
+  if (scaling === undefined) return "";
+  const { replicas, rule, because, now } = scaling;
+  return `Scales by itself: ${counted(replicas, "replica")}\n  rule      ${rule}\n  because   ${because}\n  now       ${now}\n`;
 }
 
 /** Between its runs nothing of such a job is there to be explained. */

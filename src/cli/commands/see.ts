@@ -50,10 +50,11 @@ function nodesText({ nodes }: StatusView): string {
   return [`${alive} of ${total} alive`, ...parts].join(", ");
 }
 
-function servicesText({ services, unsettled }: StatusView): string {
+function servicesText({ services, asleep, unsettled }: StatusView): string {
+  const all = asleep === undefined ? String(services) : `${services}, ${asleep} asleep`;
   return unsettled.length === 0
-    ? String(services)
-    : `${services}, ${unsettled.length} not as ${unsettled.length === 1 ? "it" : "they"} should be`;
+    ? all
+    : `${all}, ${unsettled.length} not as ${unsettled.length === 1 ? "it" : "they"} should be`;
 }
 
 function unsettledRows({
@@ -153,9 +154,12 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
 }
 
 /** `3/3`, and of a job also what is done: `1/1 (3/5 completed)`. */
-export function replicasText({ running, desired, completed, job, spec }: ServiceView): string {
+export function replicasText(service: ServiceView): string {
+  const { running, desired, completed, job, spec } = service;
   const now = `${running}/${desired}`;
   if (spec.isStopped === true) return `${now} (stopped)`;
+  if (service.isAsleep) return `${now} (asleep)`;
+  if (spec.autoscale) return `${now} (auto ${spec.autoscale.min}-${spec.autoscale.max})`;
   const run = job?.runs.at(-1);
   if (run === undefined) return completed === 0 ? now : `${now} (${completed} completed)`;
   const of = job?.completions ?? run.succeeded;

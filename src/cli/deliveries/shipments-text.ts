@@ -45,7 +45,8 @@ function fateOf(
   }
   const volume = `${delivery.within === undefined ? "" : "in "}volume ${source}`;
   const isSeveral = alike.some(
-    ({ spec: { mode } }) => runsPerNode(mode) || (mode.kind === "replicated" && mode.replicas > 1),
+    ({ spec: { mode, autoscale } }) =>
+      runsPerNode(mode) || (mode.kind === "replicated" && (autoscale?.max ?? mode.replicas) > 1),
   );
   const apart = isSeveral ? "; each machine has its own" : "";
   const nodes = volumes.find(({ name }) => name === source)?.nodes;

@@ -44,6 +44,11 @@ export function addExplaining(program: Command): void {
       .option("--kill <NODE>", "suppose that a node fails for good", collect)
       .option("--add-node <SIZE>", "suppose another machine, such as 4cpu/8g", collect)
       .option("--scale <SERVICE=N>", "suppose another number of replicas", collect)
+      .option(
+        "--load <SERVICE=LOAD>",
+        "suppose requests at a time, CPUs or both: web=200, web=3cpu, web=200,3cpu",
+        collect,
+      )
       .option("--exit-code", "exit with 10 when something would change")
       .addOption(onConflict())
       .option(...values),

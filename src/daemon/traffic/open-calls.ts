@@ -1,5 +1,7 @@
 import {
+  autoscaleOf,
   type ClusterState,
+  isAlike,
   isInRange,
   isServing,
   type Observations,
@@ -47,7 +49,19 @@ export async function isStillUsed(
       isInRange(range, peer) && (sockets?.some((own) => own.port === port) ?? true),
   ).length;
   const requests = network.address === undefined ? proxied - calls : proxied;
-  return requests > 0 || (calls > 0 && (waitedMs < shortWaitMs || isServedByOthers(task, facts)));
+  const mayWait = () =>
+    waitedMs < shortWaitMs || isServedByOthers(task, facts) || hasFallenAsleep(task, facts);
+  return requests > 0 || (calls > 0 && mayWait());
+}
+
+/** Then a call has come at the last moment and is no idle pool; later ones are held, not refused. */
+function hasFallenAsleep(task: Task, { state }: Facts): boolean {
+  const service = state.services.get(task.service);
+  return (
+    service !== undefined &&
+    autoscaleOf(service)?.min === 0 &&
+    isAlike(service, task.revision, service.revision)
+  );
 }
 
 function isServedByOthers({ service }: Task, facts: Facts): boolean {

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { NodeId, Random, ReadableCell, TaskId } from "../../kernel/index.ts";
+import type { NodeId, Random, ReadableCell, ServiceKey, TaskId } from "../../kernel/index.ts";
 import type { Caller, CallFailure, Way } from "../call.ts";
 import { type Directory, type Entry, listeners, type Party } from "../directory.ts";
 import { destinationOf, judgeCall, type Verdict } from "../judge-call.ts";
@@ -8,8 +8,9 @@ import { mayTakeShortcut } from "../plan-wiring.ts";
 import { barrierBetween } from "../reach.ts";
 import type { RefusalCounts } from "../refusal-counts.ts";
 import { Turns } from "../turns.ts";
+import { isStillWaking } from "../waking.ts";
 import type { Door } from "../wiring.ts";
-import type { Admit, Carrier, FlowListener } from "./carrier.ts";
+import type { Admit, Carrier, Flow, FlowListener } from "./carrier.ts";
 import type { OpenFlow } from "./flows.ts";
 import { hasEnded, untilKnown } from "./known-names.ts";
 
@@ -19,11 +20,21 @@ const attemptsMax = 8;
 
 export type Origin = Party | "machine" | "outside";
 
+/** Counts the calls of a service that scales by them, and holds them while it wakes. */
+interface Demand {
+  count(change: number): void;
+  reach(
+    isReady: () => boolean,
+    attempt: () => Promise<true | undefined>,
+  ): Promise<true | undefined>;
+}
+
 export type CallsOptions = {
   readonly carrier: Carrier;
   readonly random: Random;
   /** Counts the connections of tasks, so that none is stopped under them. */
   readonly usage: { begin(task: TaskId): void; end(task: TaskId): void };
+  readonly demands?: { of(service: ServiceKey): Demand | undefined };
   readonly isDaemonAttached: () => boolean;
 };
 
@@ -48,8 +59,14 @@ export class Calls {
 
   /** Resolves with whether a task has taken the connection; then `onEnd` follows. */
   connect(socket: Socket, origin: Origin, door: Door, onEnd: () => void): Promise<boolean> {
-    return this.#place(origin, door, async (way, task) => {
-      const endUse = this.#beginUse(task);
+    return this.#reach(origin, door, async (way, task) => {
+      const endTaskUse = this.#beginUse(task);
+      const demand = this.#demandAt(origin, door);
+      demand?.count(1);
+      const endUse = () => {
+        endTaskUse();
+        demand?.count(-1);
+      };
       const failure = await this.#options.carrier.connect(socket, way, () => {
         endUse();
         onEnd();
@@ -65,10 +82,17 @@ export class Calls {
     listener: FlowListener,
   ): Promise<OpenFlow | undefined> {
     let opened: OpenFlow | undefined;
-    await this.#place(origin, door, async (way, task) => {
+    await this.#reach(origin, door, async (way, task) => {
       const flow = await this.#options.carrier.openFlow(way, listener);
       if (typeof flow === "string") return flow;
-      opened = { flow, isCurrent: () => this.#isCurrent(origin, door, task) };
+      const counted: Flow = {
+        send: (datagram) => {
+          this.#demandAt(origin, door)?.count(0);
+          flow.send(datagram);
+        },
+        close: () => flow.close(),
+      };
+      opened = { flow: counted, isCurrent: () => this.#isCurrent(origin, door, task) };
       return undefined;
     });
     return opened;
@@ -96,6 +120,29 @@ export class Calls {
     return { ...destination, from: this.#sourceOf(call.caller, destination.address), onEnd };
   };
 
+  /** What replicas ask of each other, or their checks of themselves, is no demand. */
+  #demandAt(origin: Origin, { address }: Door): Demand | undefined {
+    const service = this.#options.directory.get()?.entries.get(address)?.service;
+    if (!service?.isMetered) return undefined;
+    const isOwn = typeof origin !== "string" && origin.service.key === service.key;
+    return isOwn ? undefined : this.#options.demands?.of(service.key);
+  }
+
+  /** Places a call, if need be when its service has woken. Who may not call it wakes nothing. */
+  async #reach(origin: Origin, door: Door, attempt: Attempt): Promise<boolean> {
+    const demand = this.#demandAt(origin, door);
+    if (demand === undefined) return await this.#place(origin, door, attempt);
+    const directory = this.#options.directory.get();
+    const entry = directory?.entries.get(door.address);
+    if (!directory || !entry || !this.#isAllowed(directory, origin, entry)) return false;
+    const isReady = () => {
+      const now = this.#options.directory.get()?.entries.get(door.address);
+      return now !== undefined && !isStillWaking(now, door);
+    };
+    const place = async () => (await this.#place(origin, door, attempt)) || undefined;
+    return (await demand.reach(isReady, place)) ?? false;
+  }
+
   /** Nothing of the caller's has been sent before an attempt succeeds: so any call may be repeated. */
   async #place(origin: Origin, door: Door, attempt: Attempt): Promise<boolean> {
     const directory = this.#options.directory.get();
@@ -106,7 +153,7 @@ export class Calls {
       !this.#isAllowed(directory, origin, entry)
     )
       return false;
-    const isPastShortcut = this.#isPastShortcut(origin, door);
+    const isPastShortcut = !entry.service.isMetered && this.#isPastShortcut(origin, door);
     const givenUp = new Set<NodeId>();
     let attempts = 0;
     for (const task of this.#turns.order(entry, { ...door, isPastShortcut })) {

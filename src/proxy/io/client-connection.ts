@@ -136,12 +136,12 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     if (held !== undefined) this.#onData(held);
   }
 
-  exchangeFailed({ hasAnswered, endsAtClose, message }: ExchangeFailure): void {
+  exchangeFailed({ hasAnswered, endsAtClose, message, status = 502 }: ExchangeFailure): void {
     this.#exchange = undefined;
     // Half an answer must not look like a whole one.
     if (endsAtClose) this.#socket.resetAndDestroy();
     else if (hasAnswered || this.#phase === "tunnel") this.#close();
-    else this.#refuse(502, message);
+    else this.#refuse(status, message);
   }
 
   #onData(chunk: Buffer): void {

@@ -85,10 +85,14 @@ function serve(socket: Socket, answer: AnswerControl): void {
   let previous: Promise<void> = Promise.resolve();
   const respond = async (id: number, body: unknown) => {
     const request = controlRequestSchema.safeParse(body);
-    const result = request.success
-      ? await answer(request.data).catch((error: unknown) => refused(messageOf(error)))
-      : refused("The proxy does not understand this request.");
-    if (!socket.destroyed) socket.write(encodeControlFrame({ id, body: result }));
+    const answering = request.success
+      ? answer(request.data).catch((error: unknown) => refused(messageOf(error)))
+      : Promise.resolve(refused("The proxy does not understand this request."));
+    const sent = answering.then((result) => {
+      if (!socket.destroyed) socket.write(encodeControlFrame({ id, body: result }));
+    });
+    // That one waits for a client, and no table must wait behind it.
+    if (request.data?.kind !== "wanted") await sent;
   };
   socket.on("data", (chunk: Buffer) => {
     try {

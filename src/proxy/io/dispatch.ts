@@ -89,7 +89,7 @@ function dispatchByRules(
 
 /** The answer while there is nobody to ask. */
 function absenceAt({ backend, rules }: LiveRoute): OwnAnswer | undefined {
-  if (backend.balancer.size > 0) return undefined;
+  if (backend.balancer.size > 0 || backend.demand?.holdMs !== undefined) return undefined;
   if (rules?.options.maintenancePage !== undefined) return maintenance(rules.options);
   const message = `Service ${backend.service} has no replica that can take requests now.`;
   return { status: 503, message };

@@ -74,4 +74,6 @@ export type ExchangeFailure = {
   /** Only the end of the connection would have told the end of the answer. */
   readonly endsAtClose: boolean;
   readonly message: string;
+  /** Absent: 502. */
+  readonly status?: number;
 };

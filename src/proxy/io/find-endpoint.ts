@@ -5,6 +5,7 @@ import type { Asker, Balancer } from "../balancer.ts";
 import type { ProxyContext } from "./context.ts";
 import { dyingMs, findEndpointTimeoutMs, roundPausesMs } from "./limits.ts";
 import { originOf } from "./origin.ts";
+import type { ServiceDemand } from "./service-demand.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
 
 /** The search is bounded by itself. */
@@ -22,12 +23,15 @@ export type LiveBackend = {
    * a client that connects and asks later would take two, and one of two replicas get no request.
    */
   readonly listenBalancer: Balancer<UpstreamEndpoint>;
+  /** Of a service that scales by it. */
+  readonly demand?: ServiceDemand | undefined;
 };
 
 type SearchedBackend = {
   readonly balancer: Balancer<UpstreamEndpoint>;
   /** With it, nodes that no longer have a task may answer with another one of the service. */
   readonly service?: ServiceKey;
+  readonly demand?: ServiceDemand | undefined;
 };
 
 type Search = {
@@ -38,12 +42,27 @@ type Search = {
 
 export type FoundEndpoint = { readonly endpoint: UpstreamEndpoint; readonly socket: Socket };
 
+/** As {@link search}; for a service that may sleep, it waits until there is an endpoint. */
+export const findEndpoint: typeof search = (backend, context, options) => {
+  const { balancer, demand } = backend;
+  if (demand === undefined) return search(backend, context, options);
+  let { first } = options;
+  return demand.reach(
+    () => balancer.size > 0,
+    () => {
+      const searching = search(backend, context, { ...options, first });
+      first = undefined;
+      return searching;
+    },
+  );
+};
+
 /**
  * A new connection to any endpoint of the backend: those of `tried` excepted, then, after a
  * pause in which the next table may arrive, all of them again. Nothing was sent yet, so
  * this is safe for every request. Never rejects; undefined when no endpoint accepts in time.
  */
-export async function findEndpoint(
+async function search(
   { balancer, service }: SearchedBackend,
   { dialer, nowMs, counters }: ProxyContext,
   { first, tried, asker }: Search,
@@ -91,4 +110,17 @@ export async function hasDied(
   const socket = await dialer.dial(endpoint.endpoint).catch(() => undefined);
   socket?.destroy();
   return socket === undefined;
+}
+
+/** What a client is told when none was found. */
+export function whyNoEndpoint({ service, balancer, demand }: LiveBackend) {
+  return demand === undefined || balancer.size > 0
+    ? {
+        status: 502,
+        message: `No replica of ${service} accepted a connection. Try again in a moment.`,
+      }
+    : {
+        status: 503,
+        message: `No replica of ${service} was ready in time, or too many wait for one.`,
+      };
 }

@@ -8,7 +8,7 @@ import type {
   ExchangeFailure,
   UpstreamFailure,
 } from "./exchange.ts";
-import { findEndpoint, hasDied, type LiveBackend } from "./find-endpoint.ts";
+import { findEndpoint, hasDied, type LiveBackend, whyNoEndpoint } from "./find-endpoint.ts";
 import { H2cUpstream } from "./http2/h2c-upstream.ts";
 import { resendsMax } from "./limits.ts";
 import type { Origin } from "./origin.ts";
@@ -224,9 +224,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     const found = await findEndpoint(this.#backend, this.#context, options);
     if (found === undefined) {
       if (this.#isOver) return;
-      const { service } = this.#backend;
-      const message = `No replica of ${service} accepted a connection. Try again in a moment.`;
-      this.#fail({ hasAnswered: false, endsAtClose: false, message });
+      this.#fail({ hasAnswered: false, endsAtClose: false, ...whyNoEndpoint(this.#backend) });
       return;
     }
     if (found.endpoint !== first)

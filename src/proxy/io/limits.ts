@@ -75,6 +75,14 @@ export const resendsMax = 3;
 /** A process that ends may close its connections so long before its listener. */
 export const dyingMs = 100;
 
+/** Requests and connections that wait for one service to wake. */
+export const heldPerServiceMax = 1_000;
+/** They go on in groups that the shortest usual backlog of a listener, five, has room for. */
+export const letThroughAtOnce = 4;
+export const letThroughEveryMs = 20;
+/** The daemon's question who is waited for stays open so long: less than it waits for an answer. */
+export const wantedPollMs = 8_000;
+
 /** Idle connections kept per endpoint, and for how long. */
 export const idlePerEndpointMax = 128;
 export const upstreamIdleTimeoutMs = 20_000;

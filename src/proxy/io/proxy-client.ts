@@ -5,11 +5,12 @@ import {
   type Logger,
   messageOf,
   type ReadableCell,
+  type ServiceKey,
   type TaskId,
   whenCell,
 } from "../../kernel/index.ts";
 import type { NamesStatus, Refusal } from "../../names/index.ts";
-import { controlProtocolVersion, proxyRevision } from "../control-protocol.ts";
+import { controlProtocolVersion, type DemandFigures, proxyRevision } from "../control-protocol.ts";
 import { ProxyError } from "../errors.ts";
 import type {
   PortProblem,
@@ -183,6 +184,16 @@ export class ProxyClient implements AsyncDisposable {
     const request = { kind: "inUse" as const, taskIds };
     const { counts } = await connection.request(request, { signal });
     return new Map(taskIds.map((task) => [task, counts[task] ?? 0]));
+  }
+
+  async takeDemand(options: { readonly signal: AbortSignal }): Promise<DemandFigures> {
+    return (await this.#attached().connection.request({ kind: "demand" }, options)).services;
+  }
+
+  /** Waits some seconds for anything to be held for one of these, and says for which. */
+  async wanted(services: readonly ServiceKey[], options: { readonly signal: AbortSignal }) {
+    const { connection } = this.#attached();
+    return (await connection.request({ kind: "wanted", services }, options)).services;
   }
 
   async stats({ signal }: { readonly signal: AbortSignal }): Promise<ProxyStats> {

@@ -21,6 +21,7 @@ import type { ServingKeys } from "../serving-keys.ts";
 import { bindingOf } from "./bindings.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { tlsIdentity } from "./data-path.ts";
+import { Demands } from "./demands.ts";
 import { Dialer } from "./dialer.ts";
 import { Edge } from "./edge.ts";
 import { Entrances } from "./entrances.ts";
@@ -55,6 +56,7 @@ export type ProxyEngineOptions = {
  */
 export class ProxyEngine implements AsyncDisposable {
   readonly calls: ServiceCalls;
+  readonly demands = new Demands(() => performance.now());
   readonly #options: ProxyEngineOptions;
   readonly #counters: Counters = { requests: 0, retries: 0, refusals: 0 };
   readonly #usage = new LocalUsage();
@@ -95,7 +97,12 @@ export class ProxyEngine implements AsyncDisposable {
     };
     this.#entrances = new Entrances(this.#context);
     this.#https = new HttpsPort(options.logger ?? silentLogger);
-    this.calls = new ServiceCalls({ logger: silentLogger, ...options, ...this.#context });
+    this.calls = new ServiceCalls({
+      logger: silentLogger,
+      ...options,
+      ...this.#context,
+      demands: this.demands,
+    });
     this.#timer = setInterval(() => this.#sweep(), sweepIntervalMs);
   }
 
@@ -168,6 +175,7 @@ export class ProxyEngine implements AsyncDisposable {
 
   async #goBy(table: RouteTable): Promise<void> {
     this.#table = table;
+    const releaseHeld = this.demands.goBy(table);
     this.#local = new Map(table.local.map((each) => [`${each.taskId}:${each.target}`, each]));
     const before = this.#endpoints;
     const backendsBefore = this.#backends;
@@ -179,6 +187,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#retireMissing(before);
     this.#edge?.refuse(table.removedNodes ?? []);
     await Promise.all([this.#listen(), this.calls.goBy(table, this.#configuration)]);
+    releaseHeld();
   }
 
   inUse(task: TaskId): number {
@@ -192,6 +201,7 @@ export class ProxyEngine implements AsyncDisposable {
 
   /** Lets go of all ports; `ended` resolves when what is under way has ended, in some seconds. */
   async close(how = { isReplaced: false }): Promise<{ readonly ended: Promise<unknown> }> {
+    this.demands.close();
     const closed = await Promise.all([this.#listeners.close(), this.calls.switchboard.close(how)]);
     return { ended: Promise.all(closed.map(({ ended }) => ended)) };
   }
@@ -217,10 +227,12 @@ export class ProxyEngine implements AsyncDisposable {
     },
   ): LiveBackend {
     const nowMs = this.#context.nowMs();
+    const demand = this.demands.of(backend.service);
     const endpoints = backend.endpoints.map((endpoint) => {
       const name = endpointKey(endpoint);
       const known = this.#endpoints.get(name) ?? before.get(name);
       const kept = known ?? new UpstreamEndpoint(endpoint, this.#usage, nowMs);
+      kept.countInto(demand);
       this.#endpoints.set(name, kept);
       return kept;
     });
@@ -231,7 +243,13 @@ export class ProxyEngine implements AsyncDisposable {
     const listenBalancer = known?.listenBalancer ?? new Balancer(endpoints, start);
     balancer.replace(endpoints, backend);
     listenBalancer.replace(endpoints, backend);
-    const live = { service: backend.service, isH2c: backend.isH2c, balancer, listenBalancer };
+    const live = {
+      service: backend.service,
+      isH2c: backend.isH2c,
+      balancer,
+      listenBalancer,
+      demand,
+    };
     this.#backends.set(key, live);
     return live;
   }
@@ -297,6 +315,7 @@ export class ProxyEngine implements AsyncDisposable {
     for (const endpoint of this.#endpoints.values()) endpoint.closeIdleSince(nowMs);
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
     this.#teller.retry();
+    this.demands.sweep();
     this.calls.sweep(nowMs);
     if (!this.#listeners.areAllOpen) void this.#listeners.retry();
   }

@@ -141,6 +141,10 @@ async function answer(
         kind: "inUse",
         counts: Object.fromEntries(request.taskIds.map((task) => [task, engine.inUse(task)])),
       };
+    case "demand":
+      return { kind: "demand", services: engine.demands.take() };
+    case "wanted":
+      return { kind: "wanted", services: await engine.demands.wanted(request.services) };
     case "stats":
       return { kind: "stats", ...engine.stats() };
     case "names":

@@ -4,6 +4,7 @@ import type { EndpointUse } from "./exchange.ts";
 import { H2cSessions } from "./http2/h2c-sessions.ts";
 import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "./limits.ts";
 import type { LocalUsage } from "./local-usage.ts";
+import type { ServiceDemand } from "./service-demand.ts";
 import type { ConnectionOwner, UpstreamConnection } from "./upstream-connection.ts";
 
 /** Tells endpoints apart: the same task at another address is another endpoint. */
@@ -30,6 +31,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   readonly #retiredListeners = new Set<() => void>();
   #h2c: H2cSessions | undefined;
   #isRetired = false;
+  #demand: ServiceDemand | undefined;
 
   constructor(endpoint: Endpoint, usage: LocalUsage, nowMs = 0) {
     this.health = new EndpointHealth(nowMs);
@@ -59,14 +61,22 @@ export class UpstreamEndpoint implements ConnectionOwner {
     return this.#uses.size > 0;
   }
 
+  /** Of a service that scales by its uses, those under way included. */
+  countInto(demand: ServiceDemand | undefined): void {
+    if (demand !== this.#demand && this.isInUse) demand?.count(this.#uses.size);
+    this.#demand = demand;
+  }
+
   /** Counts a use, until `endUse`. */
   beginUse(use: EndpointUse): void {
     this.#uses.add(use);
+    this.#demand?.count(1);
     if (this.endpoint.via.kind === "local") this.#usage.begin(this.endpoint.taskId);
   }
 
   endUse(use: EndpointUse): void {
     if (!this.#uses.delete(use)) return;
+    this.#demand?.count(-1);
     if (this.endpoint.via.kind === "local") this.#usage.end(this.endpoint.taskId);
   }
 

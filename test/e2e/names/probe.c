@@ -9,6 +9,7 @@
 //                                     with - for FILE, until its input ends
 //
 // Each exchange prints a line of JSON. Commands may follow each other with `then` between them.
+// With $PROBE_IS_PATIENT it waits for an answer as long as a service may take to wake.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -26,7 +27,7 @@
 #include <unistd.h>
 
 enum { LINE = 512 };
-static const struct timeval tcp_patience = {3, 0}, udp_patience = {1, 0};
+static const struct timeval tcp_patience = {3, 0}, udp_patience = {1, 0}, long_patience = {30, 0};
 static const char *label;
 static atomic_int is_ending, under_way;
 
@@ -140,6 +141,7 @@ static int serve(char **args) {
 static const char *dial(const char *protocol, const char *host, const char *port, int *fd) {
   int type = is(protocol, "udp") ? SOCK_DGRAM : SOCK_STREAM;
   const struct timeval *patience = type == SOCK_DGRAM ? &udp_patience : &tcp_patience;
+  if (getenv("PROBE_IS_PATIENT")) patience = &long_patience;
   *fd = socket(AF_INET, type, 0);
   setsockopt(*fd, SOL_SOCKET, SO_SNDTIMEO, patience, sizeof *patience);
   setsockopt(*fd, SOL_SOCKET, SO_RCVTIMEO, patience, sizeof *patience);

@@ -1,9 +1,9 @@
 # verdict: refused
-# keys: 4:5 x-autoscale, 7:5 x-driver, 8:1 x-context
+# keys: 7:5 x-driver, 8:1 x-context
 services:
   web:
     image: example/web:1
-    x-autoscale: {min: 1, max: 4}
+    x-autoscale: {min: 1, max: 4, cpu: 50%}
     x-failover: {after: 30s}
     x-update: {strategy: blue-green}
     x-driver: process

@@ -133,10 +133,10 @@ export class ClientStream implements ExchangeClient {
     this.#discardInput();
   }
 
-  exchangeFailed({ message }: ExchangeFailure): void {
+  exchangeFailed({ message, status = 502 }: ExchangeFailure): void {
     // That is how each tunnel ends.
     if (this.#kind === "websocket" && this.#isReading) this.exchangeEnded();
-    else this.#refuse(502, message);
+    else this.#refuse(status, message);
   }
 
   #dispatch(head: RequestHead, headBytes: Buffer): void {

@@ -1,0 +1,116 @@
+import { durationText } from "../spec/index.ts";
+import { type Load, needOf, type Policy, replicasFor } from "./need.ts";
+import { loadText, secondsText } from "./texts.ts";
+
+/** One look at a service. Its texts are sentences. */
+export type Reading = {
+  /** Monotonic. */
+  readonly atMs: number;
+  readonly replicas: number;
+  /** The mean since the look before. */
+  readonly load: Load;
+  /** Whether anybody has come since then, or is still there. */
+  readonly isUsed: boolean;
+  /** Why the load may be more than that. */
+  readonly missing?: string | undefined;
+  readonly whyNotFewer?: string | undefined;
+  readonly whyAwake?: string | undefined;
+};
+
+/** How many replicas there should be, which may be those that there are, and why. */
+export type Verdict = { readonly replicas: number; readonly reason: string };
+
+type Stretch = { readonly fromMs: number; readonly toMs: number; readonly load: Load };
+
+/**
+ * Decides for one service that is awake. It takes its own beginning for a step in both directions:
+ * so a new leader takes back nothing of the one before, without comparing their clocks.
+ */
+export class Scaler {
+  readonly #policy: Policy;
+  #last: Reading;
+  /** Those that reach into the last window. */
+  #stretches: readonly Stretch[] = [];
+  /** The windows within the last cooldown that no later one has matched: the busiest first. */
+  #peaks: readonly Stretch[] = [];
+  #growsFromMs: number;
+  #shrinksFromMs: number;
+  #sleepsFromMs: number;
+
+  constructor(policy: Policy, first: Reading) {
+    this.#policy = policy;
+    this.#last = first;
+    this.#growsFromMs = first.atMs + policy.windowMs;
+    this.#shrinksFromMs = first.atMs + policy.cooldownMs;
+    this.#sleepsFromMs = first.atMs + policy.idleMs;
+  }
+
+  judge(reading: Reading): Verdict {
+    const policy = this.#policy;
+    const { atMs, replicas } = reading;
+    const { mean, peak } = this.#measure(reading);
+    this.#putOff(reading);
+    this.#last = reading;
+
+    const seen = `Over ${durationText(policy.windowMs)}: ${loadText(policy, mean)}.`;
+    const stay = (why?: string) => ({ replicas, reason: why ? `${seen} ${why}` : seen });
+    const wanted = replicasFor(policy, mean, replicas);
+    if (wanted > replicas) {
+      if (atMs >= this.#growsFromMs) return { replicas: wanted, reason: seen };
+      return stay(`It may grow in ${secondsText(this.#growsFromMs - atMs)}.`);
+    }
+    const hindrance = reading.missing ?? reading.whyNotFewer;
+    if (hindrance !== undefined) return stay(`${hindrance} Meanwhile it does not shrink.`);
+
+    const isIdle = policy.min === 0 && wanted === 1 && !reading.isUsed;
+    if (isIdle && reading.whyAwake === undefined && atMs >= this.#sleepsFromMs) {
+      return { replicas: 0, reason: `Nobody has used it for ${durationText(policy.idleMs)}.` };
+    }
+    const cooldown = durationText(policy.cooldownMs);
+    const enough = replicasFor(policy, peak, replicas);
+    if (enough < replicas && atMs >= this.#shrinksFromMs) {
+      return { replicas: enough, reason: `For ${cooldown} at most ${loadText(policy, peak)}.` };
+    }
+    if (wanted < replicas) return stay(`It shrinks when that has lasted for ${cooldown}.`);
+    if (!isIdle) return stay();
+    return stay(
+      reading.whyAwake ?? `It falls asleep in ${secondsText(this.#sleepsFromMs - atMs)}.`,
+    );
+  }
+
+  /** The load of the last window, and that of the busiest one within the cooldown. */
+  #measure({ atMs, load }: Reading): { readonly mean: Load; readonly peak: Load } {
+    const policy = this.#policy;
+    const fromMs = atMs - policy.windowMs;
+    const newest = { fromMs: this.#last.atMs, toMs: atMs, load };
+    this.#stretches = [...this.#stretches.filter(({ toMs }) => toMs > fromMs), newest];
+    const mean = meanSince(fromMs, this.#stretches);
+    const higher = this.#peaks
+      .filter((peak) => peak.fromMs >= atMs - policy.cooldownMs)
+      .filter((peak) => needOf(policy, peak.load) > needOf(policy, mean));
+    this.#peaks = [...higher, { fromMs, toMs: atMs, load: mean }];
+    return { mean, peak: higher[0]?.load ?? mean };
+  }
+
+  /** A step counts from when it is seen: whether a proposal was taken is not always known. */
+  #putOff({ atMs, replicas, isUsed, missing }: Reading): void {
+    const { windowMs, cooldownMs, idleMs } = this.#policy;
+    const mayNeedAll = replicas > this.#last.replicas || missing !== undefined;
+    if (replicas < this.#last.replicas) this.#growsFromMs = atMs + windowMs;
+    if (mayNeedAll) this.#shrinksFromMs = atMs + cooldownMs;
+    if (mayNeedAll || isUsed) this.#sleepsFromMs = atMs + idleMs;
+  }
+}
+
+function meanSince(sinceMs: number, stretches: readonly Stretch[]): Load {
+  const sum = (of: (load: Load) => number) =>
+    stretches.reduce(
+      (all, { fromMs, toMs, load }) => all + of(load) * (toMs - Math.max(fromMs, sinceMs)),
+      0,
+    );
+  const ms = sum(() => 1) || 1;
+  return {
+    concurrency: sum((load) => load.concurrency) / ms,
+    cpuMillis: sum((load) => load.cpuMillis) / ms,
+  };
+}

@@ -1,0 +1,113 @@
+import t, { type Test } from "tap";
+import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import type { Endpoint } from "../../src/proxy/index.ts";
+import { heldPerServiceMax } from "../../src/proxy/io/limits.ts";
+import { ServiceDemand } from "../../src/proxy/io/service-demand.ts";
+import {
+  ask,
+  backend,
+  exchangeRaw,
+  freePort,
+  local,
+  published,
+  startBackend,
+  startRig,
+  startTcpServer,
+  until,
+  web,
+} from "../proxy/fixtures/rig.ts";
+
+async function sleeping(t: Test, appProtocol: "auto" | "tcp" = "auto") {
+  const rig = await startRig(t);
+  const port = await freePort();
+  const route = (endpoints: readonly Endpoint[], metered = [{ service: web, holdMs: 55_000 }]) =>
+    rig.route({
+      publishedPorts: [published(port, endpoints, appProtocol)],
+      hostRoutes: [{ host: "a.example", path: "/", backend: backend(...endpoints) }],
+      metered,
+    });
+  await route([]);
+  const { demands } = rig.engine;
+  const held = (count: number) => until(() => demands.of(web)?.held === count, `${count} are held`);
+  return { port, httpPort: rig.configuration.httpPort, route, demands, held };
+}
+
+const startEcho = (t: Test) =>
+  startBackend(t, "echo", (request, response) => request.pipe(response));
+
+t.test("requests are held with their bodies, and the daemon is told", async (t) => {
+  const { port, httpPort, route, demands, held } = await sleeping(t);
+  const wanted = demands.wanted([web]);
+  const bodies = Array.from({ length: 20 }, (_, i) => `${i} `.repeat(i ** 4));
+  const answers = bodies.map((body, i) => ask(i % 2 ? port : httpPort, { method: "POST", body }));
+  t.strictSame(await wanted, [web]);
+  await held(bodies.length);
+  t.strictSame(demands.take(), { [web]: { concurrency: 0, isUsed: true } });
+  await route([local("t1", (await startEcho(t)).port)]);
+  t.ok((await Promise.all(answers)).every(({ body }, i) => String(body) === bodies[i]));
+  t.ok(demands.take()[web]?.concurrency, "they were load");
+  await until(() => demands.take()[web]?.isUsed === false, "kept connections are no use");
+});
+
+for (const appProtocol of ["tcp", "auto"] as const) {
+  t.test(`a silent connection waits for the server's greeting (${appProtocol})`, async (t) => {
+    const { port, route, held } = await sleeping(t, appProtocol);
+    const heard = exchangeRaw(port, "");
+    await held(1);
+    await route([local("t1", await startTcpServer(t, (socket) => socket.end("220 hello")))]);
+    t.equal(await heard, "220 hello");
+  });
+}
+
+t.test("no request is lost, whenever the service falls asleep", async (t) => {
+  const { port, route } = await sleeping(t);
+  const echo = await startEcho(t);
+  const random = seededRandom(7);
+  const answers = [];
+  for (let round = 0; round <= 80; round += 1) {
+    answers.push(ask(port, { method: "POST", body: "once" }));
+    for (let turn = randomBelow(random, 6); turn > 0; turn -= 1) await new Promise(setImmediate);
+    await route(round % 2 ? [] : [local(`t${round}`, echo.port)]);
+  }
+  t.ok((await Promise.all(answers)).every(({ status }) => status === 200));
+  t.equal(echo.seen.requests, answers.length);
+});
+
+t.test("who waits for a service that is stopped is told", async (t) => {
+  const { port, route, held } = await sleeping(t);
+  const answer = ask(port);
+  await held(1);
+  await route([], []);
+  t.equal((await answer).status, 503);
+});
+
+t.test("so many are held, for so long", async (t) => {
+  let nowMs = 0;
+  const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
+  demand.holdMs = 5_000;
+  const reach = () =>
+    demand.reach(
+      () => false,
+      async () => "found",
+    );
+  const held = Array.from({ length: heldPerServiceMax }, reach);
+  t.equal(await reach(), undefined);
+  nowMs = 4_999;
+  demand.review();
+  t.equal(demand.held, heldPerServiceMax);
+  nowMs = 5_000;
+  demand.review();
+  t.strictSame(new Set(await Promise.all(held)), new Set([undefined]));
+});
+
+t.test("concurrency is a mean over time", async (t) => {
+  let nowMs = 0;
+  const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
+  demand.count(9);
+  nowMs = 250;
+  demand.count(-8);
+  nowMs = 1_000;
+  t.strictSame(demand.take(), { concurrency: 3, isUsed: true });
+  nowMs = 2_000;
+  t.strictSame(demand.take(), { concurrency: 1, isUsed: true });
+});
