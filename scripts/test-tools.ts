@@ -36,6 +36,7 @@ const longPackages: readonly Package[] = [
   { name: "php-redis", file: "/usr/share/doc/php-redis" },
   { name: "postgresql", file: "/usr/share/doc/postgresql" },
   { name: "redis-server", file: "/usr/bin/redis-server" },
+  { name: "ufw", file: "/usr/sbin/ufw" },
 ];
 
 /** Why the long tests cannot make their images here; undefined when they can. */

@@ -1,6 +1,6 @@
 import { atAddress, portsText } from "../spec/index.ts";
 import type { PortProblem } from "./control-protocol.ts";
-import type { NarrowPort, RoutePlan } from "./route-table.ts";
+import type { HostRoute, NarrowPort, RoutePlan } from "./route-table.ts";
 import { isGuarded, movesPath } from "./rules/kinds.ts";
 
 /** The first that knows ports on one address, long ranges, and how to share its HTTP port. */
@@ -47,7 +47,7 @@ export function hostsClosedAt(revision: number, plan: RoutePlan | undefined): Re
 export function planFor(revision: number, plan: RoutePlan): RoutePlan {
   if (revision >= rulesRevision) return plan;
   const closed = hostsClosedAt(revision, plan);
-  const hostRoutes = plan.hostRoutes.map((route) =>
+  const hostRoutes = heaviestOnly(plan.hostRoutes).map((route) =>
     closed.has(route.host)
       ? { host: route.host, path: "/", backend: { ...route.backend, endpoints: [] } }
       : route,
@@ -55,4 +55,10 @@ export function planFor(revision: number, plan: RoutePlan): RoutePlan {
   // A client would write the header that the replica believes.
   const publishedPorts = plan.publishedPorts.filter((port) => port.proxyProtocol === undefined);
   return { ...plan, hostRoutes, publishedPorts };
+}
+
+/** It knows one service for a route, and might take the one that only stands by. */
+function heaviestOnly(routes: readonly HostRoute[]): readonly HostRoute[] {
+  const rising = routes.toSorted((a, b) => (a.options?.weight ?? 0) - (b.options?.weight ?? 0));
+  return [...new Map(rising.map((route) => [route.host + route.path, route])).values()];
 }

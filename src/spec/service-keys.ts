@@ -278,7 +278,7 @@ export const portKeys: SectionRules = {
   app_protocol: supported(
     text,
     "http",
-    "What travels: `http` is balanced by request, and so is `h2c` or `grpc`, whose replicas speak HTTP/2; `tcp`, and any other word, is passed on unread. Default `auto`: who speaks first on a connection tells, and one on which nobody does for a minute is closed.",
+    "What travels: `http` is read request by request, and so is `h2c` or `grpc`, whose replicas speak HTTP/2; `tcp`, and any other word, is passed on unread. Default `auto`: who speaks first on a connection tells, and one on which nobody does for a minute is closed.",
   ),
   "x-proxy-protocol": supported(
     choice(proxyProtocols),

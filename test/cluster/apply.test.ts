@@ -331,3 +331,12 @@ t.test("ports clash by number and protocol; in one file the first by name has it
   t.equal(together(fixed, { ...fixed, protocol: "udp" }), "accepted");
   t.match(together(fixed, fixed), /^port_taken: Service shop\/web .* shop\/api has it/);
 });
+
+t.test("services of one namespace share a route if each names a weight", async (t) => {
+  const rule = { host: "a.example", path: "/", port: 80 };
+  const ingress = [{ ...rule, options: { weight: 1 } }];
+  const before = applyAll([put({ name: "old", ingress })], clusterOf("n1"));
+  t.equal(applyAll([put({ name: "new", ingress })], before).services.size, 2);
+  for (const spec of [{ ingress: [rule] }, { namespace: "blog", ingress }])
+    t.match(outcome(before, put(spec)), { code: "port_taken" });
+});

@@ -71,11 +71,18 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
   [
     "Services find each other",
     {
+      F1: "A published port leads to the container's",
+      F2: "A port of the host that is taken sends a replica elsewhere, or is named with its holders",
+      F3: "Each replica can have a free port of its own",
+      F4: "A port that changes is followed",
+      F5: "A firewall leaves open exactly the published ports and the one port",
+      F6: "300 requests give each of three replicas 100, give or take 15",
       F7: "A container finds another service by name, on any node",
       F8: "Short and full names resolve; dead replicas are gone from them within 3 s",
       F9: "A service keeps its address when all its replicas are replaced",
       F10: "A published port answers on every node, also on those without a replica",
       F11: "A name of the cluster for something outside",
+      F12: "A hook tells load balancers outside of the ports and the machines' addresses",
       F14: "Containers talk across machines, where that is allowed",
       F15: "What they say is not readable between machines",
     },

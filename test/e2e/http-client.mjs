@@ -1,7 +1,7 @@
 // A client outside the cluster. Reads one JSON job from argv, prints one JSON result:
-//   { targets: [{ host, port, hostHeader? }], intervalMs, count?, keepAlive? }
+//   { targets: [{ host, port, hostHeader? }], intervalMs, count?, keepAlive?, isMixed? }
 // Without `count` it asks until its standard input ends. Targets take turns. Each request
-// may take `timeoutMs` (default 5000).
+// may take `timeoutMs` (default 5000). Of a mixed load, half is POST and half is not kept alive.
 import http from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -17,18 +17,26 @@ if (job.count === undefined) {
   });
 }
 
-function ask({ host, port, hostHeader }) {
+function ask({ host, port, hostHeader }, { method, isKept }) {
   const from = performance.now();
   const atMs = Date.now() - startedAt;
   const { promise, resolve } = Promise.withResolvers();
   const done = (result) =>
-    resolve({ atMs, tookMs: Math.round(performance.now() - from), target: host, ...result });
+    resolve({
+      atMs,
+      tookMs: Math.round(performance.now() - from),
+      target: host,
+      method,
+      isKept,
+      ...result,
+    });
   const headers = hostHeader === undefined ? {} : { host: hostHeader };
   // Of the whole request: a socket's own timeout would begin only when it is connected.
   const signal = AbortSignal.timeout(job.timeoutMs ?? 5_000);
   const failed = (error) =>
     done({ error: signal.aborted ? "timed out" : (error.code ?? error.message) });
-  const request = http.get({ host, port, headers, agent, signal }, (response) => {
+  const options = { host, port, method, headers, agent: isKept && agent, signal };
+  const request = http.request(options, (response) => {
     let body = "";
     response.on("data", (chunk) => {
       body += chunk;
@@ -36,14 +44,19 @@ function ask({ host, port, hostHeader }) {
     response.on("end", () => done({ status: response.statusCode, body: body.trim() }));
     response.on("error", failed);
   });
-  request.on("error", failed);
+  request.on("error", failed).end(method === "POST" ? "an order" : undefined);
   return promise;
 }
 
 const pending = new Set();
 for (let i = 0; !isOver && (job.count === undefined || i < job.count); i += 1) {
   const target = job.targets[i % job.targets.length];
-  const one = ask(target).then((sample) => {
+  const round = job.isMixed ? Math.floor(i / job.targets.length) : 0;
+  const kind = {
+    method: round % 2 === 0 ? "GET" : "POST",
+    isKept: agent !== false && round % 4 < 2,
+  };
+  const one = ask(target, kind).then((sample) => {
     // A sign of life for whoever waits for the load to flow; JSON may begin with a line's end.
     if (samples.length === 0) process.stdout.write("\n");
     samples.push(sample);
@@ -51,8 +64,10 @@ for (let i = 0; !isOver && (job.count === undefined || i < job.count); i += 1) {
   });
   pending.add(one);
   // Asked at the interval whether or not the last one is answered, as real clients do.
-  if (job.intervalMs > 0) await sleep(job.intervalMs);
-  else await one;
+  // A mixed load keeps its rate: it makes up for timers that were late.
+  const waitMs = job.isMixed ? startedAt + (i + 1) * job.intervalMs - Date.now() : job.intervalMs;
+  if (job.intervalMs === 0) await one;
+  else if (waitMs > 0 || i % 10 === 0) await sleep(Math.max(0, waitMs));
 }
 await Promise.all(pending);
 samples.sort((a, b) => a.atMs - b.atMs);

@@ -63,6 +63,8 @@ export type Sample = {
   readonly atMs: number;
   readonly tookMs: number;
   readonly target: string;
+  readonly method: string;
+  readonly isKept: boolean;
   readonly status?: number;
   readonly body?: string;
   readonly error?: string;
@@ -286,6 +288,7 @@ export class Machines implements AsyncDisposable {
     readonly targets: readonly Target[];
     readonly intervalMs: number;
     readonly keepAlive?: boolean;
+    readonly isMixed?: boolean;
     readonly timeoutMs?: number;
   }): { readonly started: Promise<void>; stop(): Promise<readonly Sample[]> } {
     const child = this.#client(options);

@@ -91,7 +91,7 @@ services:
   });
 
   await t.test(
-    "[A1] [A2] [C2] 2. replicas spread over the machines, every machine answers",
+    "[A1] [A2] [C2] [F1] [F6] 2. replicas spread over the machines, every machine answers",
     async (t) => {
       const up = await machines.skein(2, "up", "-f", compose("1"));
       t.equal(up.status, 0, up.stderr);

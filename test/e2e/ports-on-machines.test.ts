@@ -6,7 +6,7 @@ import { librariesOf } from "../../scripts/demo/image.ts";
 import { notLong } from "../long.ts";
 import { neighbour } from "./machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "./names/cluster.ts";
-import { probing } from "./names/probe.ts";
+import { failures, probing } from "./names/probe.ts";
 
 const programs = ["/usr/sbin/nginx", "/usr/sbin/haproxy"];
 const skip =
@@ -47,6 +47,59 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
     await outside.run("curl", "-sm8", "--noproxy", "*", "-H", `Host: ${host}`, `http://${place}/`);
   const answers = (place: string, body: string) =>
     watch.until(`${place} answers`, 30_000, async () => (await get(place)) === body);
+
+  await t.test(
+    "[F1] [F10] a port answers on every machine, with a replica or without",
+    { timeout },
+    async (t) => {
+      await cluster.up("plain", {
+        services: { web: probing("serve web 8080", [1], { ports: ["8888:8080"] }) },
+      });
+      for (const number of numbers) t.equal((await outside.call(at(number, 8888))).by, "web");
+    },
+  );
+
+  await t.test(
+    "[F2] replicas with one port of the host take a machine each, or say who has it",
+    { timeout },
+    async (t) => {
+      const ports = [{ target: 8080, published: 8889, mode: "host" }];
+      await cluster.up("fixed", {
+        services: { web: probing("serve web 8080", numbers, { ports }) },
+      });
+      for (const number of numbers) await cluster.untilAnswers(outside, at(number, 8889));
+      await cluster.skein("scale", "fixed/web=4", "--detach");
+      const why = async () => (await machines.skein(1, "why", "fixed/web")).stdout;
+      await watch.until("the fourth waits", 15_000, async () => (await why()).includes("8889"));
+      t.match(await why(), /host port 8889\S* (?:is )?in use on m1 \(\S*web\.\d\), m2/);
+      await cluster.skein("down", "-n", "fixed");
+    },
+  );
+
+  await t.test(
+    "[F3] [F4] each replica gets a free port, which is followed when it changes",
+    { timeout },
+    async (t) => {
+      const more = { ports: ["8080", "8890:8080"], deploy: { replicas: 3 } };
+      await cluster.up("free", { services: { web: probing("serve web 8080", [2], more) } });
+      const chosen = async () =>
+        (await cluster.tasks("free/web")).flatMap(
+          ({ ports }) => String(ports).match(/\d{5}(?=->)/g) ?? [],
+        );
+      const before = await chosen();
+      t.equal(new Set(before).size, 3);
+      const { container } = await cluster.task("free/web");
+      const calls = await outside.callsDuring(at(1, 8890), async () => {
+        await cluster.run(2, "docker", "restart", "--time=0", container);
+        await watch.until("the new port is listed", 30_000, async () =>
+          (await chosen()).some((port) => !before.includes(port)),
+        );
+      });
+      t.ok(failures(calls).length <= 1, "at most the call under way fails");
+      for (const port of await chosen()) await cluster.untilAnswers(outside, at(2, Number(port)));
+      await cluster.skein("down", "-n", "free");
+    },
+  );
 
   await t.test("on one address", { timeout }, async (t) => {
     const later = machines.address(77);

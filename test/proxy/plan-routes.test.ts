@@ -521,3 +521,19 @@ t.test("no removal is told to a node that is suspect, unknown or has no address"
   const state = { ...given.state, nodes, removedNodes: new Set([nodeId("n9")]) };
   t.equal(planRoutes({ ...given, state }).unattendedNodes, undefined);
 });
+
+t.test("a canary has the share of its tasks, or its weight", async (t) => {
+  const replicas = [1, 0, 0, 0].map((revision, i) => ({ id: `t${i}`, node: "n1", revision }));
+  const balancingWith = (weightPercent: number | undefined, running = replicas) => {
+    const share = { kind: "count", count: 1 } as const;
+    const strategy = { kind: "canary", share, weightPercent, bakeMs: 0, pauses: true } as const;
+    const spec = serviceSpec({
+      ports: [port(8080)],
+      update: { ...serviceSpec().update, strategy },
+    });
+    return planRoutes(facts(running, { spec })).publishedPorts[0]?.backend.balancing;
+  };
+  t.strictSame(balancingWith(undefined), { canary: { taskIds: ["t0"], share: 0.25 } });
+  t.equal(balancingWith(5)?.canary?.share, 0.05);
+  t.equal(balancingWith(5, replicas.slice(0, 1)), undefined, "alone, it has all");
+});

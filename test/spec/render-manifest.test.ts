@@ -97,6 +97,15 @@ labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
       name: "keys of others with nothing in them",
       lines: "x-app-protocol: []\nx-note: {}\nx-none:",
     },
+    {
+      name: "balancing",
+      lines: "x-balance: {slow_start: 0s, prefer_local: 0.5, per_request: true}",
+    },
+    {
+      name: "a sticky port",
+      lines: "ports: [{published: 81, target: 80, host_ip: 10.0.0.1, x-sticky: true}]",
+    },
+    { name: "a canary's weight", lines: "x-update: {strategy: canary, weight: 0.5%}" },
     { name: "a fence", lines: "x-failover: {after: 90s, fence: true}" },
     { name: "an original to keep", lines: "x-failover: {reconnect: keep-original}" },
     {

@@ -21,7 +21,11 @@ export class RouteSplit<Route extends { readonly backend: LiveBackend }> {
       const { balancer } = route.backend;
       if (balancer.named(balancer.cookie?.tokenIn(head), nowMs) !== undefined) return route;
     }
-    const serving = this.#shares.filter(({ route }) => route.backend.balancer.isServing(nowMs));
+    // One that sleeps is woken by its share.
+    const serving = this.#shares.filter(
+      ({ route: { backend } }) =>
+        backend.balancer.isServing(nowMs) || backend.demand?.holdMs !== undefined,
+    );
     let left = this.#draws.next() * serving.reduce((sum, { weight }) => sum + weight, 0);
     for (const { route, weight } of serving) {
       left -= weight;
