@@ -28,7 +28,7 @@ export const imagesBench: Bench = {
   summary:
     "an image of one machine until it runs on two others, next to docker save | ssh | docker load",
   loads: Object.keys(sizes),
-  defaults: { rounds: 3, seconds: 1 },
+  defaults: { rounds: 5, seconds: 1 },
   run,
 };
 

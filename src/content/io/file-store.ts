@@ -119,6 +119,7 @@ class FileStore implements PieceStore {
     for await (const chunk of before) hash.update(chunk);
     await this.#requireRoom((expected?.size ?? 0) - size);
     let lookedAt = size;
+    let flushed = Promise.resolve();
     for await (const chunk of rest(size)) {
       signal.throwIfAborted();
       size += chunk.byteLength;
@@ -130,8 +131,12 @@ class FileStore implements PieceStore {
       if (size - lookedAt < lookForRoomEveryBytes) continue;
       lookedAt = size;
       // Gigabytes that are flushed at once would hold up the writes of the log.
-      await Promise.all([this.#requireRoom(0), file.datasync()]);
+      await Promise.all([this.#requireRoom(0), flushed]);
+      // The next bytes come meanwhile; a failure shows when it is waited for.
+      flushed = file.datasync();
+      flushed.catch(() => undefined);
     }
+    await flushed;
     const piece = { digest: `sha256:${hash.digest("hex")}`, size };
     if (expected !== undefined) requireSame(piece, expected);
     await file.datasync();
