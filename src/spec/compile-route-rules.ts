@@ -81,17 +81,24 @@ export function readRateLimit(entry: Section, key: string): RouteOptions["rateLi
   return undefined;
 }
 
+/** Several may stand in one text with commas between, as Traefik has them. Argon2 has commas too. */
+export function splitUsers(text: string): readonly string[] {
+  return text.split(/,(?=[^,:$]+:)/).map((user) => user.trim());
+}
+
 /** No message repeats a line: it may be a password. */
 export function readUsers(entry: Section, key: string): RouteOptions["users"] {
   if (!entry.has(key)) return undefined;
   const { diagnostics } = entry;
   const hint = "`htpasswd -nB NAME` prints such a line; write each `$` of it as `$$`";
-  const lines = entry.texts(key);
+  const lines = entry
+    .texts(key)
+    .flatMap(({ text: list, position }) => splitUsers(list).map((text) => ({ text, position })));
   if (lines.length === 0)
     diagnostics.problem(entry.positionOf(key), `\`${key}\` names nobody`, hint);
   const users = new Map<string, string>();
   for (const { text, position } of lines) {
-    const [, name = "", written = ""] = /^([^:\p{Cc}]{1,255}):(.+)$/u.exec(text.trim()) ?? [];
+    const [, name = "", written = ""] = /^([^:\p{Cc}]{1,255}):(.+)$/u.exec(text) ?? [];
     // Caddy used to print bcrypt in Base64.
     const hash = /^JDJ[+/A-Za-z\d]{77}$/.test(written) ? atob(written) : written;
     if (kindOfHash(hash) === undefined) {

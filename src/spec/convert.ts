@@ -1,5 +1,5 @@
 import { isMap, isNode, parseDocument, type YAMLMap } from "yaml";
-import { interpolate } from "./interpolate.ts";
+import { type Entry, entriesOf, entryLines, speller } from "./convert-entries.ts";
 import { containersOf } from "./pod.ts";
 import type { ServiceSpec } from "./service-spec.ts";
 import { type Router, readTraefikLabels } from "./traefik-routers.ts";
@@ -41,16 +41,18 @@ export function convertManifest(
       router,
       why: whyNot(router) ?? whyNotBeside(router, routers) ?? whyNotAt(mapOf(router.service)),
     }));
-  const spell = speller(text, environment);
+  const spell = speller(document, environment);
   const fit = judged.flatMap(({ router, why }) => (why === undefined ? router : []));
   const converted = [...Map.groupBy(fit, ({ service }) => service)].map(([service, own]) => ({
     service,
-    routes: [...new Set(own.flatMap((router) => routesOf(router, spell)))],
+    entries: entriesOf(own, spell),
     losses: [...new Set(own.flatMap(({ losses }) => losses))],
   }));
   const left = [
-    ...judged.flatMap(({ router: { service, name }, why }) =>
-      why === undefined ? [] : { service, what: `the router \`${name}\``, why },
+    ...judged.flatMap(({ router, why }) =>
+      why === undefined || isTakenOver(router, fit)
+        ? []
+        : { service: router.service, what: `the router \`${router.name}\``, why },
     ),
     ...others.flatMap(({ service, labels }) =>
       labels.length === 0
@@ -66,16 +68,34 @@ export function convertManifest(
     .map((each) => insertion(text, mapOf(each.service), each))
     .sort((a, b) => b.at - a.at)
     .reduce((all, { at, added }) => all.slice(0, at) + added + all.slice(at), text);
-  return { text: edited, converted, left };
+  return {
+    text: edited,
+    converted: converted.map(({ service, entries, losses }) => ({
+      service,
+      routes: entries.map(({ route }) => route),
+      losses,
+    })),
+    left,
+  };
 }
 
-function whyNot({ obstacle, isRedirect, matches, port }: Router): string | undefined {
+/** One that only sends people to HTTPS has nothing left to do where the route there does so. */
+function isTakenOver({ isRedirect, matches }: Router, fit: readonly Router[]): boolean {
+  const secure = fit.flatMap((router) => (router.servesPlain === false ? router.matches : []));
+  return (
+    isRedirect &&
+    matches.every(({ host }) => secure.some((each) => each.host === (host ?? each.host)))
+  );
+}
+
+function whyNot({ obstacle, isRedirect, matches, keys, port }: Router): string | undefined {
   if (obstacle !== undefined) return obstacle;
-  if (isRedirect) return "it redirects to HTTPS, which `x-ingress` does not serve";
+  if (isRedirect) return "it redirects to HTTPS, where no converted router answers";
   if (matches.some(({ host, isNarrower }) => host === undefined || isNarrower)) {
     return "its rule is not made of whole names in `Host`, and of `PathPrefix`";
   }
-  return port === undefined ? "its port is not known: name it in `expose`" : undefined;
+  const needsPort = keys.some((each) => !("redirect" in each));
+  return needsPort && port === undefined ? "its port is not known: name it in `expose`" : undefined;
 }
 
 /** An open `/` beside a guarded `/admin` would get the requests of both. */
@@ -87,18 +107,28 @@ function whyNotBeside(router: Router, all: readonly Router[]): string | undefine
 function losesRequestsTo(other: Router, router: Router): boolean {
   const isLeft = whyNot(other) !== undefined;
   const isSameService = other.service === router.service;
-  if (other.isRedirect || (!isLeft && isSameService && other.port === router.port)) return false;
+  if (other.isRedirect || (!isLeft && isSameService && doTheSame(other, router))) return false;
   // The usual pair: the same rule once more, to send plain HTTP on by a middleware of another file.
   const isTwin = JSON.stringify(other.matches) === JSON.stringify(router.matches);
-  if (isLeft && isTwin && router.hasTls && !other.hasTls) return false;
+  if ((isLeft || isSameService) && isTwin && router.hasTls && !other.hasTls) return false;
   return router.matches.some(({ host, path = "/" }) =>
     other.matches.some(({ host: otherHost, path: otherPath = "/" }) => {
       if (otherHost === undefined ? !isSameService : otherHost !== host) return false;
+      // For Traefik, a password on `/admin` also guards `/admin.php`.
+      const guardsMore =
+        !otherPath.endsWith("/") && other.keys.some((keys) => "basic_auth" in keys);
       if (otherPath.startsWith(path))
-        return isLeft || otherPath === path || other.priority < router.priority;
+        return isLeft || guardsMore || otherPath === path || other.priority < router.priority;
       return path.startsWith(otherPath) && other.priority >= router.priority;
     }),
   );
+}
+
+function doTheSame(one: Router, other: Router): boolean {
+  const [left, right] = [one, other].map(({ port, keys }) =>
+    [port, ...new Set(keys.map((each) => JSON.stringify(each)))].join(),
+  );
+  return left === right;
 }
 
 function whyNotAt(map: YAMLMap | undefined): string | undefined {
@@ -106,27 +136,15 @@ function whyNotAt(map: YAMLMap | undefined): string | undefined {
   return map.anchor && `others take over the keys of its service, by \`&${map.anchor}\``;
 }
 
-function routesOf({ matches, port }: Router, spell: (value: string) => string): readonly string[] {
-  return matches.map(
-    ({ host = "", path = "/" }) => `${spell(host)}${path === "/" ? "" : spell(path)}:${port}`,
-  );
-}
-
-/** Gives a host or a path as the rules of the file write it: `shop.${DOMAIN}`. */
-function speller(text: string, environment: Readonly<Record<string, string>>) {
-  const spellings = new Map<string, string>();
-  for (const [, written = ""] of text.matchAll(/[(,] *`([^`\n]*)`/g)) {
-    const value = interpolate(written, environment);
-    if (value.kind === "text") spellings.set(value.text, written);
-  }
-  return (value: string) => spellings.get(value) ?? value;
-}
-
 /** As the first key of the service, above the comments of the one that was. */
-function insertion(text: string, map: YAMLMap | undefined, { routes, losses }: Converted) {
+function insertion(
+  text: string,
+  map: YAMLMap | undefined,
+  { entries, losses }: Pick<Converted, "losses"> & { readonly entries: readonly Entry[] },
+) {
   const key = map?.items[0]?.key;
   const start = (isNode(key) && key.range?.[0]) || 0;
-  const quoted = routes.map((route) => JSON.stringify(route));
+  const quoted = entries.map(({ written }) => JSON.stringify(written));
   if (map?.flow) return { at: start, added: `"x-ingress": [${quoted.join(", ")}], ` };
   const before = text.slice(0, start).split(/(?<=\n)/);
   const indent = /^ */.exec(before.pop() ?? "")?.[0];
@@ -135,7 +153,7 @@ function insertion(text: string, map: YAMLMap | undefined, { routes, losses }: C
   const lines = [
     ...losses.map((loss) => `# Unlike under Traefik, without ${loss.replace(/\s/g, " ")}.`),
     "x-ingress:",
-    ...quoted.map((route) => `  - ${route}`),
+    ...entries.flatMap(entryLines),
   ];
   return { at: before.join("").length, added: lines.map((line) => indent + line + end).join("") };
 }

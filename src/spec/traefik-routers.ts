@@ -1,5 +1,7 @@
 import { containersOf } from "./pod.ts";
 import type { ServiceSpec } from "./service-spec.ts";
+import { type Labels, listAt, localName, namesIn, under } from "./traefik-labels.ts";
+import { type Keys, lossesOf, middlewaresOf, translate } from "./traefik-middlewares.ts";
 import { type Match, readTraefikRule } from "./traefik-rule.ts";
 import { readBoolean, readPort } from "./values.ts";
 
@@ -9,9 +11,13 @@ export type Router = {
   /** As the file calls it. */
   readonly service: string;
   readonly matches: readonly Match[];
+  /** What its middlewares and its service ask for, at each of the matches. */
+  readonly keys: readonly Keys[];
   readonly priority: number;
   readonly port: number | undefined;
   readonly hasTls: boolean;
+  /** Whether it answers in plain HTTP; undefined where only Traefik's own files could tell. */
+  readonly servesPlain: boolean | undefined;
   /** It only sends people on to HTTPS. */
   readonly isRedirect: boolean;
   /** Why `x-ingress` would not say the same, and might let in who should stay out. */
@@ -20,8 +26,6 @@ export type Router = {
   readonly losses: readonly string[];
 };
 
-/** Without `traefik.`, and in lower case. */
-type Labels = ReadonlyMap<string, string>;
 type Labelled = {
   readonly service: string;
   readonly labels: Labels;
@@ -32,8 +36,6 @@ type File = { readonly labels: Labels; readonly settings: string };
 
 const plainEntry = /^(?:web|http|insecure)$/i;
 const secureEntry = /^(?:web-?secured?|https|secure)$/i;
-/** Settings of middlewares that neither keep a request out nor change it. */
-const harmless = /^(?:compress|retry|redirectscheme|headers(?!\.(?:customrequest|allowedhosts)))\b/;
 
 /** The routers of a manifest, and for each service the labels that belong to none. */
 export function readTraefikLabels(specs: readonly ServiceSpec[]) {
@@ -80,36 +82,65 @@ function routerOf(name: string, { service, labels, ports }: Labelled, file: File
   const rule = own.get("rule") ?? "";
   const backend = backendOf(own, labels);
   const port = backend?.get("server.port") ?? (ports.length === 1 ? `${ports[0]}` : "");
-  const hasTls =
-    own.entries().some(([key, value]) => key.startsWith("tls") && value !== "false") ||
-    listAt(own, "entrypoints").some((each) => secureEntry.test(each));
-  const middlewares = listAt(own, "middlewares").map((each) => ({
-    name: each,
-    keys: [...under(file.labels, `http.middlewares.${localName(each)}`).keys()],
-  }));
-  const guard = middlewares.find(
-    ({ keys }) => keys.length === 0 || !keys.every((key) => harmless.test(key)),
+  const middlewares = middlewaresOf(own, file.labels);
+  const schemes = schemesOf(
+    own,
+    file,
+    middlewares.some(({ kind }) => kind === "redirectscheme"),
   );
-  const kind = guard?.keys[0]?.split(".")[0] ?? "not in this file";
+  const { hasTls } = schemes;
+  const matches = readTraefikRule(rule);
+  const translated = matches.map(({ host = "", path = "/" }) =>
+    translate(middlewares, { host, path, hasTls }),
+  );
+  const onlyRedirects = translated.every(({ keys }) => "redirect" in keys);
+  const isOrdered = own.has("tls.certresolver") || /tls[._]certresolver/i.test(file.settings);
   return {
     name,
     service,
-    matches: readTraefikRule(rule),
+    matches,
+    keys: translated.map(({ keys }) => ({ ...keys, ...backendKeys(backend) })),
     priority: Number(own.get("priority")) || rule.length,
     port: readPort(port),
-    hasTls,
-    isRedirect: !hasTls && middlewares.some(({ keys }) => keys[0]?.startsWith("redirectscheme")),
-    obstacle: guard
-      ? `its middleware \`${guard.name}\` (${kind}) may keep requests out or change them`
-      : (obstacleAtEntry(own, file) ?? obstacleAtBackend(backend)),
+    ...schemes,
+    obstacle:
+      translated.find(({ obstacle }) => obstacle)?.obstacle ??
+      obstacleAtEntry(own, file) ??
+      (onlyRedirects ? undefined : obstacleAtBackend(backend)),
     losses: [
-      ...(hasTls ? ["TLS (it answers in plain HTTP)"] : []),
-      ...middlewares.map((each) => `the middleware \`${each.name}\``),
+      ...(hasTls && !isOrdered ? ["Traefik's certificate (Skein gets one of its own)"] : []),
+      ...middlewares.flatMap(lossesOf),
       ...namesIn(backend ?? new Map())
-        .filter((key) => key !== "server" && backend?.get(key) !== "true")
+        .filter((key) => key !== "server" && key !== "sticky" && backend?.get(key) !== "true")
         .map((key) => `\`loadbalancer.${key}\``),
     ],
   };
+}
+
+function schemesOf(
+  router: Labels,
+  { settings }: File,
+  redirects: boolean,
+): Pick<Router, "hasTls" | "servesPlain" | "isRedirect"> {
+  const entries = listAt(router, "entrypoints");
+  const demandsTls = hasOn(router, "tls");
+  const hasTls = demandsTls || entries.some((each) => secureEntry.test(each));
+  const isNeverPlain = demandsTls || redirects || /http[._]redirections[._]/i.test(settings);
+  const isAtPlain =
+    entries.length === 0 ? undefined : entries.some((each) => plainEntry.test(each));
+  return { hasTls, servesPlain: !isNeverPlain && isAtPlain, isRedirect: redirects && !hasTls };
+}
+
+function backendKeys(backend: Labels = new Map()): Keys {
+  return {
+    ...(hasOn(backend, "sticky") && { sticky: true }),
+    ...(backend.get("server.scheme") === "h2c" && { app_protocol: "h2c" }),
+  };
+}
+
+/** Any setting of a feature turns it on. */
+function hasOn(labels: Labels, feature: string): boolean {
+  return labels.entries().some(([key, value]) => key.startsWith(feature) && value !== "false");
 }
 
 function obstacleAtEntry(router: Labels, { settings }: File): string | undefined {
@@ -136,25 +167,5 @@ function obstacleAtBackend(backend: Labels | undefined): string | undefined {
   if (backend === undefined || backend.has("server.url"))
     return "it does not lead to one port of this service";
   const scheme = backend.get("server.scheme") ?? "http";
-  return scheme === "http" ? undefined : `the service speaks \`${scheme}\``;
-}
-
-function localName(name: string): string {
-  return name.toLowerCase().replace(/@(?:docker|swarm)$/, "");
-}
-
-/** `KEY=a,b`, or `KEY[0]=a`. An empty name stays: a variable may have been meant to give it. */
-function listAt(labels: Labels, key: string): readonly string[] {
-  return [...labels]
-    .flatMap(([each, value]) => (each.startsWith(key) ? value.split(",") : []))
-    .map((each) => each.trim());
-}
-
-function under(labels: Labels, prefix: string): Labels {
-  const inner = [...labels].filter(([key]) => key.startsWith(`${prefix}.`));
-  return new Map(inner.map(([key, value]) => [key.slice(prefix.length + 1), value]));
-}
-
-function namesIn(labels: Labels): readonly string[] {
-  return [...new Set(labels.keys().map((key) => key.replace(/\..*/, "")))];
+  return ["http", "h2c"].includes(scheme) ? undefined : `the service speaks \`${scheme}\``;
 }

@@ -1,8 +1,9 @@
 import t from "tap";
 import { convertManifest } from "../../src/spec/index.ts";
-import { valid, webFile } from "./parse.ts";
+import { valid, webFile, web as webOf } from "./parse.ts";
 
-const environment = { DOMAIN: "example.com" };
+const hash = "$apr1$WwleYl8i$acWLCmQnDAzJjbx.1OV2j/";
+const environment = { DOMAIN: "example.com", USERS: `ann:${hash},bob:${hash}` };
 const convert = (text: string) =>
   convertManifest(text, valid(text, { environment }).services, environment);
 
@@ -10,20 +11,27 @@ const convert = (text: string) =>
 function withLabels(labels: readonly string[], more = "") {
   const list = JSON.stringify(labels.map((each) => `traefik.http.${each}`));
   const { text, left } = convert(webFile(`expose: [80]\nlabels: ${list}\n${more}`));
-  const rules = valid(text).services.flatMap(({ ingress }) => ingress);
+  const rules = valid(text, { environment }).services.flatMap(({ ingress }) => ingress);
   return {
+    text,
+    rules,
     routes: rules.map(({ host, path, port }) => `${host}${path}:${port}`),
     left: left.map(({ why }) => why).join("\n"),
   };
 }
 const open = "routers.a.rule=Host(`a.test`)";
 const auth = "middlewares.auth.basicauth.users=u:p";
+const using = (...settings: string[]) => [
+  "routers.a.middlewares=m",
+  ...settings.map((each) => `middlewares.m.${each}`),
+];
 
 t.test("only lines are added: comments, variables and line ends stay", async (t) => {
   const head = "# The shop\nservices:\n   web:   # in front\n";
-  const added = `      # Unlike under Traefik, without TLS (it answers in plain HTTP).
-      x-ingress:
-        - "shop.\${DOMAIN}:8080"\n`;
+  const added = `      x-ingress:
+        - host: "shop.\${DOMAIN}"
+          port: 8080
+          https_redirect: true\n`;
   const rest = `      # pinned
       image: 'web:1'
       deploy:
@@ -61,7 +69,12 @@ t.test("no route is made that lets in more than Traefik did", async (t) => {
     [[auth, "routers.a.middlewares=auth@docker"], /`auth@docker` \(basicauth\)/],
     [["routers.a.Middlewares[0]=sso@file"], /not in this file/],
     [["routers.a.middlewares=$UNSET"], /middleware/],
-    [["routers.a.middlewares=h", "middlewares.h.headers.customRequestHeaders.User="], /headers/],
+    [["routers.a.middlewares=h", "middlewares.h.headers.allowedHosts=b.test"], /headers/],
+    [using("basicauth.usersFile=/users"), /basicauth/],
+    [using("stripprefix.prefixes=/some"), /stripprefix/],
+    [using("ratelimit.sourceCriterion.requestHost=true"), /ratelimit/],
+    [using("redirectregex.regex=^http://a.test/old/(.*)"), /redirectregex/],
+    [using("chain.middlewares=m"), /chain/],
     [["routers.a.middlewares=r", "middlewares.r.redirectscheme.scheme=https"], /redirects/],
     [["routers.a.entrypoints=lan"], /entry point `lan`/],
     [["routers.a.tls.options=clients"], /certificates/],
@@ -96,5 +109,80 @@ t.test("labels of other kinds are listed", async (t) => {
   t.equal(
     convert(webFile("labels: [traefik.tcp.routers.a.rule=x]")).left[0]?.what,
     "traefik.tcp.routers.a.rule",
+  );
+});
+
+const rulesOf = (entries: string) =>
+  webOf(`expose: [80]\nx-ingress: [${entries}]`, { environment }).ingress;
+
+t.test("middlewares become the keys that say the same", async (t) => {
+  const written = hash.split("$").join("$$");
+  const cases: readonly (readonly [labels: readonly string[], keys: string])[] = [
+    [using("stripPrefix.prefixes=/y,/x"), "strip_prefix: true"],
+    [using("addPrefix.prefix=/v1"), "rewrite: /v1/x"],
+    [[...using("chain.middlewares=z"), "middlewares.z.compress=true"], "compress: true"],
+    [
+      using("rateLimit.average=6", "rateLimit.period=1m"),
+      "rate_limit: {requests: 6, per: 1m, burst: 1}",
+    ],
+    [using("buffering.maxRequestBodyBytes=2048"), "max_body: 2K"],
+    [
+      using(`basicAuth.users=u:${written}`, "basicAuth.removeHeader=true"),
+      `basic_auth: "u:${written}", request_headers: {Authorization: ""}`,
+    ],
+    [
+      using(
+        "headers.customRequestHeaders.X-User=",
+        "headers.frameDeny=true",
+        "headers.stsSeconds=60",
+      ),
+      'request_headers: {X-User: ""}, response_headers: {X-Frame-Options: DENY}, hsts: {max_age: 1m}',
+    ],
+    [["services.a.loadbalancer.sticky.cookie.name=s"], "sticky: true"],
+  ];
+  for (const [labels, keys] of cases) {
+    t.strictSame(
+      withLabels([`${open} && PathPrefix(\`/x\`)`, ...labels]).rules,
+      rulesOf(`{host: a.test, path: /x, ${keys}}`),
+      keys,
+    );
+  }
+});
+
+t.test("passwords stay in their variable, and guard no less", async (t) => {
+  const beside = (path: string) =>
+    withLabels([
+      `${open} && PathPrefix(\`${path}\`)`,
+      ...using("basicauth.users=$USERS", "basicauth.realm=r"),
+      "routers.b.rule=Host(`a.test`)",
+    ]);
+  const { text, rules } = beside("/admin/");
+  t.strictSame(
+    rules.map(({ options }) => options?.users?.length),
+    [2, undefined],
+  );
+  t.notMatch(text, "apr1");
+  t.match(text, "# Unlike under Traefik, without `realm` of the middleware `m`.");
+  t.strictSame(beside("/admin").routes, ["a.test/admin:80"]);
+});
+
+t.test("redirects to HTTPS and to another host are taken over", async (t) => {
+  const pair = [
+    open,
+    "routers.a.entrypoints=web",
+    "routers.b.rule=Host(`a.test`)",
+    "routers.b.tls=true",
+  ];
+  t.strictSame(withLabels(pair).rules, rulesOf("{host: a.test, https_redirect: false}"));
+  const { rules, left } = withLabels([...pair, ...using("redirectscheme.scheme=https")]);
+  t.strictSame([rules, left], [rulesOf("{host: a.test, https_redirect: true}"), ""]);
+  const bare = using(
+    "redirectregex.regex=^https?://www\\.(.+)",
+    `redirectregex.replacement=https://$\${1}`,
+    "redirectregex.permanent=true",
+  );
+  t.strictSame(
+    withLabels([`${open} || Host(\`www.a.test\`)`, ...bare]).rules,
+    rulesOf('a.test, {host: www.a.test, redirect: {to: "https://a.test/", permanent: true}}'),
   );
 });

@@ -1,0 +1,22 @@
+/** Without `traefik.`, and in lower case. */
+export type Labels = ReadonlyMap<string, string>;
+
+export function localName(name: string): string {
+  return name.toLowerCase().replace(/@(?:docker|swarm)$/, "");
+}
+
+/** `KEY=a,b`, or `KEY[0]=a`. An empty name stays: a variable may have been meant to give it. */
+export function listAt(labels: Labels, key: string): readonly string[] {
+  return [...labels]
+    .flatMap(([each, value]) => (each.startsWith(key) ? value.split(",") : []))
+    .map((each) => each.trim());
+}
+
+export function under(labels: Labels, prefix: string): Labels {
+  const inner = [...labels].filter(([key]) => key.startsWith(`${prefix}.`));
+  return new Map(inner.map(([key, value]) => [key.slice(prefix.length + 1), value]));
+}
+
+export function namesIn(labels: Labels): readonly string[] {
+  return [...new Set(labels.keys().map((key) => key.replace(/\..*/, "")))];
+}
