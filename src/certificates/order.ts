@@ -12,7 +12,7 @@ import {
   type Wanted,
   type Way,
 } from "./parts.ts";
-import { recentOrders, requireRoomForOrder } from "./schedule.ts";
+import { dayMs, recentOrders, requireRoomForOrder } from "./schedule.ts";
 import type { Wish } from "./wanted.ts";
 
 export type Job = IssuingParts & Wish & Wanted & { readonly file: HostFile };
@@ -46,7 +46,9 @@ export async function orderCertificate(job: Job): Promise<KeyPair> {
   if (typeof pair !== "string") return pair;
   throw new CertificateError("refused", {
     cause: `What the issuer has sent cannot be used: ${pair}`,
-    remedy: "Look at the clocks of the machines: skein doctor",
+    remedy: `See that the clocks are right, then: skein certificate renew ${host}`,
+    // It counts as issued, and few of those are to be had in a week.
+    waitMs: 2 * dayMs,
   });
 }
 

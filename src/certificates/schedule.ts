@@ -9,6 +9,7 @@ export const dayMs = 24 * hourMs;
 /** Let's Encrypt takes 300 in this time; the rest is room for those that are under way. */
 const maxOrders = 280;
 const orderWindowMs = 3 * hourMs;
+const maxWaitMs = 7 * dayMs;
 
 /** A third of its time is left for an issuer that is away. */
 export function renewalAtMs({ sinceMs, untilMs }: HostCertificate): number {
@@ -18,7 +19,9 @@ export function renewalAtMs({ sinceMs, untilMs }: HostCertificate): number {
 /** From when on something is to be done for a name. */
 export function dueAtMs({ source, secrets }: Wish, record: HostRecord, nowMs: number): number {
   const { certificate, problem, order, isRenewalAsked } = record;
-  const notBeforeMs = problem?.source === source ? (problem.retryAtMs ?? 0) : 0;
+  const retryAtMs = problem?.source === source ? (problem.retryAtMs ?? 0) : 0;
+  // No wait is that long: it was set by a clock that was ahead.
+  const notBeforeMs = retryAtMs > nowMs + maxWaitMs + dayMs ? 0 : retryAtMs;
   if (certificate?.source !== source || order?.source === source) return notBeforeMs;
   if (secrets.length > 0) return Number.POSITIVE_INFINITY;
   // It was signed by a clock that was ahead, and is not valid yet.
@@ -69,7 +72,7 @@ export function afterFailure(
     refused: Math.min(minuteMs * 4 ** failures.refused, 12 * hourMs),
     limit: waitMs === undefined ? hourMs : minuteMs,
   }[kind];
-  const retryAtMs = nowMs + Math.max(ownMs, Math.min(waitMs ?? 0, 7 * dayMs));
+  const retryAtMs = nowMs + Math.max(ownMs, Math.min(waitMs ?? 0, maxWaitMs));
   const { order: _dead, ...withoutOrder } = record;
   return {
     ...(kind === "refused" ? withoutOrder : record),

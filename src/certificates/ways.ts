@@ -8,6 +8,9 @@ export type Knock = {
   readonly tls: "ours" | "other" | "closed";
 };
 
+/** RFC 1918, 6598 and 4193: a public issuer does not get there. */
+const privateAddress =
+  /^(?:(?:10|192\.168|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.|f[cd]\w\w:)/;
 const otherwise = "A name that is not public takes `tls: local` in its rule.";
 
 /**
@@ -23,7 +26,11 @@ export function openWays(host: string, knocks: readonly Knock[], hasHook: boolea
     .sort((a, b) => at(a, "closed") - at(b, "closed"));
   if (ports.length === 0) throw new CertificateError("setup", whyNotHere(host, knocks));
   const direct = ports.map((port): Way => (port === "http" ? "http-01" : "tls-alpn-01"));
-  if (!host.startsWith("*.")) return hasHook ? [...direct, "dns-01"] : direct;
+  if (!host.startsWith("*.")) {
+    if (!hasHook) return direct;
+    const isInside = knocks.every(({ address }) => privateAddress.test(address));
+    return isInside ? ["dns-01", ...direct] : [...direct, "dns-01"];
+  }
   if (hasHook) return ["dns-01"];
   throw new CertificateError("setup", {
     cause: "A wildcard is proved by a record in DNS, and the leader has no hook that sets one",

@@ -1,3 +1,4 @@
+import { matchWhole } from "../match-whole.ts";
 import t from "tap";
 import {
   CertificateError,
@@ -9,7 +10,13 @@ import {
   redirectsToHttps,
   wantedHosts,
 } from "../../src/certificates/index.ts";
-import { afterFailure, dayMs, dueAtMs, keptUntilMs, requireRoomForOrder } from "../../src/certificates/schedule.ts";
+import {
+  afterFailure,
+  dayMs,
+  dueAtMs,
+  keptUntilMs,
+  requireRoomForOrder,
+} from "../../src/certificates/schedule.ts";
 import type { Knock } from "../../src/certificates/ways.ts";
 import type { ClusterState, Command, HostRecord, NodeReport } from "../../src/cluster/index.ts";
 import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
@@ -25,7 +32,9 @@ const wish = { host, source: issuer, secrets: [] };
 const hourMs = dayMs / 24;
 
 function facts(state: ClusterState, ...said: readonly Partial<NodeReport>[]) {
-  const reports = new Map(said.map((each, i) => reportOf(`n${i + 1}`, { httpsPort: 443, ...each })));
+  const reports = new Map(
+    said.map((each, i) => reportOf(`n${i + 1}`, { httpsPort: 443, ...each })),
+  );
   return { state, observations: { members: new Map(), reports } };
 }
 
@@ -36,7 +45,7 @@ t.test("one machine that names an issuer is enough, also while it is away", asyn
   t.match(chosenIssuer(facts(agreed, {}, {})), /letsencrypt/);
   const split = facts(agreed, { issuer: "local" }, { issuer });
   t.equal(chosenIssuer(split), issuer);
-  t.match(issuerWarnings(split), [/not that of n1\./]);
+  matchWhole(t, issuerWarnings(split), [/not that of n1\./]);
   t.equal(chosenIssuer(facts(agreed, { httpsPort: undefined }, { httpsPort: undefined })), "off");
 });
 
@@ -44,8 +53,11 @@ t.test("reserved names never go to the default issuer, and localhost to none", a
   const usual = chosenIssuer(facts(stateAfter(), {}, {}));
   const sourceAt = (issuer: string, name: string) =>
     wantedHosts(routing([rule(name)], { kind: "put_https", shared: { issuer } })).get(name)?.source;
-  for (const name of ["localhost", "a.localhost", "10.0.0.1"]) t.equal(sourceAt(issuer, name), "local");
-  for (const name of "a.test *.a.example example.com a.example.org a.internal a.local nas".split(" ")) {
+  for (const name of ["localhost", "a.localhost", "10.0.0.1"])
+    t.equal(sourceAt(issuer, name), "local");
+  for (const name of "a.test *.a.example example.com a.example.org a.internal a.local nas".split(
+    " ",
+  )) {
     t.strictSame([sourceAt(usual, name), sourceAt(issuer, name)], ["local", issuer], name);
   }
   t.equal(sourceAt(usual, "test.not-a-test"), usual);
@@ -59,7 +71,11 @@ t.test("a certificate is renewed with a third of its time left, or for a reason"
   t.equal(dueAtMs(local, record, 1), 0, "another issuer");
   const ahead = { ...certificate("local", 99 * dayMs), sinceMs: 9 * dayMs };
   t.equal(dueAtMs(local, { certificate: ahead }, 1), 0, "signed by a clock that was ahead");
-  t.equal(keptUntilMs({ certificate: ahead, orderedAtMs: [0] }), 99 * dayMs, "kept without a route");
+  t.equal(
+    keptUntilMs({ certificate: ahead, orderedAtMs: [0] }),
+    99 * dayMs,
+    "kept without a route",
+  );
 });
 
 /** When the issuer is asked within so long, if it fails in these ways in turn. */
@@ -67,7 +83,10 @@ function tries(withinMs: number, ...codes: readonly CertificateError["code"][]):
   const times: number[] = [];
   let record: HostRecord = {};
   for (let nowMs = 0; nowMs < withinMs; nowMs = dueAtMs(wish, record, nowMs)) {
-    const error = new CertificateError(codes[times.length % codes.length] ?? "away", { cause: "", remedy: "" });
+    const error = new CertificateError(codes[times.length % codes.length] ?? "away", {
+      cause: "",
+      remedy: "",
+    });
     record = afterFailure(record, error, { source: issuer, nowMs });
     times.push(nowMs);
   }
@@ -79,6 +98,9 @@ t.test("failures are backed off within the issuer's limits", async (t) => {
   t.equal(tries(hourMs, "refused", "away").length, 7, "an outage does not begin the count anew");
   t.equal(tries(dayMs, "away").length, 56);
   t.equal(tries(dayMs, "limit").length, 24);
+  const error = new CertificateError("away", { cause: "", remedy: "" });
+  const ahead = afterFailure({}, error, { source: issuer, nowMs: 365 * dayMs });
+  t.equal(dueAtMs(wish, ahead, 1), 0, "a wait by a clock that was a year ahead");
   const busy = routing([], putHost(host, { orderedAtMs: Array(280).fill(0) }));
   t.throws(() => requireRoomForOrder(busy, hourMs), { code: "limit", waitMs: 2 * hourMs });
   t.doesNotThrow(() => requireRoomForOrder(busy, 3 * hourMs));
@@ -90,14 +112,17 @@ t.test("only a name that leads here is ordered, by a port that is open", async (
   t.strictSame(ways(at("ours"), at("closed")), ["http-01", "tls-alpn-01"]);
   t.strictSame(ways(at("closed", "ours")), ["tls-alpn-01"]);
   t.strictSame(ways(at("ours"), at("closed", "ours")), ["tls-alpn-01", "http-01"]);
+  t.equal(openWays(host, [at("ours")], true).at(-1), "dns-01");
+  t.equal(openWays(host, [at("ours", "ours", "10.0.0.1")], true)[0], "dns-01");
   t.throws(() => ways(at("closed")), /ports 80 and 443 are closed/);
   t.throws(() => ways(at("ours"), at("other", "other", "192.0.2.9")), /leads to 192\.0\.2\.9, /);
-  t.throws(() => openWays("*.a.test", [at("ours")], false), { remedy: /--dns-hook/ });
+  t.throws(() => openWays("*.a.test", [at("ours")], false), /has no hook/);
   t.throws(() => openWays("*.a.test", [], true), /no address/);
 });
 
 t.test("HTTP is redirected while clients trust the certificate, or on request", async (t) => {
-  const having = (source: string) => routing([], putHost(host, { certificate: certificate(source) }));
+  const having = (source: string) =>
+    routing([], putHost(host, { certificate: certificate(source) }));
   const [asked, refused] = [rule(host, { redirects: true }), rule(host, { redirects: false })];
   t.ok(redirectsToHttps(having(issuer), rule(host), 899));
   t.notOk(redirectsToHttps(having(issuer), rule(host), 900));
@@ -124,9 +149,17 @@ t.test("a name from before the upgrade is redirected only on request, for good",
 t.test("the authority is never replaced, and its key is passed on to nobody", async (t) => {
   const make = (key: string): Command => {
     const sealed = { key, box: "" };
-    return { kind: "put_https", shared: { authority: { rootPem: key, key: sealed }, account: sealed } };
+    return {
+      kind: "put_https",
+      shared: { authority: { rootPem: key, key: sealed }, account: sealed },
+    };
   };
-  const state = routing([], make("first"), make("next"), putHost(host, { certificate: certificate() }));
+  const state = routing(
+    [],
+    make("first"),
+    make("next"),
+    putHost(host, { certificate: certificate() }),
+  );
   t.match(state.https, { authority: { rootPem: "first" }, account: { key: "first" } });
   t.strictSame([...keysNeededOn(state, nodeId("n2"))], [envelope.key]);
 });
@@ -135,12 +168,19 @@ t.test("an own certificate holds its secret, and its end is told a month ahead",
   const value = { kind: "secret", name: "pem" } as const;
   const body = { kind: "sealed", ...envelope } as const;
   const rules = [rule(host, { mode: "local" }), rule(host, { certificate: "pem" }, "/b")];
-  const stored = routing(rules, { kind: "put_value", value, version: 1, body, goesWithUsers: true, nowMs: 1 });
+  const stored = routing(rules, {
+    kind: "put_value",
+    value,
+    version: 1,
+    body,
+    goesWithUsers: true,
+    nowMs: 1,
+  });
   t.match(verdict(stored, { kind: "remove_value", value }), /used by shop\/web/);
   t.equal(applyAll([put()], stored).values, undefined, "it goes with the rule");
   const own = certificate(wantedHosts(stored).get(host)?.source, 40 * dayMs);
   const state = applyAll([putHost(host, { certificate: own })], stored);
   t.strictSame(certificateWarnings(state, 9 * dayMs), []);
-  t.match(certificateWarnings(state, 11 * dayMs), [/ends on 1970-02-10.*skein secret set pem/]);
+  matchWhole(t, certificateWarnings(state, 11 * dayMs), [/ends on 1970-02-10.*skein secret set pem/]);
   t.match(certificateViews(state, 41 * dayMs).get(host), { state: "expired", issuer: "own" });
 });

@@ -44,6 +44,6 @@ for (const [name, edit] of Object.entries(bugs)) {
     const url = new URL("./sim-world.ts", import.meta.url);
     const broken = await importWithEdit(url, edit, /\/certificates\/|apply-https/);
     const failure = await firstFailure(broken as typeof world, 200);
-    t.match(failure, /two orders/, failure);
+    t.match(failure, /two orders/, String(failure));
   });
 }

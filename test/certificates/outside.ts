@@ -1,6 +1,8 @@
+import { pathsOf } from "../../src/daemon/paths.ts";
+import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import type { ChildProcessWithoutNullStreams as Child } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Actions, Setup } from "./outside-main.ts";
@@ -47,6 +49,17 @@ export class Outside implements AsyncDisposable {
     this.#child.stdin.end();
     await this.#ended;
   }
+}
+
+/** The log is masked on disk, where no search would find a thing: a file with what it says. */
+export async function unmaskedLog(dataDirectory: string, directory: string): Promise<string> {
+  cpSync(pathsOf(dataDirectory).log, directory, { recursive: true });
+  await using log = await openFileLogStorage({ directory, onFatal: () => undefined });
+  const entries = log.entries({ from: log.firstIndex(), to: log.lastIndex(), maxBytes: 2 ** 30 });
+  const bytes = Buffer.concat(entries.map(({ data }) => data));
+  if (!bytes.includes("BEGIN CERTIFICATE")) throw new Error("the log has no certificates");
+  writeFileSync(join(directory, "unmasked"), bytes);
+  return join(directory, "unmasked");
 }
 
 export function filesIn(directory: string): readonly string[] {

@@ -45,3 +45,13 @@ const wrong: readonly { readonly flags: DaemonFlags; readonly message: RegExp }[
 t.test("what cannot be used is refused by name", async (t) => {
   for (const { flags, message } of wrong) t.throws(() => read(flags), { code: "usage", message });
 });
+
+t.test("what is said of the issuer is checked at the start", async (t) => {
+  t.match(readSettings({ issuerResolver: "[::1]:53" }, { SKEIN_ISSUER: "local" }), {
+    issuer: "local",
+    issuerResolver: "[::1]:53",
+  });
+  t.throws(() => readSettings({ issuer: "http://issuer.test" }, {}), /--issuer: local, or/);
+  t.throws(() => readSettings({ issuerResolver: "10.0.0.1:0" }, {}), /--issuer-resolver/);
+  t.throws(() => readSettings({ dnsHook: "hook" }, {}), /whole path/);
+});

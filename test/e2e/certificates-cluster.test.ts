@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { dayMs } from "../../src/certificates/schedule.ts";
-import { filesIn, filesWithKeys, noPebble, Outside } from "../certificates/outside.ts";
+import { filesIn, filesWithKeys, noPebble, Outside, unmaskedLog } from "../certificates/outside.ts";
 import { notLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 import { Machines, machinesUnavailable, neighbour } from "./machines.ts";
@@ -122,7 +122,8 @@ t.test("an order outlives its leader, and no key is to be seen", options, async 
   t.match(await watch.skein(other, ...backup), { status: 0 });
   writeFileSync(file("logs"), numbers.map((number) => machines.daemonLog(number)).join());
   const disks = numbers.flatMap((number) => filesIn(machines.dataPath(number)));
-  const all = [...disks, ...["backup", "logs", "wire", "pebble.pem"].map(file)];
+  const log = await unmaskedLog(machines.dataPath(leader), file("copy"));
+  const all = [log, ...disks, ...["backup", "logs", "wire", "pebble.pem"].map(file)];
   t.ok(statSync(file("wire")).size > 100_000);
   t.strictSame(filesWithKeys(all), [file("pebble.pem")], "only the issuer's own key is found");
 });

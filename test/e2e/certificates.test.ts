@@ -7,7 +7,7 @@ import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { ApiClient } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
 import { mint } from "../../src/certificates/io/mint.ts";
-import { filesIn, filesWithKeys, noPebble, Outside } from "../certificates/outside.ts";
+import { filesIn, filesWithKeys, noPebble, Outside, unmaskedLog } from "../certificates/outside.ts";
 import { notLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 
@@ -129,13 +129,16 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     t.match(await outside.call("seen"), { turnedAway: 1 });
   });
 
-  t.strictSame(filesWithKeys([...filesIn(node.dataDirectory), file("n1.log")]), []);
+  await node.stop("SIGKILL");
+  const log = await unmaskedLog(node.dataDirectory, file("copy"));
+  t.strictSame(filesWithKeys([log, ...filesIn(node.dataDirectory), file("n1.log")]), []);
 
   await t.test(
     "a backup brings all back without an order",
     { skip: notLong ?? false },
     async (t) => {
       const { serial } = await served("shop.test");
+      await node.start(undefined);
       t.match(await node.skein("backup", file("backup")), { status: 0 });
       t.strictSame(filesWithKeys([file("backup")]), []);
       await node.remove();
