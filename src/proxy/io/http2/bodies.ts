@@ -37,7 +37,8 @@ export class BodyWriter {
     if (this.#chunks === undefined) return stream.write(data, "latin1");
     const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
     const pass = (start: number, end: number) => stream.write(bytes.subarray(start, end));
-    if (this.#chunks.scan(bytes, 0, bytes.length, pass) < 0) breakOff(stream);
+    // The framing was checked where the body came in.
+    this.#chunks.scan(bytes, 0, bytes.length, pass);
     return !stream.writableNeedDrain;
   }
 
@@ -51,11 +52,4 @@ export class BodyWriter {
     }
     stream.end();
   }
-}
-
-const brokenOff = new Error("The message broke off.");
-
-/** Resets a stream. `close` would end it first, and half a message must not look like a whole one. */
-export function breakOff(stream: Http2Stream): void {
-  stream.destroy(brokenOff);
 }

@@ -12,7 +12,8 @@ import {
   singleWriteMaxBytes,
   slowReaderTimeoutMs,
 } from "../limits.ts";
-import { breakOff, chunkOf, lastChunk } from "./bodies.ts";
+import { chunkOf, lastChunk } from "./bodies.ts";
+import { breakOff, dismiss } from "./resets.ts";
 import { StreamAnswer, type StreamKind } from "./stream-answer.ts";
 
 const makeSocketKey = () => randomBytes(16).toString("base64");
@@ -66,7 +67,7 @@ export class ClientStream implements ExchangeClient {
       this.#trailers = trailers;
     });
     // After a reset without an error Node keeps the stream until its body has been read.
-    stream.once("aborted", () => process.nextTick(breakOff, stream));
+    stream.once("aborted", () => breakOff(stream));
   }
 
   get hasAnswered(): boolean {
@@ -78,7 +79,7 @@ export class ClientStream implements ExchangeClient {
   }
 
   start(): void {
-    if (this.#stream.closed) return;
+    if (this.#stream.closed || this.#conduct.isFlooding) return;
     const bytes = Buffer.from(this.#head, "latin1");
     const head = parseRequestHead(bytes, 0, bytes.length);
     if (head.kind === "malformed") this.#refuse(head.status);
@@ -101,7 +102,7 @@ export class ClientStream implements ExchangeClient {
     if (patienceMs === undefined || nowMs - (this.#stalledSinceMs ?? nowMs) < patienceMs) return;
     this.abort();
     if (!this.hasAnswered) this.#refuse(408, "The request's body did not arrive in time.");
-    else if (stream.writableFinished) stream.close();
+    else if (stream.state.localClose) dismiss(stream);
     else breakOff(stream);
   }
 

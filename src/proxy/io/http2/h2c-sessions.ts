@@ -72,7 +72,7 @@ export class H2cSession {
   retire(): void {
     this.#isRetired = true;
     if (this.#open > 0) return;
-    this.session.close();
+    setImmediate(() => this.session.close());
     setTimeout(() => this.#socket.destroy(), lingerTimeoutMs).unref();
   }
 }

@@ -12,6 +12,7 @@ import type { UpstreamEndpoint } from "../upstream-endpoint.ts";
 import { chunkOf, lastChunk } from "./bodies.ts";
 import { H2cRequest } from "./h2c-request.ts";
 import type { H2cSession } from "./h2c-sessions.ts";
+import { cancel } from "./resets.ts";
 import { http2 } from "./sessions.ts";
 
 const endStreamFlag = 1;
@@ -92,10 +93,7 @@ export class H2cUpstream {
     const stream = this.#stream;
     if (stream === undefined) return;
     this.#stream = undefined;
-    // Half a body does not look whole by this: it falls short of its length, or lacks its trailers.
-    if (!(stream.readableEnded && stream.writableFinished))
-      stream.close(http2().constants.NGHTTP2_CANCEL);
-    stream.resume();
+    if (!(stream.readableEnded && stream.writableFinished)) cancel(stream);
     this.#session.leave();
   }
 

@@ -14,6 +14,7 @@ import {
 } from "../limits.ts";
 import type { ServedConnection } from "../tcp-listener.ts";
 import { ClientStream, type Http2Arrival } from "./client-stream.ts";
+import { refuse } from "./resets.ts";
 import { http2, sessionOptions, setUp } from "./sessions.ts";
 
 const options = {
@@ -41,6 +42,8 @@ export class Http2Connection implements ServedConnection {
   readonly #unstarted: ClientStream[] = [];
   /** Counts while there is no stream. */
   #deadlineMs: number;
+  #isSentAway = false;
+  #askedAtMs: number | undefined;
 
   constructor(socket: Socket, arrival: Http2Arrival) {
     const nowMs = arrival.context.nowMs();
@@ -81,9 +84,22 @@ export class Http2Connection implements ServedConnection {
     }
     this.#conduct.look(nowMs, { readBytes: this.#socket.bytesRead, heldBytes });
     this.#endFlood();
+    if (this.#session.closed && !this.#session.destroyed) this.#askForWord(nowMs);
     if (this.#streams.size > 0 || nowMs < this.#deadlineMs) return;
     if (this.#isEnding) this.destroy();
     else this.drain();
+  }
+
+  /**
+   * Once a session is closing, Node does not tell when nghttp2 gives it up and stops reading, and
+   * sends no pings. Settings are acknowledged as well.
+   */
+  #askForWord(nowMs: number): void {
+    this.#askedAtMs ??= nowMs;
+    if (nowMs - this.#askedAtMs < clientIdleTimeoutMs) return;
+    this.#askedAtMs = nowMs;
+    if (this.#session.pendingSettingsAck) this.destroy();
+    else this.#session.settings({});
   }
 
   get #isEnding(): boolean {
@@ -94,8 +110,8 @@ export class Http2Connection implements ServedConnection {
     absorbErrors(stream);
     const { streams: limit } = this.#arrival.context;
     const isExtra = this.#streams.size >= fairStreams;
-    if (stream.closed || (isExtra && !limit.enter())) {
-      stream.close(http2().constants.NGHTTP2_REFUSED_STREAM);
+    if (stream.closed || this.#isSentAway || (isExtra && !limit.enter())) {
+      refuse(stream);
       this.#onClosed(stream, { hasAnswered: false });
       return;
     }
@@ -130,9 +146,13 @@ export class Http2Connection implements ServedConnection {
   }
 
   #endFlood(): void {
-    if (!this.#conduct.isFlooding || this.#session.destroyed) return;
+    if (!this.#conduct.isFlooding || this.#isSentAway) return;
+    this.#isSentAway = true;
     this.#arrival.context.counters.refusals += 1;
-    this.#session.destroy(undefined, http2().constants.NGHTTP2_ENHANCE_YOUR_CALM);
-    this.#deadlineMs = 0;
+    // A turn later, as streams are reset.
+    setImmediate(() => {
+      this.#session.destroy(undefined, http2().constants.NGHTTP2_ENHANCE_YOUR_CALM);
+      this.#rest();
+    });
   }
 }

@@ -1,7 +1,8 @@
 import type { ServerHttp2Stream } from "node:http2";
 import { byName, readLines } from "../../http2-fields.ts";
 import { answerText } from "../answers.ts";
-import { BodyWriter, breakOff } from "./bodies.ts";
+import { BodyWriter } from "./bodies.ts";
+import { breakOff } from "./resets.ts";
 
 /** `UNAVAILABLE`, with which clients of gRPC try again where they may. */
 const grpcUnavailable = "14";
