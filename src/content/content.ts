@@ -1,6 +1,7 @@
 import { z } from "zod";
-import type { NodeId } from "../kernel/index.ts";
+import { codeOf, type NodeId } from "../kernel/index.ts";
 import { PeerCodec } from "../network/index.ts";
+import { serveChecks } from "./damage.ts";
 import { ContentError } from "./errors.ts";
 import { Fetcher, type FetcherOptions, type FetchOptions, failureText } from "./fetcher.ts";
 import { type Bytes, type Piece, pieceSchema } from "./piece.ts";
@@ -11,6 +12,10 @@ const takeProtocol = "/skein/content-take/1";
 const piecesPerRequest = 1_000;
 const takeSchema = z.object({ pieces: z.array(pieceSchema).max(piecesPerRequest) });
 const codec = new PeerCodec();
+/** A request may take 30 s, many files longer: the next one goes on where it has ended. */
+const turnMs = 25_000;
+/** A line that takes less is given up. */
+const leastBytesPerTurn = 2 ** 20;
 
 const fetchesAtOnce = 8;
 /** From an upload to the change that names it, and from a cut transfer to the next try. */
@@ -36,6 +41,7 @@ export class Content {
       (digest, offset) => (this.has(digest) ? store.readFrom(digest, offset) : undefined),
       options,
     );
+    serveChecks(store, network);
     network.handle(takeProtocol, async (from, body, { signal }) => {
       await this.fetchAll(takeSchema.parse(codec.unpack(body)).pieces, { from: [from], signal });
       return codec.pack({});
@@ -161,11 +167,22 @@ export class Content {
   }
 
   async #handTo(node: NodeId, pieces: readonly Piece[], wanted: Wanted): Promise<void> {
-    const { network } = this.#options;
-    if (node === network.self) return;
+    if (node === this.#options.network.self) return;
     for (let first = 0; first < pieces.length; first += piecesPerRequest) {
-      const body = codec.pack({ pieces: pieces.slice(first, first + piecesPerRequest) });
-      await network.request(node, takeProtocol, body, wanted);
+      await this.#askToTake(node, pieces.slice(first, first + piecesPerRequest), wanted);
+    }
+  }
+
+  async #askToTake(node: NodeId, pieces: readonly Piece[], wanted: Wanted): Promise<void> {
+    const bytes = pieces.reduce((sum, { size }) => sum + size, 0);
+    for (let turnsLeft = Math.ceil(bytes / leastBytesPerTurn); ; turnsLeft -= 1) {
+      const signal = AbortSignal.any([wanted.signal, AbortSignal.timeout(turnMs)]);
+      try {
+        await this.#options.network.request(node, takeProtocol, codec.pack({ pieces }), { signal });
+        return;
+      } catch (error) {
+        if (turnsLeft === 0 || wanted.signal.aborted || codeOf(error) !== "timed_out") throw error;
+      }
     }
   }
 }

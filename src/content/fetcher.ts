@@ -1,5 +1,6 @@
 import { Cell, type Clock, codeOf, messageOf, type NodeId } from "../kernel/index.ts";
 import { NetworkError, orInterrupted, type PeerNetwork } from "../network/index.ts";
+import { askToCheck } from "./damage.ts";
 import { ContentError } from "./errors.ts";
 import type { Piece } from "./piece.ts";
 import type { PieceStore } from "./piece-store.ts";
@@ -102,8 +103,10 @@ export class Fetcher {
       } catch (error) {
         search.signal.throwIfAborted();
         if (codeOf(error) === "not_found") continue;
-        if (codeOf(error) === "invalid") search.holders.delete(node);
-        else if (!(error instanceof NetworkError)) throw error;
+        if (codeOf(error) === "invalid") {
+          search.holders.delete(node);
+          await askToCheck(node, search.piece.digest, { ...this.#options, signal: search.signal });
+        } else if (!(error instanceof NetworkError)) throw error;
         failures.set(node, failureText(error));
       }
     }

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { Clock, NodeId } from "../kernel/index.ts";
 import { NetworkError, PeerCodec, type PeerNetwork, type PeerStream } from "../network/index.ts";
+import { askToCheck } from "./damage.ts";
 import { ContentError } from "./errors.ts";
 import { Pace, type Portion } from "./pace.ts";
 import { type Bytes, digestSchema, type Piece } from "./piece.ts";
@@ -105,7 +106,9 @@ export async function* restFrom(
   await stream.close(watch);
   watch.finish();
   if (isThere === false) throw new ContentError("not_found", "It does not have it.");
-  if (left > 0) throw new NetworkError("unreachable", `${left} bytes did not come.`);
+  if (left <= 0) return;
+  await askToCheck(node, digest, line); // Its file may have been cut short.
+  throw new NetworkError("unreachable", `${left} bytes did not come.`);
 }
 
 /** Breaks a stream on which nothing moves, or that is left before its end. */

@@ -4,6 +4,7 @@ import t from "tap";
 import { unusedForMs } from "../../src/content/content.ts";
 import { openFileStore } from "../../src/content/io/file-store.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
+import { NetworkError } from "../../src/network/index.ts";
 import { pieceOf, threeMembers } from "./members.ts";
 
 const large = Buffer.alloc(12 * 2 ** 20, "no power of two");
@@ -64,6 +65,11 @@ await t.test("what is damaged is never taken for the piece", async (t) => {
   const piece = await b.content.put([small], { signal });
   writeFileSync(b.fileOf(piece), "hallo");
   await t.rejects(a.content.fetch(piece, { signal }), /b: .*damaged/);
+  t.notOk(b.content.has(piece.digest), "its holder finds out, and so takes it anew");
+  writeFileSync(b.fileOf(await b.content.put([small], { signal })), "he");
+  await t.rejects(a.content.fetch(piece, { signal }), { code: "not_found" });
+  t.notOk(b.content.has(piece.digest), "also of one that is too short");
+  writeFileSync(b.fileOf(await b.content.put([small], { signal })), "hallo");
   await t.rejects(buffer(b.content.read(piece.digest)), { code: "invalid" });
   t.notOk(b.content.has(piece.digest));
   await c.content.put([small], { signal });
@@ -81,6 +87,22 @@ await t.test("spreading needs a majority, and no more", async (t) => {
   hub.heal(a.id, c.id);
   await a.content.spread([piece], { signal });
   t.ok(c.store.has(piece.digest));
+});
+
+await t.test("spreading goes on when a request runs out of time, but not for ever", async (t) => {
+  const { a, b, c, hub, signal } = await threeMembers(t);
+  const piece = await a.content.put([small], { signal });
+  hub.cut(a.id, c.id);
+  const request = a.network.request.bind(a.network);
+  let slow = Number.POSITIVE_INFINITY;
+  a.network.request = async (to, ...rest) => {
+    if (to === b.id && slow-- > 0) throw new NetworkError("timed_out", "No answer in time.");
+    return await request(to, ...rest);
+  };
+  await t.rejects(a.content.spread([piece], { signal }), /b: No answer in time/);
+  slow = 1;
+  await a.content.spread([piece], { signal });
+  t.ok(b.store.has(piece.digest));
 });
 
 await t.test("only what is neither kept, held nor used goes", async (t) => {

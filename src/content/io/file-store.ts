@@ -1,16 +1,14 @@
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { mkdir, open, readdir, rename, rm, statfs } from "node:fs/promises";
+import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf } from "../../kernel/index.ts";
 import { ContentError } from "../errors.ts";
 import { type Bytes, digestSchema, type Piece } from "../piece.ts";
 import type { PieceStore } from "../piece-store.ts";
+import { lookForRoomEveryBytes, requireRoom } from "./disk-room.ts";
 import { noteMoved } from "./heap-room.ts";
 
-/** The log lies on the same disk, and a daemon that cannot write it ends. */
-const spareBytes = 256 * 2 ** 20;
-const lookForRoomEveryBytes = spareBytes / 8;
 const chunkBytes = 2 ** 19;
 
 type Writing = { readonly expected?: Piece; readonly signal: AbortSignal };
@@ -117,7 +115,7 @@ class FileStore implements PieceStore {
     const hash = createHash("sha256");
     const before = size > 0 ? createReadStream(path, { highWaterMark: chunkBytes, signal }) : [];
     for await (const chunk of before) hash.update(chunk);
-    await this.#requireRoom((expected?.size ?? 0) - size);
+    await requireRoom(this.#directory, (expected?.size ?? 0) - size);
     let lookedAt = size;
     let flushed = Promise.resolve();
     for await (const chunk of rest(size)) {
@@ -131,7 +129,7 @@ class FileStore implements PieceStore {
       if (size - lookedAt < lookForRoomEveryBytes) continue;
       lookedAt = size;
       // Gigabytes that are flushed at once would hold up the writes of the log.
-      await Promise.all([this.#requireRoom(0), flushed]);
+      await Promise.all([requireRoom(this.#directory), flushed]);
       // The next bytes come meanwhile; a failure shows when it is waited for.
       flushed = file.datasync();
       flushed.catch(() => undefined);
@@ -150,14 +148,6 @@ class FileStore implements PieceStore {
     await using directory = await open(this.#directory);
     await directory.sync();
     this.#whole.add(digest);
-  }
-
-  async #requireRoom(bytes: number): Promise<void> {
-    const { bavail, bsize } = await statfs(this.#directory);
-    if (bavail * bsize >= bytes + spareBytes) return;
-    const [free, needed] = [bavail * bsize, bytes + spareBytes].map((n) => Math.ceil(n / 2 ** 20));
-    const what = `The disk of ${this.#directory} has ${free} MiB free, and at least ${needed} MiB are needed. Free some space.`;
-    throw new ContentError("too_large", what);
   }
 
   #pathOf(digest: string): string {
