@@ -106,6 +106,14 @@ t.test(
   },
 );
 
+t.test("where the engine cannot say whether there is a newer build, that is told", async (t) => {
+  const { pin, parts } = await machine(t);
+  parts.own.store.find = () => Promise.reject(new Error("It is busy."));
+  const warnings: string[] = [];
+  t.equal(await pin({ running: built("1"), warn: (text) => warnings.push(text) }), built("1"));
+  t.match(warnings.join(), /newer web:1.*It is busy/);
+});
+
 t.test("nothing is pinned by content before all machines are upgraded", async (t) => {
   const { names, pin } = await machine(t, 2);
   names.set("web:1", "1");

@@ -1,6 +1,6 @@
 import type { PinOptions } from "../../api/server.ts";
 import { imageRules, rulesOf } from "../../cluster/index.ts";
-import { CodedError } from "../../kernel/index.ts";
+import { CodedError, messageOf } from "../../kernel/index.ts";
 import {
   engineTagOf,
   fingerprintIn,
@@ -29,7 +29,13 @@ export async function pinImage(
   const served = async () => (mayPull ? await parts.registries.pin(image, options) : undefined);
   if (rulesOf(parts.state.get()) < imageRules) return running ?? (await served());
   // An engine that is down here keeps nothing from running elsewhere.
-  const own = await parts.own.find(image, { signal }).catch(() => undefined);
+  const own = await parts.own.find(image, { signal }).catch((error: unknown) => {
+    if (built === undefined) return undefined;
+    options.warn?.(
+      `The build that runs stays, though this machine may have a newer ${image}. ${messageOf(error)}`,
+    );
+    return undefined;
+  });
   if (own === undefined) return built ?? (await pinOfOthers(parts, image, { ...options, served }));
   const pinned = pinnedByContent(image, own.fingerprint);
   if (pinned === built) return built;
