@@ -36,8 +36,8 @@ export async function startSupplies(
   const parts = { ...given, content: await startContent(base, given) };
   const values = startValues(base, parts);
   const certificates = startCertificates(base, parts, values.desk);
-  const volumes = startVolumes(base, parts);
   const deliveries = startDeliveries(base, parts);
+  const volumes = startVolumes(base, parts, deliveries.beforeFilling);
   const registries = startRegistries(base, parts, values.open);
   const images = startImages(base, parts, registries);
   return {

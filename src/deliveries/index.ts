@@ -13,5 +13,5 @@ export {
   placedAt,
   plainDirectory,
 } from "./listing.ts";
-export { isWritten, merge, pathsToLookAt } from "./merge.ts";
+export { baseAfter, isWritten, merge, pathsToLookAt } from "./merge.ts";
 export { ancestorsOf, below, inside, isInnerPath } from "./paths.ts";

@@ -51,6 +51,25 @@ export function merge(sides: Sides, yields: (path: string) => boolean): Merge {
   return { steps: merging.steps, conflicts: merging.conflicts.sort() };
 }
 
+/**
+ * The base after a delivery that was cut short. What it has done would otherwise count as the
+ * application's work, which no rollback undoes.
+ */
+export function baseAfter(
+  begun: readonly { readonly path: string; readonly entry?: Entry | undefined }[],
+  { base, found }: Omit<Sides, "wanted">,
+): Entries {
+  const after = new Map(base);
+  for (const { path, entry } of begun) {
+    const now = found.get(path);
+    if (!isSame(entry, now)) continue;
+    if (entry === undefined || now === undefined) after.delete(path);
+    else if (!isSame(entry, base.get(path)) || hasSameAttributes(entry, now))
+      after.set(path, entry);
+  }
+  return after;
+}
+
 /** Whether anything was added, changed or removed. Many images `chown` what they only read. */
 export function isWritten({ base, found }: Omit<Sides, "wanted">): boolean {
   const inner = base.keys().filter((path) => path !== "");

@@ -65,6 +65,7 @@ export async function volumeRig(
 
   function start({ id, network, content, directory }: typeof members.a) {
     const engine = memoryVolumes();
+    const filled: string[] = [];
     const running = runVolumes({
       ...{ self: id, network, content, state, observations, clock, logger: silentLogger },
       isLeader: new Cell(id === "a"),
@@ -77,10 +78,11 @@ export async function volumeRig(
         return { kind: "accepted", index: world.state.index };
       },
       tell: (reason, _volume, message) => events.set([...events.get(), `${reason}: ${message}`]),
-      dataDirectory: `${directory}-data`,
+      beforeFilling: async (volume) => void filled.push(volume),
+      dataDirectory: directory,
     });
     t.teardown(() => running[Symbol.asyncDispose]());
-    return { id, ...engine, ...running };
+    return { id, filled, ...engine, ...running };
   }
   const [a, b, c] = [start(members.a), start(members.b), start(members.c)];
   await a.store.create({ name: "data" }, { signal });

@@ -1,12 +1,17 @@
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { gunzipSync } from "node:zlib";
-import t from "tap";
+import t, { type Test } from "tap";
+import { writeArchiveFile } from "../../src/daemon/volumes/archive-file.ts";
 import { type Clock, whenCell } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import type { MountSpec } from "../../src/spec/index.ts";
 import { task, template } from "../builders.ts";
+import { writeFiles } from "../deliveries/files.ts";
+import { shortDirectory } from "../e2e/directory.ts";
 import { matchWhole } from "../match-whole.ts";
 import { archiveOf, volumeRig } from "./volume-rig.ts";
 
@@ -115,6 +120,30 @@ t.test(
   },
 );
 
+t.test("an incomplete volume that the engine has lost is listed, and can be removed", async (t) => {
+  const rig = await volumeRig(t);
+  const { a, signal } = rig;
+  a.hooks.onWrite = () => Promise.reject(new Error("no space left"));
+  await t.rejects(importText(rig, await archiveOf("imported")), /no space left/);
+  await a.store.remove("data", rig);
+  await t.rejects(start(rig), /skein volume rm data --node a/);
+  const request = { ...about, body: undefined, signal };
+  matchWhole(t, (await a.handlers.listVolumes(request)).volumes, [{ status: "incomplete" }]);
+  await a.handlers.removeVolume({ ...request, query: { node: "a" } });
+  await t.resolves(start(rig));
+});
+
+t.test("nothing is replaced while a machine that is silent may be the one meant", async (t) => {
+  const rig = await volumeRig(t, { template: template() });
+  const archive = await archiveOf("imported");
+  rig.hub.cut(rig.b.id, rig.c.id);
+  await t.rejects(importText(rig, archive), /b may have one too.*--node/);
+  t.match(String(rig.a.files.get("data")), "original");
+  rig.hub.heal(rig.b.id, rig.c.id);
+  await importText(rig, archive);
+  t.strictSame(rig.a.filled, ["data"]);
+});
+
 t.test("a volume with other options is never used in silence", async (t) => {
   const rig = await volumeRig(t);
   const driver = (word: string) => ({
@@ -146,23 +175,69 @@ t.test("a missing directory is made, unless another machine may have it", async 
   t.strictSame([...rig.a.paths], ["/no/new", "/no/asked"]);
 });
 
-t.test("exports make up for a missed time, keep their number, and tell of failures", async (t) => {
-  const named = (day: number) => `data@a.2030010${day}T000000Z.tar.gz`;
-  const directory = t.testdir({ [named(1)]: "", [named(2)]: "", notes: "" });
-  let day = 2;
+const named = (day: number) => `data@a.2030010${day}T000000Z.tar.gz`;
+
+/** With daily exports, of which that of the second day is the last. */
+async function exporting(t: Test) {
+  const directory = writeFiles(shortDirectory(t), { [named(1)]: "", [named(2)]: "", notes: "" });
+  const time = { day: 2 };
   const clock: Clock = {
-    now: () => Date.UTC(2030, 0, day),
-    monotonic: () => systemClock.monotonic(),
+    now: () => Date.UTC(2030, 0, 1) + (time.day - 1) * 86_400_000,
+    monotonic: () => clock.now(),
     sleep: (_ms, { signal }) => systemClock.sleep(5, { signal }),
   };
   const how = { cron: "@daily", timezone: "UTC", keep: 2, directory, stops: true } as const;
-  const { a, world, told } = await volumeRig(t, { volumes: { data: { export: how } } }, clock);
-  day = 5;
+  return {
+    directory,
+    time,
+    ...(await volumeRig(t, { volumes: { data: { export: how } } }, clock)),
+  };
+}
+
+t.test("exports make up for a missed time, keep their number, and tell of failures", async (t) => {
+  const { a, world, told, directory, time } = await exporting(t);
+  time.day = 5;
   matchWhole(t, await told(1), [/^VolumeExported/]);
   t.match(String(gunzipSync(readFileSync(join(directory, named(5))))), "original");
   a.files.set("data", (await archiveOf("cut")).subarray(0, 600));
-  day = 6;
+  time.day = 6;
   t.match((await told(2))[1], /^VolumeExportFailed: .*breaks off/);
   t.strictSame(readdirSync(directory), [named(2), named(5), "notes"]);
   t.strictSame(world.perNode(), { a: 1 });
+});
+
+t.test("an export that hangs is given up, and its tasks start again", async (t) => {
+  const { a, world, told, time } = await exporting(t);
+  a.store.read = async function* () {
+    time.day += 0.5;
+    yield await new Promise<never>(() => undefined);
+  };
+  time.day = 3;
+  matchWhole(t, await told(1), [/^VolumeExportFailed: .*Nothing moved/]);
+  t.strictSame(world.perNode(), { a: 1 });
+});
+
+t.test("no export stops the tasks of a volume in memory, which would empty it", async (t) => {
+  const rig = await exporting(t);
+  await rig.a.store.remove("data", rig);
+  await rig.a.store.create({ name: "data", options: { type: "tmpfs" } }, rig);
+  rig.time.day = 3;
+  matchWhole(t, await rig.told(1), [/^VolumeExportFailed: .*in memory/]);
+});
+
+t.test("an archive leaves the log its room, and may fill any other disk", async (t) => {
+  const other = shortDirectory(t);
+  const small = writeFiles(join(other, "small"), {});
+  if (spawnSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", small]).status !== 0) {
+    return void t.pass("a small disk", { skip: "needs the right to mount" });
+  }
+  using _mounted = { [Symbol.dispose]: () => void spawnSync("umount", [small]) };
+  const write = (name: string, dataDirectory: string) =>
+    writeArchiveFile(join(small, name), () => Readable.from([Buffer.from("x")]), {
+      dataDirectory,
+      clock: systemClock,
+      signal: new AbortController().signal,
+    });
+  await t.rejects(write("a", small), /has 1 MiB free/);
+  await t.resolves(write("b", other));
 });

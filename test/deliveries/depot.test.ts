@@ -4,6 +4,7 @@ import {
   existsSync,
   readFileSync,
   renameSync,
+  rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
@@ -68,7 +69,7 @@ async function setUp(t: Test, engine?: VolumeStore) {
       assert(listing, "a parcel begins with its listing");
       return await depot.check({ volume, within: "", listing, overwrite }, wanted);
     };
-    return { path, depot, deliver, check };
+    return { path, depot, member, receipts, deliver, check };
   }
   return { root, local, wanted, pack, ...node(a), other: node(b) };
 }
@@ -167,6 +168,55 @@ t.test("a delivery that was cut short is finished by the next", async (t) => {
   );
   await depot.deliver(to, wanted);
   t.strictSame(readFiles(path), { a: "", b: "1" });
+});
+
+t.test("an update that was cut short is undone by a rollback", async (t) => {
+  const { path, depot, pack, wanted } = await setUp(t);
+  const old = await pack({ changed: "1", removed: "1", theirs: "1" });
+  await depot.deliver(old, wanted);
+  const next = await pack({ added: "", changed: "", removed: null, theirs: "2" });
+  await t.rejects(depot.deliver({ ...next, pieces: next.pieces.slice(0, 1) }, wanted), /in none/);
+  t.strictSame(readFiles(path), { added: "", changed: "", theirs: "1" });
+  t.notOk(depot.isDelivered(old));
+  writeFiles(path, { theirs: "own" });
+  t.strictSame((await depot.deliver(old, wanted)).conflicts, []);
+  t.strictSame(readFiles(path), { changed: "1", removed: "1", theirs: "own" });
+});
+
+t.test("what is written while the files are on their way is kept", async (t) => {
+  const { other, member, pack, wanted } = await setUp(t);
+  await other.deliver({ a: "1" });
+  const next = await pack({ a: "2" });
+  const { readFrom } = member.store;
+  member.store.readFrom = (digest, offset) => {
+    if (digest === next.pieces[1]?.digest) writeFiles(other.path, { a: "own" });
+    return readFrom(digest, offset);
+  };
+  t.strictSame((await other.depot.deliver(next, wanted)).conflicts, ["a"]);
+  t.strictSame(readFiles(other.path), { a: "own" });
+});
+
+t.test("what is imported after a first delivery has failed is not overwritten", async (t) => {
+  const { path, depot, pack, wanted } = await setUp(t);
+  const to = await pack({ a: "1" });
+  await t.rejects(depot.deliver({ ...to, pieces: to.pieces.slice(0, 1) }, wanted), /in none/);
+  await depot.beforeFilling(volume, wanted);
+  writeFiles(path, { a: "imported" });
+  await depot.deliver(to, wanted);
+  t.strictSame(readFiles(path), { a: "imported" });
+});
+
+t.test("a receipt goes once its volume has, and no other machine may ask for it", async (t) => {
+  const { path, depot, deliver, receipts, wanted } = await setUp(t);
+  const leftBy = async (isNeeded: boolean) => {
+    await depot.sweep(() => isNeeded, wanted);
+    return await receipts.volumes();
+  };
+  await deliver({ a: "1" });
+  t.strictSame(await leftBy(false), [volume]);
+  rmSync(path, { recursive: true });
+  t.strictSame(await leftBy(true), [volume]);
+  t.strictSame(await leftBy(false), []);
 });
 
 t.test("leave to overwrite ends with the next check", async (t) => {

@@ -3,6 +3,7 @@ import type { DeliveryCheck } from "../../api/server.ts";
 import type { Content, Piece } from "../../content/index.ts";
 import {
   ancestorsOf,
+  baseAfter,
   DeliveryError,
   type Entries,
   type Folder,
@@ -18,7 +19,7 @@ import type { Receipt, Receipts } from "../../deliveries/io/receipts.ts";
 import { containerLabels, type Volume, type VolumeStore } from "../../runtime/index.ts";
 import { type Destination, isReadOnlyCopy, requireInside } from "./destination.ts";
 import type { Inherit } from "./inheritance.ts";
-import { packReader, readListing } from "./pieces.ts";
+import { missingPacks, packReader, readListing } from "./pieces.ts";
 
 type Wanted = { readonly signal: AbortSignal };
 type Opened = { readonly folder: Folder; readonly receipt: Receipt };
@@ -63,16 +64,15 @@ export class Depot {
     using _turn = await this.#turn(to, signal);
     const opened = (await this.#open(volume, signal)) ?? (await this.#create(volume, signal));
     const { folder, receipt } = opened;
-    const sides = await this.#sides(opened, { within, listing }, signal);
-    const yielding = new Set(
-      receipt.yields.find((each) => each.listing === listing?.digest)?.paths,
-    );
-    // No container has had a volume whose first delivery was cut short.
-    const isUnused = receipt.index === undefined;
-    const { steps, conflicts } = merge(sides, (path) => isUnused || yielding.has(path));
+    const { sides, steps, conflicts } = await this.#plan(opened, to, signal);
+    if (steps.length > 0 && !isReadOnlyCopy(volume)) {
+      this.#delivered.get(volume)?.delete(within);
+      const begun = steps.map(({ entry: { path } }) => ({ path, entry: sides.wanted.get(path) }));
+      await receipts.write(volume, { ...receipt, begun });
+    }
     const bytesOf = packReader(content, packs, { signal });
     await folder.change(steps, { bytesOf, isFile, signal });
-    if (isUnused || sides.found.size > 0 || !this.isDelivered(to)) {
+    if (receipt.index === undefined || sides.found.size > 0 || !this.isDelivered(to)) {
       const others = receipt.entries.filter(({ path }) => !sides.base.has(path));
       await receipts.write(volume, {
         ...receipt,
@@ -154,22 +154,51 @@ export class Depot {
     return isWritten({ base, found }) ? undefined : watching.move();
   }
 
-  /** Removes read-only copies. A rollback makes them again, of pieces that the cluster keeps. */
+  /** A volume is about to get other files, by a copy or an import: its receipt is not of those. */
+  async beforeFilling(volume: string, { signal }: Wanted): Promise<void> {
+    const { receipts } = this.#options;
+    using _turn = await this.#turn({ volume, within: "" }, signal);
+    const receipt = await receipts.read(volume);
+    if (receipt !== undefined) await receipts.write(volume, { ...receipt, identity: "replaced" });
+  }
+
+  /**
+   * Removes read-only copies, which a rollback makes again of pieces that the cluster keeps; and the
+   * receipts of other volumes, once somebody has removed these.
+   */
   async sweep(isNeeded: (volume: string) => boolean, { signal }: Wanted): Promise<void> {
     const { receipts, volumes } = this.#options;
-    const unneeded = (await receipts.volumes()).filter(
-      (each) => isReadOnlyCopy(each) && !isNeeded(each),
-    );
-    if (unneeded.length === 0) return;
-    const mounted = new Set((await volumes.users({ signal })).map(({ volume }) => volume));
+    const unneeded = (await receipts.volumes()).filter((each) => !isNeeded(each));
+    const users = unneeded.some(isReadOnlyCopy) ? await volumes.users({ signal }) : [];
     for (const volume of unneeded) {
       using _turn = await this.#turn({ volume, within: "" }, signal);
-      if (mounted.has(volume) || isNeeded(volume)) continue;
-      await volumes.remove(volume, { signal });
+      if (users.some((user) => user.volume === volume) || isNeeded(volume)) continue;
+      if (isReadOnlyCopy(volume)) await volumes.remove(volume, { signal });
+      else if (await volumes.find(volume, { signal })) continue;
       await receipts.remove(volume);
       this.#delivered.delete(volume);
       if (!isNeeded(volume)) this.#turns.delete(volume);
     }
+  }
+
+  /** Resolves once the bytes of its steps are on this node. */
+  async #plan(opened: Opened, { within, pieces }: Destination, signal: AbortSignal) {
+    const { content } = this.#options;
+    const [listing, ...packs] = pieces;
+    const { yields, index } = opened.receipt;
+    const yielding = new Set(yields.find((each) => each.listing === listing?.digest)?.paths);
+    const look = async () => {
+      const sides = await this.#sides(opened, { within, listing }, signal);
+      // No container has had a volume whose first delivery was cut short.
+      return { sides, ...merge(sides, (path) => index === undefined || yielding.has(path)) };
+    };
+    const first = await look();
+    const files = first.steps.flatMap(({ kind, entry }) => (kind === "put" ? entry : []));
+    const missing = missingPacks(content, packs, files);
+    if (missing.length === 0) return first;
+    await content.fetchAll(missing, { signal });
+    // That may have taken minutes, in which the application went on writing.
+    return await look();
   }
 
   #turn({ volume, within }: Part, signal: AbortSignal): Promise<Disposable> {
@@ -183,7 +212,7 @@ export class Depot {
     if (volume === undefined) return undefined;
     const folder = await openFolder(volume);
     const receipt = await receipts.read(name);
-    if (receipt?.identity === folder.identity) return { folder, receipt };
+    if (receipt?.identity === folder.identity) return await settled({ folder, receipt }, signal);
     this.#delivered.delete(name);
     const first = firstReceipt(folder);
     if (isReadOnlyCopy(name)) return { folder, receipt: first };
@@ -215,6 +244,18 @@ export class Depot {
     const wanted = entries === undefined ? base : placedAt(within, entries);
     return { base, wanted, found: await folder.look(pathsToLookAt({ base, wanted }), { signal }) };
   }
+}
+
+/** With what a delivery that was cut short has done. */
+async function settled(
+  { folder, receipt: { begun, ...receipt } }: Opened,
+  signal: AbortSignal,
+): Promise<Opened> {
+  if (begun === undefined) return { folder, receipt };
+  const paths = new Set(begun.flatMap(({ path }) => [...ancestorsOf(path), path]));
+  const found = await folder.look([...paths], { signal });
+  const base = baseAfter(begun, { base: baseOf(receipt, ""), found });
+  return { folder, receipt: { ...receipt, entries: [...base.values()] } };
 }
 
 function firstReceipt({ identity }: Folder): Receipt {

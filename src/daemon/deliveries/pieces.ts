@@ -8,6 +8,12 @@ export async function readListing(content: Content, piece: Piece, wanted: Wanted
   return decodeListing(await readPiece(content, piece, wanted));
 }
 
+/** Those of the packs with these files that are not on this node. */
+export function missingPacks(content: Content, packs: readonly Piece[], files: readonly Entry[]) {
+  const needed = new Set(files.map(({ bytes }) => bytes?.pack));
+  return packs.filter(({ digest }, index) => needed.has(index) && !content.has(digest));
+}
+
 /** Gives the bytes of files. Only the packs that are asked for come to this node. */
 export function packReader(content: Content, packs: readonly Piece[], wanted: Wanted) {
   const read = new Map<Piece, Promise<Uint8Array>>();

@@ -49,7 +49,9 @@ export function startDeliveries(base: Base, parts: SupplyParts) {
   const prepare: Preparation = depot
     ? prepareDeliveries(self, depot, startUpkeep(base, parts, depot))
     : async (request) => request;
-  return { prepare, handlers: deliveryHandlers({ depot, state, network, living }) };
+  const beforeFilling: Depot["beforeFilling"] = async (volume, wanted) =>
+    await depot?.beforeFilling(volume, wanted);
+  return { prepare, beforeFilling, handlers: deliveryHandlers({ depot, state, network, living }) };
 }
 
 /** Of every revision that runs or can be brought back. */

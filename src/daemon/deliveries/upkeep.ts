@@ -1,10 +1,17 @@
-import { type ClusterState, isRoaming, type Task, templateOf } from "../../cluster/index.ts";
+import {
+  type ClusterState,
+  homesOfVolume,
+  isRoaming,
+  type Task,
+  templateOf,
+  usesOfVolume,
+} from "../../cluster/index.ts";
 import type { NodeId, ReadableCell } from "../../kernel/index.ts";
 import type { ContainerRuntime } from "../../runtime/index.ts";
 import { mountsOf } from "../../spec/index.ts";
 import type { Submit } from "../base.ts";
 import type { Depot } from "./depot.ts";
-import { type Destination, destinationOf } from "./destination.ts";
+import { type Destination, destinationOf, isReadOnlyCopy } from "./destination.ts";
 import type { Deliver } from "./prepare.ts";
 
 type Wanted = { readonly signal: AbortSignal };
@@ -43,7 +50,7 @@ export class Upkeep implements Disposable {
       await this.#catchUp(uses, wanted).catch((error: unknown) => failures.push(error));
       await this.#watch(place, roaming, wanted).catch((error: unknown) => failures.push(error));
     }
-    await depot.sweep((volume) => this.#uses().some((use) => use.volume === volume), wanted);
+    await depot.sweep((volume) => this.#isNeeded(volume), wanted);
     if (failures.length > 0) throw failures[0];
   }
 
@@ -55,6 +62,17 @@ export class Upkeep implements Disposable {
 
   [Symbol.dispose](): void {
     for (const place of this.#watches.keys()) this.#endWatch(place);
+  }
+
+  /** Also on another machine, where a copy of it may yet ask for this one's receipt. */
+  #isNeeded(volume: string): boolean {
+    const state = this.#options.state.get();
+    if (isReadOnlyCopy(volume)) return this.#uses().some((use) => use.volume === volume);
+    return (
+      homesOfVolume(state, volume).size > 0 ||
+      usesOfVolume(state, volume).length > 0 ||
+      (state.volumeLocks ?? []).some(({ volumes }) => volumes.includes(volume))
+    );
   }
 
   #uses(): readonly Use[] {

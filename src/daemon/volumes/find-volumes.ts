@@ -55,13 +55,20 @@ export async function nodeWith(
   desk: VolumeDesk,
   name: string,
   flag: string,
-  wanted: Wanted,
+  { isReplaced = false, ...wanted }: Wanted & { readonly isReplaced?: boolean },
 ): Promise<ClusterNode | undefined> {
   const state = desk.state.get();
   // Before what is found: while its home is away, an old copy must not be taken for it.
   let names = [...homesOfVolume(state, name)].map((id) => nodeName(state, id));
   if (names.length === 0) {
-    const { volumes } = await gatherVolumes(desk, { name }, wanted);
+    const { volumes, unanswered } = await gatherVolumes(desk, { name }, wanted);
+    const [[found], [silent]] = [volumes, unanswered];
+    if (isReplaced && found !== undefined && silent !== undefined) {
+      throw new ApiError(
+        "conflict",
+        `${found.node} has a volume ${name}, and ${silent.node} may have one too: it does not answer. Say which with ${flag}.`,
+      );
+    }
     const areOne = volumes.every(({ kind }) => kind === "server");
     names = (areOne ? volumes.slice(0, 1) : volumes).map(({ node }) => node);
   }

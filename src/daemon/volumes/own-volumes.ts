@@ -1,6 +1,6 @@
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { ApiError, type VolumeView } from "../../api/index.ts";
 import {
   homesOfVolume,
@@ -26,9 +26,11 @@ export class OwnVolumes {
   /** What another machine has missed and this one has, and when; monotonic, ms. */
   readonly offeredPaths = new Cell<ReadonlyMap<string, number>>(new Map());
   readonly #parts: VolumeParts;
+  readonly #marks: string;
 
   constructor(parts: VolumeParts) {
     this.#parts = parts;
+    this.#marks = join(parts.dataDirectory, "incomplete-volumes");
   }
 
   get node(): string {
@@ -44,10 +46,14 @@ export class OwnVolumes {
   /** All of them, or that of one name. */
   async views(name: string | undefined, wanted: Wanted): Promise<VolumeView[]> {
     if (this.#parts.runtime.volumes === undefined) return [];
-    const volumes =
+    const found =
       name === undefined ? await this.store.list(wanted) : [await this.store.find(name, wanted)];
+    // A mark keeps tasks from starting also without its volume, so it has to be there to remove.
+    const lost = this.#incomplete()
+      .filter((each) => each === (name ?? each) && !found.some((volume) => volume?.name === each))
+      .map((name) => ({ name, driver: "local", options: {}, labels: {}, mountpoint: "" }));
     const users = Map.groupBy(await this.store.users(wanted), ({ volume }) => volume);
-    return volumes.flatMap((each) =>
+    return [...found, ...lost].flatMap((each) =>
       each ? [this.#viewOf(each, users.get(each.name) ?? [])] : [],
     );
   }
@@ -111,7 +117,8 @@ export class OwnVolumes {
   }
 
   async markIncomplete(name: string): Promise<void> {
-    await mkdir(dirname(this.#markOf(name)), { recursive: true });
+    await this.#parts.beforeFilling(name, this.#parts);
+    await mkdir(this.#marks, { recursive: true });
     await writeFile(this.#markOf(name), "", { flush: true });
   }
 
@@ -119,8 +126,12 @@ export class OwnVolumes {
     await rm(this.#markOf(name), { force: true });
   }
 
+  #incomplete(): readonly string[] {
+    return existsSync(this.#marks) ? readdirSync(this.#marks).map(decodeURIComponent) : [];
+  }
+
   #markOf(name: string): string {
-    return join(this.#parts.dataDirectory, "incomplete-volumes", encodeURIComponent(name));
+    return join(this.#marks, encodeURIComponent(name));
   }
 
   #viewOf(volume: Volume, users: readonly VolumeUser[]): VolumeView {

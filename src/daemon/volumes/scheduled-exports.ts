@@ -1,8 +1,5 @@
-import { createWriteStream } from "node:fs";
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { pipeline } from "node:stream/promises";
-import { createGzip } from "node:zlib";
 import {
   homesOfVolume,
   mayName,
@@ -13,6 +10,7 @@ import {
 } from "../../cluster/index.ts";
 import { messageOf, type NodeId } from "../../kernel/index.ts";
 import { nextDueMs, parseCron, type VolumeCare } from "../../spec/index.ts";
+import { writeArchiveFile } from "./archive-file.ts";
 import { isAway } from "./errands.ts";
 import type { VolumeDesk } from "./find-volumes.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
@@ -107,6 +105,9 @@ export class ScheduledExports {
 
   async #export(plan: Plan, wanted: Wanted): Promise<string> {
     if (this.#own.isIncomplete(plan.volume)) throw new Error("It is an incomplete copy.");
+    if (plan.stops && (await this.#own.views(plan.volume, wanted))[0]?.kind === "memory") {
+      throw new Error("It is in memory, and would be empty after a stop: leave `stop` out.");
+    }
     const { directory, prefix } = this.#placeOf(plan);
     // One that is named may be where a disk should be mounted.
     if (plan.directory === undefined) await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -133,13 +134,8 @@ export class ScheduledExports {
     await using lock = stops ? await this.#desk.locks.take(what, wanted) : undefined;
     await lock?.untilStopped();
     const { signal } = lock ?? wanted;
-    const file = createWriteStream(path, { flags: "wx", mode: 0o600, flush: true });
-    await pipeline(
-      this.#desk.peers.read(node, volume, { signal }),
-      createGzip({ level: 1 }),
-      file,
-      { signal },
-    );
+    const read = (reading: Wanted) => this.#desk.peers.read(node, volume, reading);
+    await writeArchiveFile(path, read, { ...this.#desk, signal });
   }
 
   /** When the newest archive was made; now, where there is none. */

@@ -26,6 +26,7 @@ const offerMs = 60_000;
 export function startVolumes(
   { self, store: { state }, paths, logger }: Base,
   supplies: SupplyParts,
+  beforeFilling: VolumeParts["beforeFilling"],
 ) {
   const { raft, events, starting } = supplies;
   const tell: VolumeParts["tell"] = (reason, name, message) =>
@@ -45,6 +46,7 @@ export function startVolumes(
       self,
       state,
       tell,
+      beforeFilling,
       catchUp: (wanted) => raft.barrier(wanted),
       dataDirectory: paths.data,
       clock: systemClock,

@@ -90,7 +90,8 @@ async function* importVolume(
   for (const { digest } of pieces) uploaded.defer(() => desk.content.drop(digest));
   uploaded.use(desk.content.hold(pieces.map(({ digest }) => digest)));
   await desk.catchUp({ signal });
-  const meant = body.node ?? (await nodeWith(desk, volume, "--node", { signal }))?.id;
+  const meant =
+    body.node ?? (await nodeWith(desk, volume, "--node", { signal, isReplaced: replace }))?.id;
   const node = findNode(desk, meant ?? desk.self);
   const where = { volumes: [volume], nodes: nodesSharing(desk, volume, node.id) };
   const [there] = await volumesOn(desk, node, { name: volume }, { signal });

@@ -18,6 +18,8 @@ export type VolumeParts = Pick<
   readonly catchUp: (wanted: Wanted) => Promise<unknown>;
   /** Records an event about a volume, or a directory. */
   readonly tell: (reason: EventDraft["reason"], volume: string, message: string) => void;
+  /** Before a volume gets the files of a copy or an import. */
+  readonly beforeFilling: (volume: string, wanted: Wanted) => Promise<void>;
   readonly dataDirectory: string;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -12,6 +12,8 @@ const receiptSchema = z.object({
   index: z.int().optional(),
   /** The base of the next merge. */
   entries: z.array(entrySchema),
+  /** What a delivery that has not ended was about to make of paths; without an entry, nothing. */
+  begun: z.array(z.object({ path: z.string(), entry: entrySchema.optional() })).optional(),
   /** Where somebody has said that a listing is to replace what the application wrote. */
   yields: z.array(z.object({ listing: z.string(), paths: z.array(z.string()) })),
 });
