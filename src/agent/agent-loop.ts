@@ -1,32 +1,20 @@
-import type { ClusterState, Observations, Task, TaskStatus } from "../cluster/index.ts";
-import { sameValue } from "../cluster/index.ts";
+import { sameValue, type TaskStatus } from "../cluster/index.ts";
 import {
   Cell,
-  type Clock,
-  type Logger,
   messageOf,
-  type NodeId,
   type ReadableCell,
   runReconcileLoop,
   type TaskId,
   Wakeup,
 } from "../kernel/index.ts";
-import type { Container, ContainerRuntime } from "../runtime/index.ts";
+import type { Container } from "../runtime/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
-import { expectationOf } from "./expectation.ts";
-import type { ContainerHealth, Probes } from "./health.ts";
-import { HealthMonitor } from "./health-monitor.ts";
-import type { Incident } from "./incident.ts";
-import { LastOutput } from "./last-output.ts";
-import { LimitWatch, type LimitWatchOptions } from "./limit-watch.ts";
+import type { Agent, AgentOptions } from "./agent.ts";
+import { ContainerWatch } from "./container-watch.ts";
 import { withMachineShare } from "./machine-share.ts";
-import { NetworkWatch } from "./network-watch.ts";
-import type { Notes } from "./notes.ts";
 import { OwnTasks } from "./own-tasks.ts";
 import { type NodePlan, planNode } from "./plan-node.ts";
 import { reportTasks } from "./report.ts";
-import type { SocketLook } from "./sockets.ts";
-import { StartHooks } from "./start-hooks.ts";
 import { newTaskRecord, recordEnd, recordRunning, type TaskRecord } from "./task-record.ts";
 
 /** Events tell of what changes; to list many containers for nothing is what an idle agent costs. */
@@ -34,49 +22,6 @@ const resyncMs = 30_000;
 const retryMaxMs = 5_000;
 /** An engine that is restarted, or very busy, is away for less. */
 const engineSilenceMs = 15_000;
-
-export type AgentOptions = {
-  readonly self: NodeId;
-  /** Written into the labels of the containers. */
-  readonly clusterId: ReadableCell<string> | string;
-  readonly state: ReadableCell<ClusterState>;
-  /** Resolves once the state as it is now will be known after a restart of this node. */
-  readonly saveState: () => Promise<unknown>;
-  readonly runtime: ContainerRuntime;
-  /** Where more has to be seen to around the start of a container than the runtime does. */
-  readonly run?: ContainerRuntime["run"];
-  /** Where images come from elsewhere too than the runtime knows. */
-  readonly ensureImage?: ContainerRuntime["ensureImage"];
-  readonly probes: Probes;
-  /** Absent: tasks are taken to listen on the ports that they declare. */
-  readonly lookAtSockets?: () => SocketLook;
-  readonly counters?: LimitWatchOptions["counters"];
-  /** Which hooks have run, and which kills were told. Absent: the next agent does not know. */
-  readonly notes?: { readonly hooks: Notes; readonly kills: Notes };
-  readonly onIncident?: (incident: Incident) => void;
-  /** Tells on which ports the tasks listen whose place one of this node takes. */
-  readonly observations?: Pick<ReadableCell<Observations>, "get">;
-  /** Until it is true containers are adopted and reported, but nothing is started or stopped. */
-  readonly isSettled: ReadableCell<boolean>;
-  /** Whether no request can reach the task any more, and those under way have ended. */
-  readonly drained: (task: Task) => boolean;
-  /** Tells when an answer of `drained` may have changed. */
-  readonly drainChanged: Pick<ReadableCell<unknown>, "subscribe">;
-  /** Whether another node may run the task by now. */
-  readonly fencedOff?: ReadableCell<ReadonlySet<TaskId>>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-};
-
-/** A running agent. Disposing it leaves the containers running. */
-export interface Agent extends AsyncDisposable {
-  /** What this node has to say of its tasks. */
-  readonly statuses: ReadableCell<readonly TaskStatus[]>;
-  /** Whether it has seen its containers: until then it knows of none, which says nothing. */
-  readonly hasLooked: ReadableCell<boolean>;
-  /** Whether the engine has not answered for long: what has ended cannot be started again. */
-  readonly isEngineSilent: ReadableCell<boolean>;
-}
 
 /** Makes this node run what was agreed, for as long as it is not disposed. */
 export async function startAgent(options: AgentOptions): Promise<Agent> {
@@ -100,11 +45,7 @@ class RunningAgent implements Agent {
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
   readonly #own: OwnTasks;
-  readonly #health: HealthMonitor;
-  readonly #hooks: StartHooks;
-  readonly #limits: LimitWatch;
-  readonly #networks: NetworkWatch;
-  readonly #lastOutput: LastOutput;
+  readonly #watch: ContainerWatch;
   readonly #actions: ActionRunner;
   #records: ReadonlyMap<TaskId, TaskRecord> = new Map();
   #seen: Look = { containers: [], changing: new Set() };
@@ -116,38 +57,28 @@ class RunningAgent implements Agent {
 
   constructor(options: AgentOptions) {
     this.#options = options;
-    const { runtime, probes, clock, self, clusterId, saveState, logger } = options;
+    const {
+      runtime,
+      clock,
+      self,
+      clusterId,
+      saveState,
+      logger,
+      onIncident = () => undefined,
+    } = options;
     this.#own = new OwnTasks(self, options.state);
-    const onChange = () => {
-      // Not only in the next pass: that one waits for the engine, which may not answer.
-      this.#publish();
-      this.#wakeup.wake();
-    };
-    this.#networks = new NetworkWatch({
-      lookAtSockets: options.lookAtSockets,
-      expectationOf: (each) =>
-        expectationOf(each, options.state.get(), options.observations?.get()),
-      clock,
-      onChange: () => this.#publish(),
-    });
-    const beforeServing = (containerId: string) => this.#networks.refresh(containerId);
-    this.#health = new HealthMonitor({ runtime, probes, clock, beforeServing, onChange });
-    this.#lastOutput = new LastOutput({ runtime, clock });
-    const { notes = { hooks: new Map(), kills: new Map() }, onIncident = () => undefined } =
-      options;
-    this.#hooks = new StartHooks({ runtime, clock, notes: notes.hooks, onChange });
-    this.#limits = new LimitWatch({
-      counters: options.counters,
-      templateOf: (container) => this.#own.templateOfContainer(container),
-      notes: notes.kills,
-      clock,
-      onIncident,
-      onChange: () => this.#publish(),
+    this.#watch = new ContainerWatch(options, this.#own, {
+      onHealth: () => {
+        // Not only in the next pass: that one waits for the engine, which may not answer.
+        this.#publish();
+        this.#wakeup.wake();
+      },
+      onDetail: () => this.#publish(),
     });
     this.#actions = new ActionRunner({
       runtime,
       run: withMachineShare(runtime, (request, wanted) => {
-        this.#limits.beforeStart(request);
+        this.#watch.limits.beforeStart(request);
         return options.run?.(request, wanted) ?? runtime.run(request, wanted);
       }),
       onIncident,
@@ -191,7 +122,7 @@ class RunningAgent implements Agent {
         wake();
       }),
       runtime.subscribe((alarm) => {
-        if (alarm !== undefined) this.#limits.alarm(alarm);
+        if (alarm !== undefined) this.#watch.limits.alarm(alarm);
         wake();
       }),
       isSettled.subscribe(wake),
@@ -217,11 +148,7 @@ class RunningAgent implements Agent {
     this.#stopping.abort();
     this.#timer?.abort();
     await this.#running;
-    this.#hooks[Symbol.dispose]();
-    this.#limits[Symbol.dispose]();
-    await this.#actions.finished();
-    await this.#health[Symbol.asyncDispose]();
-    await this.#networks[Symbol.asyncDispose]();
+    await Promise.all([this.#watch[Symbol.asyncDispose](), this.#actions.finished()]);
   }
 
   /** One pass: look, plan, report, act. Actions go on after the pass; each wakes the next. */
@@ -230,18 +157,11 @@ class RunningAgent implements Agent {
     this.#timer?.abort();
     // Before the look: what was under way then may have changed anything since.
     const changing = this.#actions.busy();
-    const containers = this.#limits.watch(await this.#list(signal));
-    await this.#lastOutput.read(containers, signal);
-    await this.#networks.watch(containers);
+    const containers = await this.#watch.examine(await this.#list(signal), signal);
     this.#seen = { containers, changing };
     this.#own.refresh();
     this.#actions.keep(this.#own.tasks);
-    this.#hooks.watch(containers, (each) => this.#own.templateOfContainer(each)?.postStart);
-    this.#health.watch(
-      this.#own
-        .healthTargets(containers)
-        .filter(({ containerId }) => !this.#hooks.healthOf(containerId)),
-    );
+    this.#watch.check(containers);
     const plan = this.#plan();
     this.#records = plan.records;
     if (isSettled.get()) for (const action of plan.actions) this.#actions.run(action);
@@ -276,8 +196,8 @@ class RunningAgent implements Agent {
       containers: this.#seen.containers,
       records: this.#records,
       // What is unhealthy is restarted. While that has to wait, it may get well by itself.
-      healthOf: (containerId) => (mayAct ? this.#healthOf(containerId) : undefined),
-      lastOutputOf: (containerId) => this.#lastOutput.of(containerId),
+      healthOf: (containerId) => (mayAct ? this.#watch.healthOf(containerId) : undefined),
+      lastOutputOf: (containerId) => this.#watch.lastOutput.of(containerId),
       isDrained: drained,
       isFencedOff: (task) => fencedOff?.get().has(task.id) ?? false,
       busy: this.#seen.changing,
@@ -293,9 +213,9 @@ class RunningAgent implements Agent {
       isChanging: (taskId) => this.#seen.changing.has(taskId),
       records: this.#records,
       activityOf: (taskId) => this.#actions.activityOf(taskId),
-      healthOf: (id) => this.#healthOf(id) ?? this.#networks.healthOf(id),
-      throttledPercentOf: (id) => this.#limits.throttledPercentOf(id),
-      networkOf: (taskId) => this.#networks.of(taskId),
+      healthOf: (id) => this.#watch.healthOf(id) ?? this.#watch.networks.healthOf(id),
+      throttledPercentOf: (id) => this.#watch.limits.throttledPercentOf(id),
+      networkOf: (taskId) => this.#watch.networks.of(taskId),
       templateOf: (task) => this.#own.templateOf(task),
       previous: this.#statuses.get(),
       now: this.#options.clock.now(),
@@ -325,10 +245,6 @@ class RunningAgent implements Agent {
     }
     this.#records = records;
     this.#wakeup.wake();
-  }
-
-  #healthOf(id: string): ContainerHealth | undefined {
-    return this.#hooks.healthOf(id) ?? this.#limits.explain(id, this.#health.of(id));
   }
 
   /** Wakes the loop once at that monotonic time; the next pass undoes it. */

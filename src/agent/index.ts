@@ -2,7 +2,8 @@
  * Makes this node match: compares its agreed tasks with its containers, starts, restarts,
  * checks and stops them, and says how they are. Works without the rest of the cluster.
  */
-export { type Agent, type AgentOptions, startAgent } from "./agent-loop.ts";
+export type { Agent, AgentOptions } from "./agent.ts";
+export { startAgent } from "./agent-loop.ts";
 export type { ProbeResult, Probes } from "./health.ts";
 export { type ImagesAhead, startImagesAhead } from "./images-ahead.ts";
 export { Slots } from "./slots.ts";

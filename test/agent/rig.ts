@@ -1,5 +1,5 @@
-import { type AgentOptions, startAgent } from "../../src/agent/agent-loop.ts";
 import type { ProbeResult } from "../../src/agent/health.ts";
+import { type AgentOptions, startAgent } from "../../src/agent/index.ts";
 import type { ClusterState, Task, TaskStatus } from "../../src/cluster/index.ts";
 import { Cell, nodeId, silentLogger, type TaskId } from "../../src/kernel/index.ts";
 import {
