@@ -97,7 +97,7 @@ export async function* readLogLines(frames: AsyncIterable<LogFrame>): AsyncGener
     const before = open.get(stream);
     // The driver `local` of older engines leaves the end of the line out of its last piece.
     const isLast = bytes.at(-1) === 10 || (before !== undefined && bytes.length < pieceBytes);
-    const text = (before?.text ?? "") + decoders[stream][isLast ? "end" : "write"](bytes);
+    const text = joined(before?.text ?? "", decoders[stream][isLast ? "end" : "write"](bytes));
     const line = { timeMs: before?.timeMs ?? timeMs, text };
     if (!isLast && text.length < maxLineBytes) {
       open.set(stream, line);
@@ -108,6 +108,12 @@ export async function* readLogLines(frames: AsyncIterable<LogFrame>): AsyncGener
   }
   for (const [stream, { timeMs, text }] of open)
     yield { stream, timeMs, text: text + decoders[stream].end() };
+}
+
+/** `json-file` stores a U+FFFD for each byte of a character that it cuts: they stand for one. */
+function joined(start: string, rest: string): string {
+  if (!start.endsWith("\ufffd") || !rest.startsWith("\ufffd")) return start + rest;
+  return start.replace(/\ufffd{1,3}$/, "") + rest.replace(/^\ufffd{1,3}/, "\ufffd");
 }
 
 function splitTimestamp(payload: Buffer): { readonly timeMs: number; readonly bytes: Buffer } {
