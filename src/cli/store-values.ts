@@ -75,7 +75,7 @@ async function bytesOf(
     case "content":
       return Buffer.from(source.text);
     case "environment": {
-      const text = environment[source.variable];
+      const text = source.read?.() ?? environment[source.variable];
       if (typeof text === "string") return Buffer.from(text);
       const why = `the variable ${source.variable} is not set. Set it here, or in .env`;
       throw new CliError("usage", `Cannot read ${what}: ${why}`);

@@ -64,8 +64,8 @@ export function checkKey(
   }
 }
 
-/** What has no effect in these is said by the key that names them, or by `checkNetworkKeys`. */
-const toldElsewhere: ReadonlySet<SectionName> = new Set(["network", "attachment"] as const);
+/** What has no effect in these is said by the key that names them, the mount, or `checkNetworkKeys`. */
+const toldElsewhere: ReadonlySet<SectionName> = new Set(["network", "attachment", "bind"] as const);
 
 /** Whether leaving the key out would be the same. */
 export function asksForNothing(value: Tree, defaults: readonly (string | boolean)[]): boolean {

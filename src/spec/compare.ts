@@ -1,8 +1,10 @@
+import { describeChange } from "./change-line.ts";
 import { renderHttps } from "./ingress-https.ts";
 import { renderRouteOptions } from "./ingress-options.ts";
 import { networkName, usualAttachment } from "./network-names.ts";
 import { portText } from "./port-claims.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
+import { shownOption } from "./volume-drivers.ts";
 
 /**
  * The canonical text of a template: equal for templates that make equal containers,
@@ -32,10 +34,6 @@ function canonical(value: unknown): string {
  */
 const privateFacts =
   /^(?:service label|ingress \S+ (?:basic_auth|request_headers)|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
-const maxShownLength = 60;
-/** Of longer values: so much before the first difference, and at least so much from there on. */
-const shownBefore = 20;
-const shownAfter = 20;
 
 /** `hasValues`: also those of variables, commands and the like, which may be secret. */
 export type DifferenceOptions = { readonly hasValues?: boolean };
@@ -55,7 +53,9 @@ export function describeDifference(
   const lines: string[] = [];
   const current = facts(after);
   for (const name of new Set([...old.keys(), ...current.keys()])) {
-    const isPrivate = !hasValues && privateFacts.test(name);
+    const isPrivate = hasValues
+      ? [old, current].some((side) => holdsPassword(name, side.get(name)))
+      : privateFacts.test(name);
     const line = describeChange(name, {
       isPrivate,
       before: old.get(name),
@@ -66,49 +66,10 @@ export function describeDifference(
   return lines;
 }
 
-function describeChange(
-  name: string,
-  {
-    before,
-    after,
-    isPrivate,
-  }: {
-    readonly before: string | undefined;
-    readonly after: string | undefined;
-    readonly isPrivate: boolean;
-  },
-): string | undefined {
-  if (before === after) return undefined;
-  const isBare = isPrivate || name.startsWith("constraint ");
-  if (before === undefined) return `${name} added${isBare ? "" : `: ${shown(oneLine(after))}`}`;
-  if (after === undefined) {
-    return `${name} removed${isBare ? "" : ` (was ${shown(oneLine(before))})`}`;
-  }
-  if (isPrivate) return `${name} changed`;
-  // Values that differ in their white space only would look alike on one line.
-  const isSpace = oneLine(before) === oneLine(after);
-  const lineOf = isSpace ? (text: string) => JSON.stringify(text) : oneLine;
-  const [left, right] = [lineOf(before), lineOf(after)];
-  const from = firstShown(left, right);
-  return `${name} ${shown(left, from)} -> ${shown(right, from)}`;
-}
-
-/** From where on two values are shown, so that it is seen where they differ. */
-function firstShown(before: string, after: string): number {
-  let same = 0;
-  while (same < before.length && before[same] === after[same]) same += 1;
-  return same < maxShownLength - shownAfter ? 0 : same - shownBefore;
-}
-
-function shown(line: string, from = 0): string {
-  if (line === "") return '""';
-  if (line.length <= maxShownLength) return line;
-  const rest = from === 0 ? line : `…${line.slice(from)}`;
-  return rest.length > maxShownLength ? `${rest.slice(0, maxShownLength - 1)}…` : rest;
-}
-
-function oneLine(text = ""): string {
-  return text.replace(/\s+/g, " ");
+/** That of a file server is not shown even on request: no `secrets` entry can take its place. */
+function holdsPassword(fact: string, value = ""): boolean {
+  const option = /^(?:container \S+ )?volume options at .* (\S+)$/s.exec(fact)?.[1];
+  return option !== undefined && shownOption(option, value, "") !== value;
 }
 
 /** Everything that a service says, under the names that a user knows. */

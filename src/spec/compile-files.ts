@@ -1,29 +1,47 @@
 import { compileLabels } from "./compile-environment.ts";
 import { readExternal } from "./external.ts";
+import type { LoadedManifest } from "./load-manifest.ts";
 import type { Section } from "./section.ts";
 import type { FileSpec } from "./service-spec.ts";
 import type { ValueUse } from "./value-spec.ts";
 
 type Kind = ValueUse["kind"];
+type Variables = Readonly<Record<string, string>>;
 
 /** The top-level `configs` and `secrets`. */
 export type DeclaredFiles = Readonly<Record<`${Kind}s`, readonly FileSpec[]>>;
 
-export function compileFiles(top: Section, namespace: string): DeclaredFiles {
+export function compileFiles(
+  top: Section,
+  namespace: string,
+  environments: LoadedManifest["environments"],
+): DeclaredFiles {
   const compile = (kind: Kind) =>
     top
       .named(`${kind}s`, (key) => `in ${kind} \`${key}\``)
-      .map(({ name: key, section }) => compileFile(section, { kind, key, namespace }));
+      .map(({ name: key, section }) =>
+        compileFile(section, {
+          kind,
+          key,
+          namespace,
+          included: environments.get(`${kind}s.${key}`),
+        }),
+      );
   return { configs: compile("config"), secrets: compile("secret") };
 }
 
 function compileFile(
   section: Section,
-  of: { readonly kind: Kind; readonly key: string; readonly namespace: string },
+  of: {
+    readonly kind: Kind;
+    readonly key: string;
+    readonly namespace: string;
+    readonly included: Variables | undefined;
+  },
 ): FileSpec {
   const { kind, key, namespace } = of;
   const { isExternal, name } = readExternal(section);
-  const sources = [...sourcesOf(section, kind), ...(isExternal ? [external] : [])];
+  const sources = [...sourcesOf(section, kind, of.included), ...(isExternal ? [external] : [])];
   if (sources.length !== 1) {
     const words = kind === "config" ? "`file`, `environment`, `content`" : "`file`, `environment`";
     section.diagnostics.problem(
@@ -43,13 +61,25 @@ function compileFile(
 
 const external = { kind: "external" } as const;
 
-function sourcesOf(section: Section, kind: Kind): readonly FileSpec["source"][] {
+function sourcesOf(
+  section: Section,
+  kind: Kind,
+  included: Variables | undefined,
+): readonly FileSpec["source"][] {
   const path = section.text("file");
   const variable = section.text("environment");
   const content = kind === "config" ? contentOf(section) : undefined;
   return [
     ...(path === undefined ? [] : [{ kind: "file", path } as const]),
-    ...(variable === undefined ? [] : [{ kind: "environment", variable } as const]),
+    ...(variable === undefined
+      ? []
+      : [
+          {
+            kind: "environment",
+            variable,
+            ...(included && { read: () => included[variable] }),
+          } as const,
+        ]),
     ...(content === undefined ? [] : [{ kind: "content", text: content } as const]),
   ];
 }

@@ -12,6 +12,7 @@ import { storageKind } from "./volume-drivers.ts";
 
 type Context = {
   readonly volumes: Volumes;
+  readonly environment: Readonly<Record<string, string>>;
   /** The file of the service, which may take mounts over from another one. */
   readonly file: string;
   readonly diagnostics: Diagnostics;
@@ -35,9 +36,9 @@ const shortWords = [
 /** The `volumes` and `tmpfs` of a service, by target. */
 export function compileMounts(
   { section, position }: { readonly section: Section; readonly position: Position },
-  { volumes, diagnostics }: Omit<Context, "file">,
+  { volumes, diagnostics, environment }: Omit<Context, "file">,
 ): readonly MountSpec[] {
-  const context = { volumes, diagnostics, file: position.file };
+  const context = { volumes, diagnostics, environment, file: position.file };
   const mounts = new Map<string, PlacedMount>();
   for (const item of section.items("volumes")) {
     const mount = item instanceof Section ? longMount(item, context) : shortMount(item, context);
@@ -103,8 +104,9 @@ function shortMount(item: Placed, context: Context): MountSpec | undefined {
 function shortOptions(
   { text, position }: Placed,
   source: string | undefined,
-  { diagnostics }: Context,
+  context: Context,
 ): Pick<MountSpec, "readOnly" | "propagation" | "noCopy"> {
+  const { diagnostics } = context;
   // People leave the comma out of `ro,z`.
   const options = text.split(/,|(?<=\bro)(?=[zZ]\b)/);
   for (const option of options.filter((each) => !shortWords.includes(each))) {
@@ -113,9 +115,8 @@ function shortOptions(
     const say = /^\W*(?:r[o0]|or\b|r$|read)|\bro\b/i.test(option) ? "problem" : "notice";
     diagnostics[say](position, what, "write for example `ro`, or leave it out");
   }
-  // Engines label their volumes themselves, and delivered files lie in such.
-  if (source?.startsWith("/") && options.some((option) => /^z$/i.test(option))) {
-    diagnostics.notice(position, "the mount option `z` or `Z` has no effect", selinuxRemedy);
+  if (options.some((option) => /^z$/i.test(option))) {
+    noticeLabel("the mount option `z` or `Z`", { text: source ?? "", position }, context);
   }
   const propagation = options
     .flatMap((option) => propagations.filter((word) => word === option))
@@ -125,6 +126,15 @@ function shortOptions(
     ...(propagation && { propagation }),
     ...(options.includes("nocopy") && { noCopy: true }),
   };
+}
+
+/** Engines label their volumes themselves, and delivered files lie in such. */
+function noticeLabel(option: string, source: Placed, { diagnostics, environment }: Context): void {
+  const { text, position } = source;
+  if (!text.startsWith("/")) return;
+  const here = environment["PWD"];
+  const doubt = here && `${text}/`.startsWith(`${here}/`) ? ", unless it is delivered" : "";
+  diagnostics.notice(position, `${option} has no effect`, selinuxRemedy + doubt);
 }
 
 function longMount(item: Section, context: Context): MountSpec | undefined {
@@ -148,6 +158,9 @@ function longMount(item: Section, context: Context): MountSpec | undefined {
     context.diagnostics.problem(item.positionOf("source"), what, "remove `source`");
     return undefined;
   }
+  const bind = item.tree("bind");
+  const label = bind?.kind === "map" ? bind.entries.get("selinux") : undefined;
+  if (label) noticeLabel("`bind.selinux`", { text: source, position: label.keyPosition }, context);
   const position = item.positionOf("source");
   const mount = { kind, target, readOnly, ...mountOptions(item, kind, context) };
   return withSource(mount, { text: source, position }, context);

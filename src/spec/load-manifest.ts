@@ -20,7 +20,7 @@ type Environment = Readonly<Record<string, string>>;
 
 export type LoadedManifest = {
   readonly tree: MapTree;
-  /** The variables of each service that is included, with those of its own project. */
+  /** The variables of what is included, with those of its own project: `services.web`, `secrets.db`. */
   readonly environments: ReadonlyMap<string, Environment>;
 };
 
@@ -150,10 +150,12 @@ class Loader {
       directory,
       chain: [...place.chain, ...names],
     });
-    const services = included?.entries.get("services")?.value;
-    for (const name of services?.kind === "map" ? services.entries.keys() : []) {
-      // What this project includes itself has its variables already.
-      if (!this.environments.has(name)) this.environments.set(name, environment);
+    for (const group of ["services", "configs", "secrets"]) {
+      for (const name of namesOf(group, included?.entries.get(group)?.value)?.entries.keys() ??
+        []) {
+        // What this project includes itself has its variables already.
+        this.environments.getOrInsert(`${group}.${name}`, environment);
+      }
     }
     return included;
   }

@@ -85,7 +85,7 @@ export function compileManifest(
   if (top === undefined) return undefined;
   const namespace = chooseNamespace(top, options);
   const volumes = compileVolumes(top, namespace);
-  const declaredFiles = compileFiles(top, namespace);
+  const declaredFiles = compileFiles(top, namespace, loaded.environments);
   const profiles = new Set(options.profiles);
   const leftOut = new Diagnostics({ allowIgnored: true, isLeftOut: true });
   const diagnosticsFor = (service: Tree) => (isWanted(service, profiles) ? diagnostics : leftOut);
@@ -109,7 +109,7 @@ export function compileManifest(
       declaredFiles: service.diagnostics === leftOut ? undefined : declaredFiles,
       networkMode: memberships.get(service.name)?.mode,
       diagnostics: service.diagnostics,
-      environment: loaded.environments.get(service.name) ?? environment,
+      environment: loaded.environments.get(`services.${service.name}`) ?? environment,
     };
     return {
       ...service,

@@ -517,7 +517,12 @@ export type FileSpec = {
   readonly name: string;
   readonly source:
     | { readonly kind: "file"; readonly path: string }
-    | { readonly kind: "environment"; readonly variable: string }
+    | {
+        readonly kind: "environment";
+        readonly variable: string;
+        /** As an included project has it. A function, so that nothing that prints this holds it. */
+        readonly read?: () => string | undefined;
+      }
     | { readonly kind: "content"; readonly text: string }
     | { readonly kind: "external" };
   readonly labels?: Readonly<Record<string, string>>;

@@ -3,10 +3,10 @@ import type { MountSpec } from "./service-spec.ts";
 type Options = Readonly<Record<string, string>>;
 
 const fileServer = /^(?:nfs4?|cifs|smb3?|ceph|glusterfs|lustre|beegfs)$/;
-const secretName = /pass|secret|token|key|credential/i;
+const secretName = /pass|pwd|secret|token|key|credential/i;
 /** In `o`, where CIFS writes a comma of a password twice and knows `user=NAME%PASSWORD`; in a URL. */
 const secretPart =
-  /(?<=(?:^|[,\s])(?:(?:pass|secret|token)\w{0,9}=|user(?:name)?=[^,%]{1,256}%))(?:[^,]|,,)+|(?<=\/\/[^/:@]{1,256}:)[^/]+(?=@)/gi;
+  /(?<=(?:^|[,\s])(?:[\w.-]{0,32}(?:pass|pwd|secret|token|key)[\w.-]{0,32}=|user(?:name)?=[^,%]{1,256}%))(?:[^,]|,,)+|(?<=\/\/[^/:@]{1,256}:)\S{1,512}(?=@)/gi;
 const hidden = "(hidden)";
 
 /** Where the files of a volume lie. `directory`: one of the machine, as with a bind mount. */

@@ -128,7 +128,9 @@ t.test("an incomplete volume that the engine has lost is listed, and can be remo
   await a.store.remove("data", rig);
   await t.rejects(start(rig), /skein volume rm data --node a/);
   const request = { ...about, body: undefined, signal };
-  matchWhole(t, (await a.handlers.listVolumes(request)).volumes, [{ status: "incomplete" }]);
+  matchWhole(t, (await a.handlers.listVolumes({ ...request, params: {} })).volumes, [
+    { status: "incomplete" },
+  ]);
   await a.handlers.removeVolume({ ...request, query: { node: "a" } });
   await t.resolves(start(rig));
 });

@@ -71,7 +71,7 @@ await t.test(
 
     const first = await up();
     t.match(first, { status: 0 });
-    t.match(first.stderr, /\.\/data \(not here\): volume \w+_data-\w+, which starts empty/);
+    t.match(first.stderr, /\.\/data \(missing here\): volume \w+_data-\w+, which starts empty/);
     t.equal(
       await inApp("echo $(/conf/link; stat -c '%a %u:%g' /conf/run; ls /conf; cat /css/*)"),
       "one 750 472:473 cache empty link run css",

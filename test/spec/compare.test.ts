@@ -1,5 +1,6 @@
 import t from "tap";
 import { describeDifference, sameTemplate, specRevisionFingerprint } from "../../src/spec/index.ts";
+import { serviceSpec, template } from "../builders.ts";
 import { valid, web } from "./parse.ts";
 
 const cases: readonly {
@@ -185,4 +186,13 @@ services:
     "container tool image tool:1 -> tool:2",
     "container tool environment PASSWORD changed",
   ]);
+});
+
+t.test("Digests of images are shortened, as long as that tells them apart", async (t) => {
+  const of = (digits: string) =>
+    serviceSpec({ template: template({ image: `web:1@content:${digits.padStart(64, "a")}` }) });
+  t.strictSame(describeDifference(of(""), of("b".repeat(64))), [
+    "image web:1@content:aaaaaaaaaaaa -> web:1@content:bbbbbbbbbbbb",
+  ]);
+  t.match(describeDifference(of("1"), of("2"))[0], /a1 -> .*a2$/);
 });

@@ -403,3 +403,16 @@ t.test("Configs and secrets have one source each", async (t) => {
   t.equal(empty.length, 1);
   t.match(empty[0], /must have one of/);
 });
+
+t.test("A secret of an included project has that project's variable", async (t) => {
+  const files = {
+    "sub/c.yaml": "{services: {db: {image: d, secrets: [s]}}, secrets: {s: {environment: S}}}",
+    "sub/.env": "S=sesame",
+  };
+  for (const environment of [{}, { S: "outer" }] as Files[]) {
+    const manifest = valid("include: [sub/c.yaml]", { ...reading(files), environment });
+    const source = manifest.secrets[0]?.source;
+    t.equal(source?.kind === "environment" && source.read?.(), environment["S"] ?? "sesame");
+    t.notMatch(JSON.stringify(manifest), /sesame|outer/);
+  }
+});

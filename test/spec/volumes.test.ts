@@ -95,12 +95,24 @@ t.test("a password among the options is in no view and no plan", async (t) => {
   for (const options of [
     { o: "username=u,password=sesame,,; sesame,vers=3" },
     { o: "user=u%sesame" },
+    { o: "allow_other,secret_access_key=sesame,ssh_password=sesame" },
+    { device: "//u:sesame/sesame@files.test/share" },
     { "sftp-pass": "sesame" },
     { url: "https://u:sesame@files.test/" },
   ]) {
     const service = serviceOf(JSON.stringify({ driver: "far", driver_opts: options }));
-    const plan = describeDifference(serviceOf("{driver: far}"), service);
+    const plan = describeDifference(serviceOf("{driver: far}"), service, { hasValues: true });
     t.equal(plan.length, 1);
     t.notMatch(JSON.stringify([shownOptions(options), withSecretsHidden(service), plan]), "sesame");
   }
+});
+
+t.test("labels for SELinux are advised only for paths of the nodes", async (t) => {
+  const long = (source: string) =>
+    `{type: bind, source: ${source}, target: /a, bind: {selinux: z}}`;
+  const notices = (mount: string) =>
+    valid(file("{}", mount), { environment: { PWD: "/here" } }).notices;
+  for (const mount of ["./a:/a:z", long("./a")]) t.strictSame(notices(mount), []);
+  for (const mount of ["/a:/a:z", long("/a")]) matchWhole(t, notices(mount), [/`chcon`$/]);
+  matchWhole(t, notices("$PWD/a:/a:z"), [/unless it is delivered$/]);
 });

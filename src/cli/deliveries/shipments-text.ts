@@ -25,7 +25,7 @@ export function describeShipments(
 }
 
 function contentOf({ place, load }: Shipment): string {
-  if (place.kind === "missing" || load === undefined) return "not here";
+  if (place.kind === "missing" || load === undefined) return "missing here";
   const files = load.entries.filter(({ kind }) => kind !== "directory");
   const size = bytes(files.reduce((sum, each) => sum + each.size, 0));
   return place.kind === "file" ? size : `${counted(files.length, "file")}, ${size}`;
@@ -40,7 +40,7 @@ function fateOf(
   if (kind !== "volume") {
     if (first.place.kind !== "missing") return "a read-only copy wherever it is needed";
     return first.load === undefined
-      ? "the copy that the cluster has"
+      ? "what was delivered earlier stays"
       : "an empty read-only directory";
   }
   const volume = `${delivery.within === undefined ? "" : "in "}volume ${source}`;
@@ -51,7 +51,7 @@ function fateOf(
   const apart = isSeveral ? "; each machine has its own" : "";
   const nodes = volumes.find(({ name }) => name === source)?.nodes;
   if (nodes !== undefined) return `${volume}, whose data is on ${nodes.join(", ")}${apart}`;
-  const start = delivery.pieces.length === 0 ? "empty" : "as a copy";
+  const start = delivery.pieces.length === 0 ? "empty" : "with this content";
   const when = delivery.isRoaming ? " once it is written to" : "";
   const starts = mounts.some(({ mount }) => mount.source === source) ? "" : `starts ${start} and `;
   return `${volume}, which ${starts}stays on its machine${when}${apart}`;

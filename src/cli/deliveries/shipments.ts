@@ -102,16 +102,22 @@ export function shipmentsOf(
 
 /** The service with these in place of its mounts of local paths. */
 export function withShipments(spec: ServiceSpec, all: readonly Shipment[]): ServiceSpec {
-  const mountsFor = (name: string, mounts: readonly MountSpec[]) => {
+  return withMounts(spec, (mounts, name) => {
     const own = all.filter((each) => each.spec === spec && each.container === name);
     return [...mounts.filter((each) => !isLocalMount(each)), ...own.map(({ mount }) => mount)].sort(
       (left, right) => (left.target < right.target ? -1 : 1),
     );
-  };
+  });
+}
+
+export function withMounts(
+  spec: ServiceSpec,
+  change: (mounts: readonly MountSpec[], container: string) => MountSpec[],
+): ServiceSpec {
   const { pod, mounts } = spec.template;
-  const template = { ...spec.template, mounts: mountsFor(pod?.main ?? "", mounts) };
+  const template = { ...spec.template, mounts: change(mounts, pod?.main ?? "") };
   if (pod === undefined) return { ...spec, template };
-  const others = pod.others.map((each) => ({ ...each, mounts: mountsFor(each.name, each.mounts) }));
+  const others = pod.others.map((each) => ({ ...each, mounts: change(each.mounts, each.name) }));
   return { ...spec, template: { ...template, pod: { ...pod, others } } };
 }
 

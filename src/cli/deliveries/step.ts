@@ -1,28 +1,29 @@
-import { relative, resolve } from "node:path";
-import { isLocalMount, type MountSpec, mountsOf } from "../../spec/index.ts";
-import type { Session } from "../session.ts";
+import { resolve } from "node:path";
+import { isLocalMount, mountsOf } from "../../spec/index.ts";
 import type { SubmissionStep } from "../submission-step.ts";
 
 /** Hands the cluster the files beside the manifest that its services mount. */
-export const deliverFiles: SubmissionStep = async (session, manifest, options) => {
+export const deliverFiles: SubmissionStep = async (session, read, options) => {
+  const manifest = await takePathsFromHere(session, read, options);
   const mounts = manifest.services.flatMap(({ template }) => mountsOf(template));
-  const project = resolve(session.workingDirectory, options.files.projectPath ?? ".");
-  if (options.files.files.some(({ text }) => /\$\{?PWD\b/.test(text))) {
-    noteAbsolutePaths(session, mounts, project);
-  }
   if (!mounts.some(isLocalMount)) return manifest;
+  const project = resolve(session.workingDirectory, options.files.projectPath ?? ".");
   const { deliver } = await import("./deliver.ts");
   return { ...manifest, services: await deliver(session, manifest, { ...options, project }) };
 };
 
-/** `${PWD}/x` is how a Swarm stack names a shared disk, and a Compose file its own directory. */
-function noteAbsolutePaths(session: Session, mounts: readonly MountSpec[], project: string): void {
-  const here = session.environment["PWD"] ?? session.workingDirectory;
-  for (const source of new Set(mounts.flatMap(({ source }) => source ?? []))) {
-    if (!`${source}/`.startsWith(`${here}/`)) continue;
-    const path = relative(project, resolve(session.workingDirectory, relative(here, source)));
-    session.note(
-      `notice: ${source} is an absolute path, so each machine mounts its own; to have it delivered from here, write \`./${path}\`\n`,
-    );
-  }
-}
+const takePathsFromHere: SubmissionStep = async (session, manifest, { files }) => {
+  const { client, signal, workingDirectory, note } = session;
+  const here = files.environment["PWD"];
+  const mounts = manifest.services.flatMap(({ template }) => mountsOf(template));
+  if (!here || !mounts.some(({ source }) => source?.startsWith(here))) return manifest;
+  const [{ withPathsFromHere }, views, nodes] = await Promise.all([
+    import("./paths-from-here.ts"),
+    client.call("listServices", { query: { namespace: manifest.namespace }, signal }),
+    client.call("listNodes", { signal }),
+  ]);
+  const running = views.map(({ spec }) => spec);
+  const isUpgraded = !nodes.some(({ version }) => version.startsWith("0.1."));
+  const around = { files, workingDirectory, running, isUpgraded, note };
+  return { ...manifest, services: withPathsFromHere(manifest, around) };
+};

@@ -79,8 +79,8 @@ export class Builder {
     const { environment } = this.#files;
     const source = this.#manifest.secrets.find((each) => each.key === key)?.source;
     if (source?.kind === "file") return { path: this.#locate(source.path) };
-    const variable = source?.kind === "environment" ? source.variable : key;
-    const value = environment[variable];
+    const { variable, read } = source?.kind === "environment" ? source : { variable: key };
+    const value = read?.() ?? environment[variable];
     if (value !== undefined) return { value };
     throw new CliError(
       "usage",
