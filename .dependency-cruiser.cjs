@@ -20,7 +20,7 @@ const mayImport = {
   names: ["kernel", "spec", "cluster"],
   proxy: ["kernel", "spec", "cluster", "names"],
   events: ["kernel", "spec", "cluster"],
-  api: ["kernel", "content", "images", "spec", "cluster", "certificates", "names"],
+  api: ["kernel", "content", "images", "spec", "cluster", "certificates", "names", "proxy"],
   cli: [
     "kernel",
     "network",

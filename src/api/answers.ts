@@ -9,6 +9,7 @@ const event = () => import("./event-views.ts");
 const image = () => import("./image-views.ts");
 const intent = () => import("./intent-views.ts");
 const namespace = () => import("./namespace-views.ts");
+const ingress = () => import("./ingress-views.ts");
 const network = () => import("./network-views.ts");
 const node = () => import("./node-views.ts");
 const planning = () => import("./planning-views.ts");
@@ -58,6 +59,8 @@ export const answers = {
   serviceNetwork: async () => (await network()).networkViewSchema,
   reach: async () => (await network()).reachViewSchema,
   nameless: async () => z.array(z.string()),
+  listRoutes: async () => z.array((await ingress()).routeViewSchema),
+  whyUrl: async () => (await ingress()).urlViewSchema,
   whyThen: async () => (await event()).pastViewSchema,
   whatIf: async () => (await planning()).whatIfViewSchema,
   listImages: async () => (await image()).imageListSchema,

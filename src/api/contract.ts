@@ -61,6 +61,12 @@ export const routes = {
   ...namespaceRoutes,
   ...networkRoutes,
   ...supplyRoutes,
+  listRoutes: { params: nothing, query: namespaceQuery, body: undefined },
+  whyUrl: {
+    params: nothing,
+    query: z.object({ url: z.url({ protocol: /^https?$/ }) }),
+    body: undefined,
+  },
   listServices: {
     params: nothing,
     query: namespaceQuery,

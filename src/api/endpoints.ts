@@ -39,6 +39,8 @@ const endpoints = {
   serviceNetwork: "GET /v1/services/:namespace/:name/network",
   reach: "POST /v1/services/:namespace/:name/reach",
   nameless: "GET /v1/namespaces/:namespace/nameless",
+  listRoutes: "GET /v1/routes",
+  whyUrl: "GET /v1/why-url",
   whyThen: "GET /v1/why-then",
   whatIf: "POST /v1/plan",
   listImages: "GET /v1/images",

@@ -19,6 +19,7 @@ import { type EventsBackend, eventHandlers } from "./event-handlers.ts";
 import { fittedToRules } from "./half-upgraded.ts";
 import { withSecretsRestored } from "./hidden-values.ts";
 import { historyView } from "./history-view.ts";
+import { ingressHandlers } from "./ingress-handlers.ts";
 import type { IntentView } from "./intent-views.ts";
 import { type LogsBackend, logHandlers } from "./log-handlers.ts";
 import { noticeLoneNetworks } from "./lone-networks.ts";
@@ -158,6 +159,7 @@ export function makeHandlers(
     },
     ...nodeHandlers(backend, submit),
     ...namespaceHandlers(backend, { submit, change }),
+    ...ingressHandlers(backend),
     ...networkHandlers(backend),
     ...eventHandlers(backend),
     ...logHandlers(backend),

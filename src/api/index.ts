@@ -13,6 +13,7 @@ export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-view
 export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
 export type { FirewallView, OpenPort } from "./firewall-views.ts";
 export type { ImageCopy, ImageTransfer } from "./image-views.ts";
+export type { RouteView, UrlView } from "./ingress-views.ts";
 export type { IntentView } from "./intent-views.ts";
 export type { KeptVolume, NamespaceView, Removed } from "./namespace-views.ts";
 export type { Target } from "./network-routes.ts";

@@ -26,6 +26,7 @@ import { type NodeId, type ServiceKey, splitServiceKey } from "../kernel/index.t
 import { containersOf, endpointText, isJobMode, type TaskTemplate } from "../spec/index.ts";
 import { withSecretsHidden } from "./hidden-values.ts";
 import { hostPortTexts } from "./host-ports.ts";
+import { urlsOfRule } from "./ingress-urls.ts";
 import { jobView } from "./job-view.ts";
 import type { ServiceView } from "./service-views.ts";
 import { taskNetworkView } from "./task-network.ts";
@@ -109,26 +110,7 @@ function desiredCount({ state, observations }: Facts, service: Service): number 
 
 function endpointsOf(facts: Facts, { spec }: Service): string[] {
   const ports = spec.ports.map(endpointText);
-  const hosts = spec.ingress.flatMap(({ host, path }) =>
-    httpPorts(facts).map((port) => {
-      const authority = port === defaultHttpPort ? host : `${host}:${port}`;
-      return `http://${authority}${path === "/" ? "" : path}`;
-    }),
-  );
-  return [...ports, ...hosts];
-}
-
-/** Of URLs that name none. */
-const defaultHttpPort = 80;
-
-/** Where the members serve host names: mostly one port, but each node may have its own. */
-function httpPorts({ state, observations }: Facts): readonly number[] {
-  const ports = [...state.nodes.keys()].flatMap((id) => {
-    const status = memberStatus(observations, id);
-    if (status === "failed" || status === "left") return [];
-    return observations.reports.get(id)?.httpPort ?? [];
-  });
-  return ports.length === 0 ? [defaultHttpPort] : [...new Set(ports)].sort((a, b) => a - b);
+  return [...ports, ...spec.ingress.flatMap((rule) => urlsOfRule(facts, rule))];
 }
 
 export function taskViews(

@@ -4,6 +4,6 @@ export { chosenIssuer, issuerWarnings } from "./issuer-choice.ts";
 export { startIssuing } from "./issuing-loop.ts";
 export { ensureAuthority } from "./obtain.ts";
 export type { Challenge, IssuingParts, Wanted } from "./parts.ts";
-export { certificateViews, certificateWarnings, redirectsToHttps } from "./views.ts";
+export { certificateViews, certificateWarnings, redirectsToHttps, servesHttps } from "./views.ts";
 export { ingressRules, isAcme, wantedHosts, watchHttps } from "./wanted.ts";
 export { openWays } from "./ways.ts";

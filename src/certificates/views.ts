@@ -78,14 +78,23 @@ export function certificateWarnings(state: ClusterState, nowMs: number): readonl
   return [...all.slice(0, maxWarnings), `The like for ${more}. See: skein certificate ls`];
 }
 
+export function servesHttps(
+  state: ClusterState,
+  { host, https }: IngressRule,
+  nowMs: number,
+): boolean {
+  const { certificate } = storedHost(state, host).record;
+  if (certificate === undefined || certificate.untilMs <= nowMs) return false;
+  return https?.mode !== "off" && state.https?.issuer !== "off";
+}
+
 /** Unasked, nobody is sent to a certificate that he has not been told to trust. */
 export function redirectsToHttps(state: ClusterState, rule: IngressRule, nowMs: number): boolean {
+  if (!servesHttps(state, rule, nowMs)) return false;
   const { host, https } = rule;
   const { certificate } = storedHost(state, host).record;
-  const { issuer, plainHosts = [] } = state.https ?? {};
-  if (certificate === undefined || certificate.untilMs <= nowMs) return false;
-  if (https?.mode === "off" || issuer === "off") return false;
-  return https?.redirects ?? (certificate.source !== "local" && !plainHosts.includes(host));
+  const { plainHosts = [] } = state.https ?? {};
+  return https?.redirects ?? (certificate?.source !== "local" && !plainHosts.includes(host));
 }
 
 function timeText(ms: number): string {

@@ -70,6 +70,7 @@ export { neverPulls, refreshAfterMs } from "./pull-policy.ts";
 export { type RenderedManifest, renderManifest, renderManifestText } from "./render-manifest.ts";
 export { tmpfsOptionsOf } from "./render-mounts.ts";
 export { duration as durationText } from "./render-values.ts";
+export { routeKeys } from "./route-keys.ts";
 export type {
   Amounts,
   DependencySpec,

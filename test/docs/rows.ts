@@ -83,8 +83,10 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
       F10: "A published port answers on every node, also on those without a replica",
       F11: "A name of the cluster for something outside",
       F12: "A hook tells load balancers outside of the ports and the machines' addresses",
+      F13: "Host names and paths lead to services, on any node",
       F14: "Containers talk across machines, where that is allowed",
       F15: "What they say is not readable between machines",
+      F16: "The URL of an application is shown",
     },
   ],
   [

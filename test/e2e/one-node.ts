@@ -18,14 +18,18 @@ export class OneNode implements AsyncDisposable {
   readonly #directory: string;
   #files = 0;
 
-  private constructor(directory: string, address: string) {
+  private constructor(directory: string, address: string, flags: readonly string[]) {
     this.#directory = directory;
-    this.node = new DemoNode({ name: "n1", address, directory, runtime: "docker" });
+    this.node = new DemoNode({ name: "n1", address, directory, runtime: "docker", flags });
   }
 
-  static async start(directory: string, address: string): Promise<OneNode> {
+  static async start(
+    directory: string,
+    address: string,
+    flags: readonly string[] = [],
+  ): Promise<OneNode> {
     mkdirSync(directory, { recursive: true });
-    const one = new OneNode(directory, address);
+    const one = new OneNode(directory, address, flags);
     await one.node.start(undefined);
     return one;
   }

@@ -1,6 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { Agent, get as httpGet, type ServerResponse } from "node:http";
+import { connect } from "node:http2";
+import { buffer } from "node:stream/consumers";
 import { brotliDecompressSync, createBrotliDecompress, createGunzip, gunzipSync } from "node:zlib";
 import t from "tap";
 import { Passwords, waitingPerClientMax } from "../../src/proxy/io/rules/passwords.ts";
@@ -227,6 +229,33 @@ t.test("a compressed stream arrives piece by piece, and broken where it breaks",
     stream?.destroy();
     await t.rejects(once(answer, "end"));
   }
+});
+
+t.test("the same rules hold over HTTP/2", async (t) => {
+  const entry = { basic_auth: [`a:${hashes.sha}`], compress: true, max_body: "200K" };
+  const { port } = await startRuled(t, [entry], {
+    handler: (request, response) =>
+      void buffer(request).then(
+        (body) => response.setHeader("Content-Type", "text/plain").end(body),
+        () => undefined,
+      ),
+  });
+  const session = connect(`https://127.0.0.1:${port}`, trusting);
+  const post = async (pair: string, body: Buffer) => {
+    const stream = session.request({
+      ":method": "POST",
+      ":authority": "a.test",
+      "accept-encoding": "gzip",
+      ...as(pair).headers,
+    });
+    const [headers] = await once(stream.end(body), "response");
+    return { status: headers[":status"], stream };
+  };
+  const body = randomBytes(200_000);
+  t.equal((await post("a:x", body)).status, 401);
+  t.ok(gunzipSync(await buffer((await post("a:sé:cret", body)).stream)).equals(body));
+  t.equal((await post("a:sé:cret", Buffer.concat([body, body]))).status, 413);
+  session.destroy();
 });
 
 t.test("the page is shown during maintenance, and while no replica is ready", async (t) => {

@@ -1,5 +1,6 @@
 import { codeOf } from "../../kernel/index.ts";
 import { describeAddresses, portWarnings } from "../addresses-text.ts";
+import { withAwaitedUrls } from "../awaited-urls.ts";
 import { describeChanges } from "../changes-text.ts";
 import { followRollout } from "../follow.ts";
 import { watchTransfers } from "../images/transfer-watch.ts";
@@ -49,7 +50,7 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
   }
   const { namespace, services: submitted } = manifest;
   using _transfers = watchTransfers(session, { namespace });
-  const services = await followRollout(session, new Set(submitted.map(({ name }) => name)), {
+  const running = await followRollout(session, new Set(submitted.map(({ name }) => name)), {
     namespace,
     isUpdate: true,
     changes: applied.changes,
@@ -59,6 +60,7 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
       await noteNameless(session, namespace);
     throw error;
   });
+  const services = await withAwaitedUrls(session, running);
   const status = await session.client.call("status", { signal: session.signal });
   if (isJson) session.print(`${JSON.stringify({ ...applied, services }, undefined, 2)}\n`);
   else session.print(describeAddresses(services, status));

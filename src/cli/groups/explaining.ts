@@ -7,6 +7,7 @@ const load = {
   plan: () => import("../commands/plan.ts"),
   planning: () => import("../commands/planning.ts"),
   reach: () => import("../commands/reach.ts"),
+  route: () => import("../commands/route.ts"),
 };
 
 const values = [
@@ -19,8 +20,10 @@ export function addExplaining(program: Command): void {
   client(
     program
       .command("why")
-      .description("why tasks are where they are, or wait; whether they reach another service")
-      .argument("<SERVICE[.SLOT]>")
+      .description(
+        "why tasks are where they are, or wait; whether they reach a service; where a URL leads",
+      )
+      .argument("<SERVICE[.SLOT]|URL>")
       .option("--at <TIME>", "as it was then: RFC 3339, 14:05, or -10m")
       .addOption(
         new Option(
@@ -29,11 +32,21 @@ export function addExplaining(program: Command): void {
         ).conflicts("at"),
       ),
     async (session, [name], { at, to }) => {
+      if (String(name).includes("://"))
+        return (await load.route()).whyUrl(session, String(name), { at, to });
       if (to !== undefined) return (await load.reach()).whyTo(session, String(name), String(to));
       return at === undefined
         ? (await load.planning()).why(session, String(name))
         : (await load.past()).whyThen(session, String(name), String(at));
     },
+  );
+  client(
+    program
+      .command("route")
+      .description("host names and paths that lead to services")
+      .command("ls")
+      .description("list them, with their certificates"),
+    async (session) => (await load.route()).listRoutes(session),
   );
   client(
     files(

@@ -1,0 +1,50 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { RouteView, ServiceView } from "../api/index.ts";
+import type { Session } from "./session.ts";
+
+/** An issuer mostly takes some seconds. */
+const patienceMs = 15_000;
+const pollMs = 300;
+
+/**
+ * The services of one namespace with the URLs that they have once their certificates have come.
+ * Warns of those that do not come.
+ */
+export async function withAwaitedUrls(
+  session: Session,
+  services: readonly ServiceView[],
+): Promise<readonly ServiceView[]> {
+  const { client, signal } = session;
+  const namespace = services.find(({ spec }) => spec.ingress.length > 0)?.namespace;
+  if (namespace === undefined) return services;
+  const ask = async () => {
+    // An older daemon does not know the question, and what was submitted stands without the answer.
+    const all = await client.call("listRoutes", { query: { namespace }, signal }).catch(() => []);
+    return all.filter(({ service }) => services.some(({ name }) => name === service));
+  };
+  let routes = await ask();
+  for (let waitedMs = 0; routes.some(isPending) && waitedMs < patienceMs; waitedMs += pollMs) {
+    await sleep(pollMs, undefined, { signal });
+    routes = await ask();
+  }
+  for (const warning of new Set(routes.flatMap(warningsOf))) session.note(`warning: ${warning}\n`);
+  return services.map((view) => {
+    const urls = view.spec.ingress.flatMap(
+      ({ host, path }) =>
+        routes.find((each) => each.host === host && each.path === path)?.urls ?? [],
+    );
+    const ports = view.endpoints.filter((endpoint) => !endpoint.includes("://"));
+    return urls.length === 0 ? view : { ...view, endpoints: [...ports, ...urls] };
+  });
+}
+
+function isPending({ certificate }: RouteView): boolean {
+  return certificate?.state === "pending";
+}
+
+function warningsOf(route: RouteView): readonly string[] {
+  const { host, certificate: { problem } = {} } = route;
+  if (problem !== undefined)
+    return [`the certificate of ${host}: ${problem.cause} ${problem.remedy}`];
+  return isPending(route) ? [`${host} has no certificate yet. See: skein route ls`] : [];
+}

@@ -1,0 +1,49 @@
+import t from "tap";
+import { explainUrl } from "../../src/api/ingress-handlers.ts";
+import type { Facts } from "../../src/api/views-of-state.ts";
+import { noObservations } from "../../src/cluster/index.ts";
+import { nodeId } from "../../src/kernel/index.ts";
+import { put, stateAfter } from "../cluster/states.ts";
+import { web } from "../spec/parse.ts";
+
+const spec = web(`
+ports: ["8080:80"]
+x-balance: {max_fails: 7}
+x-ingress:
+  - {host: "*.bücher.test", sticky: true, app_protocol: h2c, tls: local}
+  - {host: shop.test, path: /old, redirect: /new}
+  - {host: shop.test, path: /closed, maintenance: true}`);
+const facts = {
+  self: nodeId("n1"),
+  state: stateAfter(put(spec)),
+  observations: noObservations,
+} as Facts;
+const explain = (url: string) => explainUrl(facts, new URL(url));
+
+t.test("what becomes of a URL is told, with the way on", async (t) => {
+  const cases: readonly (readonly [url: string, isServed: boolean, told: RegExp])[] = [
+    ["http://shop.test/%6fld/a?b", true, /redirected to \/new\/a\?b$/],
+    ["http://shop.test:81/old", true, /on port 80, not 81/],
+    ["http://shop.test/old/..%2f", false, /400/],
+    ["http://shop.test/closed", false, /maintenance/],
+    ["http://shop.test/", false, /It has: \/closed, \/old/],
+    ["http://shpo.test/", false, /Did you mean shop.test/],
+    ["http://any.test:8080/", true, /publishes port 8080/],
+    ["https://shop.test/old", false, /--https-port/],
+    ["http://a.bücher.test/", false, /no replica .* skein why default\/web/],
+  ];
+  for (const [url, wanted, told] of cases) {
+    const { isServed, routes, notes } = explain(url);
+    t.match([...routes.map(({ outcome }) => outcome), ...notes].join("\n"), told, url);
+    t.equal(isServed, wanted);
+  }
+});
+
+t.test("the keys of balancing, protocol and certificate are among those shown", async (t) => {
+  t.strictSame(explain("http://a.bücher.test/").routes[0]?.keys, {
+    tls: "local",
+    sticky: true,
+    app_protocol: "h2c",
+    "x-balance": { max_fails: 7 },
+  });
+});
