@@ -110,7 +110,11 @@ export function standingOf({ status, health, message }: TaskView): string {
 
 export function notStayingUp(service: ServiceView, tasks: readonly TaskView[]): ServiceError {
   const what = `The tasks of ${service.name} do not stay up.${wayOn(service, tasks)}`;
-  return new ServiceError(service.name, "failed", what);
+  const endsWell =
+    service.spec.template.restart.condition === "any" &&
+    tasks.every(({ exitCode }) => exitCode === 0);
+  const remedy = `\nAs in Swarm, what ends is started again. If it is meant to run once, write: restart: "no"`;
+  return new ServiceError(service.name, "failed", endsWell ? what + remedy : what);
 }
 
 /** How long a new task may take until it counts. */

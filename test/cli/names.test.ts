@@ -20,7 +20,7 @@ import {
   type Running,
   withoutNames,
 } from "../daemon/named-cluster.ts";
-import { quietSession } from "./views.ts";
+import { quietSession, serviceView, taskView } from "./views.ts";
 
 type Case = {
   readonly web?: Running;
@@ -156,4 +156,26 @@ t.test("inspect shows the names that lead to a service, its callers and its plac
   t.match(text, /^db.1 +198.18.1.3 +n2 +running +80\/tcp,53\/udp\ndb.2 +198.18.1.4 +- +no task/m);
   const one = await run({ db: withoutNames }, (session) => inspect(session, "db.1"));
   t.match(one.text, /finds no names.*^address +198.18.1.3\nnames +db.1, db-1,/ms);
+});
+
+t.test("ps tells apart the tasks of services that have one name", async (t) => {
+  const places = [
+    ["shop", "web"],
+    ["blog", "web"],
+    ["blog", "db"],
+  ] as const;
+  const answers = {
+    listServices: places.map(([namespace, name]) => serviceView({ namespace, name })),
+    listTasks: places.map(([namespace, service]) =>
+      taskView({ namespace, service, name: `${service}.1` }),
+    ),
+  };
+  const printed: string[] = [];
+  await run({}, (session) => {
+    const call = (route: keyof typeof answers, request: never) =>
+      answers[route] ?? session.client.call(route, request);
+    const client = { call } as unknown as Session["client"];
+    return listTasks({ ...session, client, print: (text) => printed.push(text) }, undefined);
+  });
+  t.strictSame(printed.join("").match(/^\S+/gm), ["TASK", "shop/web.1", "blog/web.1", "db.1"]);
 });

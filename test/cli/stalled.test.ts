@@ -97,3 +97,10 @@ t.test("an image that is being pulled, and tasks that come one by one, have time
   };
   await t.resolves(steady(500, at));
 });
+
+t.test("what ends well over and over is told how to run once", async (t) => {
+  const after = (exitCode: number) =>
+    watching([taskView({ restarts: 5, exitCode })])(120, () => serviceView({})).catch(String);
+  t.match(await after(0), 'restart: "no"');
+  t.notMatch(await after(1), "restart:");
+});

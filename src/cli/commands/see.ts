@@ -202,8 +202,14 @@ function taskTable(
     "AGE",
     "MESSAGE",
   ];
+  // `shop/web.1` only where another namespace has a `web`, too.
+  const namesakes = Map.groupBy(services, ({ name }) => name);
+  const nameOf = ({ namespace, service, name }: TaskView) =>
+    namesakes.get(service)?.some((each) => each.namespace !== namespace)
+      ? `${namespace}/${name}`
+      : name;
   const rows = tasks.map((task) => [
-    task.containerNames ? `${task.name} (${task.containerNames.join(", ")})` : task.name,
+    task.containerNames ? `${nameOf(task)} (${task.containerNames.join(", ")})` : nameOf(task),
     statusWord(task) + readyText(task),
     task.phase,
     task.health === "none" || task.isPaused ? "-" : task.health,
