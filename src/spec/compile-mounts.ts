@@ -1,5 +1,5 @@
 import { compileLabels } from "./compile-environment.ts";
-import { memoryMount, readMode } from "./compile-tmpfs.ts";
+import { compileMemoryMode, memoryMount } from "./compile-tmpfs.ts";
 import type { Volumes } from "./compile-volumes.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { isImageName } from "./image-name.ts";
@@ -180,10 +180,7 @@ function mountOptions(
   }
   const memory = item.child("tmpfs");
   const sizeBytes = memory?.bytes("size");
-  const modeText = memory?.text("mode");
-  const mode = modeText === undefined ? undefined : readMode(modeText);
-  if (modeText !== undefined && mode === undefined)
-    memory?.reject("mode", "an octal number such as `1777`");
+  const mode = memory && compileMemoryMode(memory);
   for (const key of mountKinds) {
     if (key === kind || !item.has(key)) continue;
     const what = `\`${key}\` says nothing about a mount of type \`${kind}\``;

@@ -113,7 +113,7 @@ function shortPort(
 ): readonly PortSpec[] {
   const { text, position } = item;
   const [addresses = "", protocolWord = "tcp", ...rest] = text.split("/");
-  const protocol = protocols.find((word) => word === protocolWord);
+  const protocol = protocols.find((word) => word === protocolWord.toLowerCase());
   if (protocol === undefined || rest.length > 0) {
     const what = `\`${shortened(text)}\` has no valid protocol`;
     diagnostics.problem(position, what, "after the `/` stands `tcp` or `udp`");

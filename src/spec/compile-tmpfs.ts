@@ -1,5 +1,5 @@
 import type { Diagnostics } from "./diagnostics.ts";
-import type { Placed } from "./section.ts";
+import type { Placed, Section } from "./section.ts";
 import type { MountSpec } from "./service-spec.ts";
 import { shortened } from "./tree.ts";
 import { readBytes } from "./values.ts";
@@ -7,6 +7,8 @@ import { readBytes } from "./values.ts";
 /** Of tmpfs(5) and mount(8), those that engines pass on. */
 const tmpfsOption =
   /^(?:exec|suid|dev|a?sync|dirsync|(?:no)?(?:mand|(?:dir|rel|strict)?atime)|[ug]id=\d+|nr_(?:inodes|blocks)=\d+[kmg]?|size=(?:0|\d+%)|mpol=[\w=:-]+)$/;
+
+const usualModes = [0o700, 0o750, 0o755, 0o770, 0o775, 0o777, 0o1770, 0o1777];
 
 /** `PATH[:OPTIONS]` of `tmpfs`. */
 export function memoryMount({ text, position }: Placed, diagnostics: Diagnostics): MountSpec {
@@ -29,8 +31,24 @@ export function memoryMount({ text, position }: Placed, diagnostics: Diagnostics
   return mount;
 }
 
+/** `tmpfs.mode` of a mount. People write it in octal, and tools that rewrite YAML in decimal. */
+export function compileMemoryMode(memory: Section): number | undefined {
+  const text = memory.text("mode");
+  if (text === undefined) return undefined;
+  const octal = readMode(text);
+  const decimal = usualModes.find((mode) => String(mode) === text);
+  if (octal === undefined && decimal === undefined) {
+    memory.reject("mode", "an octal number such as `1777`");
+  } else if (octal !== undefined && decimal !== undefined) {
+    const what = `\`mode: ${text}\` is read as octal, so that its owner cannot use the directory in full`;
+    const hint = `for what Docker makes of it, write \`0${decimal.toString(8)}\``;
+    memory.diagnostics.notice(memory.positionOf("mode"), what, hint);
+  }
+  return octal ?? decimal;
+}
+
 /** An octal number, as `chmod` takes it. */
-export function readMode(text: string): number | undefined {
+function readMode(text: string): number | undefined {
   const digits = /^(?:0o?)?([0-7]{1,4})$/.exec(text)?.[1];
   return digits === undefined ? undefined : Number.parseInt(digits, 8);
 }

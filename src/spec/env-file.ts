@@ -51,7 +51,8 @@ export function readEnvFile(
     Object.fromEntries(values),
     environment,
   );
-  const lines = file.text.replace(/^\uFEFF/, "").split(/\r?\n/);
+  const lineEnd = file.text.includes("\n") ? /\r?\n/ : "\r";
+  const lines = file.text.replace(/^\uFEFF/, "").split(lineEnd);
   for (let index = 0; index < lines.length; index += 1) {
     const position: Position = { file: file.name, line: index + 1, column: 1 };
     const parts = (options.isRaw ? rawAssignment : assignment).exec(lines[index] ?? "");

@@ -17,6 +17,7 @@ const table: Partial<Record<SectionName, Readonly<Record<string, readonly string
     ...{ network_mode: empty, domainname: empty, dns: empty, runtime: empty },
     ...{ pid: empty, ipc: empty, uts: empty, userns_mode: empty, cgroup_parent: empty },
   },
+  port: { published: empty },
   logging: { driver: empty },
   healthcheck: { interval: zero, timeout: zero, retries: zero, start_interval: zero },
   deploy: { mode: empty, endpoint_mode: empty },

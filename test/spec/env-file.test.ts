@@ -183,3 +183,8 @@ t.test("environment", async (t) => {
     ]);
   });
 });
+
+t.test("a carriage return ends a line in a file without line feeds", async (t) => {
+  t.strictSame(environmentOf("# old\rA=1\rB=2\r"), { A: "1", B: "2" });
+  t.strictSame(environmentOf("A='1\r2'\n"), { A: "1\r2" });
+});

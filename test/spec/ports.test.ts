@@ -48,3 +48,8 @@ t.test("who may trust private addresses is told that all clients have one", asyn
     t.equal(told(port), "", port);
   }
 });
+
+t.test("a protocol in capitals and an empty `published` are read as by Compose", async (t) => {
+  t.strictSame(web("ports: [67:67/UDP]"), web("ports: [67:67/udp]"));
+  t.strictSame(web("ports: [{target: 80, published: ''}]"), web("ports: [{target: 80}]"));
+});
