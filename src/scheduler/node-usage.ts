@@ -1,5 +1,5 @@
 import { boundVolumes, type ClusterState, type Held, heldOf, type Task } from "../cluster/index.ts";
-import type { NodeId, TaskId } from "../kernel/index.ts";
+import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import type { TaskTemplate } from "../spec/index.ts";
 import { type GenericResource, sumResources } from "../spec/index.ts";
 import type { Facts } from "./facts.ts";
@@ -27,6 +27,9 @@ export class NodeUsages {
   readonly #counted = new Set<TaskId>();
   readonly #state: ClusterState;
   readonly #newHomes = new Map<string, NodeId>();
+  readonly #newPlaces = new Map<string, NodeId>();
+  /** Made when it is first asked for: most plans need it not. */
+  #places: ReadonlyMap<string, readonly Task[]> | undefined;
 
   constructor(facts: Facts) {
     this.#state = facts.state;
@@ -44,7 +47,19 @@ export class NodeUsages {
     return this.#state.volumeHomes.get(key) ?? this.#newHomes.get(key);
   }
 
+  /** Where a replica runs once the plan is applied, or else ran, as far as that is remembered. */
+  lastNodeOf(service: ServiceKey, slot: number): NodeId | undefined {
+    const key = placeKey({ service, slot });
+    this.#places ??= Map.groupBy(this.#state.tasks.values(), placeKey);
+    const rank = ({ desired }: Task) => Number(desired === "running");
+    const tasks = this.#places
+      .get(key)
+      ?.toSorted((a, b) => rank(a) - rank(b) || a.createdAtMs - b.createdAtMs);
+    return this.#newPlaces.get(key) ?? tasks?.at(-1)?.nodeId;
+  }
+
   addVolumes({ service, slot, nodeId }: Task, template: TaskTemplate): void {
+    this.#newPlaces.set(placeKey({ service, slot }), nodeId);
     const spec = this.#state.services.get(service)?.spec;
     for (const { key, isRoaming } of spec ? boundVolumes(spec, template, slot) : []) {
       if (!isRoaming) this.#newHomes.getOrInsert(key, nodeId);
@@ -72,6 +87,10 @@ export class NodeUsages {
       hostPorts,
     });
   }
+}
+
+function placeKey({ service, slot }: Pick<Task, "service" | "slot">): string {
+  return `${service}#${slot}`;
 }
 
 /**

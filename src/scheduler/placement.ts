@@ -6,6 +6,7 @@ import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { needsOf, refusalOf } from "./refusal.ts";
+import { pullOfPaths } from "./shared-paths.ts";
 import { objectionsOfSharers } from "./shared-volumes.ts";
 import { pathsInDoubt } from "./volume-needs.ts";
 
@@ -23,8 +24,9 @@ type Ranked = { readonly node: NodeFacts; readonly rank: readonly number[] };
 
 /**
  * Chooses the node for one more replica: where those who share its volumes can follow, then
- * not where it failed lately, then where its
- * predecessor made room for it, then by the service's preferences, then where the fewest siblings are, so that losing a node costs the fewest
+ * not where it failed lately, then where its predecessor made room for it, then where its
+ * directories and those who share them are, then by the service's preferences, then where
+ * the fewest siblings are, so that losing a node costs the fewest
  * replicas, then the fewest tasks, then the most free memory. With `pack` it is the fullest
  * node instead. Equal candidates are ordered by node id, so every leader decides alike.
  */
@@ -113,6 +115,7 @@ function ranking(
 ): (node: NodeFacts) => readonly number[] {
   const { service, siblings, failures, home } = request;
   const doubts = pathsInDoubt(request);
+  const pull = pullOfPaths(facts, usages, request);
   const objections = objectionsOfSharers(facts, usages, request);
   const { preferences = [], strategy } = service.spec.placement;
   const crowds = preferences.map(({ spread }) => crowdsBy(facts, siblings, spread));
@@ -131,6 +134,7 @@ function ranking(
         failed,
         away,
         doubts(candidate),
+        -pull(candidate),
         siblings.get(id) ?? 0,
         usage.tasks,
         free,
@@ -143,7 +147,15 @@ function ranking(
       strategy === "pack"
         ? [-shareOf(usage, capacity), -usage.tasks]
         : [siblings.get(id) ?? 0, usage.tasks, usage.memoryBytes - capacity.memoryBytes];
-    return [objections(candidate), failed, away, doubts(candidate), ...preferred, ...load];
+    return [
+      objections(candidate),
+      failed,
+      away,
+      doubts(candidate),
+      -pull(candidate),
+      ...preferred,
+      ...load,
+    ];
   };
 }
 

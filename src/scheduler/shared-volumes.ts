@@ -45,7 +45,7 @@ export function sharersOf(
   return [...group].filter((each) => slot <= ("replicas" in each.mode ? mostReplicas(each) : 1));
 }
 
-function tyingVolumes(spec: ServiceSpec, slot: number) {
+export function tyingVolumes(spec: ServiceSpec, slot: number) {
   return boundVolumes(spec, spec.template, slot).filter(({ isRoaming }) => !isRoaming);
 }
 

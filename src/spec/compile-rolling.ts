@@ -25,7 +25,9 @@ export function compileRolling(
   },
 ): Pick<ServiceSpec, "update" | "rollback" | "failover" | "balance"> {
   const failover = compileFailover(section, { kind, template, diagnostics });
-  const rolling = compileUpdate(deploy, { stopsFirst: stopsFirst(template, failover) });
+  const said = section.child("x-update")?.tree("strategy");
+  const asked = said?.kind === "scalar" ? said.text : undefined;
+  const rolling = compileUpdate(deploy, { stopsFirst: stopsFirst(template, failover, asked) });
   if (failover?.isFenced === true && rolling.order === "start-first") {
     const what = "a fenced service never has two tasks in one place, not even in an update";
     diagnostics.problem(deploy?.position ?? position, what, "write `order: stop-first`");

@@ -1,3 +1,4 @@
+import { dataPaths } from "./data-paths.ts";
 import { genericResourcesOf } from "./equipment.ts";
 import { mountsAsWritten } from "./local-mounts.ts";
 import { mountsOf } from "./pod.ts";
@@ -22,6 +23,14 @@ function isExclusive(template: Holding): boolean {
 }
 
 /** Whether the old task of a service stops first when its manifest does not say. */
-export function stopsFirst(template: Holding, failover: FailoverSpec | undefined): boolean {
-  return isExclusive(template) || failover?.isFenced === true;
+export function stopsFirst(
+  template: Holding,
+  failover: FailoverSpec | undefined,
+  strategy?: string,
+): boolean {
+  if (isExclusive(template) || failover?.isFenced === true) return true;
+  // Who asks for both revisions at once says that they can share a directory.
+  return (
+    strategy !== "blue-green" && dataPaths(mountsOf(template)).some(({ isWritten }) => isWritten)
+  );
 }

@@ -21,6 +21,7 @@ export { usualRollback } from "./compile-rollout.ts";
 export { type Conversion, convertManifest } from "./convert.ts";
 export { parseCron } from "./cron.ts";
 export { lastDueMs, nextDueMs } from "./cron-time.ts";
+export { dataPaths } from "./data-paths.ts";
 export { formatProblem } from "./diagnostics.ts";
 export { readDotEnvFiles } from "./dot-env.ts";
 export { countOfKind, type Equipment, genericResourcesOf, sumResources } from "./equipment.ts";

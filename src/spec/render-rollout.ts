@@ -7,7 +7,9 @@ type Keys = Readonly<Record<string, Json>>;
 
 /** `deploy.update_config` */
 export function renderUpdate({ update, template, failover }: ServiceSpec): Keys {
-  const order = stopsFirst(template, failover) ? "stop-first" : "start-first";
+  const order = stopsFirst(template, failover, update.strategy?.kind)
+    ? "stop-first"
+    : "start-first";
   return present({
     parallelism: unless(update.parallelism, 1),
     delay: unless(update.delayMs, 0, duration),

@@ -24,7 +24,7 @@ function submitted(
     running: valid(textOf(running)).services,
   });
   const sources = services[0]?.template.mounts.map(({ source }) => source?.replace(here, "HERE"));
-  return { services, sources, notes: notes.join("") };
+  return { template: services[0]?.template, sources, notes: notes.join("") };
 }
 
 t.test("a path that begins with $PWD is delivered like a relative one", async (t) => {

@@ -48,6 +48,10 @@ t.test(
             environment: { VERSION: web },
             volumes: [`${record}:/calls`],
             depends_on: ["api"],
+            deploy: {
+              replicas: numbers.length,
+              update_config: { monitor: "0s", order: "start-first" },
+            },
           }),
         },
       });

@@ -278,7 +278,7 @@ t.test(
   "Updates start the new task first, unless two tasks cannot share what they hold",
   async (t) => {
     const cases: readonly (readonly [lines: string, order: string])[] = [
-      ["volumes: [/srv:/data]", "start-first"],
+      ["volumes: [/srv:/data]", "stop-first"],
       ["volumes: [/data]", "start-first"],
       ["ports: [80]", "start-first"],
       ["volumes: [data:/data]", "stop-first"],

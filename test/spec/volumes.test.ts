@@ -116,3 +116,31 @@ t.test("labels for SELinux are advised only for paths of the nodes", async (t) =
   for (const mount of ["/a:/a:z", long("/a")]) matchWhole(t, notices(mount), [/`chcon`$/]);
   matchWhole(t, notices("$PWD/a:/a:z"), [/unless it is delivered$/]);
 });
+
+t.test(
+  "two versions write to a directory of the machine only where that is asked for",
+  async (t) => {
+    for (const [lines, order] of [
+      ["volumes: [/srv/db:/data]", "stop-first"],
+      ["volumes: [/srv/db:/data:ro]", "start-first"],
+      ["volumes: [/etc/localtime:/a, //var/run/docker.sock:/b, /dev/dri:/c]", "start-first"],
+      ["volumes: [/srv/db:/data]\ndeploy: {update_config: {order: start-first}}", "start-first"],
+      ["volumes: [/srv/db:/data]\nx-update: {strategy: blue-green}", "start-first"],
+    ] as const) {
+      const manifest = valid(webFile(lines));
+      t.equal(manifest.services[0]?.update.order, order, lines);
+      t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+    }
+  },
+);
+
+t.test(
+  "the mode of a tmpfs that a tool has written in decimal is not misread in silence",
+  async (t) => {
+    const read = (mode: string) =>
+      valid(webFile(`volumes: [{type: tmpfs, target: /t, tmpfs: {mode: ${mode}}}]`));
+    t.equal(read("493").services[0]?.template.mounts[0]?.mode, 0o755);
+    matchWhole(t, read("1023").notices, [/`mode: 1023` is read as octal.*write `01777`/]);
+    for (const mode of ["1777", "755", "0511", "500"]) t.strictSame(read(mode).notices, []);
+  },
+);
