@@ -9,11 +9,14 @@ const sizeMaxDigits = 12;
 
 const lineFeed = 10;
 const carriageReturn = 13;
+const tab = 9;
+const space = 32;
 const semicolon = 59;
 
 type State =
   | "size-first"
   | "size"
+  | "padding"
   | "extension"
   | "size-line-feed"
   | "data"
@@ -48,6 +51,12 @@ export class ChunkedScanner {
   #trailerBytes = 0;
   #consumed = 0;
   #trailers = "";
+  readonly #takesPadding: boolean;
+
+  /** `takesPadding`: blanks may follow a size. Only for who passes on the contents alone. */
+  constructor({ takesPadding = false } = {}) {
+    this.#takesPadding = takesPadding;
+  }
 
   /** What follows the last chunk's line: the trailers that may travel on, and the blank line. */
   get ending(): string {
@@ -105,6 +114,8 @@ export class ChunkedScanner {
       case "size-first":
       case "size":
         return this.#takeSize(octet);
+      case "padding":
+        return this.#takeSizeEnd(octet);
       case "extension":
         if (octet === carriageReturn) return this.#go("size-line-feed");
         this.#extensionBytes += 1;
@@ -143,7 +154,14 @@ export class ChunkedScanner {
       this.#left = this.#left * 16 + value;
       return this.#digits <= sizeMaxDigits && this.#go("size");
     }
-    if (this.#state === "size-first") return false;
+    return this.#state === "size" && this.#takeSizeEnd(octet);
+  }
+
+  #takeSizeEnd(octet: number): boolean {
+    if (this.#takesPadding && (octet === space || octet === tab)) {
+      this.#extensionBytes += 1;
+      return this.#extensionBytes <= extensionMaxBytes && this.#go("padding");
+    }
     if (octet === carriageReturn) return this.#go("size-line-feed");
     return octet === semicolon && this.#go("extension");
   }

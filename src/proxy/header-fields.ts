@@ -41,6 +41,7 @@ export class HeaderFields {
   isChunked = false;
   asksClose = false;
   asksKeepAlive = false;
+  expectsContinue = false;
   host: string | undefined;
   readonly dropped: number[] = [];
   #asksUpgrade = false;
@@ -134,6 +135,7 @@ export class HeaderFields {
         return this.#noteEncoding(valueStart, valueEnd);
       case "expect":
         if (!this.#isRequest) return undefined;
+        this.expectsContinue = true;
         return this.#is(continueBytes, valueStart, valueEnd) ? undefined : malformed(417);
       case "connection":
         this.#drop(lineStart, lineEnd);

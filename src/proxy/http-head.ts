@@ -41,6 +41,7 @@ export type RequestHead = MessageHead & {
   readonly target: string;
   /** Empty in HTTP/1.0 without a Host field. */
   readonly host: string;
+  readonly expectsContinue: boolean;
 };
 
 export type ResponseHead = MessageHead & { readonly kind: "response"; readonly status: number };
@@ -69,7 +70,7 @@ export function parseRequestHead(
   if (target === undefined) return malformed(400);
   const startLine =
     target === line.target
-      ? bytes.toString("latin1", start, line.end)
+      ? line.text
       : `${line.methodText} ${target} HTTP/1.${line.isHttp10 ? 0 : 1}\r\n`;
   return {
     kind: "request",
@@ -77,11 +78,21 @@ export function parseRequestHead(
     startLine,
     target,
     host,
-    ...common(fields, { isHttp10: line.isHttp10, fieldsStart: line.end, end: headEnd }),
+    expectsContinue: fields.expectsContinue,
+    // Written out, here and below: a spread would cost more than reading the head does.
+    isHttp10: line.isHttp10,
+    fieldsStart: line.end,
+    end: headEnd,
+    contentLength: fields.contentLength,
+    isChunked: fields.isChunked,
+    asksClose: fields.asksClose,
+    asksKeepAlive: fields.asksKeepAlive,
+    upgrade: fields.upgrade,
+    dropped: fields.dropped,
   };
 }
 
-/** Reads a response head; whatever is wrong with it is a 502 to the client. */
+/** Reads a response head, as strictly; what is refused may yet be mended. */
 export function parseResponseHead(
   bytes: Buffer,
   start: number,
@@ -95,19 +106,13 @@ export function parseResponseHead(
     const isTooLong = end - start > responseHeadMaxBytes;
     return headEnd.kind === "malformed" || isTooLong ? malformed(502) : headEnd;
   }
+  if (headEnd - start > responseHeadMaxBytes) return malformed(502);
   return {
     kind: "response",
     status: line.status,
-    ...common(fields, { isHttp10: line.isHttp10, fieldsStart: line.end, end: headEnd }),
-  };
-}
-
-function common(
-  fields: HeaderFields,
-  position: Pick<MessageHead, "isHttp10" | "fieldsStart" | "end">,
-): MessageHead {
-  return {
-    ...position,
+    isHttp10: line.isHttp10,
+    fieldsStart: line.end,
+    end: headEnd,
     contentLength: fields.contentLength,
     isChunked: fields.isChunked,
     asksClose: fields.asksClose,
@@ -123,12 +128,12 @@ export function isKeptAlive(head: MessageHead): boolean {
 }
 
 /** The field lines that travel on, without the blank line. */
-export function keptFields(bytes: Buffer, head: MessageHead): string {
+export function keptFields(bytes: Buffer, head: MessageHead, start = head.fieldsStart): string {
   const end = head.end - 2;
   const { dropped } = head;
-  if (dropped.length === 0) return bytes.toString("latin1", head.fieldsStart, end);
+  if (dropped.length === 0) return bytes.toString("latin1", start, end);
   let text = "";
-  let position = head.fieldsStart;
+  let position = start;
   for (let i = 0; i < dropped.length; i += 2) {
     const dropStart = dropped[i] ?? end;
     if (dropStart > position) text += bytes.toString("latin1", position, dropStart);
@@ -139,6 +144,7 @@ export function keptFields(bytes: Buffer, head: MessageHead): string {
 
 type RequestLine = {
   readonly kind: "line";
+  readonly text: string;
   readonly methodText: string;
   readonly target: string;
   readonly isHttp10: boolean;
@@ -180,11 +186,12 @@ function readRequestLine(
   if (bytes[position + 9] !== carriageReturn || bytes[position + 10] !== lineFeed) {
     return malformed(400);
   }
-  const methodText = bytes.toString("latin1", start, methodEnd);
+  const text = bytes.toString("latin1", start, position + 11);
+  const methodText = text.slice(0, methodEnd - start);
   // A tunnel to wherever the client likes is not what this proxy is for.
   if (methodText === "CONNECT") return malformed(405);
-  const target = bytes.toString("latin1", targetStart, position);
-  return { kind: "line", methodText, target, isHttp10: minor === 0, end: position + 11 };
+  const target = text.slice(targetStart - start, position - start);
+  return { kind: "line", text, methodText, target, isHttp10: minor === 0, end: position + 11 };
 }
 
 /** The target as an origin server takes it; undefined when it is in no form that is accepted. */

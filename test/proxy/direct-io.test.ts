@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import t from "tap";
-import { readLent } from "../../src/proxy/io/calls/direct-io.ts";
+import { readLent } from "../../src/proxy/io/direct-io.ts";
 import { startEcho } from "./fixtures/carriers.ts";
 import { until } from "./fixtures/rig.ts";
 

@@ -1,52 +1,36 @@
 import type { Socket } from "node:net";
-import { ChunkedScanner } from "../chunked.ts";
-import { parseRequestHead, type RequestHead } from "../http-head.ts";
+import { isKeptAlive, parseRequestHead, type RequestHead } from "../http-head.ts";
 import { answerText } from "./answers.ts";
-import type { ProxyContext } from "./context.ts";
+import { type Phase, patienceOf } from "./client-patience.ts";
+import { ClientWire } from "./client-wire.ts";
+import { reset } from "./direct-io.ts";
 import { type Arrival, dispatch } from "./dispatch.ts";
 import { endWhenSilent } from "./end-when-silent.ts";
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "./exchange.ts";
-import {
-  bodyStallTimeoutMs,
-  clientIdleTimeoutMs,
-  headTimeoutMs,
-  lastRequestTimeoutMs,
-  lingerTimeoutMs,
-  pipelinedMaxBytes,
-  slowReaderTimeoutMs,
-} from "./limits.ts";
+import { clientIdleTimeoutMs, slowReaderTimeoutMs } from "./limits.ts";
+import { RequestBody, sendLent } from "./request-body.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
-
-/**
- * - `head`: reading a request's head, or waiting for one.
- * - `body`: passing its body on. - `answer`: all sent, the answer is coming.
- * - `tunnel`: upgraded. - `closing`: the last answer is going out; input is discarded.
- */
-type Phase = "head" | "body" | "answer" | "tunnel" | "closing";
+import { noBytes } from "./wire.ts";
 
 /** A client's HTTP/1 connection: one request after another, each sent where its route leads. */
 export class ClientConnection implements ExchangeClient, ServedConnection {
   readonly #socket: Socket;
+  readonly #wire: ClientWire;
   readonly #arrival: Arrival;
-  readonly #context: ProxyContext;
-  #phase: Phase = "head";
+  #phase: Phase = "new";
   #exchange: ClientExchange | undefined;
-  /** Received but not yet used: a part of a head, a body before its upstream, or further requests. */
-  #pending: Buffer | undefined;
-  #leftBytes = 0;
-  #chunked: ChunkedScanner | undefined;
-  #isUpstreamReady = false;
-  #hasInputEnded = false;
+  #body: RequestBody | undefined;
+  /** The client has said that nothing follows this head. */
+  #isLastHead = false;
   #isDraining = false;
-  #deadlineMs: number;
+  /** When the phase began, or last got on. */
+  #sinceMs: number;
 
   constructor(socket: Socket, arrival: Arrival) {
-    const { context } = arrival;
     this.#socket = socket;
+    this.#wire = new ClientWire(socket);
     this.#arrival = arrival;
-    this.#context = context;
-    this.#deadlineMs = context.nowMs() + headTimeoutMs;
-    socket.on("data", (chunk: Buffer) => this.#onData(chunk));
+    this.#sinceMs = arrival.context.nowMs();
     socket.on("drain", () => this.#onDrain());
     socket.on("end", () => this.#onEnd());
     socket.on("close", () => this.#exchange?.abort());
@@ -54,14 +38,19 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
 
   /** Begins with what was already read from the socket. */
   start(first?: Buffer): void {
-    if (first !== undefined) this.#onData(first);
-    this.#socket.resume();
+    this.#wire.read(this);
+    if (first !== undefined) this.onData(first);
+  }
+
+  get idleSinceMs(): number | undefined {
+    const isIdle = this.#exchange === undefined && this.#socket.writableLength === 0;
+    return isIdle ? this.#sinceMs : undefined;
   }
 
   drain(): void {
     this.#isDraining = true;
-    if (this.#exchange !== undefined) this.#exchange.endsConnection();
-    else if (this.#phase === "head" && this.#pending === undefined) this.#close();
+    this.#exchange?.endsConnection();
+    if (this.#phase === "new" || this.#phase === "idle") this.#close();
   }
 
   drainSoon(): void {
@@ -74,46 +63,46 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   checkDeadline(nowMs: number): void {
-    if (nowMs < this.#deadlineMs) return;
-    const isWithinHead = this.#phase === "head" && this.#pending !== undefined;
-    if (isWithinHead) this.#refuse(408, "The request's head did not arrive in time.");
-    else this.#socket.destroy();
+    const waitedMs = nowMs - this.#sinceMs;
+    if (this.#socket.writableLength > 0) {
+      if (waitedMs >= slowReaderTimeoutMs) reset(this.#socket);
+      return;
+    }
+    if (this.#phase === "answer" && this.#wire.hasLeft(waitedMs)) reset(this.#socket);
+    const { ms, refusal } = patienceOf(this.#phase, this.#body);
+    if (waitedMs < ms) return;
+    if (refusal?.status === 504) this.#arrival.context.failures.note(refusal.message, nowMs);
+    if (refusal === undefined) this.destroy();
+    else this.#refuse(refusal.status, refusal.message);
   }
 
   respond(data: string | Buffer): boolean {
-    const isOpen =
-      typeof data === "string" ? this.#socket.write(data, "latin1") : this.#socket.write(data);
-    // An answer that comes before the end of its request frees the client from sending on.
-    if (!isOpen || this.#phase === "body") {
-      this.#deadlineMs = this.#context.nowMs() + slowReaderTimeoutMs;
-    }
-    return isOpen;
+    return typeof data === "string"
+      ? this.respondLent(data, noBytes, "")
+      : this.respondLent("", data, "");
+  }
+
+  respondLent(before: string, lent: Buffer, after: string): boolean {
+    if (this.#body !== undefined) this.#body.awaitsContinue = false;
+    this.#gotOn();
+    return this.#wire.answer(before, lent, after);
   }
 
   upstreamReady(): void {
-    this.#isUpstreamReady = true;
-    if (this.#phase !== "body") return;
-    const held = this.#pending;
-    this.#pending = undefined;
-    this.#socket.resume();
-    if (held !== undefined) this.#readBody(held);
-    // The client has ended its side, and not all of the body was here.
-    if (this.#hasInputEnded && this.#phase === "body") this.#socket.destroy();
+    if (this.#body === undefined) return;
+    this.#body.waitsFor = "client";
+    this.#readOn();
   }
 
   upstreamDrained(): void {
-    if (this.#phase === "body" || this.#phase === "tunnel") this.#socket.resume();
+    if (this.#phase === "tunnel") this.#wire.resume();
+    else if (this.#body?.waitsFor === "replica") this.upstreamReady();
   }
 
   upgraded(): void {
-    this.#phase = "tunnel";
-    this.#deadlineMs = Number.POSITIVE_INFINITY;
+    this.#enter("tunnel");
     this.#socket.setKeepAlive(true, clientIdleTimeoutMs);
-    const held = this.#pending;
-    this.#pending = undefined;
-    this.#socket.resume();
-    if (held !== undefined) this.#onData(held);
-    if (this.#hasInputEnded) this.#exchange?.endTunnel();
+    this.#readOn();
   }
 
   tunnelEnded(): void {
@@ -122,73 +111,80 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
 
   exchangeEnded({ keepsAlive }: { readonly keepsAlive: boolean }): void {
     this.#exchange = undefined;
-    if (!keepsAlive || this.#hasInputEnded) {
-      this.#close();
-      return;
-    }
-    this.#phase = "head";
-    // Who was not told of the end may be sending the next request by now: that one is told.
-    const idleTimeoutMs = this.#isDraining ? lastRequestTimeoutMs : clientIdleTimeoutMs;
-    this.#deadlineMs = this.#context.nowMs() + idleTimeoutMs;
-    const held = this.#pending;
-    this.#pending = undefined;
-    this.#socket.resume();
-    if (held !== undefined) this.#onData(held);
+    this.#wire.answerEnded();
+    if (!keepsAlive) this.#close();
+    else if (this.#socket.writableNeedDrain) this.#enter("queued");
+    else if (this.#wire.isHolding) {
+      this.#enter("queued");
+      // Requests that were sent ahead take turns with those of other clients.
+      setImmediate(() => this.#awaitRequest());
+    } else this.#awaitRequest();
   }
 
   exchangeFailed({ hasAnswered, endsAtClose, message, status = 502 }: ExchangeFailure): void {
     this.#exchange = undefined;
     // Half an answer must not look like a whole one.
-    if (endsAtClose) this.#socket.resetAndDestroy();
-    else if (hasAnswered || this.#phase === "tunnel") this.#close();
+    if (endsAtClose) reset(this.#socket);
+    else if (hasAnswered) this.#close();
     else this.#refuse(status, message);
   }
 
-  #onData(chunk: Buffer): void {
+  onData(lent: Buffer): void {
     switch (this.#phase) {
+      case "new":
+      case "idle":
+      case "last":
       case "head":
-        this.#readHead(chunk);
+        this.#readHead(this.#wire.take(lent));
         break;
       case "body":
-        if (this.#isUpstreamReady) this.#readBody(chunk);
-        else this.#hold(chunk);
-        break;
       case "answer":
-        this.#hold(chunk);
+      case "queued":
+        if (this.#body?.waitsFor === "client") this.#readBody(this.#body, lent);
+        else this.#wire.hold(lent);
         break;
       case "tunnel":
-        if (this.#exchange?.write(chunk) === false) this.#socket.pause();
+        if (this.#exchange && !sendLent(this.#exchange, lent)) this.#wire.pause();
         break;
       case "closing":
-        if (this.#socket.writableFinished) this.#linger();
+        if (this.#socket.writableFinished) this.#gotOn();
         break;
     }
   }
 
-  /** Keeps input for its turn, and stops the client when it sends too far ahead. */
-  #hold(chunk: Buffer): void {
-    this.#pending = this.#pending === undefined ? chunk : Buffer.concat([this.#pending, chunk]);
-    if (this.#pending.length > pipelinedMaxBytes) this.#socket.pause();
+  #enter(phase: Phase): void {
+    this.#phase = phase;
+    this.#body = undefined;
   }
 
-  #readHead(chunk: Buffer): void {
-    const { nowMs } = this.#context;
-    if (this.#pending === undefined) this.#deadlineMs = nowMs() + headTimeoutMs;
-    const bytes = this.#pending === undefined ? chunk : Buffer.concat([this.#pending, chunk]);
+  #gotOn(): void {
+    this.#sinceMs = this.#arrival.context.nowMs();
+  }
+
+  #awaitRequest(): void {
+    // Who was not told of the end may be sending the next request by now: that one is told.
+    this.#enter(this.#isDraining ? "last" : "idle");
+    if (!this.#socket.destroyed) this.#readOn();
+  }
+
+  /** Turns to the input that had to wait, and to its end. */
+  #readOn(): void {
+    this.#gotOn();
+    this.#wire.resume();
+    if (this.#wire.isHolding) this.onData(this.#wire.take());
+    if (this.#wire.hasInputEnded) this.#readEnd();
+  }
+
+  #readHead(bytes: Buffer): void {
     // Some clients end a body with a CRLF too many (RFC 9112, 2.2).
     const start = bytes[0] === 13 && bytes[1] === 10 ? 2 : 0;
     const head = parseRequestHead(bytes, start, bytes.length);
-    switch (head.kind) {
-      case "incomplete":
-        this.#pending = bytes;
-        break;
-      case "malformed":
-        this.#refuse(head.status);
-        break;
-      case "request":
-        this.#pending = undefined;
-        this.#startRequest(head, bytes);
-        break;
+    if (head.kind === "request") this.#startRequest(head, bytes);
+    else if (head.kind === "malformed") this.#refuse(head.status);
+    else {
+      if (this.#phase !== "head") this.#gotOn();
+      this.#enter("head");
+      this.#wire.hold(bytes);
     }
   }
 
@@ -197,111 +193,71 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     if (this.#isDraining) exchange.endsConnection();
     const isWhole = exchange.isSent;
     const restStart = isWhole ? head.end + Math.max(0, head.contentLength) : head.end;
-    if (restStart < bytes.length) this.#hold(bytes.subarray(restStart));
+    if (restStart < bytes.length) this.#wire.hold(bytes.subarray(restStart));
     this.#exchange = exchange;
-    this.#isUpstreamReady = false;
-    if (isWhole) {
-      this.#answerComes();
-    } else {
-      this.#phase = "body";
-      this.#chunked = head.isChunked ? new ChunkedScanner() : undefined;
-      this.#leftBytes = head.contentLength;
-      this.#deadlineMs = this.#context.nowMs() + bodyStallTimeoutMs;
-    }
+    this.#isLastHead = isWhole && head.contentLength < 0 && !isKeptAlive(head);
+    this.#enter(isWhole ? "answer" : "body");
+    if (!isWhole) this.#body = new RequestBody(head, exchange);
     exchange.start();
   }
 
-  #readBody(chunk: Buffer): void {
-    this.#deadlineMs = this.#context.nowMs() + bodyStallTimeoutMs;
-    const end = this.#chunked === undefined ? this.#passLength(chunk) : this.#passChunks(chunk);
-    if (end === undefined) return;
-    this.#exchange?.requestSent();
-    this.#answerComes();
-    if (end < chunk.length) this.#hold(chunk.subarray(end));
-  }
-
-  /** Where the body ended in `chunk`; undefined when it has not. */
-  #passLength(chunk: Buffer): number | undefined {
-    const taken = Math.min(chunk.length, this.#leftBytes);
-    this.#leftBytes -= taken;
-    const isOpen = this.#exchange?.write(taken < chunk.length ? chunk.subarray(0, taken) : chunk);
-    if (this.#leftBytes === 0) return taken;
-    if (isOpen === false) this.#socket.pause();
-    return undefined;
-  }
-
-  #passChunks(chunk: Buffer): number | undefined {
-    const scanner = this.#chunked;
-    if (scanner === undefined) return undefined;
-    const forward = scanner.scan(chunk, 0, chunk.length);
-    if (forward < 0) {
-      this.#exchange?.abort();
-      this.#exchange = undefined;
-      this.#refuse(400, "The request's chunked body is malformed.");
-      return undefined;
-    }
-    const isOpen = forward === 0 || this.#exchange?.write(chunk.subarray(0, forward));
-    if (scanner.isDone) {
-      this.#exchange?.write(scanner.ending);
-      return scanner.consumed;
-    }
-    if (isOpen === false) this.#socket.pause();
-    return undefined;
-  }
-
-  /** An answer may take as long as the replica needs. */
-  #answerComes(): void {
-    this.#phase = "answer";
-    this.#deadlineMs = Number.POSITIVE_INFINITY;
+  #readBody(body: RequestBody, lent: Buffer): void {
+    this.#gotOn();
+    const end = body.pass(lent);
+    // The exchange may have ended over these octets.
+    if (this.#body !== body) return;
+    if (end === "broken") this.#refuse(400, "The request's chunked body is malformed.");
+    else if (end !== "open") {
+      this.#enter("answer");
+      if (end < lent.length) this.#wire.hold(lent.subarray(end));
+      this.#exchange?.requestSent();
+    } else if (body.waitsFor === "replica") this.#wire.pause();
   }
 
   #onDrain(): void {
-    if (this.#phase === "answer" || this.#phase === "tunnel") {
-      this.#deadlineMs = Number.POSITIVE_INFINITY;
-    }
-    this.#exchange?.clientDrained();
+    this.#gotOn();
+    if (this.#phase === "queued") this.#awaitRequest();
+    else this.#exchange?.clientDrained();
   }
 
   #onEnd(): void {
-    this.#hasInputEnded = true;
-    switch (this.#phase) {
-      case "head":
-        this.#socket.destroySoon();
-        break;
-      case "body":
-        // Else the rest of it may be held here.
-        if (this.#isUpstreamReady) this.#socket.destroy();
-        break;
-      case "tunnel":
-        this.#exchange?.endTunnel();
-        break;
-      case "answer":
-      case "closing":
-        break;
-    }
+    this.#wire.inputEnded();
+    this.#readEnd();
   }
 
-  /** Answers in the place of a replica; the connection ends with it. */
+  #readEnd(): void {
+    const phase = this.#phase;
+    if (phase === "tunnel") this.#exchange?.endTunnel();
+    else if (phase === "body") {
+      // Else the rest of it may be held here.
+      if (!this.#wire.isHolding) this.destroy();
+    } else if (phase !== "answer" && phase !== "queued" && phase !== "closing") this.#close();
+  }
+
+  /** Answers in the place of a replica, or cuts the answer that has begun. The connection ends. */
   #refuse(status: number, message?: string): void {
-    this.#context.counters.refusals += 1;
-    if (this.#socket.writable) this.#socket.write(answerText(status, message), "latin1");
+    this.#arrival.context.counters.refusals += 1;
+    this.#exchange?.abort();
+    this.#exchange = undefined;
+    if (this.#wire.hasAnswered) reset(this.#socket);
+    else if (this.#socket.writable) this.respond(answerText(status, message));
     this.#close();
   }
 
   /**
-   * Ends the connection, but goes on reading: closing while the client still sends would reset
-   * the connection and could destroy the answer on its way. It closes when both sides have ended.
+   * Ends the connection, but goes on reading where more may come: closing while the client still
+   * sends would reset the connection and could destroy the answer on its way.
    */
   #close(): void {
-    this.#phase = "closing";
-    this.#pending = undefined;
-    this.#deadlineMs = this.#context.nowMs() + slowReaderTimeoutMs;
-    this.#socket.end(() => this.#linger());
-    this.#socket.resume();
-  }
-
-  /** All has been sent: only a client that still sends is waited for. */
-  #linger(): void {
-    this.#deadlineMs = this.#context.nowMs() + lingerTimeoutMs;
+    const isAllRead =
+      this.#wire.take().length === 0 && this.#isLastHead && this.#phase === "answer";
+    this.#enter("closing");
+    if (isAllRead && !this.#arrival.origin.isTls && this.#socket.writableLength === 0) {
+      this.destroy();
+      return;
+    }
+    this.#gotOn();
+    this.#socket.end(() => this.#gotOn());
+    this.#wire.resume();
   }
 }

@@ -1,4 +1,5 @@
 import type { Dialer } from "./dialer.ts";
+import type { FailureLog } from "./failure-log.ts";
 import type { KeyRing } from "./key-ring.ts";
 import type { LocalUsage } from "./local-usage.ts";
 import type { Gate } from "./rules/gate.ts";
@@ -12,6 +13,7 @@ export type ProxyContext = {
   /** Milliseconds of a clock that never goes back. */
   readonly nowMs: () => number;
   readonly dialer: Dialer;
+  readonly failures: FailureLog;
   readonly usage: LocalUsage;
   readonly counters: Counters;
   /** Of HTTP/2, each of which may take a connection to a replica. */

@@ -17,6 +17,8 @@ export interface Exchange extends EndpointUse {
   answerHead(status: number, head: string): string;
   /** Passes bytes to the client. `false`: it is slow, wait for `resume`. */
   respond(data: string | Buffer): boolean;
+  /** The same for octets that are only lent, with text around them. */
+  respondLent(before: string, lent: Buffer, after: string): boolean;
   /** From now on this is a tunnel. */
   upgraded(): void;
   /** The upstream can take more of the request. */
@@ -30,6 +32,8 @@ export interface Exchange extends EndpointUse {
 
 export type UpstreamFailure = {
   readonly kind: "closed" | "malformed";
+  /** What is malformed about the answer. */
+  readonly fault?: string | undefined;
   readonly hasAnswered: boolean;
   /** The answer has neither length nor chunks: a client could take a part of it for the whole. */
   readonly endsAtClose: boolean;
@@ -47,6 +51,8 @@ export interface ClientExchange {
   start(): void;
   /** More of the body, once the upstream is ready. `false`: wait for `upstreamDrained`. */
   write(data: string | Buffer): boolean;
+  /** Spares a copy, where the octets are not kept beyond the call. */
+  writeLent?(lent: Buffer): boolean;
   requestSent(): void;
   endsConnection(): void;
   clientDrained(): void;
@@ -58,6 +64,8 @@ export interface ClientExchange {
 export interface ExchangeClient {
   /** The answer as HTTP/1.1 has it; each head comes in one piece. */
   respond(data: string | Buffer): boolean;
+  /** Spares a copy, where the octets are not kept beyond the call. */
+  respondLent?(before: string, lent: Buffer, after: string): boolean;
   /** The head has been sent: the body may follow. */
   upstreamReady(): void;
   upstreamDrained(): void;
@@ -77,3 +85,15 @@ export type ExchangeFailure = {
   /** Absent: 502. */
   readonly status?: number;
 };
+
+/** What the client, and the log, are told. */
+export function describeFailure(
+  service: string,
+  { kind, fault, hasAnswered }: UpstreamFailure,
+): string {
+  const replica = `A replica of ${service}`;
+  if (kind === "malformed") {
+    return `${replica} answered with something that is not valid HTTP${fault ? `: ${fault}` : ""}.`;
+  }
+  return `${replica} closed the connection ${hasAnswered ? "within its answer" : "before it answered"}.`;
+}

@@ -18,7 +18,7 @@ export function forwardRequest(
   const bodyEnd = head.end + Math.max(0, head.contentLength);
   const isShort = !head.isChunked && head.contentLength <= singleWriteMaxBytes;
   const isWhole = isShort && bodyEnd <= bytes.length;
-  const asksUpgrade = !hasBody && isUpgrade(head);
+  const asksUpgrade = !head.isChunked && isUpgrade(head);
   const body = isWhole && hasBody ? bytes.toString("latin1", head.end, bodyEnd) : "";
   return {
     text: lines + lastLines(head, asksUpgrade) + body,
@@ -43,7 +43,7 @@ function lastLines(head: RequestHead, asksUpgrade: boolean): string {
 }
 
 /** h2c is left out: it would let a client speak to the replica past all these checks. */
-function isUpgrade({ upgrade, method, isHttp10 }: RequestHead): boolean {
-  if (upgrade === undefined || upgrade === "" || isHttp10 || method !== "get") return false;
+function isUpgrade({ upgrade, isHttp10 }: RequestHead): boolean {
+  if (upgrade === undefined || upgrade === "" || isHttp10) return false;
   return !/h2c/i.test(upgrade);
 }

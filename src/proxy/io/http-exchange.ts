@@ -1,4 +1,5 @@
 import { tokenOf } from "../affinity.ts";
+import { lendTo } from "./answer-body.ts";
 import type { ProxyContext } from "./context.ts";
 import type {
   AnswerHook,
@@ -12,6 +13,8 @@ import { findEndpoint, hasDied, type LiveBackend, whyNoEndpoint } from "./find-e
 import { H2cUpstream } from "./http2/h2c-upstream.ts";
 import { resendsMax } from "./limits.ts";
 import type { Origin } from "./origin.ts";
+import { describeFailure } from "./exchange.ts";
+import { sendLent } from "./request-body.ts";
 import { UpstreamConnection } from "./upstream-connection.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
 
@@ -96,6 +99,10 @@ export class HttpExchange implements Exchange, ClientExchange {
     return this.#upstream?.write(data) ?? true;
   }
 
+  writeLent(lent: Buffer): boolean {
+    return this.#upstream === undefined || sendLent(this.#upstream, lent);
+  }
+
   /** The body has been sent completely. */
   requestSent(): void {
     this.#isSent = true;
@@ -144,6 +151,10 @@ export class HttpExchange implements Exchange, ClientExchange {
     return this.#client.respond(data);
   }
 
+  respondLent(before: string, lent: Buffer, after: string): boolean {
+    return lendTo(this.#client, before, lent, after);
+  }
+
   upgraded(): void {
     this.#client.upgraded();
   }
@@ -166,7 +177,8 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#client.exchangeEnded({ keepsAlive: this.keepsAlive && this.#isSent });
   }
 
-  upstreamFailed({ kind, hasAnswered, endsAtClose, wasReused }: UpstreamFailure): void {
+  upstreamFailed(failure: UpstreamFailure): void {
+    const { kind, hasAnswered, endsAtClose, wasReused } = failure;
     const endpoint = this.#endpoint;
     this.#upstream = undefined;
     if (this.#isOver || endpoint === undefined) return;
@@ -176,14 +188,7 @@ export class HttpExchange implements Exchange, ClientExchange {
       return;
     }
     const { service } = this.#backend;
-    this.#fail({
-      hasAnswered: hasAnswered && kind === "closed",
-      endsAtClose,
-      message:
-        kind === "closed"
-          ? `A replica of ${service} closed the connection before it answered.`
-          : `A replica of ${service} answered with something that is not valid HTTP.`,
-    });
+    this.#fail({ hasAnswered, endsAtClose, message: describeFailure(service, failure) });
   }
 
   nodeIsSilent({ isLost }: { readonly isLost: boolean }): void {
@@ -245,6 +250,10 @@ export class HttpExchange implements Exchange, ClientExchange {
 
   #fail(failure: ExchangeFailure): void {
     this.#isOver = true;
+    const { failures, nowMs } = this.#context;
+    // That is how every tunnel ends.
+    const isTunnel = this.asksUpgrade && failure.hasAnswered;
+    if (!isTunnel) failures.note(failure.message, nowMs(), this.#endpoint?.endpoint.taskId);
     this.#client.exchangeFailed(failure);
   }
 }

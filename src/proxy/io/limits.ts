@@ -34,6 +34,10 @@ export const clientIdleTimeoutMs = 60_000;
 /** Pauses within a request's body, and of a client that does not read. */
 export const bodyStallTimeoutMs = 60_000;
 export const slowReaderTimeoutMs = 120_000;
+/** A replica that takes nothing of a body, or does not ask for one that waits for `100 Continue`. */
+export const replicaStallTimeoutMs = 300_000;
+/** A replica's silence, after which a client that ended its side within the answer counts as gone. */
+export const leftSilenceMs = 1_000;
 /** A client's silence after the last answer, once that has left; who still sends is read. */
 export const lingerTimeoutMs = 5_000;
 /** The same where only octets are passed on: from the end of what there was to send. */
@@ -47,8 +51,12 @@ export const lastDrainTimeoutMs = 10_000;
 export const lastSilenceMs = 1_000;
 /** Kept of what a client sends ahead of its turn, before it is made to wait. */
 export const pipelinedMaxBytes = 65_536;
-/** Messages up to this size travel as one string and one write. */
+/** Messages up to this size are put together in one piece. */
 export const singleWriteMaxBytes = 12_288;
+export const readMaxBytes = 131_072;
+/** Reasons of failed requests that are logged in an interval, each once and then with its count. */
+export const failureKindsMax = 10;
+export const failureLogIntervalMs = 60_000;
 
 /** Streams at a time on one connection of HTTP/2. */
 export const streamsPerSessionMax = 128;

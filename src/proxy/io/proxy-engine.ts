@@ -25,6 +25,7 @@ import { Demands } from "./demands.ts";
 import { Dialer } from "./dialer.ts";
 import { Edge } from "./edge.ts";
 import { Entrances } from "./entrances.ts";
+import { FailureLog } from "./failure-log.ts";
 import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
 import { HttpsPort } from "./https-port.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
@@ -88,6 +89,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#context = {
       nowMs: () => performance.now(),
       dialer: this.#dialer,
+      failures: new FailureLog(options.logger ?? silentLogger),
       usage: this.#usage,
       counters: this.#counters,
       streams: new ConnectionLimit(sharedStreamsMax),
@@ -316,6 +318,7 @@ export class ProxyEngine implements AsyncDisposable {
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
     this.#teller.retry();
     this.demands.sweep();
+    this.#context.failures.sweep(nowMs);
     this.calls.sweep(nowMs);
     if (!this.#listeners.areAllOpen) void this.#listeners.retry();
   }

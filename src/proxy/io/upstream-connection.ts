@@ -1,10 +1,12 @@
 import type { Socket } from "node:net";
-import { ChunkedScanner } from "../chunked.ts";
-import { keptFields, parseResponseHead, type ResponseHead } from "../http-head.ts";
-import { withProperLineEnds } from "../line-ends.ts";
+import { isKeptAlive, keptFields, parseResponseHead, type ResponseHead } from "../http-head.ts";
+import { mendAnswer } from "../mend-answer.ts";
+import { AnswerBody } from "./answer-body.ts";
 import { endOfHead } from "./answers.ts";
-import type { EndpointUse, Exchange, UpstreamFailure } from "./exchange.ts";
-import { interimAnswersMax, singleWriteMaxBytes } from "./limits.ts";
+import { reset } from "./direct-io.ts";
+import type { EndpointUse, Exchange } from "./exchange.ts";
+import { interimAnswersMax } from "./limits.ts";
+import { Wire } from "./wire.ts";
 
 /** What a connection belongs to: its endpoint. */
 export interface ConnectionOwner {
@@ -14,23 +16,22 @@ export interface ConnectionOwner {
   forget(connection: UpstreamConnection): void;
 }
 
-type Phase = "head" | "length" | "chunked" | "until-close" | "tunnel";
+type Phase = "head" | "body" | "tunnel";
 
 /**
- * A connection to an endpoint that carries one exchange after another. It reads answers as
- * strictly as requests are read: bytes beyond an answer, or between two, end the connection,
- * so that no client gets another one's answer.
+ * A connection to an endpoint that carries one exchange after another. Bytes beyond an answer, or
+ * between two, end the connection, so that no client gets another one's answer.
  */
 export class UpstreamConnection {
   readonly #socket: Socket;
+  readonly #wire: Wire;
+  readonly #body = new AnswerBody();
   readonly #endpoint: ConnectionOwner;
   #exchange: Exchange | undefined;
   #phase: Phase = "head";
   #pending: Buffer | undefined;
-  #leftBytes = 0;
-  #chunked = new ChunkedScanner();
   #interimAnswers = 0;
-  #hasAnswered = false;
+  #endsAtClose = false;
   #wasReused = false;
   #isReusable = true;
   #idleSinceMs = 0;
@@ -38,45 +39,49 @@ export class UpstreamConnection {
   constructor(socket: Socket, endpoint: ConnectionOwner) {
     this.#socket = socket;
     this.#endpoint = endpoint;
-    socket.on("data", (chunk: Buffer) => this.#onData(chunk));
+    this.#wire = new Wire(socket);
     socket.on("drain", () => this.#exchange?.upstreamDrained());
     socket.on("end", () => this.#onEnd());
     socket.on("close", () => this.#onClose());
-    socket.resume();
+    this.#wire.read(this);
   }
 
   get idleSinceMs(): number {
     return this.#idleSinceMs;
   }
 
+  /** Whether the client has got the final head. */
   get hasAnswered(): boolean {
-    return this.#hasAnswered;
+    return this.#phase !== "head";
   }
 
   get endsAtClose(): boolean {
-    return this.#phase === "until-close";
+    return this.#phase === "body" && this.#endsAtClose;
   }
 
   /** Starts an exchange; `text` is the request's head, with its body when that is short. */
   begin(exchange: Exchange, text: string): void {
     this.#exchange = exchange;
     this.#phase = "head";
-    this.#hasAnswered = false;
     this.#interimAnswers = 0;
     this.#isReusable = true;
     this.#endpoint.beginUse(exchange);
-    this.#socket.write(text, "latin1");
+    this.#wire.write(text);
     // Destroyed between being chosen and being used: its close event has been and gone.
     if (this.#socket.destroyed) queueMicrotask(() => this.#onClose());
   }
 
   /** Sends more of the request. `false`: wait for `upstreamDrained`. */
   write(data: string | Buffer): boolean {
-    return typeof data === "string" ? this.#socket.write(data, "latin1") : this.#socket.write(data);
+    return this.#wire.write(data);
+  }
+
+  writeLent(lent: Buffer): boolean {
+    return this.#wire.writeLent("", lent, "");
   }
 
   resume(): void {
-    this.#socket.resume();
+    this.#wire.resume();
   }
 
   /** The client ended its side of a tunnel. */
@@ -88,182 +93,102 @@ export class UpstreamConnection {
   release(nowMs: number): void {
     this.#wasReused = true;
     this.#idleSinceMs = nowMs;
-    this.#socket.resume();
+    this.#wire.resume();
     this.#endpoint.release(this);
   }
 
   /** Closes it without telling its exchange. */
   destroy(): void {
+    const isAwaited = this.#exchange !== undefined && this.#phase !== "tunnel";
     this.#finish();
     this.#endpoint.forget(this);
-    this.#socket.destroy();
+    // Another node would take a proper end for that of the request, and go on waiting.
+    if (isAwaited && "encrypted" in this.#socket) reset(this.#socket);
+    else this.#socket.destroy();
   }
 
-  #onData(chunk: Buffer): void {
+  onData(lent: Buffer): void {
     const exchange = this.#exchange;
-    if (exchange === undefined) {
-      this.destroy();
+    if (exchange === undefined) this.destroy();
+    else if (this.#phase === "head") this.#readHead(exchange, lent);
+    else this.#pass(exchange, "", lent);
+  }
+
+  #readHead(exchange: Exchange, lent: Buffer): void {
+    const bytes = this.#pending === undefined ? lent : Buffer.concat([this.#pending, lent]);
+    this.#pending = undefined;
+    const head = parseResponseHead(bytes, 0, bytes.length);
+    if (head.kind === "response") {
+      if (head.status >= 200) this.#startAnswer(exchange, head, bytes);
+      else if (head.status === 101) this.#startTunnel(exchange, head, bytes);
+      else this.#passInterim(exchange, head, bytes);
       return;
     }
-    this.#hasAnswered = true;
-    switch (this.#phase) {
-      case "head":
-        this.#readHead(exchange, chunk);
-        break;
-      case "length":
-        this.#readLength(exchange, chunk);
-        break;
-      case "chunked":
-        this.#readChunked(exchange, chunk);
-        break;
-      case "until-close":
-      case "tunnel":
-        this.#pass(exchange, chunk);
-        break;
-    }
+    const other = head.kind === "malformed" ? mendAnswer(bytes) : head;
+    if (other.kind === "incomplete") this.#pending = Buffer.from(bytes);
+    else if (other.kind === "mended") this.#readHead(exchange, other.bytes);
+    else this.#fail(other.fault);
   }
 
-  #readHead(exchange: Exchange, chunk: Buffer): void {
-    const bytes = this.#pending === undefined ? chunk : Buffer.concat([this.#pending, chunk]);
-    this.#pending = undefined;
-    let start = 0;
-    for (;;) {
-      const head = parseResponseHead(bytes, start, bytes.length);
-      if (head.kind === "incomplete") {
-        this.#pending = bytes.subarray(start);
-        return;
-      }
-      if (head.kind === "malformed") {
-        const mended = withProperLineEnds(bytes.subarray(start));
-        if (mended === undefined) this.#fail("malformed");
-        else this.#readHead(exchange, mended);
-        return;
-      }
-      if (head.status >= 200) {
-        this.#startAnswer(exchange, head, bytes, start);
-        return;
-      }
-      if (head.status === 101) {
-        this.#startTunnel(exchange, bytes, start, head.end);
-        return;
-      }
-      this.#interimAnswers += 1;
-      if (this.#interimAnswers > interimAnswersMax) {
-        this.#fail("malformed");
-        return;
-      }
-      if (!exchange.isHttp10) exchange.respond(`${startLine(bytes, start, head)}\r\n`);
-      start = head.end;
-      if (start === bytes.length) return;
+  #passInterim(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
+    this.#interimAnswers += 1;
+    if (this.#interimAnswers > interimAnswersMax) {
+      this.#fail(`more than ${interimAnswersMax} interim answers came before it`);
+      return;
     }
+    if (!exchange.isHttp10) exchange.respond(`${headText(bytes, head)}\r\n`);
+    if (head.end < bytes.length) this.onData(bytes.subarray(head.end));
   }
 
-  #startTunnel(exchange: Exchange, bytes: Buffer, start: number, headEnd: number): void {
+  #startTunnel(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
     if (!exchange.asksUpgrade) {
-      this.#fail("malformed");
+      this.#fail("it switches protocols unasked");
       return;
     }
     this.#phase = "tunnel";
+    this.#body.begin(Number.POSITIVE_INFINITY);
     // As it came: Connection and Upgrade are what the client waits for.
-    exchange.respond(
-      `${exchange.answerHead(101, bytes.toString("latin1", start, headEnd - 2))}\r\n`,
-    );
-    if (headEnd < bytes.length) this.#pass(exchange, bytes.subarray(headEnd));
+    exchange.respond(`${exchange.answerHead(101, bytes.toString("latin1", 0, head.end - 2))}\r\n`);
+    if (head.end < bytes.length) this.#pass(exchange, "", bytes.subarray(head.end));
     exchange.upgraded();
   }
 
-  #startAnswer(exchange: Exchange, head: ResponseHead, bytes: Buffer, start: number): void {
-    const { status } = head;
+  #startAnswer(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
+    const { status, isChunked, contentLength } = head;
     const isBodyless = exchange.isHead || status === 204 || status === 304;
-    // The request went out as HTTP/1.0, to which chunks must not be the answer.
-    if (head.isChunked && exchange.isHttp10 && !isBodyless) {
-      this.#fail("malformed");
-      return;
-    }
-    const isKept = !head.asksClose && (!head.isHttp10 || head.asksKeepAlive);
+    this.#phase = "body";
+    this.#body.begin(isBodyless ? 0 : lengthOf(head));
+    const isUnchunked = isChunked && exchange.isHttp10;
+    this.#endsAtClose = this.#body.endsAtClose || (isUnchunked && !isBodyless);
+    // Some applications send the body that such an answer only announces, and late: the next
+    // exchange would take it for its answer.
+    const mayGoOn = isBodyless && (isChunked || contentLength > 0);
     // The request asked for the end as well when its client speaks HTTP/1.0.
-    this.#isReusable = isKept && !exchange.isHttp10;
+    this.#isReusable = isKeptAlive(head) && !exchange.isHttp10 && !this.#endsAtClose && !mayGoOn;
     // What the client still sends of its request has nowhere to go after the answer.
-    if (!exchange.isSent) exchange.keepsAlive = false;
-    const hasLength = head.contentLength >= 0;
-    const endsAtClose = !isBodyless && !head.isChunked && !hasLength;
-    if (endsAtClose) {
-      this.#isReusable = false;
-      exchange.keepsAlive = false;
-    }
-    const text = exchange.answerHead(status, startLine(bytes, start, head)) + endOfHead(exchange);
-    const bodyStart = head.end;
-    if (isBodyless || head.contentLength === 0) {
-      // Some applications send the body that such an answer only announces: behind the head, or
-      // later, where the next exchange would take it for its answer.
-      const isAnnounced = head.isChunked || head.contentLength > 0;
-      if (isAnnounced || bodyStart < bytes.length) this.#isReusable = false;
-      exchange.respond(text);
-      this.#end(exchange);
-    } else if (head.isChunked) {
-      this.#phase = "chunked";
-      this.#chunked = new ChunkedScanner();
-      exchange.respond(text);
-      if (bodyStart < bytes.length) this.#readChunked(exchange, bytes.subarray(bodyStart));
-    } else if (hasLength) {
-      this.#phase = "length";
-      this.#leftBytes = head.contentLength;
-      this.#startLength(exchange, text, bytes.subarray(bodyStart));
+    if (!exchange.isSent || this.#endsAtClose) exchange.keepsAlive = false;
+    let text = headText(bytes, head);
+    if (isUnchunked) text = text.replace(/^transfer-encoding:.*\r\n/im, "");
+    this.#pass(
+      exchange,
+      exchange.answerHead(status, text) + endOfHead(exchange),
+      bytes.subarray(head.end),
+    );
+  }
+
+  #pass(exchange: Exchange, head: string, lent: Buffer): void {
+    const progress = this.#body.pass(exchange, head, lent);
+    // The client may have given up over these octets.
+    if (progress === "open" || this.#exchange !== exchange) return;
+    if (progress === "client-is-slow") this.#wire.pause();
+    else if (progress === "broken") {
+      // The head has not left either, so there is still room for a 502.
+      if (head !== "") this.#phase = "head";
+      this.#fail("a chunk of its body is malformed");
     } else {
-      this.#phase = "until-close";
-      exchange.respond(text);
-      if (bodyStart < bytes.length) this.#pass(exchange, bytes.subarray(bodyStart));
-    }
-  }
-
-  /** The usual case: a short answer is one string and one write. */
-  #startLength(exchange: Exchange, text: string, body: Buffer): void {
-    if (body.length > 0 && text.length + body.length <= singleWriteMaxBytes) {
-      const taken = Math.min(body.length, this.#leftBytes);
-      if (body.length > taken) this.#isReusable = false;
-      this.#leftBytes -= taken;
-      const isOpen = exchange.respond(text + body.toString("latin1", 0, taken));
-      if (this.#leftBytes === 0) this.#end(exchange);
-      else if (!isOpen) this.#socket.pause();
-    } else {
-      exchange.respond(text);
-      if (body.length > 0) this.#readLength(exchange, body);
-    }
-  }
-
-  #readLength(exchange: Exchange, chunk: Buffer): void {
-    let body = chunk;
-    if (chunk.length > this.#leftBytes) {
-      this.#isReusable = false;
-      body = chunk.subarray(0, this.#leftBytes);
-    }
-    this.#leftBytes -= body.length;
-    const isOpen = exchange.respond(body);
-    if (this.#leftBytes === 0) this.#end(exchange);
-    else if (!isOpen) this.#socket.pause();
-  }
-
-  #readChunked(exchange: Exchange, chunk: Buffer): void {
-    const forward = this.#chunked.scan(chunk, 0, chunk.length);
-    if (forward < 0) {
-      this.#fail("malformed");
-      return;
-    }
-    const { isDone } = this.#chunked;
-    if (isDone && this.#chunked.consumed < chunk.length) this.#isReusable = false;
-    let isOpen = true;
-    if (forward > 0)
-      isOpen = exchange.respond(forward < chunk.length ? chunk.subarray(0, forward) : chunk);
-    if (isDone) {
-      exchange.respond(this.#chunked.ending);
+      if (progress === "overrun") this.#isReusable = false;
       this.#end(exchange);
-    } else if (!isOpen) {
-      this.#socket.pause();
     }
-  }
-
-  #pass(exchange: Exchange, chunk: Buffer): void {
-    if (!exchange.respond(chunk)) this.#socket.pause();
   }
 
   #end(exchange: Exchange): void {
@@ -275,7 +200,7 @@ export class UpstreamConnection {
     const exchange = this.#exchange;
     if (exchange !== undefined && this.#phase === "tunnel") {
       exchange.tunnelEnded();
-    } else if (exchange !== undefined && this.#phase === "until-close") {
+    } else if (exchange !== undefined && this.#phase === "body" && this.#body.endsAtClose) {
       this.#end(exchange);
     } else {
       this.#onClose();
@@ -284,16 +209,18 @@ export class UpstreamConnection {
 
   #onClose(): void {
     if (this.#exchange === undefined) this.destroy();
-    else this.#fail("closed");
+    else this.#fail();
   }
 
-  #fail(kind: UpstreamFailure["kind"]): void {
+  /** Without a `fault` of the answer, the connection has closed. */
+  #fail(fault?: string): void {
     const exchange = this.#exchange;
-    const { endsAtClose } = this;
+    const { hasAnswered, endsAtClose } = this;
     this.destroy();
     exchange?.upstreamFailed({
-      kind,
-      hasAnswered: this.#hasAnswered,
+      kind: fault === undefined ? "closed" : "malformed",
+      fault,
+      hasAnswered,
       endsAtClose,
       wasReused: this.#wasReused,
     });
@@ -309,9 +236,11 @@ export class UpstreamConnection {
 }
 
 /** Status line and kept fields; what the client gets is always HTTP/1.1. */
-function startLine(bytes: Buffer, start: number, head: ResponseHead): string {
-  const line = head.isHttp10
-    ? `HTTP/1.1${bytes.toString("latin1", start + 8, head.fieldsStart)}`
-    : bytes.toString("latin1", start, head.fieldsStart);
-  return line + keptFields(bytes, head);
+function headText(bytes: Buffer, head: ResponseHead): string {
+  return head.isHttp10 ? `HTTP/1.1${keptFields(bytes, head, 8)}` : keptFields(bytes, head, 0);
+}
+
+function lengthOf({ isChunked, contentLength }: ResponseHead): number | "chunked" {
+  if (isChunked) return "chunked";
+  return contentLength < 0 ? Number.POSITIVE_INFINITY : contentLength;
 }

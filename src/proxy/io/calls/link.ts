@@ -6,8 +6,8 @@ import {
   frameKinds,
   streamIdMax,
 } from "../../call-frames.ts";
+import { readLent } from "../direct-io.ts";
 import { linkPingMs, linkSilenceMaxMs, streamsPerLinkMax } from "../limits.ts";
-import { readLent } from "./direct-io.ts";
 import { Outbox } from "./outbox.ts";
 
 /** This side's end of a call on a link. */

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
+import { readLent, writeLent } from "../direct-io.ts";
 import { ReplicaSocket } from "../replica-socket.ts";
-import { readLent, writeLent } from "./direct-io.ts";
 
 /** How connections with callers and tasks end. What was cut short must never look complete. */
 

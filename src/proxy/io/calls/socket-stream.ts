@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 import { decodeCredit, encodeCredit, type Frame, frameKinds } from "../../call-frames.ts";
 import { costOf, firstWindowBytes, ReceiveWindow, type WindowBudget } from "../../call-window.ts";
+import { readLent, writeLent } from "../direct-io.ts";
 import { slowReaderTimeoutMs } from "../limits.ts";
-import { readLent, writeLent } from "./direct-io.ts";
 import type { Link, Stream } from "./link.ts";
 import { reset, watchEndings } from "./program-socket.ts";
 

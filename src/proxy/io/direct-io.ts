@@ -1,0 +1,106 @@
+import { writeSync, writevSync } from "node:fs";
+import type { Socket } from "node:net";
+import { headerBytes, payloadMaxBytes } from "../call-frames.ts";
+
+/**
+ * Reading and writing without a new buffer each time, which would cost more than the cipher does.
+ *
+ * Node has the option `onread` for that, but neither for sockets that it accepts nor for TLS on top
+ * of another socket. So this file, and no other, reaches into a socket and sets what the option
+ * would. Where a socket is not made as expected it is used as a stream: slower, and otherwise the
+ * same. `direct-io.test.ts` tells whether the pinned Node is.
+ */
+type Innards = Socket & {
+  _handle?: { readonly fd?: number; useUserBuffer?(buffer: Uint8Array): void } | null;
+  _parent?: Socket | null;
+  [field: symbol]: unknown;
+};
+
+/** With its header a read fills four records of TLS, and begins no fifth. */
+const shared = new ArrayBuffer(payloadMaxBytes - headerBytes);
+const whole = new Uint8Array(shared);
+let fields: readonly (symbol | undefined)[] | undefined;
+
+/** Starts reading. The octets are lent: the next read of any socket overwrites them. */
+export function readLent(socket: Socket, onRead: (bytes: Uint8Array) => void): void {
+  const onLength = (length: number) => void onRead(new Uint8Array(shared, 0, length));
+  if (!readInto(socket, whole, onLength)) socket.on("data", onRead);
+  socket.resume();
+}
+
+/** Has all further reads go to the start of `room`. False where that cannot be done. */
+export function readInto(
+  socket: Socket,
+  room: Uint8Array,
+  onRead: (length: number) => void,
+): boolean {
+  const innards = socket as Innards;
+  fields ??= ["kBuffer", "kBufferCb"].map((name) =>
+    Object.getOwnPropertySymbols(socket).find(({ description }) => description === name),
+  );
+  const [buffer, callback] = fields;
+  if (!buffer || !callback || !innards._handle?.useUserBuffer) return false;
+  // What the stream holds already would be overtaken.
+  if (socket.readableLength > 0) return false;
+  innards[buffer] = room;
+  innards[callback] = onRead;
+  innards._handle.useUserBuffer(room);
+  return true;
+}
+
+/**
+ * Writes lent octets to a plain socket. True when the kernel has taken them all; else the rest is
+ * copied, and `onWritten` follows.
+ */
+export function writeLent(socket: Socket, bytes: Uint8Array, onWritten: () => void): boolean {
+  const taken =
+    socket.writableLength === 0 ? writeNow(descriptorOf(socket), bytes, bytes.length) : 0;
+  if (taken === bytes.length) return true;
+  socket.write(new Uint8Array(bytes.subarray(taken)), onWritten);
+  return false;
+}
+
+/** Negative where there is none. Once the socket is destroyed, the number is another one's. */
+export function descriptorOf(socket: Socket): number {
+  return (socket as Innards)._handle?.fd ?? -1;
+}
+
+/** How many octets the kernel has taken. Of a full or broken socket none: its stream finds out which. */
+export function writeNow(descriptor: number, bytes: Uint8Array, length: number): number {
+  try {
+    return descriptor < 0 ? 0 : writeSync(descriptor, bytes, 0, length);
+  } catch {
+    return 0;
+  }
+}
+
+/** The same for several pieces, in one system call. */
+export function writeAllNow(descriptor: number, pieces: readonly Uint8Array[]): number {
+  try {
+    return writevSync(descriptor, pieces);
+  } catch {
+    return 0;
+  }
+}
+
+/** A socket that has read its end reads no more: it takes a write, be it empty, to hear of a reset. */
+export function wasReset(socket: Socket): boolean {
+  const descriptor = descriptorOf(socket);
+  try {
+    if (descriptor >= 0) writeSync(descriptor, whole, 0, 0);
+    return false;
+  } catch {
+    return true;
+  }
+}
+
+/** Closes so that the other side cannot take it for a proper end, also beneath TLS. */
+export function reset(socket: Socket): void {
+  const carrier = (socket as Innards)._parent ?? socket;
+  try {
+    if (socket.writable) carrier.resetAndDestroy();
+  } catch {
+    // Only TCP has resets.
+  }
+  socket.destroy();
+}

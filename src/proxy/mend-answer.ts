@@ -1,0 +1,101 @@
+import { responseFieldsMax } from "./header-fields.ts";
+import { parseResponseHead, responseHeadMaxBytes } from "./http-head.ts";
+import { protectedFields } from "./known-fields.ts";
+
+type Mended =
+  | { readonly kind: "incomplete" }
+  | { readonly kind: "mended"; readonly bytes: Buffer }
+  /** `fault` quotes no value of the answer: clients and logs get to read it. */
+  | { readonly kind: "broken"; readonly fault: string };
+
+type Field = { readonly name: string; readonly value: string };
+
+const token = /^[\w!#$%&'*+.^`|~-]+$/;
+const fieldText = /^[\t -~\x80-\xff]*$/;
+const statusLine = /^(HTTP\/1\.[01]) +([1-9]\d\d)(?: ([\t -~\x80-\xff]*))?$/;
+const rewritten = new Set(["content-length", "transfer-encoding", "connection"]);
+
+/**
+ * For an answer that the strict parser has refused: the same answer with a proper head, where that
+ * can mean one thing only. The proxy then reads the very octets that its client will.
+ */
+export function mendAnswer(answer: Buffer): Mended {
+  const text = answer.toString("latin1", 0, responseHeadMaxBytes);
+  const start = /^[\r\n]*/.exec(text)?.[0].length ?? 0;
+  if (!"HTTP/1.".startsWith(text.slice(start, start + 7))) {
+    return broken("it does not begin with HTTP/1.1 or HTTP/1.0");
+  }
+  const blankLine = /\r?\n\r?\n/.exec(text.slice(start));
+  if (blankLine === null) {
+    if (answer.length < responseHeadMaxBytes) return { kind: "incomplete" };
+    return broken(`its head is longer than ${responseHeadMaxBytes} bytes`);
+  }
+  const end = start + blankLine.index;
+  return mendHead(text.slice(start, end), answer.subarray(end + blankLine[0].length));
+}
+
+function mendHead(head: string, rest: Buffer): Mended {
+  const [first = "", ...lines] = head.replaceAll(/\r?\n[ \t]+/g, " ").split(/\r?\n/);
+  const [, version, status, reason = ""] = statusLine.exec(first) ?? [];
+  if (version === undefined) return broken("its status line is malformed");
+  const fields = lines.map(toField);
+  const lengths = [...new Set(listed(fields, "content-length"))];
+  const codings = listed(fields, "transfer-encoding").filter((coding) => coding !== "identity");
+  const fault = faultOfFields(fields) ?? faultOfFraming(version, lengths, codings);
+  if (fault !== undefined) return broken(fault);
+  const options = listed(fields, "connection").filter(
+    (option) => token.test(option) && !protectedFields.has(option),
+  );
+  const proper = [
+    `${version} ${status} ${reason}`,
+    ...fields
+      .filter(({ name }) => !rewritten.has(name.toLowerCase()))
+      .map(({ name, value }) => `${name}:${value}`),
+    ...lengths.map((length) => `Content-Length: ${length}`),
+    ...codings.map((coding) => `Transfer-Encoding: ${coding}`),
+    ...(options.length > 0 ? [`Connection: ${options.join(", ")}`] : []),
+    "\r\n",
+  ];
+  const bytes = Buffer.concat([Buffer.from(proper.join("\r\n"), "latin1"), rest]);
+  const isProper = parseResponseHead(bytes, 0, bytes.length).kind === "response";
+  return isProper ? { kind: "mended", bytes } : broken("its head is too large");
+}
+
+function toField(line: string): Field {
+  const colon = Math.max(0, line.indexOf(":"));
+  return { name: line.slice(0, colon).trimEnd(), value: line.slice(colon + 1) };
+}
+
+function listed(fields: readonly Field[], wanted: string): readonly string[] {
+  return fields
+    .filter(({ name }) => name.toLowerCase() === wanted)
+    .flatMap(({ value }) => value.split(","))
+    .map((item) => item.trim().toLowerCase());
+}
+
+function faultOfFields(fields: readonly Field[]): string | undefined {
+  if (fields.length > responseFieldsMax) return `it has more than ${responseFieldsMax} headers`;
+  for (const [place, { name, value }] of fields.entries()) {
+    if (!token.test(name)) return `header ${place + 1} has no valid name and colon`;
+    if (!fieldText.test(value)) return `its ${name.slice(0, 64)} holds a control character`;
+  }
+  return undefined;
+}
+
+function faultOfFraming(
+  version: string,
+  lengths: readonly string[],
+  codings: readonly string[],
+): string | undefined {
+  if (lengths.some((length) => !/^\d{1,15}$/.test(length)))
+    return "its Content-Length is no number";
+  if (lengths.length > 1) return "it has different values of Content-Length";
+  if (codings.length === 0) return undefined;
+  if (lengths.length > 0) return "it has both Content-Length and Transfer-Encoding";
+  if (version === "HTTP/1.0") return "it has Transfer-Encoding in HTTP/1.0";
+  return codings.join() === "chunked" ? undefined : "its Transfer-Encoding is not just chunked";
+}
+
+function broken(fault: string): Mended {
+  return { kind: "broken", fault };
+}
