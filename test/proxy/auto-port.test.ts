@@ -3,10 +3,10 @@ import t, { type Test } from "tap";
 import { taskId } from "../../src/kernel/index.ts";
 import { Balancer } from "../../src/proxy/balancer.ts";
 import type { Endpoint } from "../../src/proxy/index.ts";
-import { Dialer } from "../../src/proxy/io/dialer.ts";
 import { LocalUsage } from "../../src/proxy/io/local-usage.ts";
 import { UndecidedConnection } from "../../src/proxy/io/published-port.ts";
 import { UpstreamEndpoint } from "../../src/proxy/io/upstream-endpoint.ts";
+import { contextWith } from "./fixtures/context.ts";
 import {
   freePort,
   lend,
@@ -49,13 +49,12 @@ async function serveUndecided(
   const client = connectSilently(t, await listen(server));
   const socket = await accepted;
   const usage = new LocalUsage();
-  const counters = { requests: 0, retries: 0, refusals: 0 };
   const balancer = new Balancer(
     endpoints.map((endpoint) => new UpstreamEndpoint(endpoint, usage)),
     0,
   );
   const backend = { service: web, balancer, listenBalancer: balancer };
-  const context = { nowMs, dialer: new Dialer(), usage, counters };
+  const context = contextWith({ nowMs, usage });
   return { client, socket, connection: new UndecidedConnection(socket, () => backend, context) };
 }
 

@@ -393,7 +393,7 @@ t.test("bare LFs in the head of an answer become CRLFs, and those of its body st
 
 /** Answers that a replica must not give, each over a fresh connection. */
 const badAnswers: readonly (readonly [name: string, text: string])[] = [
-  ["two lengths", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\nx"],
+  ["two lengths", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nx"],
   [
     "length and chunked",
     "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n",

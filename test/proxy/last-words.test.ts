@@ -2,10 +2,10 @@ import { connect, createServer, type Socket } from "node:net";
 import t, { type Test } from "tap";
 import { Balancer } from "../../src/proxy/balancer.ts";
 import type { Endpoint } from "../../src/proxy/index.ts";
-import { Dialer } from "../../src/proxy/io/dialer.ts";
 import { LocalUsage } from "../../src/proxy/io/local-usage.ts";
 import { serveHttp } from "../../src/proxy/io/published-port.ts";
 import { UpstreamEndpoint } from "../../src/proxy/io/upstream-endpoint.ts";
+import { contextWith } from "./fixtures/context.ts";
 import {
   exchangeRaw,
   freePort,
@@ -122,8 +122,7 @@ async function serveSlowly(t: Test, endpoints: readonly Endpoint[], nowMs: () =>
   const upstreams = endpoints.map((endpoint) => new UpstreamEndpoint(endpoint, usage));
   const balancer = new Balancer(upstreams, 0);
   const backend = { service: web, balancer, listenBalancer: balancer };
-  const counters = { requests: 0, retries: 0, refusals: 0 };
-  const context = { nowMs, dialer: new Dialer(), usage, counters };
+  const context = contextWith({ nowMs, usage });
   return { client, socket, connection: serveHttp(socket, () => ({ backend }), context) };
 }
 
@@ -137,8 +136,8 @@ t.test("the end of the last answer waits as long as the client reads", async (t)
   // More than the kernel keeps for a client that does not read yet.
   client.pause();
   client.write(get("").repeat(count - 1) + get("Connection: close\r\n"));
-  await until(() => socket.writableEnded, "all has been answered");
-  t.ok(socket.writableLength > 0, "and not all has left");
+  await until(() => socket.writableNeedDrain, "the answers pile up");
+  t.ok(socket.writableLength < 100_000, "and further requests wait");
   nowMs = 60_000;
   connection.checkDeadline(nowMs);
   let received = 0;
@@ -156,7 +155,7 @@ t.test("a client that reads nothing for two minutes is given up", async (t) => {
   client.pause();
   const last = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
   client.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n".repeat(2_000) + last);
-  await until(() => socket.writableEnded, "all has been answered");
+  await until(() => socket.writableNeedDrain, "the answers pile up");
   connection.checkDeadline(119_999);
   t.notOk(socket.destroyed);
   connection.checkDeadline(120_000);

@@ -25,6 +25,10 @@ export class ByServerName implements ServedConnection {
     socket.on("data", this.#onData).on("end", this.#onEnd).resume();
   }
 
+  get idleSinceMs(): number | undefined {
+    return this.#decided ? this.#decided.idleSinceMs : this.#choice.sinceMs;
+  }
+
   drain(): void {
     if (this.#decided === undefined) this.destroy();
     else this.#decided.drain();

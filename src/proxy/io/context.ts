@@ -3,7 +3,7 @@ import type { FailureLog } from "./failure-log.ts";
 import type { KeyRing } from "./key-ring.ts";
 import type { LocalUsage } from "./local-usage.ts";
 import type { Gate } from "./rules/gate.ts";
-import type { ConnectionLimit } from "./tcp-listener.ts";
+import type { Quota } from "./quota.ts";
 
 /** What the proxy has done since it started. */
 export type Counters = { requests: number; retries: number; refusals: number };
@@ -17,7 +17,7 @@ export type ProxyContext = {
   readonly usage: LocalUsage;
   readonly counters: Counters;
   /** Of HTTP/2, each of which may take a connection to a replica. */
-  readonly streams: ConnectionLimit;
+  readonly streams: Quota;
   readonly gate: Gate;
   readonly keys: KeyRing;
   /** Where this machine serves a Host over TLS; undefined when it does not. */

@@ -6,7 +6,7 @@ import { codeOf } from "../../kernel/index.ts";
 import { bind } from "./bind.ts";
 import type { Asked, Binding } from "./bindings.ts";
 import { absorbErrors } from "./connect-tcp.ts";
-import { clientConnectionsMax } from "./limits.ts";
+import { heldConnectionsMax } from "./limits.ts";
 
 /** The kernel may need a moment to let go of the ports of a process that was killed. */
 const bindTries = 20;
@@ -61,7 +61,7 @@ export class HeldPorts implements Disposable {
   async #hold({ host, ...asked }: Binding): Promise<void> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
       absorbErrors(socket);
-      if (this.#waiting.size >= clientConnectionsMax) socket.destroy();
+      if (this.#waiting.size >= heldConnectionsMax) socket.destroy();
       else this.#waiting.set(socket, asked);
     });
     for (let i = 0; i < bindTries; i += 1) {

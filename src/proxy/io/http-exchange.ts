@@ -9,11 +9,11 @@ import type {
   ExchangeFailure,
   UpstreamFailure,
 } from "./exchange.ts";
+import { describeFailure } from "./exchange.ts";
 import { findEndpoint, hasDied, type LiveBackend, whyNoEndpoint } from "./find-endpoint.ts";
 import { H2cUpstream } from "./http2/h2c-upstream.ts";
 import { resendsMax } from "./limits.ts";
 import type { Origin } from "./origin.ts";
-import { describeFailure } from "./exchange.ts";
 import { sendLent } from "./request-body.ts";
 import { UpstreamConnection } from "./upstream-connection.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";

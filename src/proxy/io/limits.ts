@@ -1,7 +1,12 @@
 /** Bounds of the proxy process. All of them are per process. */
 
-/** Connections of clients at a time, over all ports; more are closed at once. */
-export const clientConnectionsMax = 10_000;
+/** Connections of clients at a time, over all ports; fewer where files would run out for replicas. */
+export const clientConnectionsMax = 50_000;
+export const clientsShareOfFiles = 0.8;
+/** Beyond that, the longest idle of so many is closed for a new one; if none is idle, the new one. */
+export const evictionChoices = 64;
+/** Those that a daemon keeps waiting while it has no proxy. */
+export const heldConnectionsMax = 10_000;
 /** Connections on the one port that have not yet shown what they are. */
 export const unclassifiedMax = 512;
 /** The same of one source address: members need a place for milliseconds only. */

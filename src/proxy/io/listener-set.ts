@@ -4,9 +4,10 @@ import { isAbsentAddress } from "../../names/index.ts";
 import type { PortProblem } from "../index.ts";
 import { everyAddress } from "./bind.ts";
 import { type Binding, keyOfPort } from "./bindings.ts";
+import type { ConnectionLimit } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { lastDrainTimeoutMs } from "./limits.ts";
-import { type ConnectionLimit, type ServeSocket, TcpListener } from "./tcp-listener.ts";
+import { type ServeSocket, TcpListener } from "./tcp-listener.ts";
 
 /** A port that should be open. `use` tells uses of one port apart and names it in problems. */
 export type WantedListener = Binding & {

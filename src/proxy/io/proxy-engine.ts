@@ -19,6 +19,7 @@ import {
 import { hostName } from "../server-name.ts";
 import type { ServingKeys } from "../serving-keys.ts";
 import { bindingOf } from "./bindings.ts";
+import { ConnectionLimit } from "./connection-limit.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { tlsIdentity } from "./data-path.ts";
 import { Demands } from "./demands.ts";
@@ -30,13 +31,13 @@ import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpo
 import { HttpsPort } from "./https-port.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { KeyRing } from "./key-ring.ts";
-import { clientConnectionsMax, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
+import { sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
 import { ListenerSet, type WantedListener } from "./listener-set.ts";
 import { LocalUsage } from "./local-usage.ts";
+import { Quota } from "./quota.ts";
 import { RemovalTeller } from "./removal-teller.ts";
 import { Gate } from "./rules/gate.ts";
 import { ServiceCalls } from "./service-calls.ts";
-import { ConnectionLimit } from "./tcp-listener.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
 
 /** Divided by the number of endpoints when it is used. */
@@ -47,6 +48,7 @@ export type ProxyEngineOptions = {
   /** Whether a daemon is there to take connections to it. */
   readonly isDaemonAttached: () => boolean;
   readonly logger?: Logger;
+  readonly connectionsMax?: number;
   /** Ports that are open already. */
   readonly inherited?: Map<string, InheritedPort>;
 };
@@ -62,7 +64,7 @@ export class ProxyEngine implements AsyncDisposable {
   readonly #counters: Counters = { requests: 0, retries: 0, refusals: 0 };
   readonly #usage = new LocalUsage();
   readonly #dialer = new Dialer();
-  readonly #limit = new ConnectionLimit(clientConnectionsMax);
+  readonly #limit: ConnectionLimit;
   readonly #listeners: ListenerSet;
   readonly #teller = new RemovalTeller({
     tell: (node, removedNodes) => this.#dialer.tellRemovals(node, removedNodes),
@@ -85,6 +87,7 @@ export class ProxyEngine implements AsyncDisposable {
 
   constructor(options: ProxyEngineOptions) {
     this.#options = options;
+    this.#limit = new ConnectionLimit(options.connectionsMax);
     this.#listeners = new ListenerSet(this.#limit, options.inherited ?? new Map());
     this.#context = {
       nowMs: () => performance.now(),
@@ -92,8 +95,8 @@ export class ProxyEngine implements AsyncDisposable {
       failures: new FailureLog(options.logger ?? silentLogger),
       usage: this.#usage,
       counters: this.#counters,
-      streams: new ConnectionLimit(sharedStreamsMax),
       gate: new Gate(),
+      streams: new Quota(sharedStreamsMax),
       keys: new KeyRing(options.logger ?? silentLogger),
       httpsPortOf: (host) => this.#httpsPortOf(host),
     };
@@ -105,7 +108,7 @@ export class ProxyEngine implements AsyncDisposable {
       ...this.#context,
       demands: this.demands,
     });
-    this.#timer = setInterval(() => this.#sweep(), sweepIntervalMs);
+    this.#timer = setInterval(() => this.sweep(), sweepIntervalMs);
   }
 
   get tableVersion(): number {
@@ -311,8 +314,7 @@ export class ProxyEngine implements AsyncDisposable {
   }
 
   /** All that has to be seen to from time to time, at once: each time wakes an idle machine. */
-  #sweep(): void {
-    const nowMs = performance.now();
+  sweep(nowMs = performance.now()): void {
     this.#listeners.checkDeadlines(nowMs);
     for (const endpoint of this.#endpoints.values()) endpoint.closeIdleSince(nowMs);
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);

@@ -99,6 +99,10 @@ export class UndecidedConnection implements ServedConnection {
     socket.once("close", this.#onClose);
   }
 
+  get idleSinceMs(): number | undefined {
+    return this.#decided ? this.#decided.idleSinceMs : this.#deadlineMs - clientIdleTimeoutMs;
+  }
+
   /** Nobody has spoken, so it ends like an HTTP connection between two requests. */
   drain(): void {
     if (this.#decided === undefined) this.#serveHttp();

@@ -1,44 +1,20 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { bind, takeOver } from "./bind.ts";
 import { absorbErrors } from "./connect-tcp.ts";
+import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { drainTimeoutMs } from "./limits.ts";
 
 /** A connection that a listener has accepted, as long as it is open. */
-export interface ServedConnection {
+export interface ServedConnection extends CountedConnection {
   /** Its port is going away: end when nothing is lost by it. */
   drain(): void;
   /** The whole process is: where nothing tells such a moment, the first silence has to do. */
   drainSoon(): void;
-  destroy(): void;
   checkDeadline(nowMs: number): void;
 }
 
 export type ServeSocket = (socket: Socket) => ServedConnection;
-
-/** Counts connections over all listeners of the process. */
-export class ConnectionLimit {
-  readonly #max: number;
-  #open = 0;
-
-  constructor(max: number) {
-    this.#max = max;
-  }
-
-  get open(): number {
-    return this.#open;
-  }
-
-  enter(): boolean {
-    if (this.#open >= this.#max) return false;
-    this.#open += 1;
-    return true;
-  }
-
-  leave(): void {
-    this.#open -= 1;
-  }
-}
 
 type ListenerOptions = {
   readonly host: string;
@@ -74,14 +50,15 @@ export class TcpListener {
   private constructor({ serve, limit }: ListenerOptions) {
     this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
       absorbErrors(socket);
-      if (!limit.enter()) {
+      if (!limit.makeRoom()) {
         socket.destroy();
         return;
       }
       const connection = serve(socket);
       this.#connections.add(connection);
-      socket.once("close", () => {
-        limit.leave();
+      limit.enter(connection);
+      socket.on("close", () => {
+        limit.leave(connection);
         this.#connections.delete(connection);
         this.#endDrainWhenEmpty();
       });

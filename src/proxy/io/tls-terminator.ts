@@ -100,6 +100,10 @@ class SecureConnection implements ServedConnection {
     });
   }
 
+  get idleSinceMs(): number | undefined {
+    return this.#within?.idleSinceMs;
+  }
+
   drain(): void {
     if (this.#within === undefined) this.destroy();
     else this.#within.drain();

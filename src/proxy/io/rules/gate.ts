@@ -1,6 +1,6 @@
 import { AddressRanges } from "../../../spec/index.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
-import { ConnectionLimit } from "../tcp-listener.ts";
+import { Quota } from "../quota.ts";
 import { Passwords } from "./passwords.ts";
 
 /** Each holds up to a megabyte. Answers beyond these go as they are. */
@@ -9,7 +9,7 @@ const compressorsMax = 128;
 /** What the rules of all routes share. */
 export class Gate implements Disposable {
   readonly passwords = new Passwords();
-  readonly compressors = new ConnectionLimit(compressorsMax);
+  readonly compressors = new Quota(compressorsMax);
   #trusted: AddressRanges | undefined;
   #headerPorts: readonly number[] = [];
 
