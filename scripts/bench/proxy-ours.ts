@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { proxyCommand } from "../../src/daemon/traffic/start-proxy.ts";
 import { nodeId, serviceKey, silentLogger, taskId } from "../../src/kernel/index.ts";
@@ -8,15 +9,16 @@ import { ControlConnection } from "../../src/proxy/io/control-connection.ts";
 import { startProxy } from "../../src/proxy/io/proxy-client.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
-import { moveToCore } from "./processes.ts";
-import { type Contender, type ProxyRig, proxyCore } from "./proxy-peers.ts";
+import { freePorts, onCore } from "./processes.ts";
+import { type Contender, type ProxyRig, host, type Ports, proxyCore, servicesOf } from "./proxy-rig.ts";
 
-/** The proxy process as a daemon starts and feeds it, with a host route as of an ingress. */
+/** The proxy process as a daemon starts and feeds it, with host routes as of ingresses. */
 export async function startOurProxy(
-  rig: ProxyRig & { readonly port: number; readonly edgePort: number },
+  rig: ProxyRig & Ports,
 ): Promise<Contender> {
-  const { directory, port, edgePort, signal } = rig;
-  const socketPath = join(directory, "proxy.sock");
+  const { directory, port, securePort, signal } = rig;
+  const [edgePort = 0] = await freePorts(1);
+  const socketPath = join(directory, `proxy-${port}.sock`);
   const self = nodeId("n1");
   const nowMs = systemClock.now();
   const { tlsKeyPem, tlsCertificatePem, caPem } = await createCluster({
@@ -26,12 +28,13 @@ export async function startOurProxy(
   });
   const client = await startProxy({
     socketPath,
-    command: proxyCommand(join(root, "src", "main.mjs"), socketPath),
+    command: onCore(proxyCore, proxyCommand(join(root, "src", "main.mjs"), socketPath)),
     configuration: {
       nodeId: self,
       listenAddress: "127.0.0.1",
       edgePort,
       httpPort: port,
+httpsPort: securePort,
       tls: { key: tlsKeyPem, cert: tlsCertificatePem, ca: caPem },
       // Of the daemon; nobody asks for them here.
       libp2p: { host: "127.0.0.1", port: edgePort },
@@ -41,33 +44,29 @@ export async function startOurProxy(
     clock: systemClock,
   });
   try {
+    const pem = await readFile(rig.pemPath, "utf8");
+    const certificates = [{ names: [host], chainPem: pem, keyPem: pem }];
+    await client.setKeys({ certificates, challenges: { http: [], alpn: [] } }, { signal });
     const { problems } = await client.setTable(routesOf(rig), { signal });
     if (problems[0] !== undefined) throw new UnableToRun(problems[0].message);
     const pid = await pidOf(socketPath, signal);
-    moveToCore(proxyCore, pid);
-    return { name: "ours", port, pid, [Symbol.asyncDispose]: () => client.stop() };
+    return { name: "ours", port, securePort, pid, [Symbol.asyncDispose]: () => client.stop() };
   } catch (error) {
     await client.stop();
     throw error;
   }
 }
 
-function routesOf({ host, backendPorts }: ProxyRig): RoutePlan {
-  const service = serviceKey("default", "app");
-  const endpoints = backendPorts.map(
-    (port, place): Endpoint => ({
-      taskId: taskId(`t${place}`),
+function routesOf(rig: ProxyRig): RoutePlan {
+  const hostRoutes = servicesOf(rig).map((each, number) => {
+    const endpoints = each.ports.map((port, place): Endpoint => ({
+      taskId: taskId(`t${number}x${place}`),
       target: 80,
       via: { kind: "local", address: "127.0.0.1", port },
-    }),
-  );
-  return {
-    stateIndex: 1,
-    publishedPorts: [],
-    hostRoutes: [{ host, path: "/", backend: { service, endpoints } }],
-    local: [],
-    silentNodes: [],
-  };
+    }));
+    return { host: each.host, path: "/", backend: { service: serviceKey("default", `s${number}`), endpoints } };
+  });
+  return { stateIndex: 1, publishedPorts: [], hostRoutes, local: [], silentNodes: [] };
 }
 
 async function pidOf(socketPath: string, signal: AbortSignal): Promise<number> {

@@ -1,24 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { onCore, startProcess } from "./processes.ts";
-
-/** A proxy that listens on loopback and routes the host to the backends. */
-export type Contender = AsyncDisposable & {
-  readonly name: string;
-  readonly port: number;
-  readonly pid: number;
-};
-
-export type ProxyRig = {
-  readonly directory: string;
-  readonly host: string;
-  readonly backendPorts: readonly number[];
-  readonly signal: AbortSignal;
-};
-
-/** What proxies are measured on; what asks and what answers share the other core. */
-export const proxyCore = 0;
-const loadCore = 1;
+import { type Contender, host, loadCore, type Ports, type ProxyRig, proxyCore, servicesOf } from "./proxy-rig.ts";
 
 /** An nginx on the core of the load, so fast that it is never what is measured. */
 export async function startBackends(
@@ -39,10 +22,11 @@ export async function startBackends(
   });
 }
 
+/** For information, and with the one route only. */
 export async function startNginx(
-  rig: ProxyRig & { readonly nginx: string; readonly port: number },
+  rig: ProxyRig & Ports & { readonly nginx: string },
 ): Promise<Contender> {
-  const { directory, signal, port, host } = rig;
+  const { port } = rig;
   const servers = rig.backendPorts.map((backend) => `server 127.0.0.1:${backend};`).join(" ");
   const command = await nginxCommand(
     rig,
@@ -60,18 +44,15 @@ export async function startNginx(
     }
   }`,
   );
-  const running = await startProcess({
-    command: onCore(proxyCore, command),
-    logPath: join(directory, "nginx.log"),
-    port,
-    signal,
-  });
-  return {
-    name: "nginx",
-    port,
-    pid: running.pid,
-    [Symbol.asyncDispose]: () => running[Symbol.asyncDispose](),
-  };
+  return await startPeer("nginx", command, rig);
+}
+
+async function startPeer(name: string, command: readonly string[], rig: ProxyRig & Ports): Promise<Contender> {
+  const { directory, signal, port, securePort } = rig;
+  const logPath = join(directory, `${name}.log`);
+  const environment = { GOMAXPROCS: "1", XDG_DATA_HOME: directory, XDG_CONFIG_HOME: directory };
+  const running = await startProcess({ command: onCore(proxyCore, command), logPath, environment, port, signal });
+  return { ...running, name, port, securePort };
 }
 
 async function nginxCommand(
@@ -101,11 +82,14 @@ http {
 
 /** One thread, connections kept on both sides, the same headers added as ours adds. */
 export async function startHaproxy(
-  rig: ProxyRig & { readonly haproxy: string; readonly port: number },
+  rig: ProxyRig & Ports & { readonly haproxy: string },
 ): Promise<Contender> {
-  const { directory, signal, port, host, backendPorts } = rig;
+  const { directory, port, securePort, pemPath } = rig;
   const file = join(directory, "haproxy.cfg");
-  const servers = backendPorts.map((backend, place) => `  server s${place} 127.0.0.1:${backend}`);
+  const backends = servicesOf(rig).flatMap((service) => [
+    `backend ${service.host}`,
+    ...service.ports.map((backend, place) => `  server s${place} 127.0.0.1:${backend}`),
+  ]);
   await writeFile(
     file,
     `global
@@ -119,26 +103,45 @@ defaults
   timeout http-request 10s
   timeout http-keep-alive 60s
   option forwardfor
+  balance roundrobin
   http-reuse always
 frontend edge
   bind 127.0.0.1:${port} backlog 4096
-  http-request set-header X-Forwarded-Proto http
-  use_backend app if { hdr(host),field(1,:) -i ${host} }
-backend app
-  balance roundrobin
-${servers.join("\n")}
+  bind 127.0.0.1:${securePort} backlog 4096 ssl crt ${pemPath} alpn h2,http/1.1
+  http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]
+  use_backend %[req.hdr(host),field(1,:),lower]
+${backends.join("\n")}
 `,
   );
-  const running = await startProcess({
-    command: onCore(proxyCore, [rig.haproxy, "-db", "-f", file]),
-    logPath: join(directory, "haproxy.log"),
-    port,
-    signal,
-  });
-  return {
-    name: "haproxy",
-    port,
-    pid: running.pid,
-    [Symbol.asyncDispose]: () => running[Symbol.asyncDispose](),
-  };
+  return await startPeer("haproxy", [rig.haproxy, "-db", "-f", file], rig);
+}
+
+/** With the one route only: it goes through all routes for each request, which is not what is compared. */
+export async function startCaddy(rig: ProxyRig & Ports): Promise<Contender> {
+  const { directory, port, securePort, pemPath, backendPorts } = rig;
+  const file = join(directory, "Caddyfile");
+  const route = `bind 127.0.0.1
+  reverse_proxy ${backendPorts.map((backend) => `127.0.0.1:${backend}`).join(" ")} {
+    transport http {
+      keepalive_idle_conns_per_host 256
+    }
+  }`;
+  await writeFile(
+    file,
+    `{
+  admin off
+  auto_https off
+  ocsp_stapling off
+  skip_install_trust
+}
+http://${host}:${port} {
+  ${route}
+}
+https://${host}:${securePort} {
+  tls ${pemPath} ${pemPath}
+  ${route}
+}
+`,
+  );
+  return await startPeer("caddy", ["caddy", "run", "--config", file], rig);
 }

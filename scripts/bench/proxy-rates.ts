@@ -1,0 +1,93 @@
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { get, type IncomingMessage } from "node:http";
+import { promisify } from "node:util";
+import { UnableToRun } from "./errors.ts";
+import { cpuSeconds, onCore } from "./processes.ts";
+import type { ProxyLoad } from "./proxy-loads.ts";
+import { type Contender, host, loadCore } from "./proxy-rig.ts";
+import { type BenchOptions, type Case, toCase } from "./report.ts";
+import { measureLoad } from "./wrk.ts";
+
+/** Long enough for compilers to have seen the code. */
+const warmUpSeconds = 2;
+const streamsPerConnection = 8;
+
+export async function compareRates(load: ProxyLoad, ours: Contender, peers: readonly (readonly [Contender, number | null])[], options: BenchOptions): Promise<readonly Case[]> {
+  const contenders = [ours, ...peers.map(([peer]) => peer)];
+  for (const contender of contenders) await checkAnswer(contender, load, options.signal);
+  const [own = [], ...others] = await alternate(contenders, options, async (contender, seconds) => {
+    const before = cpuSeconds(contender.pid);
+    const requests = await countAnswers(contender, load, { ...options, seconds });
+    return requests / (cpuSeconds(contender.pid) - before);
+  });
+  return peers.map(([{ name: peerName }, bar], place) =>
+    toCase({ name: load.name, unit: "requests/CPU-s", better: "more", ours: own, peer: others[place] ?? [], peerName, bar }),
+  );
+}
+
+/** All of them once in each round, after a warm-up. */
+export async function alternate<Sample>(
+  contenders: readonly Contender[],
+  { rounds, seconds }: BenchOptions,
+  measure: (contender: Contender, seconds: number) => Promise<Sample>,
+): Promise<readonly (readonly Sample[])[]> {
+  for (const contender of contenders) await measure(contender, warmUpSeconds);
+  const samples = new Map(contenders.map((contender) => [contender, [] as Sample[]]));
+  for (let round = 0; round < rounds; round += 1) {
+    for (const [contender, list] of samples) list.push(await measure(contender, seconds));
+  }
+  return [...samples.values()];
+}
+
+export async function countAnswers(
+  { name, port, securePort }: Contender,
+  { protocol, bodyBytes, connections, headers }: ProxyLoad,
+  { seconds, signal }: BenchOptions,
+): Promise<number> {
+  if (protocol === "http") {
+    const url = `http://127.0.0.1:${port}/${bodyBytes}`;
+    const asked = { url, connections, headers: [`Host: ${host}`, ...headers] };
+    return (await measureLoad({ ...asked, wrk: "wrk", seconds, core: loadCore, signal })).requests;
+  }
+  const command = [
+    "h2load",
+    protocol === "h2" ? `--max-concurrent-streams=${streamsPerConnection}` : "--h1",
+    `--clients=${connections}`,
+    `--duration=${seconds}`,
+    `--connect-to=127.0.0.1:${securePort}`,
+    // The same work for all.
+    "--tls13-ciphers=TLS_AES_128_GCM_SHA256",
+    "--groups=X25519",
+    ...headers.map((header) => `--header=${header}`),
+    `https://${host}/${bodyBytes}`,
+  ];
+  const printed = await runLoad(command, signal);
+  const answers = Number(/(\d+) succeeded, 0 failed.*\n.* 0 3xx/.exec(printed)?.[1]);
+  if (answers > 0 && printed.includes("protocol: h2") === (protocol === "h2")) return answers;
+  throw new UnableToRun(`${name}: h2load printed\n${printed}`);
+}
+
+export async function runLoad(command: readonly string[], signal: AbortSignal): Promise<string> {
+  const [program = "", ...args] = onCore(loadCore, command);
+  return (await promisify(execFile)(program, args, { signal })).stdout;
+}
+
+/** A proxy that answers wrongly may do so very fast. */
+async function checkAnswer(
+  { name, port }: Contender,
+  { bodyBytes }: ProxyLoad,
+  signal: AbortSignal,
+): Promise<void> {
+  const path = `/${bodyBytes}`;
+  // Not by fetch(), which does not let the host be chosen.
+  const request = get({ host: "127.0.0.1", port, path, headers: { host }, agent: false, signal });
+  const [answer] = (await once(request, "response")) as [IncomingMessage];
+  let received = 0;
+  for await (const chunk of answer as AsyncIterable<Buffer>) received += chunk.byteLength;
+  if (answer.statusCode === 200 && received === bodyBytes) return;
+  throw new UnableToRun(
+    `${name} answers ${path} with status ${answer.statusCode} and ${received} octets.`,
+  );
+}
+

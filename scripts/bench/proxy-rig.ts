@@ -1,0 +1,39 @@
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+
+export type Ports = { readonly port: number; readonly securePort: number };
+
+/** A proxy that listens on loopback and routes the host to the backends. */
+export type Contender = AsyncDisposable & Ports & { readonly name: string; readonly pid: number };
+
+export type ProxyRig = {
+  readonly directory: string;
+  readonly backendPorts: readonly number[];
+  /** The host's key and certificate. */
+  readonly pemPath: string;
+  readonly signal: AbortSignal;
+};
+
+/** What proxies are measured on; what asks and what answers share the other core. */
+export const proxyCore = 0;
+export const loadCore = 1;
+
+/** The one that is asked for. */
+export const host = "app.localhost";
+export const replicas = 5;
+const services = 1_000;
+
+export function servicesOf({ backendPorts: ports }: ProxyRig) {
+  return Array.from({ length: services }, (_, number) => ({
+    host: number === services / 2 ? host : `s${number}.localhost`,
+    ports,
+  }));
+}
+
+export function makeCertificate(directory: string): string {
+  const path = join(directory, "host.pem");
+  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", path];
+  const name = ["-subj", `/CN=${host}`, "-addext", `subjectAltName=DNS:${host}`];
+  execFileSync("openssl", ["req", "-x509", ...key, ...name, "-out", path], { stdio: "pipe" });
+  return path;
+}
