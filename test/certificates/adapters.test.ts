@@ -18,7 +18,8 @@ t.test("a certificate is taken in any order, or refused with the reason", async 
   const nowMs = Date.UTC(2030, 0);
   const authority = await mint.newAuthority("c1");
   const { chainPem, keyPem } = await mint.sign(authority, "*.a.test", nowMs);
-  const read = (pem: string, host = "b.a.test", days = 0) => mint.read(pem, host, nowMs + days * dayMs);
+  const read = (pem: string, host = "b.a.test", days = 0) =>
+    mint.read(pem, host, nowMs + days * dayMs);
   const whole = (keyPem + authority.rootPem + chainPem).replaceAll("\n", "\r\n");
   const pair = { chainPem: chainPem + authority.rootPem, keyPem, untilMs: nowMs + 90 * dayMs };
   t.strictSame(read(whole), pair);

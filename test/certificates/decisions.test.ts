@@ -1,4 +1,3 @@
-import { matchWhole } from "../match-whole.ts";
 import t from "tap";
 import {
   CertificateError,
@@ -25,6 +24,7 @@ import { keysNeededOn } from "../../src/secrets/index.ts";
 import { applyAll } from "../builders.ts";
 import { reportOf } from "../cluster/reports.ts";
 import { put, stateAfter, verdict } from "../cluster/states.ts";
+import { matchWhole } from "../match-whole.ts";
 import { certificate, envelope, issuer, putHost, routing, rule } from "./states.ts";
 
 const host = "a.test";
@@ -181,6 +181,8 @@ t.test("an own certificate holds its secret, and its end is told a month ahead",
   const own = certificate(wantedHosts(stored).get(host)?.source, 40 * dayMs);
   const state = applyAll([putHost(host, { certificate: own })], stored);
   t.strictSame(certificateWarnings(state, 9 * dayMs), []);
-  matchWhole(t, certificateWarnings(state, 11 * dayMs), [/ends on 1970-02-10.*skein secret set pem/]);
+  matchWhole(t, certificateWarnings(state, 11 * dayMs), [
+    /ends on 1970-02-10.*skein secret set pem/,
+  ]);
   t.match(certificateViews(state, 41 * dayMs).get(host), { state: "expired", issuer: "own" });
 });

@@ -1,10 +1,10 @@
-import { pathsOf } from "../../src/daemon/paths.ts";
-import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import type { ChildProcessWithoutNullStreams as Child } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { pathsOf } from "../../src/daemon/paths.ts";
+import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import type { Actions, Setup } from "./outside-main.ts";
 
 export const noPebble = existsSync("/usr/bin/pebble") ? undefined : "needs Debian's pebble";

@@ -4,7 +4,13 @@ import type { IssuingParts, Mint } from "../../src/certificates/parts.ts";
 import { dayMs } from "../../src/certificates/schedule.ts";
 import { putHosts, putHttps } from "../../src/cluster/apply-https.ts";
 import { type ClusterState, storedHost } from "../../src/cluster/index.ts";
-import { Cell, type Clock, randomBelow, seededRandom, silentLogger } from "../../src/kernel/index.ts";
+import {
+  Cell,
+  type Clock,
+  randomBelow,
+  seededRandom,
+  silentLogger,
+} from "../../src/kernel/index.ts";
 import { SimIssuer } from "./sim-issuer.ts";
 import { issuer, routing, rule } from "./states.ts";
 
@@ -31,7 +37,8 @@ export async function runOrders(seed: number): Promise<void> {
     async (command) => {
       await delay(5_000);
       const next = { ...agreed, index: agreed.index + 1 };
-      const applied = command.kind === "put_hosts" ? putHosts(next, command) : putHttps(next, command);
+      const applied =
+        command.kind === "put_hosts" ? putHosts(next, command) : putHttps(next, command);
       agreed = applied.state;
       for (const node of nodes) void delay(10_000).then(() => node.state.set(agreed));
       await delay(120_000);

@@ -25,14 +25,20 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   const setup = { address: neighbour.address, directory, ports: { dns: 53, http: 80, https: 443 } };
   const outside = stack.use(new Outside(setup, (argv) => machines.open(neighbour.number, argv)));
   const point = (host: string, to: readonly number[]) =>
-    outside.call("point", host, to.map((number) => machines.address(number)));
+    outside.call(
+      "point",
+      host,
+      to.map((number) => machines.address(number)),
+    );
   await point("shop.test", numbers);
   writeFileSync(file("ahead"), "0");
   Object.assign(process.env, outside.environment, {
     NODE_OPTIONS: `--import=${import.meta.resolve("../certificates/moved-clock.mjs")}`,
     CLOCK_AHEAD_FILE: file("ahead"),
   });
-  stack.defer(() => void delete process.env["NODE_OPTIONS"]);
+  stack.defer(() => {
+    for (const name of ["NODE_OPTIONS", "NODE_EXTRA_CA_CERTS"]) delete process.env[name];
+  });
   const watch = new Watch(t, machines, numbers);
   const until = (what: string, test: () => Promise<boolean>) => watch.until(what, 60_000, test);
   const start = (number: number, ...flags: readonly string[]) =>
@@ -52,7 +58,9 @@ async function startCluster(t: Test, numbers: readonly number[]) {
     await until(`${host} over HTTPS`, async () => {
       const answers = await Promise.all(on.map((number) => visit(number, host)));
       serial = answers[0]?.serial ?? not;
-      return serial !== not && answers.every((each) => each.status === 200 && each.serial === serial);
+      return (
+        serial !== not && answers.every((each) => each.status === 200 && each.serial === serial)
+      );
     });
     return serial;
   };
@@ -63,7 +71,9 @@ async function startCluster(t: Test, numbers: readonly number[]) {
     return machines.skein(from, "up", "-d", "-f", file("compose.yaml"));
   };
   const warned = (from: number, words: RegExp) =>
-    until(`status says ${words}`, async () => words.test((await watch.skein(from, "status")).stdout));
+    until(`status says ${words}`, async () =>
+      words.test((await watch.skein(from, "status")).stdout),
+    );
   const seen = () => outside.call("seen");
   return { machines, outside, watch, file, point, until, start, visit, served, up, warned, seen };
 }
@@ -103,7 +113,8 @@ t.test("an order outlives its leader, and no key is to be seen", options, async 
     await up(other, ...hosts);
     await until(`no answer to ${path}`, async () => (await seen()).held === hosts.length);
   };
-  await point("*.mid.test", others);
+  // pebble asks only at the first address.
+  await point("*.mid.test", [...others, leader]);
   await holdAt("/chalZ/", ["a.mid.test"]);
   const token = (await seen()).tokens.at(-1);
   for (const number of numbers) {
@@ -148,7 +159,8 @@ t.test("renewal under load bears an outage, a closed port and a limit", options,
   await outside.call("fail", "away");
   await moveClock(4.1);
   await warned(2, /shop\.test ends on .* The issuer cannot be reached/);
-  const closing = "table ip t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }";
+  const closing =
+    "table ip t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }";
   for (const number of numbers) t.match(machines.exec(number, ["nft", closing]), { status: 0 });
   await moveClock(5.1);
   t.equal(await served("shop.test"), first, "a day later the old one still serves");

@@ -1,6 +1,6 @@
-import { matchWhole } from "../match-whole.ts";
 import t from "tap";
 import { renderManifest } from "../../src/spec/index.ts";
+import { matchWhole } from "../match-whole.ts";
 import { problemsOf, valid, web, webFile } from "./parse.ts";
 
 const withRule = (keys: string) =>

@@ -70,7 +70,12 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   blkio_rate: (values) =>
     service({ blkio_config: { device_read_bps: [{ path: "/dev/sda", rate: 10, ...values }] } }),
   ingress: (values) =>
-    service({ expose: ["80"], "x-ingress": [{ host: "a.example.com", ...("key" in values && { certificate: "first" }), ...values }] }),
+    service({
+      expose: ["80"],
+      "x-ingress": [
+        { host: "a.example.com", ...("key" in values && { certificate: "first" }), ...values },
+      ],
+    }),
   redirect: (values) => manifests.ingress({ redirect: { to: "/old", ...values } }),
   rate_limit: (values) => manifests.ingress({ rate_limit: { requests: 1, ...values } }),
   hsts: (values) => manifests.ingress({ hsts: values }),
