@@ -67,7 +67,7 @@ t.test("balancing on three machines", { skip, timeout }, async (t) => {
     await once(chat.stdout, "data");
     await up("2").finally(() => chat.stdin.end());
     const answers: string[] = JSON.parse((await result).stdout);
-    t.equal(answers.length, 100);
+    t.equal(answers.length, 100, answers.at(-1));
     t.strictSame(new Set(answers.map((each) => each.replace(/^\S+ /, ""))), new Set(["1", "2"]));
   });
 

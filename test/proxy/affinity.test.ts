@@ -2,6 +2,7 @@ import { Agent } from "node:http";
 import t, { type Test } from "tap";
 import { serviceKey } from "../../src/kernel/index.ts";
 import type { Balancing, Endpoint, HostRoute } from "../../src/proxy/route-table.ts";
+import { askOver, openSession } from "./fixtures/http2.ts";
 import {
   type AskOptions,
   ask,
@@ -12,6 +13,7 @@ import {
   startBackend,
   startRig,
 } from "./fixtures/rig.ts";
+import { hostRoute, startSecureRig } from "./fixtures/secure-rig.ts";
 
 const names = ["a", "b", "c"];
 const replicas = (t: Test) =>
@@ -124,3 +126,13 @@ t.test(
     }
   },
 );
+
+t.test("a connection of HTTP/2 stays with its replica, but for what is too much", async (t) => {
+  const { port } = await startSecureRig(t, [hostRoute("a.test", ...(await replicas(t)))]);
+  const connection = await openSession(t, port);
+  const reached = async (length: number) => {
+    const all = await Promise.all(Array.from({ length }, () => askOver(connection, {})));
+    return new Set(all.map(({ body }) => body)).size;
+  };
+  t.strictSame([await reached(6), await reached(40)], [1, 3]);
+});

@@ -137,3 +137,5 @@ export const peerIdleMs = 60_000;
 export const probePauseMs = 25;
 export const probePauseMaxMs = 250;
 export const probesMax = 5;
+/** Streams at a time that stay with their connection's replica. */
+export const stayingStreamsMax = 8;

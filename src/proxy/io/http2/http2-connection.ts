@@ -9,6 +9,7 @@ import {
   fairStreams,
   headTimeoutMs,
   lingerTimeoutMs,
+  stayingStreamsMax,
   streamsPerSessionMax,
   streamWindowBytes,
 } from "../limits.ts";
@@ -106,6 +107,13 @@ export class Http2Connection implements ServedConnection {
     return this.#session.closed || this.#session.destroyed;
   }
 
+  /** One connection may carry more than one replica can take: that part is balanced. */
+  #nextArrival(): Arrival {
+    const arrival = this.#arrival;
+    if (this.#streams.size < stayingStreamsMax) return arrival;
+    return { ...arrival, origin: { ...arrival.origin, stays: undefined } };
+  }
+
   #onStream(stream: ServerHttp2Stream, named: IncomingHttpHeaders, fields: FieldList): void {
     absorbErrors(stream);
     const { streams: limit } = this.#arrival.context;
@@ -115,7 +123,7 @@ export class Http2Connection implements ServedConnection {
       this.#onClosed(stream, { hasAnswered: false });
       return;
     }
-    const request = new ClientStream(stream, { named, fields }, this.#arrival, this.#conduct);
+    const request = new ClientStream(stream, { named, fields }, this.#nextArrival(), this.#conduct);
     this.#streams.add(request);
     stream.on("close", () => {
       if (isExtra) limit.leave();
