@@ -2,6 +2,7 @@ import type { Container } from "../runtime/index.ts";
 import {
   containersOf,
   type HealthCheckSpec,
+  reachesReplicas,
   type ServiceSpec,
   type TaskContainer,
   type TaskTemplate,
@@ -82,9 +83,10 @@ export type Access = Pick<ServiceSpec, "ports" | "ingress" | "autoscale">;
 export function healthTargetsOf(
   template: TaskTemplate,
   containers: readonly Container[],
-  { ports, ingress, autoscale }: Access = { ports: [], ingress: [] },
+  { ports, ingress: rules, autoscale }: Access = { ports: [], ingress: [] },
 ): readonly HealthTarget[] {
   const known = containersByName(template);
+  const ingress = rules.filter(reachesReplicas);
   const awaited = autoscale?.min === 0 && { awaitedMs: autoscale.holdMs };
   return containers.flatMap((each): HealthTarget[] => {
     const container = known.get(containerNameOf(each));

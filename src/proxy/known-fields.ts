@@ -9,10 +9,6 @@ const claims: readonly string[] = [
   "forwarded",
   "forwarded-for",
   "x-forwarded",
-  "x-forwarded-for",
-  "x-forwarded-host",
-  "x-forwarded-port",
-  "x-forwarded-proto",
   "x-original-forwarded-for",
   // Other words for the scheme, and for a path that no rule has seen.
   "front-end-https",

@@ -28,7 +28,7 @@ export function compileIngress(
     if (!(item instanceof Section) && !item.text.endsWith("@host"))
       drafts.push(unclouded(item, options.diagnostics));
   }
-  // A redirect needs no port, and must add none to the container, which would be made anew.
+  // Every rule has a port, though a redirect does not use it.
   const anyPort = options.ports[0] ?? drafts.find((draft) => draft?.port)?.port ?? 80;
   return drafts.flatMap((draft) => {
     const port = draft?.port ?? (draft?.options?.redirect && anyPort);

@@ -31,6 +31,7 @@ import { compileWords } from "./compile-words.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { isImageName, lowerCaseImageName } from "./image-name.ts";
 import { withSecretNames } from "./ingress-https.ts";
+import { reachesReplicas } from "./ingress-options.ts";
 import { compilePullPolicy } from "./pull-policy.ts";
 import type { Section } from "./section.ts";
 import { serviceNameRule, servicePattern } from "./service-name.ts";
@@ -71,7 +72,7 @@ export function compileService(
 
   const deploy = section.child("deploy");
   const { ports, ownPorts, rules } = compileAccess(section, networkMode);
-  const rulePorts = rules.map(({ rule }) => rule.port);
+  const rulePorts = rules.flatMap(({ rule }) => (reachesReplicas(rule) ? rule.port : []));
   const container = compileContainer(service, context);
   const checkedPort = checkPort(container);
   const engine = compileEngine(section, { ...context, deploy });

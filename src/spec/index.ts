@@ -38,6 +38,7 @@ export {
   repositoryOf,
   withoutPin,
 } from "./image-reference.ts";
+export { reachesReplicas } from "./ingress-options.ts";
 export { manifestSchema } from "./json-schema.ts";
 export { cpuLimitOn } from "./limits.ts";
 export { type LintedManifest, lintManifest } from "./lint.ts";

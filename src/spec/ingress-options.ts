@@ -12,7 +12,7 @@ import { h2cWords } from "./ingress-keys.ts";
 import type { RouteOptions } from "./ingress-spec.ts";
 import { bytes, duration, present } from "./render-values.ts";
 import type { Section } from "./section.ts";
-import type { Json } from "./service-spec.ts";
+import type { IngressRule, Json } from "./service-spec.ts";
 
 /** How a field of {@link RouteOptions} stands in an entry of `x-ingress`. */
 type Option<Value> = {
@@ -101,4 +101,9 @@ export function renderRouteOptions(options: RouteOptions = {}): Record<string, J
 function rendered<F extends Field>(field: F, value: RouteOptions[F]): readonly [string, Json][] {
   const { key, render } = table[field];
   return value === undefined ? [] : [[key, render === undefined ? (value as Json) : render(value)]];
+}
+
+/** The container is not asked at the port of a redirect, nor by its name. */
+export function reachesReplicas({ options }: IngressRule): boolean {
+  return options?.redirect === undefined;
 }

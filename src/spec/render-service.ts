@@ -4,7 +4,7 @@ import type { DeclaredFiles } from "./compile-files.ts";
 import { isJobMode } from "./compile-job.ts";
 import { withExtensions } from "./extensions.ts";
 import { renderHttps } from "./ingress-https.ts";
-import { renderRouteOptions } from "./ingress-options.ts";
+import { reachesReplicas, renderRouteOptions } from "./ingress-options.ts";
 import { askedText, portText } from "./port-claims.ts";
 import { renderEngine } from "./render-engine.ts";
 import { renderEquipment } from "./render-equipment.ts";
@@ -155,7 +155,7 @@ function renderExpose({ template, ports, ingress }: ServiceSpec): readonly strin
   const test = template.healthCheck?.test;
   const named = new Set([
     ...[...ports, ...template.hostPorts].flatMap(({ target, count }) => (count ? [] : target)),
-    ...ingress.map(({ port }) => port),
+    ...ingress.filter(reachesReplicas).map(({ port }) => port),
     ...(test === undefined || test.kind === "command" ? [] : [test.port]),
   ]);
   return template.exposedPorts.filter((port) => !named.has(port)).map(String);

@@ -61,7 +61,7 @@ t.test("two machines behind the proxies of the manual", { skip, timeout }, async
     await watch.until(`${argv[0]} answers`, 30_000, async () => (await seen(1)).endsWith("200"));
     // It takes the machines in turn.
     for (const from of [1, 1, 2, 2])
-      t.equal(await seen(from), `${machines.address(from)} 200`, argv[0]);
+      t.equal(await seen(from), `${machines.address(from)} 200`, `by ${argv[0]}`);
     front.kill();
     await once(front, "exit");
   }

@@ -37,8 +37,8 @@ t.test("what is wrong with a rule is told", async (t) => {
 });
 
 t.test("a redirect adds no port to the container", async (t) => {
-  const moved = web('x-ingress: [{host: b.test, redirect: "http://a.test"}, "a.test:81"]');
-  t.ok(sameTemplate(web(route("")).template, moved.template));
+  const moved = web('x-ingress: [{host: b.test, redirect: "http://a.test"}]');
+  t.ok(sameTemplate(web("").template, moved.template));
 });
 
 t.test("another file changes the route of the same host and path, and no other", async (t) => {

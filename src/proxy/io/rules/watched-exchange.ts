@@ -199,6 +199,8 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
     }
     const { ruled, request, context } = this.#parts;
     const keepsAlive = this.#keepsAlive;
+    if (answer.status === 504)
+      context.failures.note(`${ruled.head.host}: ${answer.message}`, context.nowMs());
     if (answer.status >= 400) context.counters.refusals += 1;
     this.#client.respond(ownAnswerText(ruled.own(answer), { ...request, keepsAlive }));
     this.#client.exchangeEnded({ keepsAlive });
