@@ -39,9 +39,12 @@ export function isOverloaded(replicas: number, need: number): boolean {
   return need > replicas * tolerance;
 }
 
+export function enoughFor(policy: Policy, load: Load): number {
+  return awakeWithin(policy, Math.ceil(needOf(policy, load) - roundingError));
+}
+
 /** Where a lasting load takes a service that is awake. */
 export function replicasFor(policy: Policy, load: Load, present: number): number {
-  const need = needOf(policy, load);
-  const enough = awakeWithin(policy, Math.ceil(need - roundingError));
-  return enough < present || isOverloaded(present, need) ? enough : present;
+  const enough = enoughFor(policy, load);
+  return enough < present || isOverloaded(present, needOf(policy, load)) ? enough : present;
 }

@@ -1,5 +1,5 @@
 import { durationText } from "../spec/index.ts";
-import { type Load, needOf, type Policy, replicasFor } from "./need.ts";
+import { enoughFor, type Load, needOf, type Policy, replicasFor } from "./need.ts";
 import { loadText, secondsText } from "./texts.ts";
 
 /** One look at a service. Its texts are sentences. */
@@ -33,6 +33,8 @@ export class Scaler {
   #stretches: readonly Stretch[] = [];
   /** The windows within the last cooldown that no later one has matched: the busiest first. */
   #peaks: readonly Stretch[] = [];
+  /** A mean takes a window to rise: the tolerance must not end that short of the target. */
+  #risesUntilMs = Number.NEGATIVE_INFINITY;
   #growsFromMs: number;
   #shrinksFromMs: number;
   #sleepsFromMs: number;
@@ -54,7 +56,8 @@ export class Scaler {
 
     const seen = `Over ${durationText(policy.windowMs)}: ${loadText(policy, mean)}.`;
     const stay = (why?: string) => ({ replicas, reason: why ? `${seen} ${why}` : seen });
-    const wanted = replicasFor(policy, mean, replicas);
+    const wanted =
+      atMs < this.#risesUntilMs ? enoughFor(policy, mean) : replicasFor(policy, mean, replicas);
     if (wanted > replicas) {
       if (atMs >= this.#growsFromMs) return { replicas: wanted, reason: seen };
       return stay(`It may grow in ${secondsText(this.#growsFromMs - atMs)}.`);
@@ -67,7 +70,7 @@ export class Scaler {
       return { replicas: 0, reason: `Nobody has used it for ${durationText(policy.idleMs)}.` };
     }
     const cooldown = durationText(policy.cooldownMs);
-    const enough = replicasFor(policy, peak, replicas);
+    const enough = enoughFor(policy, peak);
     if (enough < replicas && atMs >= this.#shrinksFromMs) {
       return { replicas: enough, reason: `For ${cooldown} at most ${loadText(policy, peak)}.` };
     }
@@ -95,7 +98,9 @@ export class Scaler {
   /** A step counts from when it is seen: whether a proposal was taken is not always known. */
   #putOff({ atMs, replicas, isUsed, missing }: Reading): void {
     const { windowMs, cooldownMs, idleMs } = this.#policy;
-    const mayNeedAll = replicas > this.#last.replicas || missing !== undefined;
+    const hasGrown = replicas > this.#last.replicas;
+    const mayNeedAll = hasGrown || missing !== undefined;
+    if (hasGrown) this.#risesUntilMs = atMs + windowMs;
     if (replicas < this.#last.replicas) this.#growsFromMs = atMs + windowMs;
     if (mayNeedAll) this.#shrinksFromMs = atMs + cooldownMs;
     if (mayNeedAll || isUsed) this.#sleepsFromMs = atMs + idleMs;

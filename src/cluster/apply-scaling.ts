@@ -17,7 +17,8 @@ export function autoscaleService(
   if (autoscale === undefined || replicas < autoscale.min || replicas > autoscale.max) {
     return rejected(state, "invalid", `${key} does not scale itself to ${replicas}.`);
   }
-  const next = withStep(service, { replicas, index: state.index, reason, ...(ports && { ports }) });
+  const asleep = ports && { slept: { revision: service.revision, ports } };
+  const next = withStep(service, { replicas, index: state.index, reason, ...asleep });
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 

@@ -69,8 +69,8 @@ export type Scaling = {
   readonly index: number;
   /** A sentence for people. */
   readonly reason: string;
-  /** Where it listened when it last fell asleep: calls there wake it. */
-  readonly ports?: ListeningPorts;
+  /** What served when it last fell asleep, and where: no task is left to tell. */
+  readonly slept?: { readonly revision: number; readonly ports: ListeningPorts };
 };
 
 export type Service = {

@@ -7,7 +7,7 @@ import type { Door } from "./wiring.ts";
 export function planWaking(service: Service): Pick<NamedService, "isMetered" | "wakesAt"> {
   if (!isMetered(service)) return {};
   if (service.spec.autoscale?.min !== 0) return { isMetered: true };
-  return { isMetered: true, wakesAt: service.scaling?.ports ?? { tcp: [], udp: [] } };
+  return { isMetered: true, wakesAt: service.scaling?.slept?.ports ?? { tcp: [], udp: [] } };
 }
 
 /** Whether a call has to wait: a task that still starts may listen, and not be able to answer. */

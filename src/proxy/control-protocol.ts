@@ -125,7 +125,7 @@ const tableSchema = z.object({
     .readonly()
     .optional(),
   metered: z
-    .array(z.object({ service, holdMs: z.number().optional() }))
+    .array(z.object({ service, holdMs: z.number().optional(), isAsleep: z.boolean().optional() }))
     .readonly()
     .optional(),
   names: nameTableSchema.optional(),

@@ -61,6 +61,14 @@ export type HostRoute = {
   readonly redirectsToHttps?: boolean | undefined;
 };
 
+/** One that scales by what is asked of it. */
+type MeteredService = {
+  readonly service: ServiceKey;
+  /** Of one that may sleep: how long anything waits for a replica. */
+  readonly holdMs?: number | undefined;
+  readonly isAsleep?: boolean | undefined;
+};
+
 /** All that a node's proxy needs to know. Replaced whole; `version` only goes up. */
 export type RouteTable = {
   readonly version: number;
@@ -93,10 +101,7 @@ export type RouteTable = {
   readonly unattendedNodes?:
     | readonly { readonly nodeId: NodeId; readonly host: string; readonly port: number }[]
     | undefined;
-  /** Services that scale by what is asked of them. With `holdMs`: one that may sleep. */
-  readonly metered?:
-    | readonly { readonly service: ServiceKey; readonly holdMs?: number | undefined }[]
-    | undefined;
+  readonly metered?: readonly MeteredService[] | undefined;
   /** Absent until all machines are upgraded. */
   readonly names?: NameTable | undefined;
 };

@@ -3,6 +3,7 @@ import { type ServiceKey, serviceKey } from "../kernel/index.ts";
 import { type DependencySpec, isJobMode } from "../spec/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
+import { hasSlept } from "./sleepers.ts";
 
 /**
  * What keeps the newest revision of a service from being started for the first time: the end
@@ -17,7 +18,7 @@ export function whatIsWaitedFor(
   const { dependsOn = [] } = service.spec;
   if (dependsOn.length === 0) return undefined;
   const isStarted = draft.everyTaskOf(key).some((task) => isUpToDate(service, task.revision));
-  if (isStarted) return undefined;
+  if (isStarted || hasSlept(service)) return undefined;
   for (const each of dependsOn) {
     const unmet = whyUnmet(draft, service, each);
     if (unmet !== undefined) return unmet;

@@ -16,6 +16,7 @@ import { hasHopelessImage, isFetching } from "./images.ts";
 import { countPlaces } from "./places.ts";
 import type { Position } from "./positions.ts";
 import { wasStoppedFirst } from "./reasons.ts";
+import { isUpdatedInSleep } from "./sleepers.ts";
 import { stopsFirst } from "./stops-first.ts";
 import {
   hasShown,
@@ -40,7 +41,8 @@ export function judgeRollout(draft: Draft, key: ServiceKey, service: Service): b
   const { failureAction, maxFailureRatio } = rolloutOf(service);
   if (service.rollout === "paused" || failureAction === "continue") return false;
   const tasks = draft.tasksOf(key);
-  if (tasks.every((task) => isUpToDate(service, task.revision))) return false;
+  const areAllNew = tasks.every((task) => isUpToDate(service, task.revision));
+  if (areAllNew && !isUpdatedInSleep(service, draft.facts.now)) return false;
   if (service.resumedAtIndex !== undefined && service.forgivenRestarts === undefined) {
     draft.setRollout(key, "normal", { forgivenRestarts: restartsSoFar(draft, key, service) });
     return true;

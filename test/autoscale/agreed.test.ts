@@ -13,7 +13,7 @@ import {
 import { nodeId, taskId } from "../../src/kernel/index.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
 import { plan } from "../../src/scheduler/plan.ts";
-import { applyAll, task, template } from "../builders.ts";
+import { applyAll, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { reportOf, taskStatus } from "../cluster/reports.ts";
 import { problemsOf, webFile } from "../spec/parse.ts";
 import { clusterWith, scaledTo, stepTo, up, web, webIn } from "./services.ts";
@@ -42,6 +42,9 @@ const observed = (status: Partial<TaskStatus> = {}, member: Member["status"] = "
     reportOf("n1", { tasks: [taskStatus({ network: { tcp: [80], udp: [] }, ...status })] }),
   ]),
 });
+
+const planned = (state: ClusterState, observations = observed(), now = 0) =>
+  plan({ state, observations, now, newTaskId: () => taskId("t2") }).command;
 
 t.test("a change keeps the replicas within its bounds, and wakes what sleeps", async (t) => {
   t.equal(after(scaledTo(7), update), 7);
@@ -76,16 +79,33 @@ t.test("who depends on a service that sleeps is started", async (t) => {
     { service: "web", condition: "healthy", isRequired: true, restart: false } as const,
   ];
   const state = applyAll([up({}, { name: "front", dependsOn })], scaledTo(0));
-  const { command } = plan({
-    state,
-    observations: observed(),
-    now: 0,
-    newTaskId: () => taskId("t2"),
-  });
   t.strictSame(
-    command?.create.map(({ service }) => service),
+    planned(state)?.create.map(({ service }) => service),
     ["shop/front"],
   );
+});
+
+t.test("waking does not wait again for what the first start has waited for", async (t) => {
+  const dependsOn = [
+    { service: "gone", condition: "started", isRequired: true, restart: false } as const,
+  ];
+  const fresh = clusterWith(up({}, { dependsOn }));
+  t.equal(planned(fresh), undefined);
+  t.equal(planned(scaledTo(1, scaledTo(0, fresh)))?.create.length, 1);
+});
+
+t.test("an update of a service that sleeps is rolled back when it fails", async (t) => {
+  const broken = up(
+    {},
+    {
+      template: template({ image: "web:2" }),
+      update: { ...serviceSpec().update, failureAction: "rollback" },
+    },
+  );
+  const state = applyAll([broken, updateTasks({ create: [task({ revision: 2 })] })], scaledTo(0));
+  const failed = observed({ phase: "failed" });
+  t.equal(planned(state, failed)?.rollouts[0]?.state, "rolled_back");
+  t.strictSame(planned(state, failed, 3_600_000)?.rollouts, [], "but not for a crash much later");
 });
 
 t.test("proxies count and hold only for those who need it", async (t) => {
@@ -138,7 +158,7 @@ t.test("a supposed load gives what the leader would do", async (t) => {
 
 t.test("a file that cannot work is refused, with the remedy", async (t) => {
   const onHost = "ports: [{target: 80, mode: host}]";
-  for (const [lines, problem] of [
+  for (const [lines = "", problem] of [
     ["{cpu: 50}", "has no `max`"],
     ["{max: 3}", "what to scale by"],
     ["{min: 3, max: 2}", "at least `min`, 3"],

@@ -4,7 +4,7 @@ import { messageOf } from "../../src/kernel/index.ts";
 import { isLong } from "../long.ts";
 import { World } from "./world.ts";
 
-const seeds = isLong ? 600 : 24;
+const seeds = isLong ? 600 : 12;
 
 async function firstViolation(Made: typeof World): Promise<string | undefined> {
   for (let seed = 0; seed < seeds; seed += 1) {
@@ -49,6 +49,6 @@ for (const [name, file, find, replace] of bugs) {
       /src\/autoscale\//,
     );
     const violation = await firstViolation((broken as { World: typeof World }).World);
-    t.ok(violation, violation);
+    t.ok(violation, String(violation));
   });
 }

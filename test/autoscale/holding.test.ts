@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom, serviceKey } from "../../src/kernel/index.ts";
 import type { Endpoint } from "../../src/proxy/index.ts";
 import { heldPerServiceMax } from "../../src/proxy/io/limits.ts";
 import { ServiceDemand } from "../../src/proxy/io/service-demand.ts";
@@ -79,6 +79,27 @@ t.test("who waits for a service that is stopped is told", async (t) => {
   await held(1);
   await route([], []);
   t.equal((await answer).status, 503);
+});
+
+t.test("one that sleeps keeps its share of a route", async (t) => {
+  const rig = await startRig(t);
+  const other = {
+    ...backend(local("t1", (await startEcho(t)).port)),
+    service: serviceKey("shop", "other"),
+  };
+  await rig.route({
+    hostRoutes: [other, backend()].map((each) => ({
+      host: "a.example",
+      path: "/",
+      options: { weight: 1 },
+      backend: each,
+    })),
+    metered: [{ service: web, holdMs: 55_000, isAsleep: true }],
+  });
+  const answers = Array.from({ length: 6 }, () => ask(rig.configuration.httpPort));
+  t.strictSame(await rig.engine.demands.wanted([web]), [web]);
+  rig.engine.demands.close();
+  await Promise.all(answers);
 });
 
 t.test("so many are held, for so long", async (t) => {

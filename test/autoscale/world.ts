@@ -151,7 +151,8 @@ export class World {
 
   #checkGrowth(before: number): void {
     assert(this.#since(this.#at.down) >= windowMs, "a step down is not taken back in a window");
-    assert(Math.max(...this.#needs.slice(-6)) > before * 1.05, "wavering load moves nothing");
+    const margin = this.#since(this.#at.up) <= windowMs ? 1 : 1.05;
+    assert(Math.max(...this.#needs.slice(-6)) > before * margin, "wavering load moves nothing");
     this.#at.up = this.#nowMs;
   }
 

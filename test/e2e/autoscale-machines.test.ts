@@ -12,7 +12,7 @@ import { Cluster, clusterUnavailable, numbers } from "./names/cluster.ts";
 import { compilers, failures, probing } from "./names/probe.ts";
 import { defaultSocket } from "./watch.ts";
 
-const skip = notLong ?? clusterUnavailable();
+const skip = notLong ?? clusterUnavailable() ?? false;
 const timeout = 600_000;
 const image = "skein-test/scaled:1";
 const deploy = { update_config: { monitor: "0s" } };
@@ -27,6 +27,14 @@ const app = (port: number, autoscale: object) => ({
 
 const patient = { PROBE_IS_PATIENT: "1" };
 Object.assign(process.env, patient);
+
+/** From `docker run` until the program listens. */
+async function bareStartMs(cluster: Cluster, on: number): Promise<number> {
+  const fromMs = Date.now();
+  const id = await cluster.run(on, "docker", "run", "-d", image, "/app");
+  await cluster.run(on, "docker", "stop", id);
+  return Number(await cluster.run(on, "docker", "logs", id)) - fromMs;
+}
 
 async function start(t: Test) {
   const cluster = await Cluster.start(t);
@@ -53,7 +61,7 @@ async function start(t: Test) {
       ),
     steps: async (name: string) => {
       const { events } = await api.call("listEvents", {
-        query: { limit: "1000" },
+        query: { limit: 1_000 },
         signal: AbortSignal.timeout(timeout),
       });
       return events.flatMap(({ object, message, time }) => {
@@ -170,24 +178,11 @@ t.test("[I2] to zero and back on three machines", { skip, timeout }, async (t) =
       const { answered, first } = await clients(count, "8001/", [on]).tally;
       t.equal(answered, count);
       const { askedAtMs = 0, listensAtMs = 0, answeredAtMs = 0 } = first ?? {};
-      const { machine, container } = await cluster
-        .task("zero/web")
-        .catch(() => ({ machine: 0, container: "" }));
-      const created =
-        container &&
-        (
-          await cluster.machines.execAsync(machine, [
-            "docker",
-            "inspect",
-            "-f",
-            "{{.Created}}",
-            container,
-          ])
-        ).stdout;
-      const createdAtMs = Date.parse(created.trim());
       t.comment(
-        `${count} on m${on}: ${createdAtMs - askedAtMs} ms before the container's start of ${listensAtMs - createdAtMs} ms, ${answeredAtMs - listensAtMs} ms after it`,
+        `${count} on m${on}: listens after ${listensAtMs - askedAtMs} ms, first answer after ${answeredAtMs - askedAtMs} ms`,
       );
+      await untilAsleep("web");
+      t.comment(`by the engine alone: ${await bareStartMs(cluster, on)} ms`);
     }
   });
 

@@ -6,8 +6,12 @@ import type { Call, CallFailure, Directory, Way } from "../../src/names/index.ts
 import { Calls } from "../../src/names/io/calls.ts";
 import { whoIs } from "../../src/names/io/known-names.ts";
 import { judgeCall } from "../../src/names/judge-call.ts";
+import { planDoors, planWiring } from "../../src/names/plan-wiring.ts";
 import { RefusalCounts } from "../../src/names/refusal-counts.ts";
+import { Demands } from "../../src/proxy/io/demands.ts";
 import { LocalUsage } from "../../src/proxy/io/local-usage.ts";
+import { planMetering } from "../../src/proxy/plan-metering.ts";
+import { times } from "../autoscale/services.ts";
 import { known, on, Town } from "./town.ts";
 
 /** The calls of n1, with a carrier that notes its ways and fails as it is told. */
@@ -19,7 +23,10 @@ function callsOf(town: Town, failure?: CallFailure) {
     openFlow: async () => ({ send: () => undefined, close: () => undefined }),
   };
   const machine = () => ({ resolver: "198.18.0.1", hasShortcuts: false });
+  const demands = new Demands(() => 0);
+  demands.goBy(planMetering(town.state));
   const calls = new Calls({
+    demands,
     carrier,
     directory,
     refusals,
@@ -31,7 +38,7 @@ function callsOf(town: Town, failure?: CallFailure) {
   const party = (id: string) => known(town.directory().tasks.get(taskId(id)));
   const door = { protocol: "tcp", address: town.entry("db").address, port: 80 } as const;
   const connect = (from: string) => calls.connect({} as Socket, party(from), door, () => undefined);
-  return { calls, directory, refusals, usage, ways, party, door, connect };
+  return { calls, demands, directory, refusals, usage, ways, party, door, connect };
 }
 
 function callOf(town: Town, from: string, more: Partial<Call> = {}): Call {
@@ -230,3 +237,45 @@ t.test("refusals that nobody takes stay few", async (t) => {
   const taken = counts.take();
   t.strictSame([taken.length, taken[0]?.count], [256, 4]);
 });
+
+t.test(
+  "a call to a service that sleeps is held and counted, unless it is not allowed",
+  async (t) => {
+    const town = new Town()
+      .add("web")
+      .add("far", ["n1"], on("apart"))
+      .add("db", ["n1"], { autoscale: { min: 0, max: 1, ...times } });
+    const { key } = town.entry("db").service;
+    const basedOn = known(town.state.services.get(key)).version;
+    town.do({
+      kind: "autoscale_service",
+      service: key,
+      basedOn,
+      replicas: 0,
+      reason: "",
+      ports: { tcp: [80], udp: [] },
+    });
+    const awake = town.directory();
+    town.statuses.delete("db1");
+    const { demands, directory, door, connect } = callsOf(town);
+    const doors = planDoors(town.directory(), "198.18.0.1").filter(
+      ({ address }) => address === door.address,
+    );
+    t.strictSame(doors, [door]);
+    const { shortcuts, soleTargets = [] } = planWiring(awake, {
+      resolver: "198.18.0.1",
+      bridges: [],
+      doors,
+    });
+    t.notOk([...shortcuts, ...soleTargets].some(({ address }) => address === door.address));
+
+    t.equal(await connect("far1"), false);
+    t.equal(demands.take()[key]?.isUsed, false);
+    const connecting = connect("web1");
+    t.strictSame(await demands.wanted([key]), [key]);
+    directory.set(awake);
+    demands.sweep();
+    t.equal(await connecting, true);
+    t.strictSame(demands.take()[key], { concurrency: 1, isUsed: true });
+  },
+);

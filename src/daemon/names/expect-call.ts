@@ -4,6 +4,7 @@ import { portTexts } from "../../api/server.ts";
 import {
   addressNumber,
   type ClusterState,
+  isAsleep,
   isInRange,
   memberStatus,
   nodeName,
@@ -187,7 +188,8 @@ function toAddress(question: Question, address: string): Expectation {
   const to = entry.service;
   const port = target.port ?? callable(entry).flatMap((task) => task[target.protocol])[0];
   const barrier = barrierBetween(from, to);
-  if (barrier === undefined) return { port, ...toTasks(question, entry, port) };
+  if (barrier === undefined)
+    return toSleeper(question, to) ?? { port, ...toTasks(question, entry, port) };
   if (barrier === "no_common_network") return { port, ...apart(from, to) };
   const { namespace, name } = splitServiceKey(from.key);
   return {
@@ -196,6 +198,15 @@ function toAddress(question: Question, address: string): Expectation {
     message: `${from.key} is not in x-network.allow of ${to.key}, which names ${someOf(to.allow ?? []) || "nobody"}.`,
     remedy: `Add "${splitServiceKey(to.key).namespace === namespace ? name : from.key}" to that list.`,
   };
+}
+
+/** Undefined unless the call would wake a service. */
+function toSleeper({ state, target }: Question, to: NamedService): Expectation | undefined {
+  const service = state.services.get(to.key);
+  const port = to.wakesAt?.[target.protocol].find((each) => each === (target.port ?? each));
+  if (service === undefined || !isAsleep(service) || port === undefined) return undefined;
+  const message = `${to.key} is asleep; a call to ${port}/${target.protocol} wakes it.`;
+  return { port, tasks: [], cause: null, message, remedy: "" };
 }
 
 function toTasks(question: Question, entry: Entry, port: number | undefined): Expectation {

@@ -25,12 +25,13 @@ export class Demands {
     const before = this.#all;
     for (const demand of before.values()) demand.holdMs = undefined;
     this.#all = new Map();
-    for (const { service, holdMs } of metered) {
+    for (const { service, holdMs, isAsleep = false } of metered) {
       const onHeld = () => {
         if (this.#question?.services.has(service)) this.#question.answer();
       };
       const demand = before.get(service) ?? new ServiceDemand({ nowMs: this.#nowMs, onHeld });
       demand.holdMs = holdMs;
+      demand.isAsleep = isAsleep;
       this.#all.set(service, demand);
     }
     return () => {

@@ -191,8 +191,9 @@ export class ProxyEngine implements AsyncDisposable {
     );
     this.#retireMissing(before);
     this.#edge?.refuse(table.removedNodes ?? []);
-    await Promise.all([this.#listen(), this.calls.goBy(table, this.#configuration)]);
+    const wiring = Promise.all([this.#listen(), this.calls.goBy(table, this.#configuration)]);
     releaseHeld();
+    await wiring;
   }
 
   inUse(task: TaskId): number {

@@ -21,17 +21,17 @@ export class RouteSplit<Route extends { readonly backend: LiveBackend }> {
       const { balancer } = route.backend;
       if (balancer.named(balancer.cookie?.tokenIn(head), nowMs) !== undefined) return route;
     }
-    // One that sleeps is woken by its share.
+    // One that sleeps is woken by its share; while it starts, or fails to, the others have it.
     const serving = this.#shares.filter(
-      ({ route: { backend } }) =>
-        backend.balancer.isServing(nowMs) || backend.demand?.holdMs !== undefined,
+      ({ route: { backend } }) => backend.balancer.isServing(nowMs) || backend.demand?.isAsleep,
     );
     let left = this.#draws.next() * serving.reduce((sum, { weight }) => sum + weight, 0);
     for (const { route, weight } of serving) {
       left -= weight;
       if (left < 0) return route;
     }
-    return serving[0]?.route;
+    const holds = ({ route }: Share<Route>) => route.backend.demand?.holdMs !== undefined;
+    return (serving[0] ?? this.#shares.find(holds))?.route;
   }
 }
 

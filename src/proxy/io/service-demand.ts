@@ -12,6 +12,7 @@ type DemandOptions = { readonly nowMs: () => number; readonly onHeld: () => void
 export class ServiceDemand {
   /** Undefined for a service that never sleeps: nothing waits for it. */
   holdMs: number | undefined;
+  isAsleep = false;
   readonly #options: DemandOptions;
   readonly #waiting = new Set<Held>();
   /** Their replica has come. All at once they would overflow the backlog of its listener. */

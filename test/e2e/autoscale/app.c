@@ -38,6 +38,7 @@ int main(void) {
   int server = socket(AF_INET, SOCK_STREAM, 0);
   if (bind(server, (void *)&address, sizeof address) || listen(server, 128)) return 1;
   listening_since = ms_of(CLOCK_REALTIME);
+  dprintf(STDOUT_FILENO, "%.0f\n", listening_since);
   for (;;) {
     pthread_t thread;
     long client = accept(server, NULL, NULL);
