@@ -1,5 +1,5 @@
-import { maxAutoscaled } from "./autoscale-spec.ts";
 import { duration, integer, type SectionRules, supported, text } from "./key-rule.ts";
+import { maxAutoscaled } from "./limits.ts";
 
 const time = duration(1);
 

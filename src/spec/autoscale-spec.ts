@@ -1,12 +1,11 @@
 import { z } from "zod";
-
-export const maxAutoscaled = 10_000;
-export const maxCpuPercent = 1_000;
-export const leastAutoscaleMs = 1_000;
-/** The leader keeps figures for as long as a window lasts. */
-export const maxWindowMs = 3_600_000;
-/** The proxy gives up on a client that has been silent for a minute. */
-export const maxHoldMs = 55_000;
+import {
+  leastAutoscaleMs,
+  maxAutoscaled,
+  maxCpuPercent,
+  maxHoldMs,
+  maxWindowMs,
+} from "./limits.ts";
 
 const time = z.int().min(leastAutoscaleMs);
 

@@ -1,10 +1,5 @@
-import {
-  type AutoscaleSpec,
-  leastAutoscaleMs,
-  maxCpuPercent,
-  maxHoldMs,
-  maxWindowMs,
-} from "./autoscale-spec.ts";
+import type { AutoscaleSpec } from "./autoscale-spec.ts";
+import { leastAutoscaleMs, maxCpuPercent, maxHoldMs, maxWindowMs } from "./limits.ts";
 import { duration, present, unless } from "./render-values.ts";
 import type { Section } from "./section.ts";
 import type { Json, ServiceSpec, TaskTemplate } from "./service-spec.ts";
