@@ -23,6 +23,7 @@ const packages: readonly Package[] = [
 const longPackages: readonly Package[] = [
   { name: "apache2-utils", file: "/usr/bin/htpasswd" },
   { name: "bind9-dnsutils", file: "/usr/bin/dig" },
+  { name: "chromium", file: "/usr/bin/chromium" },
   { name: "curl", file: "/usr/bin/curl" },
   { name: "dnsmasq-base", file: "/usr/sbin/dnsmasq" },
   { name: "git", file: "/usr/bin/git" },
@@ -30,6 +31,7 @@ const longPackages: readonly Package[] = [
   { name: "haproxy", file: "/usr/sbin/haproxy" },
   { name: "mosquitto-clients", file: "/usr/bin/mosquitto_sub" },
   { name: "nginx", file: "/usr/sbin/nginx" },
+  { name: "nghttp2-client", file: "/usr/bin/h2load" },
   { name: "openssh-client", file: "/usr/bin/ssh" },
   { name: "openssl", file: "/usr/bin/openssl" },
   { name: "pgbouncer", file: "/usr/sbin/pgbouncer" },

@@ -1,0 +1,105 @@
+// Asks at a steady rate over TLS, in every way and without a second try, until its input ends.
+import { once } from "node:events";
+import { connect } from "node:http2";
+import { Agent, request } from "node:https";
+import { text } from "node:stream/consumers";
+import { createSecureContext } from "node:tls";
+import { WebSocket } from "ws";
+
+const { addresses, ca, perSecond } = JSON.parse(process.argv[2]);
+const secureContext = createSecureContext({ ca });
+const timeoutMs = 30_000;
+/** Well within the time for which an old replica is waited for. */
+const socketLifeMs = 1_000;
+const certificates = new Set();
+
+function overHttp1(host, agent) {
+  return async (method, body) => {
+    const sent = request({ host, agent, secureContext, method, headers: { host: "web.test" } }).end(body);
+    const [answer] = await once(sent, "response");
+    if (!sent.reusedSocket) certificates.add(answer.socket.getPeerCertificate().serialNumber);
+    return await text(answer);
+  };
+}
+
+/** One connection for the whole run. */
+function overHttp2(host, servername) {
+  const session = connect(`https://${host}`, { secureContext, servername });
+  return (method, body) => text(session.request({ ":method": method, ":authority": servername }).end(body));
+}
+
+function openSocket(host) {
+  const socket = new WebSocket(`wss://${host}`, { secureContext, servername: "web.test", headers: { host: "web.test" } });
+  const opened = once(socket, "open");
+  const waiting = [];
+  let last;
+  socket.on("error", () => undefined);
+  socket.on("message", (data) => waiting.shift()(`${data}`));
+  const closed = new Promise((resolve) => socket.on("close", (code) => resolve(`closed:${code}`)));
+  return {
+    sinceMs: performance.now(),
+    close: () => Promise.allSettled([last]).then(() => socket.close()),
+    ask: (body) => {
+      last = opened.then(() => {
+        socket.send(body);
+        return Promise.race([closed, new Promise((resolve) => waiting.push(resolve))]);
+      });
+      return last;
+    },
+  };
+}
+
+function overSockets(host) {
+  let socket;
+  return (_method, body) => {
+    if (socket === undefined || performance.now() - socket.sinceMs > socketLifeMs) {
+      socket?.close();
+      socket = openSocket(host);
+    }
+    return socket.ask(body);
+  };
+}
+
+const ways = addresses.flatMap((host) => {
+  // Bounded, or a host that falls behind is buried in handshakes.
+  const kept = overHttp1(host, new Agent({ keepAlive: true, maxSockets: 32, timeout: timeoutMs }));
+  const fresh = overHttp1(host, new Agent({ maxSockets: 4 }));
+  let count = 0;
+  const https = (...asked) => (count++ % 25 === 0 ? fresh : kept)(...asked);
+  const both = Object.entries({ https, h2: overHttp2(host, "web.test"), h2c: overHttp2(host, "h2c.test") });
+  return [
+    ...both.flatMap(([name, ask]) => ["GET", "POST"].map((method) => ({ name, method, ask }))),
+    { name: "websocket", method: "message", ask: overSockets(host) },
+  ];
+});
+
+const versions = new Set();
+const failures = [];
+const asked = [];
+
+async function askOnce(number) {
+  const { name, method, ask } = ways[number % ways.length];
+  const body = method === "GET" ? undefined : `n${number}`;
+  const atMs = Date.now();
+  const late = Promise.withResolvers();
+  const timer = setTimeout(late.resolve, timeoutMs, "timeout");
+  const answer = await Promise.race([ask(method, body), late.promise]).catch(String);
+  clearTimeout(timer);
+  const [version, echo] = answer.split(" ");
+  if (echo === (body ?? "")) versions.add(version);
+  else failures.push({ name, method, atMs, tookMs: Date.now() - atMs, answer });
+}
+
+await askOnce(0);
+console.log();
+const startMs = performance.now();
+const pace = setInterval(() => {
+  const due = ((performance.now() - startMs) / 1000) * perSecond;
+  while (asked.length < due) asked.push(askOnce(asked.length));
+}, 10);
+await text(process.stdin);
+clearInterval(pace);
+await Promise.all(asked);
+certificates.delete(undefined);
+const result = { count: asked.length, versions: versions.size, certificates: certificates.size, failures };
+process.stdout.write(JSON.stringify(result), () => process.exit());
