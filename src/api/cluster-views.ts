@@ -34,6 +34,8 @@ export const statusViewSchema = z.object({
         address: z.string().optional(),
         /** Whether host names are served there. */
         isHttp: z.boolean(),
+        /** The same over TLS. */
+        isHttps: z.literal(true).optional(),
         message: z.string(),
       }),
     )

@@ -144,6 +144,9 @@ function closedPorts(facts: Facts): StatusView["closedPorts"] {
       node: name,
       ...problem,
       isHttp: problem.port === report.httpPort && !problem.protocol && !problem.address,
+      ...(problem.port === report.httpsPort &&
+        !problem.protocol &&
+        !problem.address && { isHttps: true as const }),
     })),
   );
 }

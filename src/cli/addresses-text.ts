@@ -31,7 +31,9 @@ export function portWarnings(services: readonly Served[], machines: Machines): r
   const runs = services.flatMap(({ spec }) => runsOf(spec.ports));
   const hasHosts = services.flatMap(urlsOf).length > 0;
   const closed = machines.closedPorts
-    .filter((port) => (port.isHttp && hasHosts) || runs.some((run) => isIn(run, port)))
+    .filter(
+      (port) => ((port.isHttp || port.isHttps) && hasHosts) || runs.some((run) => isIn(run, port)),
+    )
     .map(({ node, message }) => `${node}: ${message}`);
   const absent = runs
     .filter(({ address = "" }) => machines.portAddresses?.[address]?.length === 0)
@@ -86,7 +88,9 @@ function runsOf(ports: readonly PortSpec[]): readonly Run[] {
   return runs;
 }
 
-function isIn(run: Run, { port, protocol, address, isHttp }: ClosedPort): boolean {
+function isIn(run: Run, { port, protocol, address, isHttp, isHttps }: ClosedPort): boolean {
+  // It is the range that keeps host names from that port.
+  if (isHttps && run.count > 1) return false;
   const isThere = (protocol ?? "tcp") === run.protocol && (address === run.address || isHttp);
   return isThere && run.published <= port && port < run.published + run.count;
 }

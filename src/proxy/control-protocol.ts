@@ -104,6 +104,7 @@ const hostRouteSchema = z.object({
   path: text,
   backend: backendSchema,
   options: routeOptionsSpec.optional(),
+  hasNoTls: z.boolean().optional(),
   redirectsToHttps: z.boolean().optional(),
 });
 

@@ -22,8 +22,8 @@ import {
   type PortSpec,
   type ServiceSpec,
 } from "../spec/index.ts";
-import { httpsPortHolder } from "./https-port-holder.ts";
 import { withBalancing } from "./plan-balancing.ts";
+import { httpsPortHolder, withoutTls } from "./plan-https.ts";
 import { planMetering } from "./plan-metering.ts";
 import {
   type Backend,
@@ -66,6 +66,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
   const candidates = candidatesByService(facts);
   const ports = new Map<string, NarrowPort>();
   const hostRoutes = new Map<string, HostRoute>();
+  const hasNoTls = withoutTls(facts.state, facts.httpsPort);
   const services = [...facts.state.services].sort(([a], [b]) => compareText(a, b));
   for (const [service, { spec }] of services) {
     const byTarget = Map.groupBy(candidates.get(service) ?? [], ({ endpoint }) => endpoint.target);
@@ -80,11 +81,13 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
       // The cluster refuses a second claim; should one exist, all nodes obey the same one.
       if (!ports.has(key)) ports.set(key, route);
     }
-    for (const { host, path, port, options } of spec.ingress) {
+    for (const rule of spec.ingress) {
+      const { host, path, port, options } = rule;
+      const plain = hasNoTls(service, rule) && { hasNoTls: true };
       const key = `${host}${path} ${options?.weight === undefined ? "" : service}`;
       const backend = backendOf(port, options?.isSticky && "cookie");
       if (!hostRoutes.has(key))
-        hostRoutes.set(key, { host, path, backend, ...(options && { options }) });
+        hostRoutes.set(key, { host, path, backend, ...plain, ...(options && { options }) });
     }
   }
   const sorted = [...ports.values()].sort((a, b) => a.port - b.port);

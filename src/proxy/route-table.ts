@@ -55,6 +55,8 @@ export type HostRoute = {
   /** Lower-case host name, or `*.` and a suffix. */
   readonly host: string;
   readonly path: string;
+  /** Its name is left to who publishes the HTTPS port, unless another route has it served. */
+  readonly hasNoTls?: boolean | undefined;
   readonly backend: Backend;
   readonly options?: RouteOptions | undefined;
   /** Who comes without TLS is sent to the same place with it. */

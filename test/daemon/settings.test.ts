@@ -55,3 +55,13 @@ t.test("what is said of the issuer is checked at the start", async (t) => {
   t.throws(() => readSettings({ issuerResolver: "10.0.0.1:0" }, {}), /--issuer-resolver/);
   t.throws(() => readSettings({ dnsHook: "hook" }, {}), /whole path/);
 });
+
+t.test("HTTPS is on port 443 beside port 80, and elsewhere where it is asked for", async (t) => {
+  t.has(read({}), { httpsPort: 443, isHttpsPortDefault: true });
+  for (const flags of [{ httpPort: "8080" }, { httpsPort: "off" }, { listen: "*:443" }])
+    t.equal(read(flags).httpsPort, undefined);
+  t.equal(read({ httpsPort: "443" }).isHttpsPortDefault, undefined);
+  t.equal(read({ httpPort: "8080" }, { SKEIN_HTTPS_PORT: "8443" }).httpsPort, 8443);
+  t.throws(() => read({ httpsPort: "80" }), /80 is that of --http-port/);
+  t.throws(() => read({ httpsPort: "no" }), /from 1 to 65535, or off/);
+});

@@ -45,8 +45,16 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
   await Promise.all(numbers.flatMap((number) => [serves(number), serves(number, "h2c.test")]));
 
   async function during(through: readonly number[], what: () => Promise<unknown>): Promise<Seen> {
-    const job = { addresses: through.map((number) => machines.address(number)), ca, perSecond: 500 };
-    const clients = machines.open(neighbour.number, [process.execPath, join(programs, "clients.mjs"), JSON.stringify(job)]);
+    const job = {
+      addresses: through.map((number) => machines.address(number)),
+      ca,
+      perSecond: 500,
+    };
+    const clients = machines.open(neighbour.number, [
+      process.execPath,
+      join(programs, "clients.mjs"),
+      JSON.stringify(job),
+    ]);
     const result = collect(clients);
     await Promise.race([once(clients.stdout, "data"), result]);
     await what().finally(() => clients.stdin.end());
@@ -61,7 +69,13 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
 
   await t.test("h2load gets every answer, of both kinds of replica", { timeout }, async (t) => {
     for (const host of ["web.test", "h2c.test"]) {
-      const flags = ["-n2000", "-c4", "-m50", `--data=${caFile}`, `--connect-to=${machines.address(2)}:443`];
+      const flags = [
+        "-n2000",
+        "-c4",
+        "-m50",
+        `--data=${caFile}`,
+        `--connect-to=${machines.address(2)}:443`,
+      ];
       const told = await cluster.run(neighbour.number, "h2load", ...flags, `https://${host}/`);
       t.match(told, /protocol: h2\n.*2000 succeeded.*2000 2xx/s, host);
     }
@@ -70,7 +84,11 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
   await t.test("a browser loads, posts and opens a WebSocket by HTTP/2", { timeout }, async (t) => {
     const browser = machines.open(neighbour.number, [
       ...["chromium", "--headless", "--no-sandbox", "--no-proxy-server", "--disable-gpu"],
-      ...["--disable-background-networking", "--ignore-certificate-errors", "--enable-logging=stderr"],
+      ...[
+        "--disable-background-networking",
+        "--ignore-certificate-errors",
+        "--enable-logging=stderr",
+      ],
       `--host-resolver-rules=MAP web.test ${machines.address(3)}, MAP * ~NOTFOUND`,
       `--user-data-dir=${join(cluster.directory, "browser")}`,
       "https://web.test/page",
@@ -84,18 +102,22 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
     t.match(said, "seen: h2 50 stream 1000");
   });
 
-  await t.test("a task in mode host gets port 443 of its machine, and gives it back", { timeout }, async (t) => {
-    const ports = [{ target: 80, published: 443, mode: "host" }];
-    await cluster.up("own", { services: { web: { image: "skein-test/web:2", ports } } });
-    const { machine } = await cluster.task("own/web");
-    const [answer] = await machines.request([{ host: machines.address(machine), port: 443 }], 1);
-    t.equal(answer?.status, 200);
-    await serves((machine % 3) + 1);
-    await cluster.skein("down", "-n", "own");
-    await serves(machine);
-    await cluster.signalProxy(machine, "KILL");
-    await serves(machine);
-  });
+  await t.test(
+    "a task in mode host gets port 443 of its machine, and gives it back",
+    { timeout },
+    async (t) => {
+      const ports = [{ target: 80, published: 443, mode: "host" }];
+      await cluster.up("own", { services: { web: { image: "skein-test/web:2", ports } } });
+      const { machine } = await cluster.task("own/web");
+      const [answer] = await machines.request([{ host: machines.address(machine), port: 443 }], 1);
+      t.equal(answer?.status, 200);
+      await serves((machine % 3) + 1);
+      await cluster.skein("down", "-n", "own");
+      await serves(machine);
+      await cluster.signalProxy(machine, "KILL");
+      await serves(machine);
+    },
+  );
 
   await t.test(`[E2] no request fails through ${updates} updates`, { timeout }, async (t) => {
     const { failures, versions } = await during(numbers, async () => {
@@ -105,32 +127,47 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
     t.equal(versions, updates + 1);
   });
 
-  await t.test("nor through a renewal, scaling, a drain and restarted daemons", { timeout }, async (t) => {
-    const { failures, certificates } = await during(numbers, async () => {
-      await cluster.skein("certificate", "renew", "web.test");
-      for (const count of [5, 2, 3]) await cluster.skein("scale", `shop/web=${count}`);
-      await cluster.skein("node", "drain", "m2");
-      for (const [number, signal] of [[2, "SIGTERM"], [3, "SIGKILL"]] as const) {
-        await machines.signalDaemon(number, signal);
-        machines.startDaemon(number);
-        await cluster.untilWhole();
-      }
-    });
-    t.strictSame(failures.slice(0, 10), []);
-    t.equal(certificates, 2);
-  });
+  await t.test(
+    "nor through a renewal, scaling, a drain and restarted daemons",
+    { timeout },
+    async (t) => {
+      const { failures, certificates } = await during(numbers, async () => {
+        await cluster.skein("certificate", "renew", "web.test");
+        for (const count of [5, 2, 3]) await cluster.skein("scale", `shop/web=${count}`);
+        await cluster.skein("node", "drain", "m2");
+        for (const [number, signal] of [
+          [2, "SIGTERM"],
+          [3, "SIGKILL"],
+        ] as const) {
+          await machines.signalDaemon(number, signal);
+          machines.startDaemon(number);
+          await cluster.untilWhole();
+        }
+      });
+      t.strictSame(failures.slice(0, 10), []);
+      t.equal(certificates, 2);
+    },
+  );
 
   await t.test("a loss of power fails only what cannot be sent twice", { timeout }, async (t) => {
     await cluster.task("shop/web", 3);
     const { failures } = await during([1, 2], async () => {
       await machines.kill(3);
-      await watch.until("its replicas are replaced", 120_000, async () =>
-        (await cluster.tasks("shop/web")).filter(({ node }) => node !== "m3").length === 3,
+      await watch.until(
+        "its replicas are replaced",
+        120_000,
+        async () =>
+          (await cluster.tasks("shop/web")).filter(({ node }) => node !== "m3").length === 3,
       );
     });
     const times = failures.map(({ atMs }) => atMs).sort((a, b) => a - b);
     const longestMs = Math.max(0, ...failures.map(({ tookMs }) => tookMs));
-    t.comment(`sent within ${(times.at(-1) ?? 0) - (times[0] ?? 0)} ms, told after up to ${longestMs} ms`);
-    t.strictSame(failures.filter(({ method }) => method === "GET"), []);
+    t.comment(
+      `sent within ${(times.at(-1) ?? 0) - (times[0] ?? 0)} ms, told after up to ${longestMs} ms`,
+    );
+    t.strictSame(
+      failures.filter(({ method }) => method === "GET"),
+      [],
+    );
   });
 });

@@ -3,6 +3,7 @@ import { EventEmitter, once } from "node:events";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { constants } from "node:http2";
 import { text } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { taskId } from "../../src/kernel/index.ts";
 import { askOver, h2cRoute, openSession, resultOf, startH2cServer } from "./fixtures/http2.ts";
@@ -21,7 +22,7 @@ import {
 } from "./fixtures/rig.ts";
 import { hostRoute, startSecureRig } from "./fixtures/secure-rig.ts";
 
-const large = randomBytes(2_000_000).toString("latin1");
+const large = randomBytes(1_200_000).toString("latin1");
 const post = { ":authority": "a.test", ":method": "POST" };
 
 async function before(t: Test, replicaPort: number) {
@@ -235,7 +236,10 @@ t.test("a replica that was said to speak h2c and does not is named", async (t) =
     t,
     (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
   );
-  t.match(await askOver(session), { headers: { ":status": 502 }, body: /shop\/web/ });
+  t.match(await askOver(session), {
+    headers: { ":status": 502 },
+    body: /shop\/web.*does not speak HTTP\/2/,
+  });
 });
 
 t.test(
@@ -262,3 +266,41 @@ t.test(
     t.has(await other(port, "https"), { headers: { ":status": 421 } });
   },
 );
+
+t.test("a slow client gets all of an answer whose replica has hung up behind it", async (t) => {
+  const answer = large.slice(0, 250_000);
+  const gone = Promise.withResolvers();
+  const port = await startH2cServer(t, (stream) => {
+    const { session } = stream;
+    stream.end(answer, "latin1").on("close", () => session?.close());
+    session?.on("close", gone.resolve);
+  });
+  const session = await openSession(
+    t,
+    (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
+  );
+  const stream = session.request({ ":authority": "a.test" }).pause();
+  const result = resultOf(stream);
+  await gone.promise;
+  stream.resume();
+  const { body, code } = await result;
+  t.strictSame([body.length, code], [answer.length, 0]);
+});
+
+t.test("the rules of a route hold for streams, and for answers by h2c", async (t) => {
+  const port = await startH2cServer(t, (stream, headers) => {
+    stream.resume().on("end", () => {
+      if (stream.destroyed) return;
+      stream.respond({ "content-type": "text/plain" });
+      stream.end(headers[":path"]?.repeat(1_000));
+    });
+  });
+  const options = { stripsPrefix: true, compresses: true, maxBodyBytes: 10 } as const;
+  const rig = await startSecureRig(t, [{ ...h2cRoute(local("a", port)), path: "/api", options }]);
+  const session = await openSession(t, rig.port);
+  const { body } = await askOver(session, { ":path": "/api/x", "accept-encoding": "gzip" });
+  t.equal(`${gunzipSync(Buffer.from(body, "latin1"))}`, "/x".repeat(1_000));
+  t.has(await askOver(session, { ":path": "/api" }, "more than ten"), {
+    headers: { ":status": 413 },
+  });
+});

@@ -133,6 +133,8 @@ t.test("the port is free without host names, and for a task in mode host", async
   t.equal(await get(port), "ECONNREFUSED");
   await route({ hostRoutes });
   t.equal(await get(port), page);
+  await route({ hostRoutes: hostRoutes.map((each) => ({ ...each, hasNoTls: true })) });
+  t.equal(await get(port), "ECONNREFUSED");
   await route({ hostRoutes, httpsPortHolder: web });
   t.equal(await get(port), "ECONNREFUSED");
   matchWhole(t, engine.problems, [{ port, message: /belongs to service shop\/web/ }]);
@@ -150,4 +152,11 @@ t.test("a port that another program had stays that program's, until it is asked 
   t.equal(await get(httpsPort), "ECONNREFUSED", "neither by that proxy nor by the next");
   await startSecureRig(t, hostRoutes, { httpsPort });
   t.equal(await get(httpsPort), page);
+});
+
+t.test("who names nobody gets the certificate of the address, if that is routed", async (t) => {
+  const { port, engine } = await startSecureRig(t, [hostRoute("127.0.0.1")]);
+  const own = await authority.issueFor("127.0.0.1");
+  engine.setKeys({ ...keys, certificates: [own] });
+  t.ok(shows(await shakeHands(port, { servername: "", rejectUnauthorized: false }), own));
 });

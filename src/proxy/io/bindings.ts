@@ -24,7 +24,7 @@ export function wantedHttpsPort(
   { httpsPort }: ProxyConfiguration,
   { hostRoutes }: RoutePlan,
 ): number | undefined {
-  return hostRoutes.length > 0 ? httpsPort : undefined;
+  return hostRoutes.some(({ hasNoTls }) => !hasNoTls) ? httpsPort : undefined;
 }
 
 /** Whether its connections arrive at a listener for host names, beside which it can have none. */

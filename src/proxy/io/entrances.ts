@@ -26,7 +26,8 @@ export class Entrances {
   readonly #tls: TlsTerminator;
   #ports = new Map<string, LivePort>();
   readonly #hosts = new LiveHosts();
-  #names: ReadonlySet<string> = new Set();
+  /** The routed host names, and whether the proxy ends their TLS. */
+  readonly #names = new Map<string, boolean>();
   /** Numbers of the ports at which the address counts: asking for it costs a system call. */
   #narrow: ReadonlySet<number> = new Set();
 
@@ -46,7 +47,9 @@ export class Entrances {
     this.#narrow = new Set(
       table.narrowPorts?.flatMap(({ address, port }) => (address ? port : [])),
     );
-    this.#names = new Set(table.hostRoutes.map(({ host }) => host));
+    this.#names.clear();
+    for (const { host, hasNoTls } of table.hostRoutes)
+      this.#names.set(host, this.#names.get(host) || !hasNoTls);
     this.#hosts.goBy(table, keep);
   }
 
@@ -116,21 +119,23 @@ export class Entrances {
 
   #endTls(socket: Socket, hello: Hello, isShared: boolean): ServedConnection | undefined {
     const proof = this.#tls.prove(socket, hello);
+    // Who asks for an address sends no name (RFC 6066 §3).
+    const serverName = hello.serverName ?? readAddress(socket.localAddress ?? "") ?? "";
     // A certificate may have more names than are routed.
-    if (proof !== undefined || !this.#isRouted(hello.serverName ?? "")) return proof;
+    if (proof !== undefined || !this.endsTlsOf(serverName)) return proof;
     const origin = originOf(socket, { isTls: true });
     const route: RouteRequest = (host, target) => this.#hosts.find(host, target);
     const context = this.#context;
-    const isMisdirected = (host: string) => isShared && !this.#isRouted(hostName(host));
-    return this.#tls.accept(socket, hello, (secure) =>
+    const isMisdirected = (host: string) => isShared && !this.endsTlsOf(hostName(host));
+    return this.#tls.accept(socket, { ...hello, serverName }, (secure) =>
       secure.alpnProtocol === "h2"
         ? new Http2Connection(secure, { origin, route, context, isMisdirected })
         : serveHttp(secure, route, context, { origin }),
     );
   }
 
-  #isRouted(name: string): boolean {
-    return this.#names.has(name) || this.#names.has(wildcardOf(name));
+  endsTlsOf(name: string): boolean {
+    return this.#names.get(name) ?? this.#names.get(wildcardOf(name)) ?? false;
   }
 
   #serveHosts(socket: Socket, port: number): ServedConnection {

@@ -287,7 +287,10 @@ export class ProxyEngine implements AsyncDisposable {
   #httpsPortOf(host: string): number | undefined {
     const { port } = this.#https;
     if (port === undefined || !this.#listeners.isOpen(port)) return undefined;
-    return this.#context.keys.certificateFor(hostName(host)) && port;
+    const name = hostName(host);
+    return this.#entrances.endsTlsOf(name) && this.#context.keys.certificateFor(name)
+      ? port
+      : undefined;
   }
 
   async #listen(): Promise<void> {

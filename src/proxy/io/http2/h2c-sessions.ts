@@ -1,4 +1,4 @@
-import type { ClientHttp2Session } from "node:http2";
+import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { responseFieldsMax } from "../../header-fields.ts";
 import {
@@ -18,7 +18,7 @@ export class H2cSession {
   readonly #socket: Socket;
   /** What the replica takes at a time; undefined until it has said anything. */
   #capacity: number | undefined;
-  #open = 0;
+  readonly #open = new Set<ClientHttp2Stream>();
   #begun = 0;
   #idleSinceMs: number | undefined;
   #isRetired = false;
@@ -31,6 +31,11 @@ export class H2cSession {
       maxHeaderListPairs: responseFieldsMax,
       settings: { enablePush: false, initialWindowSize: streamWindowBytes },
     });
+    // Answers that are whole, and wait for a slow client, would be destroyed with the connection.
+    const handOver = () => {
+      for (const stream of this.#open) stream.read(stream.readableLength);
+    };
+    socket.once("end", handOver);
     setUp(this.session, socket);
     this.session.on("remoteSettings", ({ maxConcurrentStreams = streamsPerSessionMax }) => {
       this.#capacity = Math.min(maxConcurrentStreams, streamsPerSessionMax);
@@ -48,22 +53,22 @@ export class H2cSession {
   }
 
   get hasRoom(): boolean {
-    return !this.isSpent && this.#open < (this.#capacity ?? streamsPerSessionMax);
+    return !this.isSpent && this.#open.size < (this.#capacity ?? streamsPerSessionMax);
   }
 
-  enter(): void {
-    this.#open += 1;
+  enter(stream: ClientHttp2Stream): void {
+    this.#open.add(stream);
     this.#begun += 1;
     this.#idleSinceMs = undefined;
   }
 
-  leave(): void {
-    this.#open -= 1;
+  leave(stream: ClientHttp2Stream): void {
+    this.#open.delete(stream);
     if (this.#isRetired) this.retire();
   }
 
   hasIdledOut(nowMs: number): boolean {
-    if (this.#open > 0) return false;
+    if (this.#open.size > 0) return false;
     this.#idleSinceMs ??= nowMs;
     return nowMs - this.#idleSinceMs > upstreamIdleTimeoutMs;
   }
@@ -71,7 +76,7 @@ export class H2cSession {
   /** It ends with its last stream, also where the other side does not do its part. */
   retire(): void {
     this.#isRetired = true;
-    if (this.#open > 0) return;
+    if (this.#open.size > 0) return;
     setImmediate(() => this.session.close());
     setTimeout(() => this.#socket.destroy(), lingerTimeoutMs).unref();
   }

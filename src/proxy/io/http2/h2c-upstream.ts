@@ -1,12 +1,13 @@
 import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
+import { codeOf } from "../../../kernel/index.ts";
 import { http } from "../../../kernel/io/http.ts";
 import { chunkedLine, type FieldList, linesOf } from "../../http2-fields.ts";
 import { framingLine } from "../../http2-request.ts";
 import { endOfHead } from "../answers.ts";
 import { absorbErrors } from "../connect-tcp.ts";
 import type { Dialer } from "../dialer.ts";
-import type { Exchange, UpstreamFailure } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { interimAnswersMax, resendsMax } from "../limits.ts";
 import type { UpstreamEndpoint } from "../upstream-endpoint.ts";
 import { chunkOf, lastChunk } from "./bodies.ts";
@@ -94,17 +95,17 @@ export class H2cUpstream {
     if (stream === undefined) return;
     this.#stream = undefined;
     if (!(stream.readableEnded && stream.writableFinished)) cancel(stream);
-    this.#session.leave();
+    this.#session.leave(stream);
   }
 
   #send(request: H2cRequest): void {
     if (this.#session.isSpent) {
-      queueMicrotask(() => this.#fail("closed"));
+      queueMicrotask(() => this.#fail());
       return;
     }
     const stream = request.sendOn(this.#session.session);
     this.#stream = stream;
-    this.#session.enter();
+    this.#session.enter(stream);
     absorbErrors(stream);
     stream.on("headers", (named, _flags, fields) =>
       this.#onInterim(Number(named[":status"]), fields),
@@ -122,13 +123,13 @@ export class H2cUpstream {
       // Node ends the body of a stream that was reset, or whose connection is gone, too.
       if (stream.destroyed || stream.rstCode) return;
       if (this.hasAnswered && !(this.#leftBytes > 0)) this.#onEnd();
-      else this.#fail("closed");
+      else this.#fail();
     });
   }
 
   #onInterim(status: number, fields: FieldList): void {
     this.#interimAnswers += 1;
-    if (this.#interimAnswers > interimAnswersMax || this.hasAnswered) this.#fail("malformed");
+    if (this.#interimAnswers > interimAnswersMax || this.hasAnswered) this.#fail("too many heads");
     else if (this.#exchange?.isHttp10 === false)
       this.#exchange.respond(`${headOf(status, fields)}\r\n`);
   }
@@ -167,11 +168,12 @@ export class H2cUpstream {
   #onClose(stream: ClientHttp2Stream, request: H2cRequest): void {
     if (this.#exchange === undefined) return;
     const isRefused = stream.rstCode === http2().constants.NGHTTP2_REFUSED_STREAM;
+    const isOtherProtocol = !this.#session.isProven && codeOf(stream.errored) === "ERR_HTTP2_ERROR";
     this.#leaveStream();
     this.#refusals += 1;
     if (isRefused && this.#refusals <= resendsMax && request.takeBack())
       void this.#sendAgain(request);
-    else this.#fail(this.#session.isProven ? "closed" : "malformed");
+    else this.#fail(isOtherProtocol ? "it does not speak HTTP/2 without TLS" : undefined);
   }
 
   async #sendAgain(request: H2cRequest): Promise<void> {
@@ -180,7 +182,7 @@ export class H2cUpstream {
     const socket = open ? undefined : await this.#dialer.dial(endpoint).catch(() => undefined);
     const session = open ?? (socket && h2c.adopt(socket));
     if (session === undefined || this.#exchange === undefined) {
-      this.#fail("closed");
+      this.#fail();
       return;
     }
     this.#session = session;
@@ -188,11 +190,19 @@ export class H2cUpstream {
     this.#exchange.upstreamDrained();
   }
 
-  #fail(kind: UpstreamFailure["kind"]): void {
+  /** Without a `fault` the stream has just ended too early. */
+  #fail(fault?: string): void {
+    const kind = fault === undefined ? "closed" : "malformed";
     const exchange = this.#exchange;
     const { hasAnswered, endsAtClose } = this;
     this.destroy();
-    exchange?.upstreamFailed({ kind, hasAnswered, endsAtClose, wasReused: this.#session.isProven });
+    exchange?.upstreamFailed({
+      kind,
+      fault,
+      hasAnswered,
+      endsAtClose,
+      wasReused: this.#session.isProven,
+    });
   }
 }
 

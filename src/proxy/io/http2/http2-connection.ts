@@ -41,8 +41,8 @@ export class Http2Connection implements ServedConnection {
   readonly #conduct: Conduct;
   readonly #streams = new Set<ClientStream>();
   readonly #unstarted: ClientStream[] = [];
-  /** Counts while there is no stream. */
-  #deadlineMs: number;
+  #restsSinceMs: number;
+  #hasGreeted = false;
   #isSentAway = false;
   #askedAtMs: number | undefined;
 
@@ -51,16 +51,20 @@ export class Http2Connection implements ServedConnection {
     this.#socket = socket.setKeepAlive(true, clientIdleTimeoutMs);
     this.#arrival = arrival;
     this.#conduct = new Conduct(nowMs);
-    this.#deadlineMs = nowMs + headTimeoutMs;
+    this.#restsSinceMs = nowMs;
     const session = http2().performServerHandshake(socket, options);
     this.#session = session;
     setUp(session, socket);
     session.on("stream", (stream, named, _flags, fields) => this.#onStream(stream, named, fields));
-    session.once("remoteSettings", () => this.#rest());
     session.on("remoteSettings", () => {
+      this.#hasGreeted = true;
       this.#conduct.settingsChanged();
       this.#endFlood();
     });
+  }
+
+  get idleSinceMs(): number | undefined {
+    return this.#streams.size === 0 ? this.#restsSinceMs : undefined;
   }
 
   /** GOAWAY tells which streams will be answered; the client asks for the others elsewhere. */
@@ -86,9 +90,12 @@ export class Http2Connection implements ServedConnection {
     this.#conduct.look(nowMs, { readBytes: this.#socket.bytesRead, heldBytes });
     this.#endFlood();
     if (this.#session.closed && !this.#session.destroyed) this.#askForWord(nowMs);
-    if (this.#streams.size > 0 || nowMs < this.#deadlineMs) return;
-    if (this.#isEnding) this.destroy();
-    else this.drain();
+    const idleMs = nowMs - (this.idleSinceMs ?? nowMs);
+    if (this.#isEnding) {
+      if (idleMs >= lingerTimeoutMs) this.destroy();
+    } else if (idleMs >= (this.#hasGreeted ? clientIdleTimeoutMs : headTimeoutMs)) {
+      this.drain();
+    }
   }
 
   /**
@@ -149,8 +156,7 @@ export class Http2Connection implements ServedConnection {
   }
 
   #rest(): void {
-    const timeoutMs = this.#isEnding ? lingerTimeoutMs : clientIdleTimeoutMs;
-    this.#deadlineMs = this.#arrival.context.nowMs() + timeoutMs;
+    this.#restsSinceMs = this.#arrival.context.nowMs();
   }
 
   #endFlood(): void {

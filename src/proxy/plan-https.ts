@@ -1,6 +1,6 @@
 import { type ClusterState, templateOf } from "../cluster/index.ts";
 import type { NodeId, ServiceKey } from "../kernel/index.ts";
-import { covers, type PortSpec } from "../spec/index.ts";
+import { covers, type IngressRule, type PortSpec } from "../spec/index.ts";
 
 /**
  * The service that has a node's HTTPS port in a way that cannot be shared: by the engine, for a task
@@ -20,4 +20,22 @@ export function httpsPortHolder(
     if (spec.ports.some((port) => port.mode === "ingress" && port.count && isIt(port))) return key;
   }
   return undefined;
+}
+
+/**
+ * Tells the rules for which the proxy ends no TLS. Besides `tls: off`, these are names that get it
+ * from a service that publishes the port: its own, and all that it had before there was HTTPS here.
+ */
+export function withoutTls(
+  { services, https }: ClusterState,
+  httpsPort: number | undefined,
+): (service: ServiceKey, rule: IngressRule) => boolean {
+  const isIt = ({ protocol, published }: PortSpec) =>
+    protocol === "tcp" && published === (httpsPort ?? 0);
+  const publishers = [...services].flatMap(([key, { spec }]) => (spec.ports.some(isIt) ? key : []));
+  const older = new Set(publishers.length > 0 ? https?.plainHosts : []);
+  return (service, rule) =>
+    rule.https === undefined
+      ? publishers.includes(service) || older.has(rule.host)
+      : rule.https.mode === "off";
 }

@@ -1,0 +1,68 @@
+import t from "tap";
+import type { ClusterState } from "../../src/cluster/index.ts";
+import { nodeId } from "../../src/kernel/index.ts";
+import { planRoutes } from "../../src/proxy/index.ts";
+import { task } from "../builders.ts";
+import { put, stateAfter } from "../cluster/states.ts";
+import { web } from "../spec/parse.ts";
+
+function service(lines: string, name = "web") {
+  const { ports, ingress, template } = web(lines);
+  return put({ name, ports, ingress, template });
+}
+
+function planOf(state: ClusterState, self = "n1") {
+  const observations = { members: new Map(), reports: new Map() };
+  return planRoutes({ state, observations, self: nodeId(self), httpsPort: 443 });
+}
+
+const leftNames = (state: ClusterState) =>
+  planOf(state).hostRoutes.flatMap(({ host, hasNoTls }) => (hasNoTls ? host : []));
+const rules =
+  'x-ingress: ["a.test:80", {host: b.test, port: 80, tls: local}, {host: c.test, port: 80, tls: "off"}]';
+
+t.test("a service on port 443 keeps the TLS of its own names, and of those it had", async (t) => {
+  t.strictSame(leftNames(stateAfter(service(`ports: ["443:443"]\n${rules}`))), [
+    "a.test",
+    "c.test",
+  ]);
+  const beside = stateAfter(service(rules), service('ports: ["443:443"]', "front"));
+  const https = { hosts: new Map(), plainHosts: ["a.test", "b.test"] };
+  t.strictSame(leftNames(beside), ["c.test"]);
+  t.strictSame(leftNames({ ...beside, https }), ["a.test", "c.test"]);
+  t.strictSame(leftNames({ ...stateAfter(service(rules)), https }), ["c.test"]);
+});
+
+t.test("the port is a task's on its own machine, and a long range's on all", async (t) => {
+  const placed = task({ nodeId: nodeId("n1") });
+  const state = {
+    ...stateAfter(service("ports: [{published: 443, target: 443, mode: host}]")),
+    tasks: new Map([[placed.id, placed]]),
+  };
+  t.equal(planOf(state).httpsPortHolder, "shop/web");
+  t.equal(planOf(state, "n2").httpsPortHolder, undefined);
+  const holder = (port: string) =>
+    planOf(stateAfter(service(`ports: ["${port}"]`))).httpsPortHolder;
+  t.strictSame(["400-2900:400-2900", "400-2900:400-2900/udp", "443:443"].map(holder), [
+    "shop/web",
+    undefined,
+    undefined,
+  ]);
+});
+
+t.test("h2c is said of a port or a rule, and holds for that port of the containers", async (t) => {
+  const { publishedPorts, hostRoutes } = planOf(
+    stateAfter(
+      service(
+        'ports: [{published: 9000, target: 90, app_protocol: grpc}]\nx-ingress: ["a.test:90", "b.test:80", {host: c.test, port: 81, x-app-protocol: h2c}]',
+      ),
+    ),
+  );
+  t.has(publishedPorts[0], { appProtocol: "tcp", readsHttp2: true, backend: { isH2c: true } });
+  t.strictSame(
+    hostRoutes.map(({ backend }) => backend.isH2c),
+    [true, undefined, true],
+  );
+  const ofHost = (word: string) => web(`ports: [{target: 90, app_protocol: ${word}}]`).template;
+  t.strictSame(ofHost("grpc"), ofHost("tcp"), "which restarts nothing");
+});
