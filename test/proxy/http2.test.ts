@@ -6,6 +6,7 @@ import { text } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { taskId } from "../../src/kernel/index.ts";
+import { fieldsFrame, flags, frame } from "./fixtures/frames.ts";
 import { askOver, h2cRoute, openSession, resultOf, startH2cServer } from "./fixtures/http2.ts";
 import {
   ask,
@@ -214,7 +215,7 @@ t.test(
 
 t.test("what a replica refuses as it takes leave of a connection is sent again", async (t) => {
   const bodies: string[] = [];
-  const port = await startH2cServer(t, async (stream) => {
+  const port = await startH2cServer(t, (stream) => {
     stream.session?.close();
     stream.on("data", (data) => bodies.push(`${data}`)).pipe(stream);
   });
@@ -268,13 +269,17 @@ t.test(
 );
 
 t.test("a slow client gets all of an answer whose replica has hung up behind it", async (t) => {
-  const answer = large.slice(0, 250_000);
+  const answer = Buffer.concat([
+    frame("settings", 0),
+    frame("settings", 0, undefined, flags.acknowledged),
+    fieldsFrame(1, { ":status": "200" }, flags.endHeaders),
+    ...Array.from({ length: 25 }, () => frame("data", 1, Buffer.alloc(10_000))),
+    frame("data", 1, undefined, flags.endStream),
+  ]);
   const gone = Promise.withResolvers();
-  const port = await startH2cServer(t, (stream) => {
-    const { session } = stream;
-    stream.end(answer, "latin1").on("close", () => session?.close());
-    session?.on("close", gone.resolve);
-  });
+  const port = await startTcpServer(t, (socket) =>
+    socket.once("data", () => socket.end(answer)).on("close", gone.resolve),
+  );
   const session = await openSession(
     t,
     (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
@@ -284,7 +289,7 @@ t.test("a slow client gets all of an answer whose replica has hung up behind it"
   await gone.promise;
   stream.resume();
   const { body, code } = await result;
-  t.strictSame([body.length, code], [answer.length, 0]);
+  t.strictSame([body.length, code], [250_000, 0]);
 });
 
 t.test("the rules of a route hold for streams, and for answers by h2c", async (t) => {

@@ -42,8 +42,13 @@ export class HttpsPort {
   }
 
   /** After a try to bind it: whether it was given up just now. */
-  leaveIfTaken({ httpPort, httpsLeftPath }: ProxyConfiguration, listeners: ListenerSet): boolean {
+  async leaveIfTaken(
+    { httpPort, httpsLeftPath }: ProxyConfiguration,
+    listeners: ListenerSet,
+  ): Promise<boolean> {
     if (this.#port === undefined || httpsLeftPath === undefined || this.#wasOfService) return false;
+    // It may have been a door for calls between services, which has made way by now.
+    if (listeners.isTaken(this.#port)) await listeners.retry();
     // A program that has both is in the way, and will be stopped.
     if (!listeners.isTaken(this.#port) || !listeners.isOpen(httpPort)) return false;
     try {

@@ -148,7 +148,8 @@ export class ProxyEngine implements AsyncDisposable {
     } else {
       this.#edge.reconfigure(configuration);
     }
-    await this.#listen();
+    this.#https.goBy(configuration, this.#table);
+    await this.#listeners.apply(this.#wantedListeners());
   }
 
   setKeys(keys: ServingKeys): void {
@@ -191,7 +192,7 @@ export class ProxyEngine implements AsyncDisposable {
     );
     this.#retireMissing(before);
     this.#edge?.refuse(table.removedNodes ?? []);
-    const wiring = Promise.all([this.#listen(), this.calls.goBy(table, this.#configuration)]);
+    const wiring = this.#listen();
     releaseHeld();
     await wiring;
   }
@@ -298,8 +299,11 @@ export class ProxyEngine implements AsyncDisposable {
     if (configuration === undefined) return;
     do {
       this.#https.goBy(configuration, this.#table);
-      await this.#listeners.apply(this.#wantedListeners());
-    } while (this.#https.leaveIfTaken(configuration, this.#listeners));
+      await Promise.all([
+        this.#listeners.apply(this.#wantedListeners()),
+        this.calls.goBy(this.#table, configuration, this.#https.port),
+      ]);
+    } while (await this.#https.leaveIfTaken(configuration, this.#listeners));
   }
 
   #wantedListeners(): readonly WantedListener[] {

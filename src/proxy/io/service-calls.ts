@@ -25,13 +25,18 @@ export class ServiceCalls implements AsyncDisposable {
     this.switchboard = new Switchboard({ ...options, carrier: this.carrier });
   }
 
-  async goBy(table: RouteTable, configuration: ProxyConfiguration | undefined): Promise<void> {
+  async goBy(
+    table: RouteTable,
+    configuration: ProxyConfiguration,
+    httpsPort: number | undefined,
+  ): Promise<void> {
     this.carrier.noteNodes(table);
-    if (table.names === undefined || configuration?.names === undefined) return;
+    if (table.names === undefined || configuration.names === undefined) return;
     this.#garbage.add(table.names, performance.now());
     const { names, listenAddress, isEverywhere, edgePort, httpPort } = configuration;
     const hasAll = isEverywhere === true || ["0.0.0.0", "::"].includes(listenAddress);
     const ports = [edgePort, httpPort, ...table.publishedPorts.map(({ port }) => port)];
+    if (httpsPort !== undefined) ports.push(httpsPort);
     await this.switchboard.apply(table.names, {
       ...names,
       host: isEverywhere === true ? undefined : listenAddress,
