@@ -33,7 +33,7 @@ export class H2cSession {
     });
     // Answers that are whole, and wait for a slow client, would be destroyed with the connection.
     const handOver = () => {
-      for (const stream of this.#open) stream.read(stream.readableLength);
+      for (const stream of this.#open) while (stream.read() !== null);
     };
     socket.once("end", handOver);
     setUp(this.session, socket);
