@@ -2,6 +2,7 @@ import { certificateViews } from "../certificates/index.ts";
 import { isAsleep, nodeName, taskName } from "../cluster/index.ts";
 import { type HostRoute, HostRouter, planRoutes, RouteRules } from "../proxy/index.ts";
 import { isHttpPort, nearest, routeKeys } from "../spec/index.ts";
+import { balancingText } from "./balancing-text.ts";
 import type { Handlers } from "./contract.ts";
 import { withSecretsHidden } from "./hidden-values.ts";
 import { servingPorts, urlsOfRule, usualPorts } from "./ingress-urls.ts";
@@ -47,6 +48,7 @@ function listed(facts: Facts): readonly Listed[] {
       replicas: tasks
         .sort((a, b) => a.slot - b.slot)
         .map((task) => ({ task: taskName(state, task), node: nodeName(state, task.nodeId) })),
+      balancing: balancingText(backend),
       isAsleep: isAsleep(service),
       certificate: certificates?.get(host),
     };

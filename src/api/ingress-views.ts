@@ -17,6 +17,8 @@ export const routeViewSchema = z.object({
   replicas: z.array(z.object({ task: text, node: text })),
   /** It has none until a request comes. */
   isAsleep: z.boolean(),
+  /** How one of the replicas is chosen, in words. */
+  balancing: z.string(),
   /** Absent where no machine serves HTTPS. */
   certificate: certificateViewSchema.optional(),
 });

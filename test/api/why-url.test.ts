@@ -47,3 +47,10 @@ t.test("the keys of balancing, protocol and certificate are among those shown", 
     "x-balance": { max_fails: 7 },
   });
 });
+
+t.test("how a replica is chosen is told with what no key says", async (t) => {
+  t.equal(
+    explain("http://a.bücher.test/").routes[0]?.balancing,
+    "by cookie, then a kept connection stays, then the less loaded of two",
+  );
+});

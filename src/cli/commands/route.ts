@@ -56,6 +56,7 @@ function urlText({ url, routes, notes }: UrlView, nowMs: number): string {
       cause,
       remedy,
       replicas: view.isAsleep ? "asleep, the next request wakes it" : replicas || "none",
+      balancing: view.replicas.length > 1 ? view.balancing : undefined,
       ...view.keys,
     };
     const rows = Object.entries(facts)
