@@ -1,5 +1,5 @@
-import { balanceStrategies } from "./balance-spec.ts";
 import { boolean, choice, duration, integer, type SectionRules, supported } from "./key-rule.ts";
+import { balanceStrategies } from "./limits.ts";
 
 export const xBalanceKeys: SectionRules = {
   strategy: supported(

@@ -1,6 +1,5 @@
 import { z } from "zod";
-
-export const balanceStrategies = ["least-loaded", "round-robin"] as const;
+import { balanceStrategies } from "./limits.ts";
 
 /** `x-balance`: how proxies choose among a service's replicas. Changing it restarts nothing. */
 export const balanceSpec = z.strictObject({

@@ -1,4 +1,4 @@
-import { balanceStrategies } from "./balance-spec.ts";
+import { balanceStrategies } from "./limits.ts";
 import { duration, present } from "./render-values.ts";
 import type { Section } from "./section.ts";
 import type { IngressRule, Json, ServiceSpec } from "./service-spec.ts";

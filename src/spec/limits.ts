@@ -20,3 +20,5 @@ const leastCpuLimitMillis = 10;
 export function cpuLimitOn(capacityMillis: number, wantedMillis: number): number {
   return Math.max(leastCpuLimitMillis, Math.min(wantedMillis, capacityMillis));
 }
+
+export const balanceStrategies = ["least-loaded", "round-robin"] as const;

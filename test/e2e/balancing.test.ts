@@ -7,7 +7,7 @@ import { collect, neighbour, type Sample } from "./machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "./names/cluster.ts";
 import { probeImage } from "./names/probe.ts";
 
-const skip = notLong ?? clusterUnavailable();
+const skip = notLong ?? clusterUnavailable() ?? false;
 const timeout = 900_000;
 const programs = join(import.meta.dirname, "balancing");
 const shared = ["/lib", "/lib64", process.execPath, join(import.meta.dirname, "../..")];
@@ -67,7 +67,7 @@ t.test("balancing on three machines", { skip, timeout }, async (t) => {
     await once(chat.stdout, "data");
     await up("2").finally(() => chat.stdin.end());
     const answers: string[] = JSON.parse((await result).stdout);
-    t.equal(answers.length, 100, answers.at(-1));
+    t.equal(answers.length, 100, `the last: ${answers.at(-1)}`);
     t.strictSame(new Set(answers.map((each) => each.replace(/^\S+ /, ""))), new Set(["1", "2"]));
   });
 

@@ -70,8 +70,13 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
       for (const number of numbers) await cluster.untilAnswers(outside, at(number, 8889));
       await cluster.skein("scale", "fixed/web=4", "--detach");
       const why = async () => (await machines.skein(1, "why", "fixed/web")).stdout;
-      await watch.until("the fourth waits", 15_000, async () => (await why()).includes("8889"));
-      t.match(await why(), /host port 8889\S* (?:is )?in use on m1 \(\S*web\.\d\), m2/);
+      await watch.until("the fourth waits", 15_000, async () =>
+        (await why()).includes("is pending"),
+      );
+      t.match(
+        await why(),
+        /web\.4 is pending:(?:\s+m\d +no +host port 8889\/tcp is in use by \S+){3}/,
+      );
       await cluster.skein("down", "-n", "fixed");
     },
   );

@@ -115,7 +115,7 @@ export class Http2Connection implements ServedConnection {
   }
 
   /** One connection may carry more than one replica can take: that part is balanced. */
-  #nextArrival(): Arrival {
+  #nextArrival(): Http2Arrival {
     const arrival = this.#arrival;
     if (this.#streams.size < stayingStreamsMax) return arrival;
     return { ...arrival, origin: { ...arrival.origin, stays: undefined } };
