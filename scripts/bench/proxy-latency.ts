@@ -2,12 +2,12 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
+import { UnableToRun } from "./errors.ts";
 import { residentMib } from "./processes.ts";
 import { small } from "./proxy-loads.ts";
 import { alternate, countAnswers, runLoad } from "./proxy-rates.ts";
 import { type Contender, host } from "./proxy-rig.ts";
 import { type BenchOptions, type Case, toCase } from "./report.ts";
-import { UnableToRun } from "./errors.ts";
 
 const request = `GET /${small.bodyBytes} HTTP/1.1\r\nHost: ${host}\r\n\r\n`;
 const shareOfRate = 0.7;
@@ -22,15 +22,25 @@ export function buildPace(directory: string): string {
   return program;
 }
 
-async function atRate({ port }: Contender, perSecond: number, { pace, seconds, signal }: PaceOptions) {
+async function atRate(
+  { port }: Contender,
+  perSecond: number,
+  { pace, seconds, signal }: PaceOptions,
+) {
   const command = [pace, port, request, small.bodyBytes, perSecond, seconds].map(String);
   const [p50, p99] = (await runLoad(command, signal)).split(" ");
   return { p50: Number(p50), p99: Number(p99) };
 }
 
 /** Both at the same rate: a share of the most that the peer can do. */
-export async function compareLatency(ours: Contender, peer: Contender, options: PaceOptions): Promise<readonly Case[]> {
-  const rate = Math.round((shareOfRate * (await countAnswers(peer, small, options))) / options.seconds);
+export async function compareLatency(
+  ours: Contender,
+  peer: Contender,
+  options: PaceOptions,
+): Promise<readonly Case[]> {
+  const rate = Math.round(
+    (shareOfRate * (await countAnswers(peer, small, options))) / options.seconds,
+  );
   const [own = [], other = []] = await alternate([ours, peer], options, (contender, seconds) =>
     atRate(contender, rate, { ...options, seconds }),
   );
@@ -66,11 +76,29 @@ export async function measureIdle(ours: Contender, options: PaceOptions): Promis
     const beside = await atRate(ours, 2_000, options);
     const kib = ((residentMib(ours.pid) - beforeMib) * 1_024) / idleConnections;
     if (sockets.some(({ destroyed }) => destroyed)) {
-      throw new UnableToRun(`${idleConnections} connections do not stay open. Raise ulimit -Hn to 20000.`);
+      throw new UnableToRun(
+        `${idleConnections} connections do not stay open. Raise ulimit -Hn to 20000.`,
+      );
     }
     return [
-      toCase({ name: "idle: a connection", unit: "KiB", better: "less", ours: [kib], peer: [idleKibMax], peerName: "limit", bar: 1 }),
-      toCase({ name: "idle: p99 of others", unit: "ms", better: "less", ours: [beside.p99], peer: [alone.p99], peerName: "alone", bar: null }),
+      toCase({
+        name: "idle: a connection",
+        unit: "KiB",
+        better: "less",
+        ours: [kib],
+        peer: [idleKibMax],
+        peerName: "limit",
+        bar: 1,
+      }),
+      toCase({
+        name: "idle: p99 of others",
+        unit: "ms",
+        better: "less",
+        ours: [beside.p99],
+        peer: [alone.p99],
+        peerName: "alone",
+        bar: null,
+      }),
     ];
   } finally {
     for (const socket of sockets) socket.destroy();

@@ -10,12 +10,17 @@ import { startProxy } from "../../src/proxy/io/proxy-client.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
 import { freePorts, onCore } from "./processes.ts";
-import { type Contender, type ProxyRig, host, type Ports, proxyCore, servicesOf } from "./proxy-rig.ts";
+import {
+  type Contender,
+  host,
+  type Ports,
+  type ProxyRig,
+  proxyCore,
+  servicesOf,
+} from "./proxy-rig.ts";
 
 /** The proxy process as a daemon starts and feeds it, with host routes as of ingresses. */
-export async function startOurProxy(
-  rig: ProxyRig & Ports,
-): Promise<Contender> {
+export async function startOurProxy(rig: ProxyRig & Ports): Promise<Contender> {
   const { directory, port, securePort, signal } = rig;
   const [edgePort = 0] = await freePorts(1);
   const socketPath = join(directory, `proxy-${port}.sock`);
@@ -34,7 +39,7 @@ export async function startOurProxy(
       listenAddress: "127.0.0.1",
       edgePort,
       httpPort: port,
-httpsPort: securePort,
+      httpsPort: securePort,
       tls: { key: tlsKeyPem, cert: tlsCertificatePem, ca: caPem },
       // Of the daemon; nobody asks for them here.
       libp2p: { host: "127.0.0.1", port: edgePort },
@@ -59,12 +64,18 @@ httpsPort: securePort,
 
 function routesOf(rig: ProxyRig): RoutePlan {
   const hostRoutes = servicesOf(rig).map((each, number) => {
-    const endpoints = each.ports.map((port, place): Endpoint => ({
-      taskId: taskId(`t${number}x${place}`),
-      target: 80,
-      via: { kind: "local", address: "127.0.0.1", port },
-    }));
-    return { host: each.host, path: "/", backend: { service: serviceKey("default", `s${number}`), endpoints } };
+    const endpoints = each.ports.map(
+      (port, place): Endpoint => ({
+        taskId: taskId(`t${number}x${place}`),
+        target: 80,
+        via: { kind: "local", address: "127.0.0.1", port },
+      }),
+    );
+    return {
+      host: each.host,
+      path: "/",
+      backend: { service: serviceKey("default", `s${number}`), endpoints },
+    };
   });
   return { stateIndex: 1, publishedPorts: [], hostRoutes, local: [], silentNodes: [] };
 }

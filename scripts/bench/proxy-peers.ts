@@ -1,7 +1,15 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { onCore, startProcess } from "./processes.ts";
-import { type Contender, host, loadCore, type Ports, type ProxyRig, proxyCore, servicesOf } from "./proxy-rig.ts";
+import {
+  type Contender,
+  host,
+  loadCore,
+  type Ports,
+  type ProxyRig,
+  proxyCore,
+  servicesOf,
+} from "./proxy-rig.ts";
 
 /** An nginx on the core of the load, so fast that it is never what is measured. */
 export async function startBackends(
@@ -47,11 +55,21 @@ export async function startNginx(
   return await startPeer("nginx", command, rig);
 }
 
-async function startPeer(name: string, command: readonly string[], rig: ProxyRig & Ports): Promise<Contender> {
+async function startPeer(
+  name: string,
+  command: readonly string[],
+  rig: ProxyRig & Ports,
+): Promise<Contender> {
   const { directory, signal, port, securePort } = rig;
   const logPath = join(directory, `${name}.log`);
   const environment = { GOMAXPROCS: "1", XDG_DATA_HOME: directory, XDG_CONFIG_HOME: directory };
-  const running = await startProcess({ command: onCore(proxyCore, command), logPath, environment, port, signal });
+  const running = await startProcess({
+    command: onCore(proxyCore, command),
+    logPath,
+    environment,
+    port,
+    signal,
+  });
   return { ...running, name, port, securePort };
 }
 

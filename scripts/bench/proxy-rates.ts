@@ -11,9 +11,15 @@ import { measureLoad } from "./wrk.ts";
 
 /** Long enough for compilers to have seen the code. */
 const warmUpSeconds = 2;
+const handshakesPerSecond = 2_000;
 const streamsPerConnection = 8;
 
-export async function compareRates(load: ProxyLoad, ours: Contender, peers: readonly (readonly [Contender, number | null])[], options: BenchOptions): Promise<readonly Case[]> {
+export async function compareRates(
+  load: ProxyLoad,
+  ours: Contender,
+  peers: readonly (readonly [Contender, number | null])[],
+  options: BenchOptions,
+): Promise<readonly Case[]> {
   const contenders = [ours, ...peers.map(([peer]) => peer)];
   for (const contender of contenders) await checkAnswer(contender, load, options.signal);
   const [own = [], ...others] = await alternate(contenders, options, async (contender, seconds) => {
@@ -22,7 +28,15 @@ export async function compareRates(load: ProxyLoad, ours: Contender, peers: read
     return requests / (cpuSeconds(contender.pid) - before);
   });
   return peers.map(([{ name: peerName }, bar], place) =>
-    toCase({ name: load.name, unit: "requests/CPU-s", better: "more", ours: own, peer: others[place] ?? [], peerName, bar }),
+    toCase({
+      name: load.name,
+      unit: "requests/CPU-s",
+      better: "more",
+      ours: own,
+      peer: others[place] ?? [],
+      peerName,
+      bar,
+    }),
   );
 }
 
@@ -54,7 +68,8 @@ export async function countAnswers(
     "h2load",
     protocol === "h2" ? `--max-concurrent-streams=${streamsPerConnection}` : "--h1",
     `--clients=${connections}`,
-    `--duration=${seconds}`,
+    // h2load never ends a run by time in which it has to connect again.
+    headers.includes("Connection: close") ? `--requests=${seconds * handshakesPerSecond}` : `--duration=${seconds}`,
     `--connect-to=127.0.0.1:${securePort}`,
     // The same work for all.
     "--tls13-ciphers=TLS_AES_128_GCM_SHA256",
@@ -90,4 +105,3 @@ async function checkAnswer(
     `${name} answers ${path} with status ${answer.statusCode} and ${received} octets.`,
   );
 }
-

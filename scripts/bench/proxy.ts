@@ -41,7 +41,14 @@ async function runProxyBench(options: BenchOptions): Promise<readonly Case[]> {
   started.defer(() => rm(directory, { recursive: true, force: true }));
   const { signal, say } = options;
   const backendPorts = await freePorts(replicas);
-  const rig = { directory, backendPorts, pemPath: makeCertificate(directory), haproxy, nginx, signal };
+  const rig = {
+    directory,
+    backendPorts,
+    pemPath: makeCertificate(directory),
+    haproxy,
+    nginx,
+    signal,
+  };
   started.use(await startBackends({ ...rig, sizes: loads.map(({ bodyBytes }) => bodyBytes) }));
   const withPorts = async () => {
     const [port = 0, securePort = 0] = await freePorts(2);
@@ -58,7 +65,9 @@ async function runProxyBench(options: BenchOptions): Promise<readonly Case[]> {
   const measure = async (name: string) => {
     const load = loads.find((each) => each.name === name);
     if (load !== undefined) {
-      const bars = Object.entries(load.bars).map(([peer, bar]) => [peers[peer as PeerName], bar] as const);
+      const bars = Object.entries(load.bars).map(
+        ([peer, bar]) => [peers[peer as PeerName], bar] as const,
+      );
       return await compareRates(load, ours, bars, options);
     }
     if (name === "latency") return await compareLatency(ours, peers.haproxy, paced);

@@ -33,6 +33,7 @@ export function addDaemonCommand(
       collect,
     )
     .option("--proxy-protocol <PORT,…>", "where trusted proxies begin with a PROXY header")
+    .option("--proxy-workers <N>", "threads that serve clients (default: auto)")
     .option("--runtime <KIND>", "docker, process or auto (default: auto)")
     .option("--docker-network <NAME>", "the engine's network for tasks (default: its bridge)")
     .option(

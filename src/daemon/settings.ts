@@ -6,6 +6,7 @@ import { validationText } from "../api/server.ts";
 import { rangeProblem, voterCounts } from "../cluster/index.ts";
 import { CodedError } from "../kernel/index.ts";
 import { nameWays } from "../names/index.ts";
+import { proxyWorkersMax } from "../proxy/index.ts";
 import { isAddressRange, rangeShapes } from "../spec/index.ts";
 import { readPort } from "../spec/values.ts";
 
@@ -40,6 +41,8 @@ const settingsSchema = z.strictObject({
   /** Proxies in front that are believed about their clients, and where they send a PROXY header. */
   trustedProxies: z.array(z.string()).optional(),
   proxyProtocolPorts: z.array(z.number()).optional(),
+  /** Absent: by the cores, and by the traffic. */
+  proxyWorkers: z.number().optional(),
   runtime: z.enum(["docker", "process", "auto"]),
   /** Engine network that tasks attach to; the engine's default bridge when absent. */
   dockerNetwork: z.string().optional(),
@@ -87,6 +90,7 @@ export type DaemonFlags = {
   readonly httpsPort?: string;
   readonly trustedProxy?: readonly string[];
   readonly proxyProtocol?: string;
+  readonly proxyWorkers?: string;
   readonly runtime?: string;
   readonly dockerNetwork?: string;
   readonly names?: string;
@@ -138,6 +142,7 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
       from(flags.trustedProxy?.join(), "SKEIN_TRUSTED_PROXY", ""),
       from(flags.proxyProtocol, "SKEIN_PROXY_PROTOCOL", ""),
     ),
+    ...readWorkers(from(flags.proxyWorkers, "SKEIN_PROXY_WORKERS", "auto")),
     runtime: from(flags.runtime, "SKEIN_RUNTIME", "auto"),
     ...(dockerNetwork === undefined ? {} : { dockerNetwork }),
     names: from(flags.names, "SKEIN_NAMES", "nftables"),
@@ -214,6 +219,16 @@ function proxiesInFront(
   if (trustedProxies.length > 0) return { trustedProxies, proxyProtocolPorts };
   if (proxyProtocolPorts.length === 0) return {};
   throw new SettingsError("usage", "--proxy-protocol: name who sends it with --trusted-proxy");
+}
+
+function readWorkers(text: string): Pick<Settings, "proxyWorkers"> {
+  if (text === "auto") return {};
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= proxyWorkersMax)
+    return { proxyWorkers: Number(text) };
+  throw new SettingsError(
+    "usage",
+    `--proxy-workers: "${text}" is not auto or a number from 1 to ${proxyWorkersMax}`,
+  );
 }
 
 const unitMs: Readonly<Record<string, number>> = {

@@ -18,6 +18,8 @@ export const controlProtocolVersion = 1;
 /** Counts up with each release that changes what a proxy does: one that runs outlives an upgrade. */
 export const proxyRevision = 4;
 
+export const proxyWorkersMax = 16;
+
 /** A table of some 100,000 endpoints. */
 export const controlFrameMaxBytes = 32 * 1024 * 1024;
 
@@ -48,6 +50,10 @@ const configurationSchema = z.object({
   trustedProxies: z.array(text).optional(),
   /** and the ports at which they speak the PROXY protocol. */
   proxyProtocolPorts: z.array(port).optional(),
+  /** Absent: one. On demand the others start when the first is busy. */
+  workers: z
+    .object({ count: z.number().int().min(2).max(proxyWorkersMax), isOnDemand: z.boolean() })
+    .optional(),
   /** PEM: this node's key, its certificate, and the cluster's CA. */
   tls: z.object({ key: z.string(), cert: z.string(), ca: z.string() }),
   /** The daemon's own libp2p listener. */

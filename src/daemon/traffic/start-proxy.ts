@@ -1,3 +1,4 @@
+import { availableParallelism } from "node:os";
 import { systemClock as clock } from "../../kernel/io/system.ts";
 import type { Credentials } from "../../network/io/credentials.ts";
 import type { Libp2pNetwork } from "../../network/io/libp2p-network.ts";
@@ -48,12 +49,23 @@ export function proxyConfiguration(
     ...(settings.isHttpsPortDefault && { httpsLeftPath: paths.httpsLeft }),
     trustedProxies: settings.trustedProxies,
     proxyProtocolPorts: settings.proxyProtocolPorts,
+    workers: workersOf(settings),
     tls: tlsFiles(credentials),
     libp2p: { host: "127.0.0.1", port: network.listenPort },
     apiSocketPath: paths.remoteApiSocket,
     detourSocketPath: paths.detourSocket,
     names: { way: settings.names, seatPath: paths.resolver },
   };
+}
+
+const unaskedWorkersMax = 8;
+
+/** Unasked, half of the cores are left to the replicas. Only Linux deals out a port's connections. */
+function workersOf({ proxyWorkers }: Settings): ProxyConfiguration["workers"] {
+  const count = proxyWorkers ?? Math.min(unaskedWorkersMax, Math.floor(availableParallelism() / 2));
+  return count > 1 && process.platform === "linux"
+    ? { count, isOnDemand: proxyWorkers === undefined }
+    : undefined;
 }
 
 /** What this node's proxy shows to others, and what it measures them by. */

@@ -86,9 +86,13 @@ export class Switchboard {
 
   /** Takes a connection to one of the proxy's own ports, if it was meant for a service. */
   take(socket: Socket): boolean {
-    if (this.#plumbing?.hasFirewall !== false || !this.#reception.isCall(socket)) return false;
+    if (!this.takesAtOwnPorts || !this.#reception.isCall(socket)) return false;
     this.#reception.onConnection(socket.pause(), socket.localPort ?? 0);
     return true;
+  }
+
+  get takesAtOwnPorts(): boolean {
+    return this.#plumbing?.hasFirewall === false;
   }
 
   async takeRefusals(): Promise<readonly Refusal[]> {

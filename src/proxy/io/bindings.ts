@@ -1,12 +1,12 @@
 import { atAddress } from "../../spec/port-address.ts";
 import type { ProxyConfiguration } from "../control-protocol.ts";
 import { type NarrowPort, portsOf, type RoutePlan } from "../route-table.ts";
-import { everyAddress } from "./bind.ts";
+import { everyAddress, type Sharing } from "./bind.ts";
 
 /** A port as services ask for it: on one address, or wherever the node listens. */
 export type Asked = Pick<NarrowPort, "port" | "address">;
 /** With the host that is bound for it. */
-export type Binding = Asked & { readonly host: string };
+export type Binding = Asked & { readonly host: string; readonly sharing?: Sharing | undefined };
 
 export function keyOfPort({ address, port }: Asked): string {
   return atAddress(address, port);
@@ -52,5 +52,8 @@ export function allBindings(
   const own = [configuration.edgePort, configuration.httpPort, httpsPort].flatMap((port) =>
     port === undefined ? [] : { port },
   );
-  return [...own, ...published].map((port) => bindingOf(configuration, port));
+  return [...own, ...published].map((port) => {
+    const isOfAll = configuration.workers !== undefined && port.port !== configuration.edgePort;
+    return { ...bindingOf(configuration, port), ...(isOfAll && { sharing: "first" }) };
+  });
 }

@@ -58,7 +58,7 @@ export class HeldPorts implements Disposable {
     this.#waiting.clear();
   }
 
-  async #hold({ host, ...asked }: Binding): Promise<void> {
+  async #hold({ host, sharing, ...asked }: Binding): Promise<void> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
       absorbErrors(socket);
       if (this.#waiting.size >= heldConnectionsMax) socket.destroy();
@@ -66,7 +66,7 @@ export class HeldPorts implements Disposable {
     });
     for (let i = 0; i < bindTries; i += 1) {
       try {
-        await bind(server, host, asked.port);
+        await bind(server, host, asked.port, sharing);
         absorbErrors(server);
         this.#servers.set(asked, server);
         return;

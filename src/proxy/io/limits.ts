@@ -1,4 +1,4 @@
-/** Bounds of the proxy process. All of them are per process. */
+/** Bounds of the proxy process. But for the first, each of its workers has them for itself. */
 
 /** Connections of clients at a time, over all ports; fewer where files would run out for replicas. */
 export const clientConnectionsMax = 50_000;
@@ -31,6 +31,13 @@ export const clientHandshakeTimeoutMs = 10_000;
 export const clientHandshakesMax = 2_048;
 /** Who is silent there for so long belongs to the service that publishes the port. */
 export const helloSilenceMs = 2_000;
+
+/** Ports at which all workers listen; any further are the first one's alone. */
+export const sharedPortsMax = 64;
+/** Of a second, for which the first worker must be busy before the others are started unasked. */
+export const busyShare = 0.6;
+/** Between two starts of workers, where one has failed. */
+export const workerRetryMs = 60_000;
 
 /** From a request's first octet to the end of its head. */
 export const headTimeoutMs = 10_000;

@@ -8,6 +8,7 @@ import type { ConnectionLimit } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { lastDrainTimeoutMs } from "./limits.ts";
 import { type ServeSocket, TcpListener } from "./tcp-listener.ts";
+import type { Team } from "./workers/team.ts";
 
 /** A port that should be open. `use` tells uses of one port apart and names it in problems. */
 export type WantedListener = Binding & {
@@ -28,6 +29,7 @@ type OpenListener = { readonly wanted: WantedListener; readonly listener: TcpLis
  */
 export class ListenerSet implements AsyncDisposable {
   readonly #limit: ConnectionLimit;
+  readonly #team: Team | undefined;
   readonly #open = new Map<string, OpenListener>();
   readonly #draining = new Set<TcpListener>();
   /** Addresses of published ports that this machine does not have, and may get. */
@@ -41,7 +43,12 @@ export class ListenerSet implements AsyncDisposable {
   /** Ports that were open before this process was, and that nobody has wanted yet. */
   readonly #inherited: Map<string, InheritedPort>;
 
-  constructor(limit: ConnectionLimit, inherited: Map<string, InheritedPort>) {
+  constructor(
+    limit: ConnectionLimit,
+    inherited: Map<string, InheritedPort>,
+    team: Team | undefined,
+  ) {
+    this.#team = team;
     this.#limit = limit;
     this.#inherited = inherited;
   }
@@ -81,6 +88,12 @@ export class ListenerSet implements AsyncDisposable {
   retry(): Promise<void> {
     this.#pass = this.#pass.then(() => this.#reconcile());
     return this.#pass;
+  }
+
+  /** Has the other workers listen where this one does, and nowhere else. */
+  async share(): Promise<void> {
+    const shared = this.#open.entries().filter(([, { wanted }]) => wanted.sharing === "first");
+    await this.#team?.share?.(new Map(shared.map(([key, { listener }]) => [key, listener.host])));
   }
 
   checkDeadlines(nowMs: number): void {
@@ -130,6 +143,8 @@ export class ListenerSet implements AsyncDisposable {
       this.#draining.add(listener);
       listener.drain();
     }
+    // A port that is bound anew must have been left by all.
+    await this.share();
     this.#absent.clear();
     this.#taken.clear();
     for (const [key, wanted] of wantedByPort) {
@@ -138,16 +153,17 @@ export class ListenerSet implements AsyncDisposable {
       if (problem !== undefined) problems.push(problem);
     }
     this.#problems = problems;
+    await this.share();
   }
 
   async #bind(wanted: WantedListener): Promise<PortProblem | undefined> {
-    const { host, port, address, serve } = wanted;
+    const { host, port, address, serve, sharing } = wanted;
     const key = keyOfPort(wanted);
     try {
       const inherited = this.#inherited.get(key);
       this.#inherited.delete(key);
       const limit = this.#limit;
-      const listener = await TcpListener.open({ host, port, serve, limit, inherited });
+      const listener = await TcpListener.open({ host, port, sharing, serve, limit, inherited });
       this.#open.set(key, { wanted, listener });
       return undefined;
     } catch (error) {

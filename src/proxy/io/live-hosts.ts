@@ -20,7 +20,9 @@ export class LiveHosts {
       if (options === undefined || !hasRules(options)) return undefined;
       const known = before.get(key);
       const rules =
-        known && isDeepStrictEqual(known.options, options) ? known : new RouteRules(path, options);
+        known && isDeepStrictEqual(known.options, options)
+          ? known
+          : new RouteRules(path, options, key);
       this.#rules.set(key, rules);
       return rules;
     };

@@ -39,6 +39,7 @@ import { RemovalTeller } from "./removal-teller.ts";
 import { Gate } from "./rules/gate.ts";
 import { ServiceCalls } from "./service-calls.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
+import type { Team } from "./workers/team.ts";
 
 /** Divided by the number of endpoints when it is used. */
 const cursorRange = 1 << 20;
@@ -48,6 +49,7 @@ export type ProxyEngineOptions = {
   /** Whether a daemon is there to take connections to it. */
   readonly isDaemonAttached: () => boolean;
   readonly logger?: Logger;
+  readonly team?: Team;
   readonly connectionsMax?: number;
   /** Ports that are open already. */
   readonly inherited?: Map<string, InheritedPort>;
@@ -87,15 +89,15 @@ export class ProxyEngine implements AsyncDisposable {
 
   constructor(options: ProxyEngineOptions) {
     this.#options = options;
-    this.#limit = new ConnectionLimit(options.connectionsMax);
-    this.#listeners = new ListenerSet(this.#limit, options.inherited ?? new Map());
+    this.#limit = new ConnectionLimit(options.team?.census, options.connectionsMax);
+    this.#listeners = new ListenerSet(this.#limit, options.inherited ?? new Map(), options.team);
     this.#context = {
       nowMs: () => performance.now(),
       dialer: this.#dialer,
       failures: new FailureLog(options.logger ?? silentLogger),
       usage: this.#usage,
       counters: this.#counters,
-      gate: new Gate(),
+      gate: new Gate(options.team),
       streams: new Quota(sharedStreamsMax),
       keys: new KeyRing(options.logger ?? silentLogger),
       httpsPortOf: (host) => this.#httpsPortOf(host),
@@ -192,9 +194,10 @@ export class ProxyEngine implements AsyncDisposable {
     );
     this.#retireMissing(before);
     this.#edge?.refuse(table.removedNodes ?? []);
-    const wiring = this.#listen();
+    const wiring = this.listen();
     releaseHeld();
     await wiring;
+    await this.#listeners.share();
   }
 
   inUse(task: TaskId): number {
@@ -294,7 +297,8 @@ export class ProxyEngine implements AsyncDisposable {
       : undefined;
   }
 
-  async #listen(): Promise<void> {
+  /** Opens and closes ports, as they are wanted now. */
+  async listen(): Promise<void> {
     const configuration = this.#configuration;
     if (configuration === undefined) return;
     do {
@@ -318,7 +322,8 @@ export class ProxyEngine implements AsyncDisposable {
     // Who is refused tries another machine; who is told that nothing is there does not.
     const others =
       this.table === undefined ? [] : this.#entrances.listeners(configuration, this.#https.port);
-    return [cluster, ...others].map((each) => ({ ...each, serve: this.calls.before(each.serve) }));
+    const own = this.#options.team?.listenersOf(cluster, others) ?? [cluster, ...others];
+    return own.map((each) => ({ ...each, serve: this.calls.before(each.serve) }));
   }
 
   /** All that has to be seen to from time to time, at once: each time wakes an idle machine. */
@@ -329,6 +334,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#teller.retry();
     this.demands.sweep();
     this.#context.failures.sweep(nowMs);
+    this.#options.team?.sweep?.(nowMs);
     this.calls.sweep(nowMs);
     if (!this.#listeners.areAllOpen) void this.#listeners.retry();
   }

@@ -11,7 +11,7 @@ import {
 } from "../control-protocol.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { type InheritedPort, inheritPorts } from "./inherited-ports.ts";
-import { ProxyEngine } from "./proxy-engine.ts";
+import { Crew } from "./workers/crew.ts";
 
 /** How often a proxy without a daemon looks whether one could still find it. */
 const orphanCheckIntervalMs = 5_000;
@@ -65,7 +65,7 @@ export async function startProxyServer({
     resolve();
   };
   const requestStop = stopAskedBy(0);
-  const engine = new ProxyEngine({
+  const crew = new Crew({
     random: systemRandom,
     logger,
     isDaemonAttached: () => attached > 0,
@@ -73,13 +73,13 @@ export async function startProxyServer({
   });
   const control = await ControlSocket.open({
     path: socketPath,
-    answer: (request) => answer(engine, request, { requestStop: stopAskedBy(1), logger }),
+    answer: (request) => answer(crew, request, { requestStop: stopAskedBy(1), logger }),
     onAttached: (count) => {
       if (count === 0) logger.info({}, "no daemon attached, going on alone");
       attached = count;
     },
   }).catch(async (error: unknown) => {
-    await engine[Symbol.asyncDispose]();
+    await crew[Symbol.asyncDispose]();
     throw error;
   });
   const orphanCheck = setInterval(() => {
@@ -91,20 +91,21 @@ export async function startProxyServer({
     stopped,
     [Symbol.asyncDispose]: async () => {
       clearInterval(orphanCheck);
-      const { ended } = await engine.close({ isReplaced });
+      const { ended } = await crew.close({ isReplaced });
       // From here on another proxy may take over.
       await control[Symbol.asyncDispose]();
       await ended;
-      await engine[Symbol.asyncDispose]();
+      await crew[Symbol.asyncDispose]();
     },
   };
 }
 
 async function answer(
-  engine: ProxyEngine,
+  crew: Crew,
   request: ControlRequest,
   { requestStop, logger }: { readonly requestStop: () => void; readonly logger: Logger },
 ): Promise<ControlAnswer> {
+  const { engine } = crew;
   const { switchboard } = engine.calls;
   switch (request.kind) {
     case "hello":
@@ -117,7 +118,7 @@ async function answer(
       };
     case "configure":
       try {
-        await engine.configure(request.configuration);
+        await crew.configure(request.configuration);
       } catch (error) {
         logger.error({ error: messageOf(error) }, "configuration not usable");
         throw error;
@@ -132,21 +133,18 @@ async function answer(
         ...(switchboard.status && { names: switchboard.status }),
       };
     case "keys":
-      engine.setKeys(request.keys);
+      await crew.setKeys(request.keys);
       return { kind: "keys" };
     case "routes":
       return { kind: "routes", table: engine.table };
     case "inUse":
-      return {
-        kind: "inUse",
-        counts: Object.fromEntries(request.taskIds.map((task) => [task, engine.inUse(task)])),
-      };
+      return { kind: "inUse", counts: await crew.inUse(request.taskIds) };
     case "demand":
-      return { kind: "demand", services: engine.demands.take() };
+      return { kind: "demand", services: await crew.demand() };
     case "wanted":
-      return { kind: "wanted", services: await engine.demands.wanted(request.services) };
+      return { kind: "wanted", services: await crew.wanted(request.services) };
     case "stats":
-      return { kind: "stats", ...engine.stats() };
+      return { kind: "stats", ...(await crew.stats()) };
     case "names":
       return {
         kind: "names",

@@ -1,5 +1,5 @@
 import { createServer, type Server, type Socket } from "node:net";
-import { bind, takeOver } from "./bind.ts";
+import { bind, hostOf, type Sharing, takeOver } from "./bind.ts";
 import { absorbErrors } from "./connect-tcp.ts";
 import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
@@ -19,6 +19,7 @@ export type ServeSocket = (socket: Socket) => ServedConnection;
 type ListenerOptions = {
   readonly host: string;
   readonly port: number;
+  readonly sharing?: Sharing | undefined;
   readonly serve: ServeSocket;
   readonly limit: ConnectionLimit;
   readonly inherited?: InheritedPort | undefined;
@@ -34,8 +35,8 @@ export class TcpListener {
   static async open(options: ListenerOptions): Promise<TcpListener> {
     const listener = new TcpListener(options);
     const server = listener.#server;
-    const { host, port, inherited } = options;
-    if (inherited === undefined) await bind(server, host, port);
+    const { host, port, sharing, inherited } = options;
+    if (inherited === undefined) await bind(server, host, port, sharing);
     else await takeOver(server, inherited.server);
     // Running out of file descriptors is reported here; the next accept may succeed again.
     absorbErrors(server);
@@ -63,6 +64,10 @@ export class TcpListener {
         this.#endDrainWhenEmpty();
       });
     });
+  }
+
+  get host(): string {
+    return hostOf(this.#server);
   }
 
   checkDeadlines(nowMs: number): void {

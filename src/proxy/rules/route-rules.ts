@@ -15,11 +15,11 @@ export class RouteRules {
   readonly #ofAnswer: (lines: string) => string;
   readonly #ofSecureAnswer: (lines: string) => string;
 
-  constructor(path: string, options: RouteOptions) {
+  constructor(path: string, options: RouteOptions, name = path) {
     const { trustedProxies, rateLimit, requestHeaders = [], responseHeaders = [], hsts } = options;
     this.options = options;
     this.trustedProxies = trustedProxies && new AddressRanges(trustedProxies);
-    this.limiter = rateLimit && new RateLimiter(rateLimit);
+    this.limiter = rateLimit && new RateLimiter(rateLimit, name);
     this.#path = path;
     this.#ofRequest = fieldWriter(requestHeaders);
     this.#ofAnswer = fieldWriter(responseHeaders);

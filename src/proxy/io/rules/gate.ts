@@ -1,5 +1,6 @@
 import { AddressRanges } from "../../../spec/index.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
+import type { Buckets } from "../../rules/rate-limiter.ts";
 import { Quota } from "../quota.ts";
 import { Passwords } from "./passwords.ts";
 
@@ -10,8 +11,18 @@ const compressorsMax = 128;
 export class Gate implements Disposable {
   readonly passwords = new Passwords();
   readonly compressors = new Quota(compressorsMax);
+  readonly #team: Pick<Gate, "buckets"> | undefined;
   #trusted: AddressRanges | undefined;
   #headerPorts: readonly number[] = [];
+
+  constructor(team?: Pick<Gate, "buckets">) {
+    this.#team = team;
+  }
+
+  /** Of rate limits, where several workers count together. */
+  get buckets(): Buckets | undefined {
+    return this.#team?.buckets;
+  }
 
   configure({ trustedProxies = [], proxyProtocolPorts = [] }: ProxyConfiguration): void {
     this.#trusted = trustedProxies.length === 0 ? undefined : new AddressRanges(trustedProxies);

@@ -67,7 +67,7 @@ export class RuledRequest {
     const secure = this.#secureLocation();
     if (secure !== undefined) return this.#redirect(secure, true);
     if (options.isInMaintenance) return maintenance(options);
-    const waitMs = limiter?.take(address, this.#context.nowMs()) ?? 0;
+    const waitMs = limiter?.take(address, this.#context.nowMs(), this.#context.gate.buckets) ?? 0;
     if (waitMs > 0) return tooMany(waitMs);
     if (options.users === undefined) return this.#judgeAfter("right");
     const verdict = this.#context.gate.passwords.check(this.#lines, options.users, address);

@@ -1,0 +1,190 @@
+import { isDeepStrictEqual } from "node:util";
+import { type Logger, messageOf, type ServiceKey, type TaskId } from "../../../kernel/index.ts";
+import {
+  type DemandFigures,
+  type ProxyConfiguration,
+  type ProxyStats,
+  proxyWorkersMax,
+} from "../../control-protocol.ts";
+import type { RouteTable } from "../../route-table.ts";
+import type { ServingKeys } from "../../serving-keys.ts";
+import { busyShare, sharedPortsMax, workerRetryMs } from "../limits.ts";
+import type { WantedListener } from "../listener-set.ts";
+import { ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
+import { SharedBuckets } from "./shared-buckets.ts";
+import type { SharedPorts, Team } from "./team.ts";
+import { WorkerLink } from "./worker-link.ts";
+import type { Orders } from "./worker-thread.ts";
+
+/**
+ * All workers of the process, which a daemon takes for one proxy. The first is this thread's engine;
+ * the others are threads that listen where it does, and the kernel deals out the connections.
+ */
+export class Crew implements Team, AsyncDisposable {
+  readonly engine: ProxyEngine;
+  readonly census = {
+    counts: new Int32Array(new SharedArrayBuffer(proxyWorkersMax * Int32Array.BYTES_PER_ELEMENT)),
+    place: 0,
+  };
+  buckets: SharedBuckets | undefined;
+  readonly #logger: Logger;
+  readonly #others = new Map<number, WorkerLink>();
+  /** What a worker has to be told when it starts. */
+  #configuration: ProxyConfiguration | undefined;
+  #keys: ServingKeys | undefined;
+  #table: RouteTable | undefined;
+  #ports: SharedPorts = new Map();
+  #portsFollowed: Promise<unknown> | undefined;
+  #size: ProxyConfiguration["workers"];
+  #loop = performance.eventLoopUtilization();
+  #sweptTable: RouteTable | undefined;
+  #nextStartMs = 0;
+  #isClosed = false;
+
+  constructor(options: ProxyEngineOptions & { readonly logger: Logger }) {
+    this.#logger = options.logger;
+    this.engine = new ProxyEngine({ ...options, team: this });
+  }
+
+  async configure(configuration: ProxyConfiguration): Promise<void> {
+    // Whether a port can be shared is decided when it is bound.
+    if (this.#configuration === undefined) this.#size = configuration.workers;
+    else if (!isDeepStrictEqual(this.#size, configuration.workers)) {
+      this.#logger.warn(
+        {},
+        "--proxy-workers has changed, and counts from the next start of the proxy",
+      );
+    }
+    if (this.#size !== undefined) this.buckets ??= new SharedBuckets();
+    await this.engine.configure(configuration);
+    this.#configuration = configuration;
+    await this.#orderAll("configure", configuration);
+  }
+
+  async setKeys(keys: ServingKeys): Promise<void> {
+    this.engine.setKeys(keys);
+    this.#keys = keys;
+    await this.#orderAll("keys", keys);
+  }
+
+  listenersOf(
+    cluster: WantedListener,
+    entrances: readonly WantedListener[],
+  ): readonly WantedListener[] {
+    const count = this.#size === undefined ? 0 : sharedPortsMax;
+    const shared = entrances
+      .slice(0, count)
+      .map((each) => ({ ...each, sharing: "first" as const }));
+    return [cluster, ...shared, ...entrances.slice(count)];
+  }
+
+  async goBy(table: RouteTable): Promise<void> {
+    this.#table = { ...table, local: [], names: undefined, unattendedNodes: undefined };
+    await this.#orderAll("table", this.#table);
+  }
+
+  async share(open: SharedPorts): Promise<void> {
+    // Calls between services that arrive there could not be carried by the others.
+    const ports = this.engine.calls.switchboard.takesAtOwnPorts ? new Map() : open;
+    if (!isDeepStrictEqual(ports, this.#ports)) {
+      this.#ports = ports;
+      this.#portsFollowed = this.#orderAll("ports", ports);
+    }
+    await this.#portsFollowed;
+  }
+
+  sweep(nowMs: number): void {
+    if (this.#size === undefined || this.#others.size + 1 === this.#size.count) return;
+    const before = this.#loop;
+    this.#loop = performance.eventLoopUtilization();
+    const { utilization } = performance.eventLoopUtilization(this.#loop, before);
+    const { connections } = this.engine.stats();
+    // Large tables keep it busy too, and would all others.
+    const isBusy = utilization >= busyShare && connections > 0 && this.#table === this.#sweptTable;
+    this.#sweptTable = this.#table;
+    if (nowMs < this.#nextStartMs || this.#ports.size === 0) return;
+    if (this.#size.isOnDemand && !isBusy) return;
+    this.#nextStartMs = nowMs + workerRetryMs;
+    this.#start(this.#size.count).catch((error: unknown) =>
+      this.#logger.error({ error: messageOf(error) }, "cannot start workers"),
+    );
+  }
+
+  async inUse(tasks: readonly TaskId[]): Promise<Record<string, number>> {
+    const others = await this.#orderAll("inUse", tasks);
+    return Object.fromEntries(
+      tasks.map((task, at) => [
+        task,
+        others.reduce((sum, counts) => sum + (counts[at] ?? 0), this.engine.inUse(task)),
+      ]),
+    );
+  }
+
+  async stats(): Promise<ProxyStats> {
+    const sums = this.engine.stats();
+    for (const other of await this.#orderAll("stats")) {
+      for (const key of ["connections", "requests", "retries", "refusals"] as const)
+        sums[key] += other[key];
+    }
+    return sums;
+  }
+
+  async demand(): Promise<DemandFigures> {
+    const sums = this.engine.demands.take();
+    for (const other of await this.#orderAll("demand")) {
+      for (const [service, sum] of Object.entries(sums)) {
+        sum.concurrency += other[service]?.concurrency ?? 0;
+        sum.isUsed ||= other[service]?.isUsed === true;
+      }
+    }
+    return sums;
+  }
+
+  /** The first answer counts; the next question ends the waits of the others. */
+  async wanted(services: readonly ServiceKey[]): Promise<readonly ServiceKey[]> {
+    const others = this.#others.values().map((other) => other.order("wanted", services));
+    return (await Promise.race([this.engine.demands.wanted(services), ...others])) ?? [];
+  }
+
+  async close(how: { readonly isReplaced: boolean }): ReturnType<ProxyEngine["close"]> {
+    this.#isClosed = true;
+    const [, closed] = await Promise.all([this.#orderAll("close"), this.engine.close(how)]);
+    return closed;
+  }
+
+  /** After `close`, it waits for what the others have under way. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all(this.#others.values().map((other) => other.end()));
+    await this.engine[Symbol.asyncDispose]();
+  }
+
+  async #start(count: number): Promise<void> {
+    const { startWorker } = await import("./worker-thread.ts");
+    if (this.#isClosed || !this.buckets || !this.#configuration || !this.#table) return;
+    const { counts } = this.census;
+    for (let place = 1; place < count; place += 1) {
+      if (this.#others.has(place)) continue;
+      const thread = startWorker({ census: { counts, place }, buckets: this.buckets.memory });
+      const other = new WorkerLink(thread, this.#logger, () => {
+        this.#others.delete(place);
+        counts[place] = 0;
+      });
+      this.#others.set(place, other);
+      void other.order("configure", this.#configuration);
+      if (this.#keys !== undefined) void other.order("keys", this.#keys);
+      void other.order("table", this.#table);
+    }
+    // The open question has not reached the new ones: the daemon is to ask again.
+    void this.engine.demands.wanted([]);
+    await this.#orderAll("ports", this.#ports);
+    this.#logger.info({ workers: this.#others.size + 1 }, "workers started");
+  }
+
+  async #orderAll<Name extends keyof Orders>(name: Name, ...given: Parameters<Orders[Name]>) {
+    const results = await Promise.all(
+      this.#others.values().map((other) => other.order(name, ...given)),
+    );
+    return results.filter((result) => result !== undefined);
+  }
+}

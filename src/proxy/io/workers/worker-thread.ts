@@ -1,0 +1,77 @@
+import { type MessagePort, parentPort, Worker, workerData } from "node:worker_threads";
+import { type ServiceKey, silentLogger, type TaskId } from "../../../kernel/index.ts";
+import { systemRandom } from "../../../kernel/io/system.ts";
+import type { ProxyConfiguration } from "../../control-protocol.ts";
+import type { RouteTable } from "../../route-table.ts";
+import type { ServingKeys } from "../../serving-keys.ts";
+import { keyOfPort } from "../bindings.ts";
+import { ProxyEngine } from "../proxy-engine.ts";
+import { SharedBuckets } from "./shared-buckets.ts";
+import type { SharedPorts, Team } from "./team.ts";
+
+const role = "proxy worker";
+
+type Kit = Pick<Team, "census"> & { readonly buckets: SharedArrayBuffer };
+export type Orders = ReturnType<typeof ordersOf>;
+export type Report =
+  | { readonly id: number; readonly result: unknown }
+  | { readonly fields: Record<string, unknown>; readonly warning: string };
+
+/** The thread runs this module, which stays a file of its own while it is only imported dynamically. */
+export function startWorker(kit: Kit): Worker {
+  return new Worker(import.meta.filename, { workerData: { role, kit }, execArgv: [] });
+}
+
+/** An engine that serves clients only: names, and other nodes, are the first worker's business. */
+function ordersOf({ census, buckets }: Kit, first: MessagePort) {
+  let ports: SharedPorts = new Map();
+  let ended: Promise<unknown> | undefined;
+  const warn = (fields: object, warning: string) => first.postMessage({ fields, warning });
+  const engine = new ProxyEngine({
+    random: systemRandom,
+    isDaemonAttached: () => false,
+    logger: { ...silentLogger, warn, error: warn },
+    team: {
+      census,
+      buckets: new SharedBuckets(buckets),
+      listenersOf: (_cluster, entrances) =>
+        entrances.flatMap((wanted) => {
+          const host = ports.get(keyOfPort(wanted));
+          return host === undefined ? [] : { ...wanted, host, sharing: "join" };
+        }),
+    },
+  });
+  return {
+    configure: (configuration: ProxyConfiguration) =>
+      engine.configure({ ...configuration, httpsLeftPath: undefined }),
+    keys: (keys: ServingKeys) => engine.setKeys(keys),
+    // A table keeps its version when other proxies tell of removals.
+    table: (table: RouteTable) => engine.apply({ ...table, version: engine.tableVersion + 1 }),
+    ports: (shared: SharedPorts) => {
+      ports = shared;
+      return engine.listen();
+    },
+    inUse: (tasks: readonly TaskId[]) => tasks.map((task) => engine.inUse(task)),
+    stats: () => engine.stats(),
+    demand: () => engine.demands.take(),
+    wanted: (services: readonly ServiceKey[]) => engine.demands.wanted(services),
+    close: async () => {
+      ({ ended } = await engine.close());
+    },
+    end: async () => {
+      await ended;
+      await engine[Symbol.asyncDispose]();
+    },
+  };
+}
+
+function serve(first: MessagePort, orders: Orders): void {
+  type Order = { readonly id: number; readonly name: keyof Orders; readonly given: never };
+  const obey = async ({ id, name, given }: Order) =>
+    first.postMessage({ id, result: await orders[name](given) });
+  // One that fails ends the thread: it must not go on with what it was told before.
+  first.on("message", (order) => void obey(order));
+}
+
+if (workerData?.role === role && parentPort !== null)
+  serve(parentPort, ordersOf(workerData.kit, parentPort));
