@@ -1,6 +1,7 @@
-import { claimPrefix, type FieldAction, knownByLength, protectedFields } from "./known-fields.ts";
+import { claimPrefix, type FieldAction, knownField, protectedFields } from "./known-fields.ts";
 import {
   bytesOf,
+  endOfRun,
   equalsFolded,
   equalsIgnoringCase,
   isFieldText,
@@ -43,7 +44,7 @@ export class HeaderFields {
   asksKeepAlive = false;
   expectsContinue = false;
   host: string | undefined;
-  readonly dropped: number[] = [];
+  dropped: number[] = [];
   #asksUpgrade = false;
   #upgrade: string | undefined;
   #transferEncodings = 0;
@@ -85,8 +86,7 @@ export class HeaderFields {
 
   #readField(start: number, end: number): number | Incomplete | Malformed {
     const bytes = this.#bytes;
-    let position = start;
-    while (position < end && isToken[bytes[position] ?? 0] === 1) position += 1;
+    let position = endOfRun(isToken, bytes, start, end);
     if (position >= end) return incomplete;
     // Also catches folded lines, a blank before the colon, an empty name, and a bare LF.
     if (bytes[position] !== colon || position === start) return malformed(400);
@@ -94,7 +94,7 @@ export class HeaderFields {
     position += 1;
     while (position < end && (bytes[position] === space || bytes[position] === tab)) position += 1;
     const valueStart = position;
-    while (position < end && isFieldText[bytes[position] ?? 0] === 1) position += 1;
+    position = endOfRun(isFieldText, bytes, position, end);
     if (position + 1 >= end) return incomplete;
     if (bytes[position] !== carriageReturn || bytes[position + 1] !== lineFeed) {
       return malformed(400);
@@ -110,13 +110,12 @@ export class HeaderFields {
       this.#drop(start, lineEnd);
       return lineEnd;
     }
-    for (const { name, action } of knownByLength[nameLength] ?? []) {
-      if (!equalsFolded(bytes, start, name)) continue;
-      const noted = equalsIgnoringCase(bytes, start, name) ? action : "drop-from-request";
-      const refusal = this.#note(noted, start, lineEnd, valueStart, valueEnd);
-      if (refusal !== undefined) return refusal;
-    }
-    return lineEnd;
+    const known = knownField(bytes, start, nameLength);
+    if (known === undefined) return lineEnd;
+    const action = equalsIgnoringCase(bytes, start, known.name)
+      ? known.action
+      : "drop-from-request";
+    return this.#note(action, start, lineEnd, valueStart, valueEnd) ?? lineEnd;
   }
 
   #note(
@@ -212,7 +211,9 @@ export class HeaderFields {
 
   #drop(start: number, end: number): void {
     const { dropped } = this;
-    if (dropped.at(-1) === start) dropped[dropped.length - 1] = end;
+    // A first push would make room for seventeen.
+    if (dropped.length === 0) this.dropped = [start, end];
+    else if (dropped.at(-1) === start) dropped[dropped.length - 1] = end;
     else dropped.push(start, end);
   }
 

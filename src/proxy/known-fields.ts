@@ -1,4 +1,4 @@
-import { bytesOf } from "./octets.ts";
+import { bytesOf, equalsFolded } from "./octets.ts";
 
 /**
  * Fields by which a request could say where it comes from. The proxy says so itself, in
@@ -79,15 +79,31 @@ const knownFields: Readonly<Record<string, FieldAction>> = {
 
 type KnownField = { readonly name: Uint8Array; readonly action: FieldAction };
 
-/** Known fields by the length of their name, so that most fields cost one look-up. */
-export const knownByLength: readonly (readonly KnownField[])[] = (() => {
-  const table: KnownField[][] = [];
-  for (const [name, action] of Object.entries(knownFields)) {
-    while (table.length <= name.length) table.push([]);
-    table[name.length]?.push({ name: bytesOf(name), action });
+/** By the length of a name and its first letter, so that most fields cost one look-up. */
+function slotOf(length: number, first = 0): number {
+  return ((length & 31) << 5) | (first & 31);
+}
+
+const slots = Array.from<KnownField[] | undefined>({ length: 1_024 });
+for (const [text, action] of Object.entries(knownFields)) {
+  const name = bytesOf(text);
+  const slot = slotOf(name.length, name[0]);
+  slots[slot] = [...(slots[slot] ?? []), { name, action }];
+}
+
+/** The field that a program which folds names would take the one at `start` for. */
+export function knownField(
+  bytes: Uint8Array,
+  start: number,
+  length: number,
+): KnownField | undefined {
+  const candidates = slots[slotOf(length, bytes[start])];
+  if (candidates === undefined) return undefined;
+  for (const known of candidates) {
+    if (known.name.length === length && equalsFolded(bytes, start, known.name)) return known;
   }
-  return table;
-})();
+  return undefined;
+}
 
 /** Fields that a Connection header must not be able to remove. */
 export const protectedFields = new Set([

@@ -22,6 +22,18 @@ function rangeTable(isAllowed: (octet: number) => boolean): Uint8Array {
   return Uint8Array.from({ length: 256 }, (_, octet) => (isAllowed(octet) ? 1 : 0));
 }
 
+/** Where the first octet stands that is not allowed; `end` when all are. */
+export function endOfRun(
+  allowed: Uint8Array,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): number {
+  let position = start;
+  while (position < end && allowed[bytes[position] ?? 0] === 1) position += 1;
+  return position;
+}
+
 export function bytesOf(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }

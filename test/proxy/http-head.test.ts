@@ -247,6 +247,7 @@ t.test("a request is read from where it begins up to its body", async (t) => {
   ] as const) {
     t.strictSame(within(parseRequestHead, `${line}${fields}\r\nbody`), {
       kind: "request",
+      expectsContinue: false,
       method: "get",
       host: name,
       target,

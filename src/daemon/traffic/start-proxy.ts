@@ -25,6 +25,8 @@ export function proxyCommand(mainPath: string, socketPath: string): readonly str
     process.execPath,
     "--disable-sigusr1",
     "--expose-gc",
+    // Little survives a request: waiting for other threads to get a core takes longer than the work.
+    "--no-parallel-scavenge",
     mainPath,
     "proxy",
     "--socket",

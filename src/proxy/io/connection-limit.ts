@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { Roster } from "../roster.ts";
 import { clientConnectionsMax, clientsShareOfFiles, evictionChoices } from "./limits.ts";
 
 const sureShare = 0.01;
@@ -16,7 +17,7 @@ export type Census = { readonly counts: Int32Array; readonly place: number };
 export class ConnectionLimit {
   readonly #census: Census;
   readonly #max: number;
-  readonly #open = new Set<CountedConnection>();
+  readonly #open = new Roster<CountedConnection>();
 
   constructor(
     census: Census = { counts: new Int32Array(1), place: 0 },
@@ -35,32 +36,26 @@ export class ConnectionLimit {
     const total = this.#census.counts.reduce((sum, count) => sum + count);
     // No worker can close those of another, so each is sure of a few.
     if (total < this.#max || this.open < this.#max * sureShare) return true;
-    let longest: CountedConnection | undefined;
-    for (const each of this.#open.values().take(evictionChoices).toArray()) {
-      // To the back: the next search looks at others.
-      this.#open.delete(each);
-      this.#open.add(each);
-      if (idleSince(each) < idleSince(longest)) longest = each;
-    }
+    const [longest] = this.#open
+      .inTurn(evictionChoices)
+      .filter(([{ idleSinceMs }]) => idleSinceMs !== undefined)
+      .sort(([a], [b]) => (a.idleSinceMs ?? 0) - (b.idleSinceMs ?? 0));
     if (longest === undefined) return false;
-    this.leave(longest);
-    longest.destroy();
+    this.leave(...longest);
+    longest[0].destroy();
     return true;
   }
 
-  enter(connection: CountedConnection): void {
-    this.#open.add(connection);
-    this.#census.counts[this.#census.place] = this.open;
+  /** Gives the place from which it leaves. */
+  enter(connection: CountedConnection): number {
+    this.#census.counts[this.#census.place] = this.open + 1;
+    return this.#open.add(connection);
   }
 
-  leave(connection: CountedConnection): void {
-    this.#open.delete(connection);
+  leave(connection: CountedConnection, place: number): void {
+    this.#open.remove(connection, place);
     this.#census.counts[this.#census.place] = this.open;
   }
-}
-
-function idleSince(connection: CountedConnection | undefined): number {
-  return connection?.idleSinceMs ?? Number.POSITIVE_INFINITY;
 }
 
 function connectionsAllowed(): number {

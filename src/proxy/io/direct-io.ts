@@ -42,9 +42,9 @@ export function readInto(
   if (!buffer || !callback || !innards._handle?.useUserBuffer) return false;
   // What the stream holds already would be overtaken.
   if (socket.readableLength > 0) return false;
+  if (innards[buffer] !== room) innards._handle.useUserBuffer(room);
   innards[buffer] = room;
   innards[callback] = onRead;
-  innards._handle.useUserBuffer(room);
   return true;
 }
 

@@ -3,6 +3,7 @@ import { readAddress } from "../../spec/port-address.ts";
 import type { ProxyConfiguration } from "../control-protocol.ts";
 import { type Backend, type NarrowPort, portsOf, type RouteTable } from "../route-table.ts";
 import { type Hello, hostName, wildcardOf } from "../server-name.ts";
+import { AnyHttp } from "./any-http.ts";
 import { behindRelay } from "./behind-relay.ts";
 import { bindingOf, keyOfPort, sharesHostsPort } from "./bindings.ts";
 import { ByServerName } from "./by-server-name.ts";
@@ -152,13 +153,14 @@ export class Entrances {
       if (appProtocol === "tcp") return new RelayedConnection(socket, rest, { context });
       return new UndecidedConnection(socket, rest, context, { route });
     }
+    if (isHttpOnly) return new AnyHttp(socket, { origin: originOf(socket), route, context });
     // Without host names the service would get HTTP/2 as it comes.
     const http2Route: RouteRequest = (host, target) => {
       const found = route(host, target);
-      if (isHttpOnly || found === undefined || found.backend !== rest()) return found;
+      if (found === undefined || found.backend !== rest()) return found;
       return { ...found, backend: { ...found.backend, isH2c: true } };
     };
-    return new UndecidedConnection(socket, rest, context, { route, http2Route, isHttpOnly });
+    return new UndecidedConnection(socket, rest, context, { route, http2Route });
   }
 
   /** The listener has all addresses; the connection tells which was called. */

@@ -1,5 +1,7 @@
 /** A request or relay that is using an endpoint. */
 export interface EndpointUse {
+  /** Among the uses of its endpoint, which alone sets and reads it. */
+  place: number;
   /** The endpoint's node is silent: give up, if it is lost; or if trying elsewhere does no harm. */
   nodeIsSilent(options: { readonly isLost: boolean }): void;
 }

@@ -42,6 +42,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   readonly isHttp10: boolean;
   readonly asksUpgrade: boolean;
   keepsAlive: boolean;
+  place = 0;
   readonly #text: string;
   readonly #origin: Origin;
   /** Of the cookie by which it asks for a replica. */
@@ -52,7 +53,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   readonly #backend: LiveBackend;
   readonly #context: ProxyContext;
   readonly #client: ExchangeClient;
-  readonly #tried = new Set<UpstreamEndpoint>();
+  #tried: Set<UpstreamEndpoint> | undefined;
   #isSent: boolean;
   #resends = 0;
   #wasDropped = false;
@@ -220,11 +221,12 @@ export class HttpExchange implements Exchange, ClientExchange {
     // A kept connection may just have timed out, which ends no session; a new one that dies says more.
     if (wasReused) return await this.#connect(endpoint.isRetired ? undefined : endpoint);
     this.#wasDropped = true;
-    this.#tried.add(endpoint);
+    this.#tried = new Set(this.#tried).add(endpoint);
     await this.#connect(undefined);
   }
 
   async #connect(first: UpstreamEndpoint | undefined): Promise<void> {
+    this.#tried ??= new Set();
     const options = { first, tried: this.#tried, asker: this.#origin };
     const found = await findEndpoint(this.#backend, this.#context, options);
     if (found === undefined) {

@@ -13,8 +13,11 @@ export class LocalUsage {
   }
 
   end(task: TaskId): void {
-    const left = this.count(task) - 1;
-    if (left > 0) this.#counts.set(task, left);
-    else this.#counts.delete(task);
+    this.#counts.set(task, Math.max(0, this.count(task) - 1));
+  }
+
+  /** Not at each end: a map that loses and gains keys all the time makes old garbage. */
+  forgetUnused(): void {
+    for (const [task, count] of this.#counts) if (count === 0) this.#counts.delete(task);
   }
 }

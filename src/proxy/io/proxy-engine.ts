@@ -194,7 +194,7 @@ export class ProxyEngine implements AsyncDisposable {
     );
     this.#retireMissing(before);
     this.#edge?.refuse(table.removedNodes ?? []);
-    const wiring = this.listen();
+    const wiring = Promise.all([this.#options.team?.goBy?.(table), this.listen()]);
     releaseHeld();
     await wiring;
     await this.#listeners.share();
@@ -331,6 +331,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#listeners.checkDeadlines(nowMs);
     for (const endpoint of this.#endpoints.values()) endpoint.closeIdleSince(nowMs);
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
+    this.#usage.forgetUnused();
     this.#teller.retry();
     this.demands.sweep();
     this.#context.failures.sweep(nowMs);

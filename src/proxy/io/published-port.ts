@@ -5,7 +5,7 @@ import type { ProxyContext } from "./context.ts";
 import type { RouteRequest } from "./dispatch.ts";
 import { type FoundEndpoint, findEndpoint, type LiveBackend, searchFor } from "./find-endpoint.ts";
 import { Http2Connection } from "./http2/http2-connection.ts";
-import { clientIdleTimeoutMs, headTimeoutMs, refusalMs, sniffTimeoutMs } from "./limits.ts";
+import { clientIdleTimeoutMs, refusalMs, sniffTimeoutMs } from "./limits.ts";
 import { type Origin, originOf } from "./origin.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 import { RelayedConnection } from "./tcp-relay.ts";
@@ -43,8 +43,6 @@ type Shared = {
    * who is silent may yet ask for a host name, and servers of HTTP/2 do not wait to speak.
    */
   readonly http2Route?: RouteRequest | undefined;
-  /** Nothing is relayed. */
-  readonly isHttpOnly?: boolean;
 };
 
 type FirstOctets = { readonly first?: Buffer | undefined; readonly mayBecomeHttp?: boolean };
@@ -90,7 +88,7 @@ export class UndecidedConnection implements ServedConnection {
     this.#socket = socket;
     this.#backend = backend;
     this.#context = context;
-    this.#deadlineMs = context.nowMs() + (shared?.isHttpOnly ? headTimeoutMs : clientIdleTimeoutMs);
+    this.#deadlineMs = context.nowMs() + clientIdleTimeoutMs;
     // What has arrived is read before: a busy process may be late, and not the client.
     const listen = () => setImmediate(() => void this.#listenFirst());
     this.#listenTimer = shared?.http2Route ? undefined : setTimeout(listen, sniffTimeoutMs);
@@ -125,11 +123,9 @@ export class UndecidedConnection implements ServedConnection {
 
   /** The client has spoken, or has ended its side without a word. */
   readonly #onClient = (first?: Buffer): void => {
-    const { http2Route, isHttpOnly } = this.#shared ?? {};
+    const http2Route = this.#shared?.http2Route;
     if (first && http2Route && isHttp2Preface(first)) this.#serveHttp2(first, http2Route);
-    else if (!isHttpOnly) this.#goByWords(first);
-    else if (first === undefined) this.#socket.destroy();
-    else this.#serveHttp(first);
+    else this.#goByWords(first);
   };
 
   #goByWords(first: Buffer | undefined): void {

@@ -1,4 +1,5 @@
 import { createServer, type Server, type Socket } from "node:net";
+import { Roster } from "../roster.ts";
 import { bind, hostOf, type Sharing, takeOver } from "./bind.ts";
 import { absorbErrors } from "./connect-tcp.ts";
 import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
@@ -28,7 +29,7 @@ type ListenerOptions = {
 /** A bound port and the connections that came in through it. */
 export class TcpListener {
   readonly #server: Server;
-  readonly #connections = new Set<ServedConnection>();
+  readonly #connections = new Roster<ServedConnection>();
   #drainTimer: NodeJS.Timeout | undefined;
 
   /** Rejects when the port cannot be bound. */
@@ -56,11 +57,11 @@ export class TcpListener {
         return;
       }
       const connection = serve(socket);
-      this.#connections.add(connection);
-      limit.enter(connection);
+      const place = this.#connections.add(connection);
+      const placeOfAll = limit.enter(connection);
       socket.on("close", () => {
-        limit.leave(connection);
-        this.#connections.delete(connection);
+        limit.leave(connection, placeOfAll);
+        this.#connections.remove(connection, place);
         this.#endDrainWhenEmpty();
       });
     });
@@ -71,18 +72,18 @@ export class TcpListener {
   }
 
   checkDeadlines(nowMs: number): void {
-    for (const connection of this.#connections) connection.checkDeadline(nowMs);
+    for (const connection of this.#connections.all()) connection.checkDeadline(nowMs);
   }
 
   /** Lets end what a silence ends. */
   drainSoon(): void {
-    for (const connection of [...this.#connections]) connection.drainSoon();
+    for (const connection of this.#connections.all()) connection.drainSoon();
   }
 
   /** Accepts no more, and lets what is open finish, for a bounded time. */
   drain(): void {
     this.#server.close();
-    for (const connection of [...this.#connections]) connection.drain();
+    for (const connection of this.#connections.all()) connection.drain();
     this.#drainTimer = setTimeout(() => this.destroy(), drainTimeoutMs);
     this.#endDrainWhenEmpty();
   }
@@ -90,7 +91,7 @@ export class TcpListener {
   destroy(): void {
     clearTimeout(this.#drainTimer);
     this.#server.close();
-    for (const connection of [...this.#connections]) connection.destroy();
+    for (const connection of this.#connections.all()) connection.destroy();
   }
 
   get isEmpty(): boolean {

@@ -69,6 +69,7 @@ export async function relayTo(
   client: Socket,
 ): Promise<void> {
   const use: EndpointUse = {
+    place: 0,
     nodeIsSilent: ({ isLost }) => {
       if (isLost) client.destroy();
     },

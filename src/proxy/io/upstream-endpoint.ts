@@ -1,5 +1,6 @@
 import { EndpointHealth } from "../endpoint-health.ts";
 import type { Endpoint } from "../index.ts";
+import { Roster } from "../roster.ts";
 import type { EndpointUse } from "./exchange.ts";
 import { H2cSessions } from "./http2/h2c-sessions.ts";
 import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "./limits.ts";
@@ -27,7 +28,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   dials = 0;
   readonly #usage: LocalUsage;
   readonly #idle: UpstreamConnection[] = [];
-  readonly #uses = new Set<EndpointUse>();
+  readonly #uses = new Roster<EndpointUse>();
   readonly #retiredListeners = new Set<() => void>();
   #h2c: H2cSessions | undefined;
   #isRetired = false;
@@ -69,13 +70,13 @@ export class UpstreamEndpoint implements ConnectionOwner {
 
   /** Counts a use, until `endUse`. */
   beginUse(use: EndpointUse): void {
-    this.#uses.add(use);
+    use.place = this.#uses.add(use);
     this.#demand?.count(1);
     if (this.endpoint.via.kind === "local") this.#usage.begin(this.endpoint.taskId);
   }
 
   endUse(use: EndpointUse): void {
-    if (!this.#uses.delete(use)) return;
+    if (!this.#uses.remove(use, use.place)) return;
     this.#demand?.count(-1);
     if (this.endpoint.via.kind === "local") this.#usage.end(this.endpoint.taskId);
   }
@@ -126,6 +127,6 @@ export class UpstreamEndpoint implements ConnectionOwner {
   }
 
   nodeIsSilent(options: { readonly isLost: boolean }): void {
-    for (const use of [...this.#uses]) use.nodeIsSilent(options);
+    for (const use of this.#uses.all()) use.nodeIsSilent(options);
   }
 }

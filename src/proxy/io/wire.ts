@@ -8,6 +8,23 @@ const outgoing = Buffer.allocUnsafeSlow(singleWriteMaxBytes);
 
 export const noBytes: Buffer = Buffer.alloc(0);
 
+/** The octets are lent: the next read of any wire overwrites them. */
+type Reader = { onData(lent: Buffer): void };
+
+/** Of the short lengths, made once each: a view costs as much as reading a head does. */
+const views = Array.from<Buffer | undefined>({ length: 2_048 });
+
+function viewOf(length: number): Buffer {
+  if (length >= views.length) return Buffer.from(incoming, 0, length);
+  views[length] ??= Buffer.from(incoming, 0, length);
+  return views[length];
+}
+
+/** False where the socket has to be read as a stream. */
+export function lendReads(socket: Socket, reader: Reader): boolean {
+  return readInto(socket, room, (length) => reader.onData(viewOf(length)));
+}
+
 /**
  * A socket of the HTTP/1 engine. All of them read into one buffer, and what the kernel takes at once
  * is written from there: octets are copied to the heap only when they have to wait.
@@ -22,12 +39,10 @@ export class Wire {
     this.#descriptor = "encrypted" in socket ? -1 : descriptorOf(socket);
   }
 
-  /** The octets are lent: the next read of any wire overwrites them. */
-  read(reader: { onData(lent: Buffer): void }): void {
-    const onLength = (length: number) => reader.onData(Buffer.from(incoming, 0, length));
-    if (!readInto(this.#socket, room, onLength)) {
-      this.#socket.on("data", (chunk: Buffer) => reader.onData(chunk));
-    }
+  read(reader: Reader): void {
+    const socket = this.#socket;
+    if (lendReads(socket, reader)) this.#isPaused = socket.isPaused();
+    else socket.on("data", (chunk: Buffer) => reader.onData(chunk));
     this.resume();
   }
 

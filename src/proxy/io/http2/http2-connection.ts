@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { requestHeadMaxBytes } from "../../http-head.ts";
 import { Conduct, vainBurst, vainPerSecond } from "../../http2-conduct.ts";
 import type { FieldList } from "../../http2-fields.ts";
+import { Roster } from "../../roster.ts";
 import { absorbErrors } from "../connect-tcp.ts";
 import {
   clientIdleTimeoutMs,
@@ -39,7 +40,7 @@ export class Http2Connection implements ServedConnection {
   readonly #session: ServerHttp2Session;
   readonly #arrival: Http2Arrival;
   readonly #conduct: Conduct;
-  readonly #streams = new Set<ClientStream>();
+  readonly #streams = new Roster<ClientStream>();
   readonly #unstarted: ClientStream[] = [];
   #restsSinceMs: number;
   #hasGreeted = false;
@@ -83,7 +84,7 @@ export class Http2Connection implements ServedConnection {
 
   checkDeadline(nowMs: number): void {
     let heldBytes = 0;
-    for (const stream of this.#streams) {
+    for (const stream of this.#streams.all()) {
       heldBytes += stream.heldBytes;
       stream.checkDeadline(nowMs);
     }
@@ -131,10 +132,10 @@ export class Http2Connection implements ServedConnection {
       return;
     }
     const request = new ClientStream(stream, { named, fields }, this.#nextArrival(), this.#conduct);
-    this.#streams.add(request);
+    const place = this.#streams.add(request);
     stream.on("close", () => {
       if (isExtra) limit.leave();
-      this.#streams.delete(request);
+      this.#streams.remove(request, place);
       request.abort();
       this.#onClosed(stream, request);
     });

@@ -1,0 +1,24 @@
+import { deepStrictEqual, equal } from "node:assert/strict";
+import t from "tap";
+import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { Roster } from "../../src/proxy/roster.ts";
+
+t.test("a roster holds what a set would, in no more places than it ever needed", async (t) => {
+  const random = seededRandom(5);
+  const roster = new Roster<number>();
+  const set = new Set<number>();
+  const places = new Map<number, number>();
+  for (let step = 0; step < 2_000; step += 1) {
+    const member = randomBelow(random, 20);
+    if (set.has(member) || step % 3 === 0) {
+      equal(roster.remove(member, places.get(member) ?? 0), set.delete(member));
+    } else {
+      set.add(member);
+      places.set(member, roster.add(member));
+    }
+    equal(roster.size, set.size);
+    deepStrictEqual(new Set(roster.all()), set);
+    deepStrictEqual(new Set([...set].map(() => roster.inTurn(1)[0]?.[0])), set);
+  }
+  t.ok(Math.max(...places.values()) < 20);
+});
