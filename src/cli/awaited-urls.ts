@@ -1,10 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RouteView, ServiceView } from "../api/index.ts";
+import { counted } from "../kernel/index.ts";
 import type { Session } from "./session.ts";
 
 /** An issuer mostly takes some seconds. */
 const patienceMs = 15_000;
-const pollMs = 300;
+const pollMs = 500;
+const maxWarnings = 5;
 
 /**
  * The services of one namespace with the URLs that they have once their certificates have come.
@@ -27,7 +29,10 @@ export async function withAwaitedUrls(
     await sleep(pollMs, undefined, { signal });
     routes = await ask();
   }
-  for (const warning of new Set(routes.flatMap(warningsOf))) session.note(`warning: ${warning}\n`);
+  const warnings = [...new Set(routes.flatMap(warningsOf))];
+  const more = warnings.splice(maxWarnings).length;
+  if (more > 0) warnings.push(`the like for ${counted(more, "more name")}. See: skein route ls`);
+  for (const warning of warnings) session.note(`warning: ${warning}\n`);
   return services.map((view) => {
     const urls = view.spec.ingress.flatMap(
       ({ host, path }) =>
