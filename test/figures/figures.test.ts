@@ -27,18 +27,15 @@ t.test("the counters of cgroup v1 are read", async (t) => {
   }
 });
 
-// Not recorded: written after the kernel's Documentation/admin-guide/cgroup-v2.rst.
-t.test("the counters of cgroup v2 are read, however the engine names its groups", async (t) => {
+// These paths are made up; cgroup-v2.test.ts has recordings of the usual ones.
+t.test("a group of cgroup v2 is found also from a process further down", async (t) => {
   for (const [folder, below] of [
-    [`docker/${id}`, ""],
-    [`system.slice/docker-${id}.scope`, ""],
     [`system.slice/docker-${id}.scope`, "/init.scope"],
     [`user.slice/user-1000.slice/user@1000.service/user.slice/libpod-${id}.scope`, "/container"],
   ]) {
     const files = {
-      [`${folder}/memory.events`]: "low 0\nhigh 0\nmax 81\noom 5\noom_kill 3\noom_group_kill 0\n",
-      [`${folder}/cpu.stat`]:
-        "usage_usec 900\nuser_usec 800\nsystem_usec 100\nnr_periods 90\nnr_throttled 80\nthrottled_usec 4500000\nnr_bursts 0\nburst_usec 0\n",
+      [`${folder}/memory.events`]: "oom_kill 3\n",
+      [`${folder}/cpu.stat`]: "throttled_usec 4500000\n",
     };
     t.strictSame(countersOf(`0::/${folder}${below}\n`, files), [3, 4_500]);
   }

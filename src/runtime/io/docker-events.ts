@@ -65,10 +65,10 @@ export async function followEvents(
       listener.onConnect();
       const heardNanos = lastAlarmNanos;
       for await (const line of readLines(stream)) {
-        const { Action, Actor, timeNano } = eventSchema.parse(JSON.parse(line));
-        const isAlarm = Action === "oom" && timeNano > heardNanos;
+        const { id, timeNano, alarm } = readEvent(line);
+        const isAlarm = alarm !== undefined && timeNano > heardNanos;
         if (isAlarm) lastAlarmNanos = timeNano;
-        listener.onEvent(Actor.ID, isAlarm ? alarmOf(Actor) : undefined);
+        listener.onEvent(id, isAlarm ? alarm : undefined);
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -79,6 +79,12 @@ export async function followEvents(
     failures += 1;
     await clock.sleep(retryInMs, { signal }).catch(() => undefined);
   }
+}
+
+/** A line of the engine's stream. */
+export function readEvent(line: string) {
+  const { Action, Actor, timeNano } = eventSchema.parse(JSON.parse(line));
+  return { id: Actor.ID, timeNano, alarm: Action === "oom" ? alarmOf(Actor) : undefined };
 }
 
 function alarmOf({
