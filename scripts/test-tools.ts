@@ -19,13 +19,12 @@ const packages: readonly Package[] = [
   { name: "musl-tools", file: "/usr/bin/musl-gcc" },
 ];
 
-/** The long tests make images of these, or use them as clients. */
+/** The long tests build probes with these, or use them as peers. */
 const longPackages: readonly Package[] = [
   { name: "apache2-utils", file: "/usr/bin/htpasswd" },
   { name: "bind9-dnsutils", file: "/usr/bin/dig" },
   { name: "chromium", file: "/usr/bin/chromium" },
   { name: "curl", file: "/usr/bin/curl" },
-  { name: "dnsmasq-base", file: "/usr/sbin/dnsmasq" },
   { name: "git", file: "/usr/bin/git" },
   { name: "golang-go", file: "/usr/bin/go" },
   { name: "haproxy", file: "/usr/sbin/haproxy" },
@@ -34,16 +33,11 @@ const longPackages: readonly Package[] = [
   { name: "nghttp2-client", file: "/usr/bin/h2load" },
   { name: "openssh-client", file: "/usr/bin/ssh" },
   { name: "openssl", file: "/usr/bin/openssl" },
-  { name: "pgbouncer", file: "/usr/sbin/pgbouncer" },
-  { name: "php-cli", file: "/usr/bin/php" },
-  { name: "php-pgsql", file: "/usr/share/doc/php-pgsql" },
-  { name: "php-redis", file: "/usr/share/doc/php-redis" },
-  { name: "postgresql", file: "/usr/share/doc/postgresql" },
-  { name: "redis-server", file: "/usr/bin/redis-server" },
+  { name: "postgresql-client", file: "/usr/bin/psql" },
   { name: "ufw", file: "/usr/sbin/ufw" },
 ];
 
-/** Why the long tests cannot make their images here; undefined when they can. */
+/** Why the long tests cannot run here; undefined when they can. */
 export function longPackagesMissing(): string | undefined {
   const missing = missingOf(longPackages);
   return missing.length === 0 ? undefined : `needs Debian's ${missing.join(", ")}`;

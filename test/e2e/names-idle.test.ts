@@ -3,7 +3,7 @@ import t from "tap";
 import { longPackagesMissing } from "../../scripts/test-tools.ts";
 import { notLong } from "../long.ts";
 import { Cluster, clusterUnavailable } from "./names/cluster.ts";
-import { importDebian, query, running } from "./names/debian.ts";
+import { loadPrograms, query, running } from "./names/programs.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? longPackagesMissing() ?? false;
 const idleMs = 20 * 60_000;
@@ -15,7 +15,7 @@ t.test(
   { skip, timeout },
   async (t) => {
     const cluster = await Cluster.start(t);
-    await importDebian(cluster);
+    await loadPrograms(cluster);
     const services = {
       client: running("/musl serve client", [1]),
       db: running("sh /postgres.sh", [2]),

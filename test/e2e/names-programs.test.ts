@@ -3,9 +3,9 @@ import { longPackagesMissing } from "../../scripts/test-tools.ts";
 import { notLong } from "../long.ts";
 import { neighbour } from "./machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "./names/cluster.ts";
-import { importDebian, query, running } from "./names/debian.ts";
 import { manyAddresses } from "./names/outside.ts";
 import { probing } from "./names/probe.ts";
+import { loadPrograms, query, running } from "./names/programs.ts";
 import { namesOfWeb } from "./names/shop.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? longPackagesMissing() ?? false;
@@ -30,7 +30,7 @@ const services = {
 t.test("Debian's programs on three machines", { skip, timeout: 900_000 }, async (t) => {
   const cluster = await Cluster.start(t);
   const { machines, watch } = cluster;
-  await importDebian(cluster);
+  await loadPrograms(cluster);
   await cluster.up("shop", { services });
   const client = await cluster.inside("shop/client");
   const untilSays = (wanted: string, ask: () => Promise<string>) =>

@@ -67,10 +67,10 @@ export class Cluster {
   }
 
   /** Gives all machines an image with the files of a folder. */
-  async importImage(name: string, folder: string, changes: readonly string[] = []): Promise<void> {
+  async importImage(name: string, folder: string): Promise<void> {
     const archive = `${folder}.tar`;
     execFileSync("tar", ["-C", folder, "-cf", archive, "."]);
-    const argv = ["docker", "import", ...changes.map((each) => `--change=${each}`), archive, name];
+    const argv = ["docker", "import", archive, name];
     await Promise.all(numbers.map((number) => this.run(number, ...argv)));
   }
 

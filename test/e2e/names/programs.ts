@@ -1,0 +1,35 @@
+import { execFileSync } from "node:child_process";
+import { cpSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { buildImage } from "../images/build.ts";
+import { type Cluster, numbers } from "./cluster.ts";
+import { type Probe, probing } from "./probe.ts";
+
+const programs = "skein-test/programs:1";
+const image = "skein-test/probed-programs:1";
+
+/** Gives the machines the image of Debian's programs, with the probes added. */
+export async function loadPrograms(cluster: Cluster): Promise<void> {
+  buildImage(programs, cluster.directory);
+  const folder = join(cluster.directory, "programs");
+  cpSync(cluster.probes, folder, { recursive: true });
+  execFileSync("go", ["build", "-o", join(folder, "go"), join(import.meta.dirname, "resolve.go")], {
+    env: { ...process.env, CGO_ENABLED: "0" },
+  });
+  writeFileSync(join(folder, "Dockerfile"), `FROM ${programs}\nCOPY . /\n`);
+  const archive = `${folder}.tar`;
+  execFileSync("docker", ["build", "--quiet", `--tag=${image}`, folder], { stdio: "pipe" });
+  execFileSync("docker", ["save", "--output", archive, image]);
+  execFileSync("docker", ["rmi", image]);
+  await Promise.all(numbers.map((number) => cluster.run(number, "docker", "load", "-i", archive)));
+}
+
+/** A service of that image, with one replica on each of these machines. */
+export function running(command: string, on: readonly number[], more: object = {}): object {
+  return probing("", on, { image, command, ...more });
+}
+
+/** The rows, or what went wrong. */
+export async function query(from: Probe, host: string, sql: string): Promise<string> {
+  return await from.run("psql", `postgres://${host}/postgres`, "-qAtc", sql);
+}
