@@ -54,6 +54,9 @@ export interface VolumeStore {
   remove(name: string, options: Wanted): Promise<void>;
   /** All of it as `./`, `./a`, `./a/b`; with the `path` `a/b`, only that, as `b`. */
   read(name: string, options: Wanted & { readonly path?: string }): AsyncIterable<Uint8Array>;
-  /** Lays an archive over what is there. An entry `./` gives the volume itself its owner and mode. */
+  /**
+   * Lays an archive over what is there, and resolves when it is on the disk. An entry `./` gives
+   * the volume itself its owner and mode.
+   */
   write(name: string, archive: AsyncIterable<Uint8Array>, options: Wanted): Promise<void>;
 }

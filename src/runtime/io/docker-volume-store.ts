@@ -1,4 +1,7 @@
+import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
 import { Readable } from "node:stream";
+import { promisify } from "node:util";
 import { z } from "zod";
 import type { NodeId } from "../../kernel/index.ts";
 import { longestTimerMs } from "../../kernel/io/system.ts";
@@ -195,13 +198,14 @@ export class DockerVolumeStore implements VolumeStore {
     } finally {
       input.destroy();
     }
+    await flush(hatch.mountpoint, wanted);
   }
 
   async #open(what: string, source: string, wanted: Wanted) {
-    const { options } = await this.#require(source, wanted); // Or the engine would make it.
+    const { options, mountpoint } = await this.#require(source, wanted); // Or the engine would make it.
     const mount = { source, target: `/${folder}`, readOnly: false, noCopy: true };
     const Mounts = mountSettings([{ kind: "volume", ...mount }], []);
-    return { ...(await this.#hatches.open(what, { Mounts })), options };
+    return { ...(await this.#hatches.open(what, { Mounts })), options, mountpoint };
   }
 
   async #require(name: string, wanted: Wanted): Promise<Volume> {
@@ -217,6 +221,11 @@ export class DockerVolumeStore implements VolumeStore {
     }
     throw new RuntimeError("invalid_request", `"${name}" is not the name of a volume.`);
   }
+}
+
+/** The engine leaves that to the kernel's own time. Who cannot see its disk flushes all. */
+async function flush(mountpoint: string, { signal }: Wanted): Promise<void> {
+  await promisify(execFile)("sync", existsSync(mountpoint) ? ["-f", mountpoint] : [], { signal });
 }
 
 /** Engines repeat the options of a volume that they cannot make or mount. */
