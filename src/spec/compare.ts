@@ -103,15 +103,7 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
     set(`container ${name} image`, other.image);
     containerFacts(facts, `container ${name} `, other);
   }
-  for (const { host, path, port, options, https } of spec.ingress) {
-    set(`ingress ${host}${path}`, port);
-    const keys = Object.entries({ ...renderHttps(https), ...renderRouteOptions(options) });
-    each(
-      facts,
-      `ingress ${host}${path}`,
-      keys.map(([key, value]) => [key, typeof value === "string" ? value : JSON.stringify(value)]),
-    );
-  }
+  ingressFacts(facts, spec);
   networkFacts(facts, spec);
   set("update", spec.update);
   set("rollback", spec.rollback);
@@ -144,6 +136,18 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
     Object.entries(spec.extensions ?? {}).map(([key, value]) => [key, JSON.stringify(value)]),
   );
   return facts;
+}
+
+function ingressFacts(facts: Map<string, string>, { ingress }: ServiceSpec): void {
+  for (const { host, path, port, options, https } of ingress) {
+    flatten(facts, `ingress ${host}${path}`, port);
+    const keys = Object.entries({ ...renderHttps(https), ...renderRouteOptions(options) });
+    each(
+      facts,
+      `ingress ${host}${path}`,
+      keys.map(([key, value]) => [key, typeof value === "string" ? value : JSON.stringify(value)]),
+    );
+  }
 }
 
 function networkFacts(facts: Map<string, string>, { namespace, network = {} }: ServiceSpec): void {
