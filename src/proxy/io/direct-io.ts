@@ -12,6 +12,7 @@ import { headerBytes, payloadMaxBytes } from "../call-frames.ts";
  */
 type Innards = Socket & {
   _handle?: { readonly fd?: number; useUserBuffer?(buffer: Uint8Array): void } | null;
+  _events?: Partial<Record<"data" | "drain" | "end" | "close", unknown>>;
   _parent?: Socket | null;
   [field: symbol]: unknown;
 };
@@ -103,4 +104,19 @@ export function reset(socket: Socket): void {
     // Only TCP has resets.
   }
   socket.destroy();
+}
+
+/**
+ * For a socket that has closed. Each stream of Node has a closure that V8 makes in the old
+ * generation, so all that the stream refers to is copied there as if it lived.
+ */
+export function letGo(socket: Socket): void {
+  // `removeAllListeners` would cost more than it saves.
+  const events = (socket as Innards)._events ?? {};
+  events.data = undefined;
+  events.drain = undefined;
+  events.end = undefined;
+  events.close = undefined;
+  const callback = fields?.[1];
+  if (callback !== undefined) (socket as Innards)[callback] = null;
 }

@@ -3,6 +3,7 @@ import { Roster } from "../roster.ts";
 import { bind, hostOf, type Sharing, takeOver } from "./bind.ts";
 import { absorbErrors } from "./connect-tcp.ts";
 import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
+import { letGo } from "./direct-io.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { drainTimeoutMs } from "./limits.ts";
 
@@ -63,6 +64,7 @@ export class TcpListener {
         limit.leave(connection, placeOfAll);
         this.#connections.remove(connection, place);
         this.#endDrainWhenEmpty();
+        letGo(socket);
       });
     });
   }
