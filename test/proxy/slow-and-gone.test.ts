@@ -1,4 +1,6 @@
 import { createHash } from "node:crypto";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { Socket } from "node:net";
 import t from "tap";
 import { taskId } from "../../src/kernel/index.ts";
 import { type End, get, startEnds } from "./fixtures/ends.ts";
@@ -89,20 +91,24 @@ t.test("a body that stalls is a 408 where the client is waited for, else a 504",
   const long = "Content-Length: 99000000\r\n";
   const slow = await open(get(long));
   const unasked = await open(get(`${long}Expect: 100-continue\r\n`));
+  const accepted: Socket[] = [];
+  const onAccepted = (message: unknown) => accepted.push((message as { socket: Socket }).socket);
+  subscribe("net.server.socket", onAccepted);
   const unread = await open(get(long));
+  unsubscribe("net.server.socket", onAccepted);
+  const isStopped = () => accepted[0]?.isPaused() === true;
   unread.replica.socket.pause();
   const piece = Buffer.alloc(65_536);
-  let turnsStuck = 0;
   const sendOn = (error?: Error | null) => {
-    turnsStuck = 0;
     if (!error && unread.client.text === "") unread.client.socket.write(piece, sendOn);
   };
   sendOn();
-  await until(() => ++turnsStuck > 20, "all buffers on the way are full");
+  await until(isStopped, "the proxy makes the client wait");
   sweepIn(61_000);
   await slow.client.ended;
   t.match(slow.client.text, /^HTTP\/1.1 408 /);
   t.equal(unasked.client.text + unread.client.text, "");
+  await until(isStopped, "it still does");
   sweepIn(301_000);
   await Promise.all([unasked.client.hears(" 504 "), unread.client.hears(" 504 ")]);
   t.match(logged[0], { reason: "took nothing" });

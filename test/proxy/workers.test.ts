@@ -82,10 +82,7 @@ t.test("a rate limit is one for all workers, and each route has its own", async 
   const hosts = ["a.test", "b.test"];
   await route({ hostRoutes: hosts.map((host) => ({ ...hostRoute(host, quick), options })) });
   for (const host of hosts) {
-    const answers = [
-      await ask(settings.httpPort, { host }),
-      ...(await many(() => ask(settings.httpPort, { host }))),
-    ];
+    const answers = await many(() => ask(settings.httpPort, { host }));
     t.equal(answers.filter(({ status }) => status === 200).length, 5);
   }
 });

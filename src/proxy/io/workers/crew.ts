@@ -185,6 +185,6 @@ export class Crew implements Team, AsyncDisposable {
     const results = await Promise.all(
       this.#others.values().map((other) => other.order(name, ...given)),
     );
-    return results.filter((result) => result !== undefined);
+    return results.filter((result): result is NonNullable<typeof result> => result !== undefined);
   }
 }
