@@ -164,9 +164,11 @@ export class Http2Connection implements ServedConnection {
     if (!this.#conduct.isFlooding || this.#isSentAway) return;
     this.#isSentAway = true;
     this.#arrival.context.counters.refusals += 1;
-    // A turn later, as streams are reset.
+    const code = http2().constants.NGHTTP2_ENHANCE_YOUR_CALM;
+    // With this nghttp2 skips the streams that still come; the rest is done a turn later, as resets are.
+    if (!this.#session.destroyed) this.#session.goaway(code);
     setImmediate(() => {
-      this.#session.destroy(undefined, http2().constants.NGHTTP2_ENHANCE_YOUR_CALM);
+      this.#session.destroy(undefined, code);
       this.#rest();
     });
   }
