@@ -18,6 +18,9 @@ const ofConnection = new Set([
   "upgrade",
 ]);
 
+/** `node:http2` throws at any other name. */
+const token = /^[\w!#$%&'*+.^`|~-]+$/;
+
 export const chunkedLine = "transfer-encoding: chunked\r\n";
 
 /** gRPC-Web is not meant: it is at home in HTTP/1. */
@@ -63,7 +66,7 @@ export function readLines(text: string, start: number): ReadFields {
     if (name === "transfer-encoding") isChunked = true;
     if (name === "content-length") contentLength = Number(value);
     if (name === "host") host = value;
-    else if (!ofConnection.has(name)) fields.push(name, value);
+    else if (!ofConnection.has(name) && token.test(name)) fields.push(name, value);
     at = end + 2;
   }
   return { fields, host, isChunked, contentLength, end: at + 2 };

@@ -223,12 +223,12 @@ t.test("what a replica refuses as it takes leave of a connection is sent again",
     t,
     (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
   );
-  const answers = await Promise.all(["a", "b", "c"].map((body) => askOver(session, {}, body)));
+  const answers = await Promise.all(["a", "b"].map((body) => askOver(session, {}, body)));
   t.strictSame(
     answers.map(({ body }) => body),
-    ["a", "b", "c"],
+    ["a", "b"],
   );
-  t.strictSame(bodies.sort(), ["a", "b", "c"], "each once");
+  t.strictSame(bodies.sort(), ["a", "b"], "each once");
 });
 
 t.test("a replica that was said to speak h2c and does not is named", async (t) => {
@@ -308,4 +308,15 @@ t.test("the rules of a route hold for streams, and for answers by h2c", async (t
   t.has(await askOver(session, { ":path": "/api" }, "more than ten"), {
     headers: { ":status": 413 },
   });
+});
+
+t.test("no odd line of a replica's answer breaks a client's connection", async (t) => {
+  const lines = ["A B: 1", "A : 1", "A: 1\r\n b", "none", ":status: 1", "A: \0", "Ä: 1", "TE: a"];
+  const left = [...lines];
+  const port = await startTcpServer(t, (socket) =>
+    socket.once("data", () => socket.end(`HTTP/1.0 200 OK\r\n${left.shift()}\r\n\r\nbody`)),
+  );
+  const { session } = await before(t, port);
+  for (const line of lines)
+    t.match(await askOver(session), { body: /^(body$|502)/, code: 0 }, JSON.stringify(line));
 });

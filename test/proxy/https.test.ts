@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type ConnectionOptions, connect as connectTls, TLSSocket } from "node:tls";
 import t from "tap";
+import { clientHandshakesMax } from "../../src/proxy/io/limits.ts";
+import { notLong } from "../long.ts";
 import { matchWhole } from "../match-whole.ts";
 import {
   ask,
@@ -159,4 +161,22 @@ t.test("who names nobody gets the certificate of the address, if that is routed"
   const own = await authority.issueFor("127.0.0.1");
   engine.setKeys({ ...keys, certificates: [own] });
   t.ok(shows(await shakeHands(port, { servername: "", rejectUnauthorized: false }), own));
+});
+
+t.test("handshakes that never end make room for others", { skip: notLong }, async (t) => {
+  const { port, engine } = await startSecureRig(t, hostRoutes);
+  const heard = Promise.withResolvers<Buffer>();
+  const listener = await startTcpServer(t, (socket) => socket.once("data", heard.resolve));
+  const client = connectTls({ ...trusting, port: listener });
+  const hello = await heard.promise;
+  client.destroy();
+  // So that none of them is ended by its deadline.
+  t.capture(performance, "now", () => 0);
+  for (let i = 0; i < clientHandshakesMax + 100; i += 1) {
+    const socket = connect(port, "127.0.0.1");
+    socket.write(hello);
+    await once(socket, "data");
+  }
+  t.equal(await get(port), page);
+  t.ok(engine.stats().connections <= clientHandshakesMax);
 });

@@ -27,6 +27,8 @@ new WebSocketServer({ server }).on("connection", (socket, { rawHeaders }) => {
   // Names are in lower case only where they came by HTTP/2.
   const how = rawHeaders.includes("sec-websocket-version") ? "stream" : "upgrade";
   socket.on("error", () => undefined);
-  socket.on("message", (data) => socket.send(`${data}` === "how" ? how : `${process.env.VERSION} ${data}`));
+  socket.on("message", (data) =>
+    socket.send(`${data}` === "how" ? how : `${process.env.VERSION} ${data}`),
+  );
 });
 process.on("SIGTERM", () => process.exit());

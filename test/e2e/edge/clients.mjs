@@ -15,7 +15,9 @@ const certificates = new Set();
 
 function overHttp1(host, agent) {
   return async (method, body) => {
-    const sent = request({ host, agent, secureContext, method, headers: { host: "web.test" } }).end(body);
+    const sent = request({ host, agent, secureContext, method, headers: { host: "web.test" } }).end(
+      body,
+    );
     const [answer] = await once(sent, "response");
     if (!sent.reusedSocket) certificates.add(answer.socket.getPeerCertificate().serialNumber);
     return await text(answer);
@@ -25,11 +27,16 @@ function overHttp1(host, agent) {
 /** One connection for the whole run. */
 function overHttp2(host, servername) {
   const session = connect(`https://${host}`, { secureContext, servername });
-  return (method, body) => text(session.request({ ":method": method, ":authority": servername }).end(body));
+  return (method, body) =>
+    text(session.request({ ":method": method, ":authority": servername }).end(body));
 }
 
 function openSocket(host) {
-  const socket = new WebSocket(`wss://${host}`, { secureContext, servername: "web.test", headers: { host: "web.test" } });
+  const socket = new WebSocket(`wss://${host}`, {
+    secureContext,
+    servername: "web.test",
+    headers: { host: "web.test" },
+  });
   const opened = once(socket, "open");
   const waiting = [];
   let last;
@@ -66,7 +73,11 @@ const ways = addresses.flatMap((host) => {
   const fresh = overHttp1(host, new Agent({ maxSockets: 4 }));
   let count = 0;
   const https = (...asked) => (count++ % 25 === 0 ? fresh : kept)(...asked);
-  const both = Object.entries({ https, h2: overHttp2(host, "web.test"), h2c: overHttp2(host, "h2c.test") });
+  const both = Object.entries({
+    https,
+    h2: overHttp2(host, "web.test"),
+    h2c: overHttp2(host, "h2c.test"),
+  });
   return [
     ...both.flatMap(([name, ask]) => ["GET", "POST"].map((method) => ({ name, method, ask }))),
     { name: "websocket", method: "message", ask: overSockets(host) },
@@ -101,5 +112,10 @@ await text(process.stdin);
 clearInterval(pace);
 await Promise.all(asked);
 certificates.delete(undefined);
-const result = { count: asked.length, versions: versions.size, certificates: certificates.size, failures };
+const result = {
+  count: asked.length,
+  versions: versions.size,
+  certificates: certificates.size,
+  failures,
+};
 process.stdout.write(JSON.stringify(result), () => process.exit());
