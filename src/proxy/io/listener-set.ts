@@ -8,7 +8,6 @@ import type { ConnectionLimit } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { lastDrainTimeoutMs } from "./limits.ts";
 import { type ServeSocket, TcpListener } from "./tcp-listener.ts";
-import type { Team } from "./workers/team.ts";
 
 /** A port that should be open. `use` tells uses of one port apart and names it in problems. */
 export type WantedListener = Binding & {
@@ -17,6 +16,14 @@ export type WantedListener = Binding & {
   readonly isShared?: boolean;
   readonly serve: ServeSocket;
 };
+
+/** The host that is bound, by the key of each port at which other workers may listen too. */
+export type SharedPorts = ReadonlyMap<string, string>;
+
+export interface PortSharer {
+  /** Resolves when the other workers listen at these, and at no others. */
+  share?(ports: SharedPorts): Promise<void>;
+}
 
 /** How often it is looked whether the last connection has ended. */
 const endPollMs = 50;
@@ -29,7 +36,7 @@ type OpenListener = { readonly wanted: WantedListener; readonly listener: TcpLis
  */
 export class ListenerSet implements AsyncDisposable {
   readonly #limit: ConnectionLimit;
-  readonly #team: Team | undefined;
+  readonly #team: PortSharer | undefined;
   readonly #open = new Map<string, OpenListener>();
   readonly #draining = new Set<TcpListener>();
   /** Addresses of published ports that this machine does not have, and may get. */
@@ -46,7 +53,7 @@ export class ListenerSet implements AsyncDisposable {
   constructor(
     limit: ConnectionLimit,
     inherited: Map<string, InheritedPort>,
-    team: Team | undefined,
+    team: PortSharer | undefined,
   ) {
     this.#team = team;
     this.#limit = limit;

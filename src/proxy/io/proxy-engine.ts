@@ -2,20 +2,11 @@ import {
   type Logger,
   type NodeId,
   type Random,
-  randomBelow,
   silentLogger,
   type TaskId,
 } from "../../kernel/index.ts";
-import { Balancer } from "../balancer.ts";
 import type { PortProblem, ProxyConfiguration, ProxyStats } from "../control-protocol.ts";
-import type { Preamble } from "../preamble.ts";
-import {
-  type Backend,
-  emptyRouteTable,
-  type RouteTable,
-  standIns,
-  withoutNodes,
-} from "../route-table.ts";
+import { emptyRouteTable, type RouteTable, withoutNodes } from "../route-table.ts";
 import { hostName } from "../server-name.ts";
 import type { ServingKeys } from "../serving-keys.ts";
 import { bindingOf } from "./bindings.ts";
@@ -27,22 +18,18 @@ import { Dialer } from "./dialer.ts";
 import { Edge } from "./edge.ts";
 import { Entrances } from "./entrances.ts";
 import { FailureLog } from "./failure-log.ts";
-import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
 import { HttpsPort } from "./https-port.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { KeyRing } from "./key-ring.ts";
 import { sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
 import { ListenerSet, type WantedListener } from "./listener-set.ts";
+import { LiveBackends } from "./live-backends.ts";
 import { LocalUsage } from "./local-usage.ts";
 import { Quota } from "./quota.ts";
 import { RemovalTeller } from "./removal-teller.ts";
 import { Gate } from "./rules/gate.ts";
 import { ServiceCalls } from "./service-calls.ts";
-import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
 import type { Team } from "./workers/team.ts";
-
-/** Divided by the number of endpoints when it is used. */
-const cursorRange = 1 << 20;
 
 export type ProxyEngineOptions = {
   readonly random: Random;
@@ -81,10 +68,7 @@ export class ProxyEngine implements AsyncDisposable {
   #table: RouteTable = emptyRouteTable;
   /** Those of which the daemon has told. */
   #removedNodes: ReadonlySet<NodeId> = new Set();
-  #endpoints = new Map<string, UpstreamEndpoint>();
-  /** Those that left the table while something was still using them. */
-  readonly #retired = new Set<UpstreamEndpoint>();
-  #backends = new Map<string, LiveBackend>();
+  readonly #backends: LiveBackends;
   #local = new Map<string, RouteTable["local"][number]>();
 
   constructor(options: ProxyEngineOptions) {
@@ -102,6 +86,7 @@ export class ProxyEngine implements AsyncDisposable {
       keys: new KeyRing(options.logger ?? silentLogger),
       httpsPortOf: (host) => this.#httpsPortOf(host),
     };
+    this.#backends = new LiveBackends(this.#context, this.demands, options.random);
     this.#entrances = new Entrances(this.#context);
     this.#https = new HttpsPort(options.logger ?? silentLogger);
     this.calls = new ServiceCalls({
@@ -139,7 +124,7 @@ export class ProxyEngine implements AsyncDisposable {
       this.#edge = new Edge(configuration, {
         targets: {
           findLocal: (task, target) => this.#local.get(`${task}:${target}`),
-          findStandIn: (wanted) => this.#findStandIn(wanted),
+          findStandIn: (wanted) => this.#backends.findStandIn(this.#table, wanted),
           usage: this.#usage,
         },
         isDaemonAttached: this.#options.isDaemonAttached,
@@ -185,14 +170,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#table = table;
     const releaseHeld = this.demands.goBy(table);
     this.#local = new Map(table.local.map((each) => [`${each.taskId}:${each.target}`, each]));
-    const before = this.#endpoints;
-    const backendsBefore = this.#backends;
-    this.#endpoints = new Map();
-    this.#backends = new Map();
-    this.#entrances.goBy(table, (key, backend) =>
-      this.#keepBackend(key, backend, { before, backendsBefore }),
-    );
-    this.#retireMissing(before);
+    this.#backends.goBy(table, this.#entrances);
     this.#edge?.refuse(table.removedNodes ?? []);
     const wiring = Promise.all([this.#options.team?.goBy?.(table), this.listen()]);
     releaseHeld();
@@ -221,71 +199,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#context.gate[Symbol.dispose]();
     await this.calls[Symbol.asyncDispose]();
     await this.#listeners[Symbol.asyncDispose]();
-    for (const endpoint of this.#endpoints.values()) endpoint.retire();
-  }
-
-  /** What was known of the backend and its endpoints (turn, health, connections) is kept. */
-  #keepBackend(
-    key: string,
-    backend: Backend,
-    {
-      before,
-      backendsBefore,
-    }: {
-      readonly before: ReadonlyMap<string, UpstreamEndpoint>;
-      readonly backendsBefore: ReadonlyMap<string, LiveBackend>;
-    },
-  ): LiveBackend {
-    const nowMs = this.#context.nowMs();
-    const demand = this.demands.of(backend.service);
-    const endpoints = backend.endpoints.map((endpoint) => {
-      const name = endpointKey(endpoint);
-      const known = this.#endpoints.get(name) ?? before.get(name);
-      const kept = known ?? new UpstreamEndpoint(endpoint, this.#usage, nowMs);
-      kept.countInto(demand);
-      this.#endpoints.set(name, kept);
-      return kept;
-    });
-    const known = backendsBefore.get(key);
-    // Over a wide range: a backend begins with one endpoint or none, and gets others later.
-    const start = randomBelow(this.#options.random, cursorRange);
-    const balancer = known?.balancer ?? new Balancer(endpoints, start);
-    const listenBalancer = known?.listenBalancer ?? new Balancer(endpoints, start);
-    balancer.replace(endpoints, backend);
-    listenBalancer.replace(endpoints, backend);
-    const live = {
-      service: backend.service,
-      isH2c: backend.isH2c,
-      balancer,
-      listenBalancer,
-      demand,
-    };
-    this.#backends.set(key, live);
-    return live;
-  }
-
-  /** It is asked for as itself, so that no third node looks for another one. */
-  #findStandIn(wanted: Preamble): Promise<FoundEndpoint | undefined> {
-    const endpoints = standIns(this.#table, wanted)
-      .map((endpoint) => this.#endpoints.get(endpointKey(endpoint)))
-      .filter((endpoint) => endpoint !== undefined);
-    const start = randomBelow(this.#options.random, cursorRange);
-    const balancer = new Balancer(endpoints, start);
-    return findEndpoint({ balancer }, this.#context, { tried: new Set() });
-  }
-
-  #retireMissing(before: ReadonlyMap<string, UpstreamEndpoint>): void {
-    for (const [key, endpoint] of before) {
-      if (this.#endpoints.has(key)) continue;
-      endpoint.retire();
-      this.#retired.add(endpoint);
-    }
-    const silent = new Map(this.#table.silentNodes.map((each) => [each.nodeId, each]));
-    for (const endpoint of this.#retired) {
-      const { via } = endpoint.endpoint;
-      const node = via.kind === "node" ? silent.get(via.nodeId) : undefined;
-      if (node !== undefined) endpoint.nodeIsSilent(node);
-    }
+    this.#backends[Symbol.dispose]();
   }
 
   #httpsPortOf(host: string): number | undefined {
@@ -329,8 +243,7 @@ export class ProxyEngine implements AsyncDisposable {
   /** All that has to be seen to from time to time, at once: each time wakes an idle machine. */
   sweep(nowMs = performance.now()): void {
     this.#listeners.checkDeadlines(nowMs);
-    for (const endpoint of this.#endpoints.values()) endpoint.closeIdleSince(nowMs);
-    for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
+    this.#backends.sweep(nowMs);
     this.#usage.forgetUnused();
     this.#teller.retry();
     this.demands.sweep();

@@ -9,10 +9,10 @@ import {
 import type { RouteTable } from "../../route-table.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 import { busyShare, sharedPortsMax, workerRetryMs } from "../limits.ts";
-import type { WantedListener } from "../listener-set.ts";
+import type { SharedPorts, WantedListener } from "../listener-set.ts";
 import { ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
-import type { SharedPorts, Team } from "./team.ts";
+import type { Team } from "./team.ts";
 import { WorkerLink } from "./worker-link.ts";
 import type { Orders } from "./worker-thread.ts";
 

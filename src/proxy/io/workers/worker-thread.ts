@@ -5,9 +5,10 @@ import type { ProxyConfiguration } from "../../control-protocol.ts";
 import type { RouteTable } from "../../route-table.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 import { keyOfPort } from "../bindings.ts";
+import type { SharedPorts } from "../listener-set.ts";
 import { ProxyEngine } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
-import type { SharedPorts, Team } from "./team.ts";
+import type { Team } from "./team.ts";
 
 const role = "proxy worker";
 

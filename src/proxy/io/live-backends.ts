@@ -1,0 +1,114 @@
+import { type Random, randomBelow } from "../../kernel/index.ts";
+import { Balancer } from "../balancer.ts";
+import type { Preamble } from "../preamble.ts";
+import { type Backend, type RouteTable, standIns } from "../route-table.ts";
+import type { ProxyContext } from "./context.ts";
+import type { Demands } from "./demands.ts";
+import type { Entrances } from "./entrances.ts";
+import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
+import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
+
+/** Divided by the number of endpoints when it is used. */
+const cursorRange = 1 << 20;
+
+/** The backends and endpoints of the present table, which live on from table to table. */
+export class LiveBackends implements Disposable {
+  readonly #context: ProxyContext;
+  readonly #demands: Demands;
+  readonly #random: Random;
+  #endpoints = new Map<string, UpstreamEndpoint>();
+  /** Those that left the table while something was still using them. */
+  readonly #retired = new Set<UpstreamEndpoint>();
+  #backends = new Map<string, LiveBackend>();
+
+  constructor(context: ProxyContext, demands: Demands, random: Random) {
+    this.#context = context;
+    this.#demands = demands;
+    this.#random = random;
+  }
+
+  /** Keeps what the entrances lead to, and retires the rest. */
+  goBy(table: RouteTable, entrances: Entrances): void {
+    const before = this.#endpoints;
+    const backendsBefore = this.#backends;
+    this.#endpoints = new Map();
+    this.#backends = new Map();
+    entrances.goBy(table, (key, backend) =>
+      this.#keepBackend(key, backend, { before, backendsBefore }),
+    );
+    this.#retireMissing(table, before);
+  }
+
+  sweep(nowMs: number): void {
+    for (const endpoint of this.#endpoints.values()) endpoint.closeIdleSince(nowMs);
+    for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
+  }
+
+  [Symbol.dispose](): void {
+    for (const endpoint of this.#endpoints.values()) endpoint.retire();
+  }
+
+  /** What was known of the backend and its endpoints (turn, health, connections) is kept. */
+  #keepBackend(
+    key: string,
+    backend: Backend,
+    {
+      before,
+      backendsBefore,
+    }: {
+      readonly before: ReadonlyMap<string, UpstreamEndpoint>;
+      readonly backendsBefore: ReadonlyMap<string, LiveBackend>;
+    },
+  ): LiveBackend {
+    const nowMs = this.#context.nowMs();
+    const demand = this.#demands.of(backend.service);
+    const endpoints = backend.endpoints.map((endpoint) => {
+      const name = endpointKey(endpoint);
+      const known = this.#endpoints.get(name) ?? before.get(name);
+      const kept = known ?? new UpstreamEndpoint(endpoint, this.#context.usage, nowMs);
+      kept.countInto(demand);
+      this.#endpoints.set(name, kept);
+      return kept;
+    });
+    const known = backendsBefore.get(key);
+    // Over a wide range: a backend begins with one endpoint or none, and gets others later.
+    const start = randomBelow(this.#random, cursorRange);
+    const balancer = known?.balancer ?? new Balancer(endpoints, start);
+    const listenBalancer = known?.listenBalancer ?? new Balancer(endpoints, start);
+    balancer.replace(endpoints, backend);
+    listenBalancer.replace(endpoints, backend);
+    const live = {
+      service: backend.service,
+      isH2c: backend.isH2c,
+      balancer,
+      listenBalancer,
+      demand,
+    };
+    this.#backends.set(key, live);
+    return live;
+  }
+
+  /** It is asked for as itself, so that no third node looks for another one. */
+  findStandIn(table: RouteTable, wanted: Preamble): Promise<FoundEndpoint | undefined> {
+    const endpoints = standIns(table, wanted)
+      .map((endpoint) => this.#endpoints.get(endpointKey(endpoint)))
+      .filter((endpoint) => endpoint !== undefined);
+    const start = randomBelow(this.#random, cursorRange);
+    const balancer = new Balancer(endpoints, start);
+    return findEndpoint({ balancer }, this.#context, { tried: new Set() });
+  }
+
+  #retireMissing(table: RouteTable, before: ReadonlyMap<string, UpstreamEndpoint>): void {
+    for (const [key, endpoint] of before) {
+      if (this.#endpoints.has(key)) continue;
+      endpoint.retire();
+      this.#retired.add(endpoint);
+    }
+    const silent = new Map(table.silentNodes.map((each) => [each.nodeId, each]));
+    for (const endpoint of this.#retired) {
+      const { via } = endpoint.endpoint;
+      const node = via.kind === "node" ? silent.get(via.nodeId) : undefined;
+      if (node !== undefined) endpoint.nodeIsSilent(node);
+    }
+  }
+}
