@@ -1,7 +1,9 @@
+import { once } from "node:events";
+import { connect } from "node:net";
 import t, { type Test } from "tap";
 import { randomBelow, seededRandom, serviceKey } from "../../src/kernel/index.ts";
 import type { Endpoint } from "../../src/proxy/index.ts";
-import { heldPerServiceMax } from "../../src/proxy/io/limits.ts";
+import { heldPerServiceMax, letThroughDialsMax } from "../../src/proxy/io/limits.ts";
 import { ServiceDemand } from "../../src/proxy/io/service-demand.ts";
 import {
   ask,
@@ -29,7 +31,7 @@ async function sleeping(t: Test, appProtocol: "auto" | "tcp" = "auto") {
   await route([]);
   const { demands } = rig.engine;
   const held = (count: number) => until(() => demands.of(web)?.held === count, `${count} are held`);
-  return { port, httpPort: rig.configuration.httpPort, route, demands, held };
+  return { port, httpPort: rig.configuration.httpPort, route, demands, held, engine: rig.engine };
 }
 
 const startEcho = (t: Test) =>
@@ -58,6 +60,20 @@ for (const appProtocol of ["tcp", "auto"] as const) {
     t.equal(await heard, "220 hello");
   });
 }
+
+t.test("who connects first and asks later takes one turn", async (t) => {
+  const { port, route, demands, held, engine } = await sleeping(t);
+  const echo = await startEcho(t);
+  const socket = connect(port, "127.0.0.1");
+  t.teardown(() => socket.destroy());
+  await held(1);
+  socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  await until(() => engine.stats().requests > 0, "the request has arrived");
+  demands.sweep();
+  t.equal(demands.of(web)?.held, 1);
+  await Promise.all([once(socket, "data"), route([local("t1", echo.port)])]);
+  t.equal(echo.seen.connections, 1);
+});
 
 t.test("no request is lost, whenever the service falls asleep", async (t) => {
   const { port, route } = await sleeping(t);
@@ -119,6 +135,27 @@ t.test("so many are held, for so long", async (t) => {
   nowMs = 5_000;
   demand.review();
   t.strictSame(new Set(await Promise.all(held)), new Set([undefined]));
+});
+
+t.test("few connect at a time, and those behind them still wait no longer than said", async (t) => {
+  let nowMs = 0;
+  const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
+  demand.holdMs = 5_000;
+  const connected = Promise.withResolvers<string>();
+  const held = Array.from({ length: 50 }, () =>
+    demand.reach(
+      () => nowMs > 0,
+      () => connected.promise,
+    ),
+  );
+  nowMs = 1;
+  demand.review();
+  demand.count(held.length);
+  for (const _ of held) demand.count(-1);
+  nowMs = 5_000;
+  demand.review();
+  connected.resolve("found");
+  t.equal((await Promise.all(held)).filter(Boolean).length, letThroughDialsMax);
 });
 
 t.test("concurrency is a mean over time", async (t) => {

@@ -38,6 +38,8 @@ type Search = {
   readonly first?: UpstreamEndpoint | undefined;
   readonly tried: Set<UpstreamEndpoint>;
   readonly asker?: Asker | undefined;
+  /** Who has is held no longer. */
+  readonly hasLeft?: () => boolean;
 };
 
 export type FoundEndpoint = { readonly endpoint: UpstreamEndpoint; readonly socket: Socket };
@@ -54,6 +56,7 @@ export const findEndpoint: typeof search = (backend, context, options) => {
       first = undefined;
       return searching;
     },
+    options.hasLeft,
   );
 };
 
@@ -97,7 +100,11 @@ async function search(
 
 /** The search for a connection that is passed on unread. To ask for its address is a system call. */
 export function searchFor(client: Socket, { balancer }: LiveBackend): Search {
-  return { tried: new Set(), asker: balancer.goesByAddress ? originOf(client) : undefined };
+  return {
+    hasLeft: () => client.destroyed,
+    tried: new Set(),
+    asker: balancer.goesByAddress ? originOf(client) : undefined,
+  };
 }
 
 /** Of an endpoint that has just dropped a request: whether it did so by dying. */

@@ -228,7 +228,10 @@ export class HttpExchange implements Exchange, ClientExchange {
   async #connect(first: UpstreamEndpoint | undefined): Promise<void> {
     this.#tried ??= new Set();
     const options = { first, tried: this.#tried, asker: this.#origin };
-    const found = await findEndpoint(this.#backend, this.#context, options);
+    const found = await findEndpoint(this.#backend, this.#context, {
+      ...options,
+      hasLeft: () => this.#isOver,
+    });
     if (found === undefined) {
       if (this.#isOver) return;
       this.#fail({ hasAnswered: false, endsAtClose: false, ...whyNoEndpoint(this.#backend) });

@@ -100,6 +100,8 @@ export const heldPerServiceMax = 1_000;
 /** They go on in groups that the shortest usual backlog of a listener, five, has room for. */
 export const letThroughAtOnce = 4;
 export const letThroughEveryMs = 20;
+/** Of these, so many connect at a time: hundreds of handshakes at once would all be late. */
+export const letThroughDialsMax = 16;
 /** The daemon's question who is waited for stays open so long: less than it waits for an answer. */
 export const wantedPollMs = 8_000;
 

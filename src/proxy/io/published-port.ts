@@ -198,9 +198,13 @@ export class UndecidedConnection implements ServedConnection {
     const backend = this.#backend();
     if (backend === undefined) return;
     const inTurn = { ...backend, balancer: backend.listenBalancer };
-    const found = await findEndpoint(inTurn, this.#context, searchFor(this.#socket, backend));
+    const hasLeft = () => this.#decided !== undefined || this.#socket.destroyed;
+    const found = await findEndpoint(inTurn, this.#context, {
+      ...searchFor(this.#socket, backend),
+      hasLeft,
+    });
     if (found === undefined) return;
-    if (this.#decided !== undefined || this.#socket.destroyed) {
+    if (hasLeft()) {
       found.socket.destroy();
       return;
     }

@@ -1,7 +1,13 @@
-import { heldPerServiceMax, letThroughAtOnce, letThroughEveryMs } from "./limits.ts";
+import {
+  heldPerServiceMax,
+  letThroughAtOnce,
+  letThroughDialsMax,
+  letThroughEveryMs,
+} from "./limits.ts";
 
 type Held = {
   readonly isReady: () => boolean;
+  readonly hasLeft: () => boolean;
   readonly untilMs: number;
   readonly resolve: (mayGo: boolean) => void;
 };
@@ -18,6 +24,8 @@ export class ServiceDemand {
   /** Their replica has come. All at once they would overflow the backlog of its listener. */
   readonly #due = new Set<Held>();
   #timer: NodeJS.Timeout | undefined;
+  /** Let through, and not connected yet. */
+  #dials = 0;
   #open = 0;
   /** The times of all uses, from `#takenAtMs` to `#countedAtMs`. */
   #busyMs = 0;
@@ -62,6 +70,7 @@ export class ServiceDemand {
   async reach<Found>(
     isReady: () => boolean,
     attempt: () => Promise<Found | undefined>,
+    hasLeft: () => boolean = () => false,
   ): Promise<Found | undefined> {
     const untilMs = this.#options.nowMs() + (this.holdMs ?? 0);
     this.#wasUsed = true;
@@ -70,8 +79,10 @@ export class ServiceDemand {
       // Else it has fallen asleep during the attempt.
       if (found !== undefined || isReady()) return found;
     }
-    while (await this.#hold(isReady, untilMs)) {
-      const found = await attempt();
+    while (await this.#hold({ isReady, hasLeft, untilMs })) {
+      const found = await attempt().finally(() => {
+        this.#dials -= 1;
+      });
       if (found !== undefined) return found;
     }
     return undefined;
@@ -79,8 +90,14 @@ export class ServiceDemand {
 
   /** To be called after each table, and every second. */
   review(): void {
+    for (const held of this.#due) {
+      if (this.#options.nowMs() < held.untilMs) continue;
+      this.#due.delete(held);
+      held.resolve(false);
+    }
     for (const held of this.#waiting) {
-      if (held.isReady()) this.#due.add(held);
+      if (held.hasLeft()) held.resolve(false);
+      else if (held.isReady()) this.#due.add(held);
       else if (this.#isOver(held.untilMs)) held.resolve(false);
       else continue;
       this.#waiting.delete(held);
@@ -88,10 +105,10 @@ export class ServiceDemand {
     if (this.#timer === undefined) this.#pace();
   }
 
-  #hold(isReady: () => boolean, untilMs: number): Promise<boolean> | false {
-    if (this.#isOver(untilMs) || this.held >= heldPerServiceMax) return false;
+  #hold(waiter: Omit<Held, "resolve">): Promise<boolean> | false {
+    if (this.#isOver(waiter.untilMs) || this.held >= heldPerServiceMax) return false;
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    this.#waiting.add({ isReady, untilMs, resolve });
+    this.#waiting.add({ ...waiter, resolve });
     this.#options.onHeld();
     return promise;
   }
@@ -108,7 +125,8 @@ export class ServiceDemand {
   }
 
   #letThrough(count: number): void {
-    for (const held of this.#due.values().take(count)) {
+    for (const held of this.#due.values().take(Math.min(count, letThroughDialsMax - this.#dials))) {
+      this.#dials += 1;
       this.#due.delete(held);
       held.resolve(true);
     }
