@@ -87,7 +87,7 @@ t.test("no client tells an application another address than its own", async (t) 
   });
   const port = await freePort();
   await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
-  const honest = { "X-Forwarded-By": "kept", Api_Key: "kept" };
+  const honest = { "X-Forwarder": "kept", Api_Key: "kept" };
   const lies = Object.fromEntries(addressFields.map((name) => [name, "6.6.6.6"]));
   const hosts = { X_Forwarded_Host: "6.6.6.6", X_Forwarded_Proto: "6.6.6.6" };
   await ask(port, { headers: { ...honest, ...lies, ...hosts } });
