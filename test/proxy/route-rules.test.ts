@@ -272,6 +272,14 @@ t.test("the page is shown during maintenance, and while no replica is ready", as
   }
 });
 
+t.test("the page is shown when a service does not wake in time", async (t) => {
+  const asleep = { ...hostRoute("a.test"), options: { maintenancePage: "<p>Soon" } };
+  const { get, route } = await startRuled(t, []);
+  await route({ hostRoutes: [asleep], metered: [{ service: asleep.backend.service, holdMs: 1 }] });
+  const { status, body } = await get("/");
+  t.equal(`${status} ${body}`, "503 <p>Soon");
+});
+
 t.test("a proxy that knows no rules gets no replica for a host that has some", async (t) => {
   const [a, b] = [hostRoute("a.test", local("a", 1)), hostRoute("b.test", local("b", 1))];
   const wanted = plan({

@@ -82,7 +82,9 @@ function dispatchByRules(
   const request = forwardRequest(head, bytes, ruled.origin, ruled.forwardedHead);
   const send = (sent: ForwardedRequest, from: ExchangeClient) =>
     toReplica(sent, found, arrival, from);
-  return isWatched(ruled.rules.options)
+  const { options } = ruled.rules;
+  const mayOversleep = found.backend.demand?.holdMs !== undefined;
+  return isWatched(options) || (mayOversleep && options.maintenancePage !== undefined)
     ? new WatchedExchange({ ruled, request, refusal, context, client, toReplica: send })
     : send({ ...request, onAnswer: (_status, lines) => ruled.answerHead(lines) }, client);
 }

@@ -6,7 +6,7 @@ import type { ProxyContext } from "../context.ts";
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../exchange.ts";
 import type { ForwardedRequest } from "../http-exchange.ts";
 import { Compressor } from "./compressor.ts";
-import { tooLarge, tooLate } from "./own-answers.ts";
+import { maintenance, tooLarge, tooLate } from "./own-answers.ts";
 import type { RuledRequest } from "./ruled-request.ts";
 
 type Parts = {
@@ -120,7 +120,11 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
 
   exchangeFailed(failure: ExchangeFailure): void {
     this.#finish();
-    this.#client.exchangeFailed(failure);
+    const { options } = this.#parts.ruled.rules;
+    // It was held for a replica that did not come.
+    const showsPage = failure.status === 503 && options.maintenancePage !== undefined;
+    if (showsPage) this.#tell(maintenance(options));
+    else this.#client.exchangeFailed(failure);
   }
 
   #send(): void {
