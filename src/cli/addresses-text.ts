@@ -43,9 +43,14 @@ export function portWarnings(services: readonly Served[], machines: Machines): r
   return [...closed, ...new Set(absent)];
 }
 
-/** Its endpoints, with ranges as one. */
-export function shortEndpoints(service: Served): readonly string[] {
-  return [...runsOf(service.spec.ports).map(endpointText), ...urlsOf(service)];
+/** Its endpoints, with ranges as one. URLs beyond `urlsMax` are only counted. */
+export function shortEndpoints(
+  service: Served,
+  { urlsMax = Number.POSITIVE_INFINITY } = {},
+): readonly string[] {
+  const urls = urlsOf(service);
+  const rest = urls.length > urlsMax ? [`+${urls.length - urlsMax} more`] : [];
+  return [...runsOf(service.spec.ports).map(endpointText), ...urls.slice(0, urlsMax), ...rest];
 }
 
 function describeRun(run: Run, { portAddresses }: Machines): string {

@@ -147,7 +147,7 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
       String(service.updated),
       shortImage(service.image),
       service.address ?? "-",
-      shortEndpoints(service).join(","),
+      shortEndpoints(service, { urlsMax: 4 }).join(","),
       age(service.createdAt, nowMs),
     ]),
   );
