@@ -4,6 +4,7 @@ import type { Diagnostics } from "./diagnostics.ts";
 import { readHttps } from "./ingress-https.ts";
 import { readRouteOptions } from "./ingress-options.ts";
 import type { RouteOptions } from "./ingress-spec.ts";
+import { checkPitfalls } from "./route-pitfalls.ts";
 import { plainPath } from "./route-texts.ts";
 import { type Placed, Section } from "./section.ts";
 import type { IngressRule, Position } from "./service-spec.ts";
@@ -73,6 +74,11 @@ function longRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
   }
   const isPortWrong = item.has("port") && port === undefined;
   if (host === undefined || isPortWrong) return undefined;
+  if (/[:/]/.test(host)) {
+    const hint = "write the name alone; `port` and `path` are keys of their own";
+    diagnostics.problem(item.position, `\`${shortened(host)}\` is not a host name`, hint);
+    return undefined;
+  }
   return { host, path, port, options, https, position: item.position };
 }
 
@@ -124,14 +130,13 @@ function finish(
     );
     return undefined;
   }
-  return {
-    rule: {
-      host,
-      path,
-      port,
-      ...(draft.options && { options: draft.options }),
-      ...(draft.https && { https: draft.https }),
-    },
-    position,
+  const rule = {
+    host,
+    path,
+    port,
+    ...(draft.options && { options: draft.options }),
+    ...(draft.https && { https: draft.https }),
   };
+  checkPitfalls(rule, position, diagnostics);
+  return { rule, position };
 }

@@ -26,6 +26,7 @@ t.test("what is wrong with a rule is told", async (t) => {
     ["rate_limit: 100", /100\/s/],
     ["basic_auth: []", /names nobody/],
     ['basic_auth: ["ann:hunter2"]', /^(?!.*hunter2).*htpasswd/s],
+    ['path: "/admin/*", rate_limit: 1/s', /`\*` in `\/admin\/\*` is no wildcard.*write `\/admin`/],
     ["hsts: 1y", /max_age/],
     ["trusted_proxies: [nginx]", /`nginx` .* is not an address/],
   ];
@@ -34,6 +35,26 @@ t.test("what is wrong with a rule is told", async (t) => {
     /mode `ingress`/,
   ]);
   t.notOk(routeOptionsSpec.safeParse({ rewrite: "/\r\n" }).success, "also by the API");
+});
+
+t.test("what other proxies would read otherwise is pointed out", async (t) => {
+  const cases: readonly (readonly [string, ...RegExp[]])[] = [
+    ['path: "/*"', /no wildcard.*write `\/`/],
+    ['redirect: "https://a.test"', /redirects to itself.*https_redirect/],
+    ["path: /docs, redirect: /docs/", /redirects to itself/],
+    ['redirect: "https://b.test{uri}"', /`\{uri\}` in `redirect` is sent as it stands/],
+    ["request_headers: {X-Real-IP: $$remote_addr}", /`\$remote_addr` in `request_headers`/],
+    ['redirect: "https://a.test:8443"'],
+    ['redirect: "https://a.test", tls: off'],
+    ["redirect: /app"],
+    [`response_headers: {NEL: '{"max_age":1}'}`],
+  ];
+  for (const [keys, ...told] of cases)
+    matchWhole(t, valid(webFile(route(keys))).notices, told, keys);
+});
+
+t.test("a port in `host` is not answered with an example that has one", async (t) => {
+  matchWhole(t, problemsOf(webFile('x-ingress: [{host: "a.test:81"}]')), [/`port` and `path`/]);
 });
 
 t.test("a redirect adds no port to the container", async (t) => {
