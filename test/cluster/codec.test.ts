@@ -206,6 +206,7 @@ t.test("a report reads back with all that a node can say", async (t) => {
   } as const;
   const full: Required<NodeReport> = {
     ...report,
+    httpsPort: 443,
     issuer: "local",
     volumes: [{ name: "files", isThere: true }],
     equipment: {

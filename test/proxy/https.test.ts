@@ -163,7 +163,7 @@ t.test("who names nobody gets the certificate of the address, if that is routed"
   t.ok(shows(await shakeHands(port, { servername: "", rejectUnauthorized: false }), own));
 });
 
-t.test("handshakes that never end make room for others", { skip: notLong }, async (t) => {
+t.test("handshakes that never end make room for others", { skip: notLong ?? false }, async (t) => {
   const { port, engine } = await startSecureRig(t, hostRoutes);
   const heard = Promise.withResolvers<Buffer>();
   const listener = await startTcpServer(t, (socket) => socket.once("data", heard.resolve));
