@@ -169,3 +169,15 @@ t.test("concurrency is a mean over time", async (t) => {
   nowMs = 2_000;
   t.strictSame(demand.take(), { concurrency: 1, isUsed: true });
 });
+
+t.test("a request that a replica is slow to accept is load", async (t) => {
+  let nowMs = 0;
+  const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
+  const connect = async () => {
+    nowMs = 500;
+    return "found";
+  };
+  await demand.reach(() => true, connect);
+  nowMs = 1_000;
+  t.equal(demand.take().concurrency, 0.5);
+});

@@ -75,7 +75,9 @@ export class ServiceDemand {
     const untilMs = this.#options.nowMs() + (this.holdMs ?? 0);
     this.#wasUsed = true;
     if (this.holdMs === undefined || isReady()) {
-      const found = await attempt();
+      // Those who wait to be accepted are load: a replica that is overrun shows little else.
+      this.count(1);
+      const found = await attempt().finally(() => this.count(-1));
       // Else it has fallen asleep during the attempt.
       if (found !== undefined || isReady()) return found;
     }
