@@ -69,7 +69,9 @@ export async function countAnswers(
     protocol === "h2" ? `--max-concurrent-streams=${streamsPerConnection}` : "--h1",
     `--clients=${connections}`,
     // h2load never ends a run by time in which it has to connect again.
-    headers.includes("Connection: close") ? `--requests=${seconds * handshakesPerSecond}` : `--duration=${seconds}`,
+    headers.includes("Connection: close")
+      ? `--requests=${seconds * handshakesPerSecond}`
+      : `--duration=${seconds}`,
     `--connect-to=127.0.0.1:${securePort}`,
     // The same work for all.
     "--tls13-ciphers=TLS_AES_128_GCM_SHA256",

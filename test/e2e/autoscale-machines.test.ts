@@ -61,7 +61,7 @@ async function start(t: Test) {
       ),
     steps: async (name: string) => {
       const { events } = await api.call("listEvents", {
-        query: { limit: 1_000 },
+        query: { object: "", reason: "", limit: 1_000 },
         signal: AbortSignal.timeout(timeout),
       });
       return events.flatMap(({ object, message, time }) => {

@@ -265,7 +265,7 @@ t.test(
     const { shortcuts, soleTargets = [] } = planWiring(awake, {
       resolver: "198.18.0.1",
       bridges: [],
-      doors,
+      doors: doors.map((each) => ({ ...each, listener: 1 })),
     });
     t.notOk([...shortcuts, ...soleTargets].some(({ address }) => address === door.address));
 

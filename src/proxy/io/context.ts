@@ -2,8 +2,8 @@ import type { Dialer } from "./dialer.ts";
 import type { FailureLog } from "./failure-log.ts";
 import type { KeyRing } from "./key-ring.ts";
 import type { LocalUsage } from "./local-usage.ts";
-import type { Gate } from "./rules/gate.ts";
 import type { Quota } from "./quota.ts";
+import type { Gate } from "./rules/gate.ts";
 
 /** What the proxy has done since it started. */
 export type Counters = { requests: number; retries: number; refusals: number };
