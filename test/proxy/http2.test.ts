@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { constants } from "node:http2";
+import { createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
@@ -13,6 +14,7 @@ import {
   exchangeRaw,
   freePort,
   lend,
+  listen,
   local,
   published,
   remote,
@@ -319,4 +321,22 @@ t.test("no odd line of a replica's answer breaks a client's connection", async (
   const { session } = await before(t, port);
   for (const line of lines)
     t.match(await askOver(session), { body: /^(body$|502)/, code: 0 }, JSON.stringify(line));
+});
+
+t.test("a replica of h2c that is silent and accepts nobody gets no more streams", async (t) => {
+  const server = createServer();
+  const silent = local("a", await listen(server));
+  const rig = await startSecureRig(t, [h2cRoute(silent)]);
+  const session = await openSession(t, rig.port);
+  void askOver(session, {}, "lost");
+  const [socket] = await once(server, "connection");
+  t.teardown(() => socket.destroy());
+  await once(
+    socket.on("error", () => undefined),
+    "data",
+  );
+  server.close();
+  const now = performance.now.bind(performance);
+  t.capture(performance, "now", () => now() + 1_000);
+  t.match(await askOver(session, {}, "unsent"), { body: /No replica .* accepted a connection/ });
 });

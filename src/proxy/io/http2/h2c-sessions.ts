@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { responseFieldsMax } from "../../header-fields.ts";
 import {
   lingerTimeoutMs,
+  slowAnswerMs,
   streamsPerSessionMax,
   streamWindowBytes,
   upstreamIdleTimeoutMs,
@@ -20,6 +21,8 @@ export class H2cSession {
   #capacity: number | undefined;
   readonly #open = new Set<ClientHttp2Stream>();
   #begun = 0;
+  /** When it was first asked since it had last said anything, and how much that was in all. */
+  #asked: { readonly atMs: number; readonly bytesRead: number } | undefined;
   #idleSinceMs: number | undefined;
   #isRetired = false;
 
@@ -56,7 +59,20 @@ export class H2cSession {
     return !this.isSpent && this.#open.size < (this.#capacity ?? streamsPerSessionMax);
   }
 
+  /** Is the replica slow, or its machine gone? A ping would tell, but servers of gRPC resent those. */
+  get isDoubtful(): boolean {
+    const asked = this.#asked;
+    if (asked === undefined || asked.bytesRead !== this.#socket.bytesRead) return false;
+    return performance.now() - asked.atMs > slowAnswerMs;
+  }
+
+  clearDoubt(): void {
+    this.#asked = undefined;
+  }
+
   enter(stream: ClientHttp2Stream): void {
+    const { bytesRead } = this.#socket;
+    if (bytesRead !== this.#asked?.bytesRead) this.#asked = { atMs: performance.now(), bytesRead };
     this.#open.add(stream);
     this.#begun += 1;
     this.#idleSinceMs = undefined;
@@ -87,13 +103,15 @@ export class H2cSessions {
   readonly #all = new Set<H2cSession>();
   #isRetired = false;
 
+  /** Who gets none connects, and finds another replica if that fails, with nothing sent yet. */
   take(): H2cSession | undefined {
-    for (const each of this.#all) if (each.hasRoom) return each;
+    for (const each of this.#all) if (each.hasRoom && !each.isDoubtful) return each;
     return undefined;
   }
 
   /** Of those that were opened at the same time, only as many are kept as are needed. */
   adopt(socket: Socket): H2cSession {
+    for (const each of this.#all) each.clearDoubt();
     const known = this.take();
     if (known !== undefined) {
       socket.destroy();
