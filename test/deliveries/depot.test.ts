@@ -276,7 +276,8 @@ t.test(
     const many = (text: string) =>
       Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`d/${i}`, text]));
     await deliver({ ...many("1"), both: "1", old: "1" });
-    await inside("echo own > both");
+    // So much that the engine is still sending when the entry that was asked for has been read.
+    await inside("echo own > both; head -c 8000000 /dev/zero > large");
     t.strictSame(await deliver({ ...many("2"), old: null }), { conflicts: [], stuck: ["old"] });
     t.strictSame(await deliver({ both: "2", new: "2" }), { conflicts: ["both"], stuck: [] });
     t.match(await inside("echo $(grep . both d/7 new)"), "both:own d/7:2 new:2");

@@ -87,7 +87,9 @@ export class EngineFolder implements Folder {
     } catch (error) {
       if (codeOf(error) !== "not_found") throw error;
     } finally {
-      if (!source.errored) await source[Symbol.asyncDispose]();
+      // Without an error, which would be thrown into the reading and come back as the engine's.
+      source.destroy();
+      if (!source.closed) await new Promise((resolve) => source.once("close", resolve));
     }
   }
 }
