@@ -168,12 +168,17 @@ t.test(
     t.comment(`seed ${seed} (of the faults; the machine's own timing is not repeatable)`);
     const random = seededRandom(seed);
     const stop = new AbortController();
+    t.teardown(() => stop.abort());
     const running = new Registers(machines);
     const work = Array.from({ length: clients }, async () => {
       while (!stop.signal.aborted) await running.act(random);
     });
     const troubled = trouble(t, { machines, watch, random, stop: stop.signal, daemonFlags });
     await sleep(seconds * 1_000);
+    // A busy host takes longer for as many operations.
+    await watch.until("every register was used", 120_000, async () =>
+      running.histories.values().every(({ length }) => length > 20),
+    );
     stop.abort();
     const faults = await troubled;
     await Promise.all(work);
@@ -188,7 +193,6 @@ t.test(
     );
     t.ok(faults > 2, "there were faults");
     for (const [name, history] of running.histories) {
-      t.ok(history.length > 20, `register ${name} was used`);
       t.equal(checkRegister(history, { maxStates: 5_000_000 }), "linearizable", `register ${name}`);
     }
   },
