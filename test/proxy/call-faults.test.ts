@@ -14,6 +14,7 @@ import {
 import { tlsIdentity } from "../../src/proxy/io/data-path.ts";
 import {
   connectTimeoutMs,
+  linkDoubtMs,
   linkPingMs,
   linkSilenceMaxMs,
   peerIdleMs,
@@ -103,19 +104,25 @@ for (const [side, other] of [
   ["a", "b"],
   ["b", "a"],
 ] as const) {
-  t.test(`calls outlast it when ${side} suspects ${other}, but not the loss`, async (t) => {
+  t.test(`calls end when ${side} has lost ${other}, unless its proxy answers`, async (t) => {
     const pair = await startCarriers(t);
     const note = (isLost: boolean) =>
       pair[side].noteNodes({ silentNodes: [{ nodeId: nodeId(other), isLost }] });
     const port = await startEcho(t);
     const { client } = await pair.call(port);
+    const sweepLater = () => pair[side].sweep(performance.now() + linkDoubtMs);
+    note(true);
+    // The answer to the ping is here before the second of them.
+    for (const word of ["one", "two"]) await echoed(client, word);
+    sweepLater();
+    t.equal(await echoed(client, "alive"), "alive");
+    pair.cable.cut();
     note(false);
-    t.equal(await echoed(client, "suspect"), "suspect");
+    sweepLater();
+    t.equal(pair.open[side], 1, "a suspicion ends nothing");
     note(true);
-    t.equal(await endingOf(client), "ECONNRESET");
-    const back = await pair.call(port);
-    note(true);
-    t.equal(await echoed(back.client, "back"), "back");
+    sweepLater();
+    await t.resolves(until(() => pair.open[side] === 0, "the call ends"));
   });
 
   t.test(`${side} gives up a link on which ${other} says nothing for a minute`, async (t) => {

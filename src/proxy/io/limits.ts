@@ -140,6 +140,8 @@ export const lagTimeoutsMax = 4;
 /** A link's silence before it is asked for a word, and before it is given up. */
 export const linkPingMs = 5_000;
 export const linkSilenceMaxMs = 60_000;
+/** For that word, once its node counts as lost. */
+export const linkDoubtMs = 2_000;
 /** A node that nobody calls for so long is neither probed nor kept connected. */
 export const peerIdleMs = 60_000;
 /** Pauses between the probes of a node that does not answer, and how many may be under way. */

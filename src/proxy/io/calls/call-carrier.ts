@@ -85,18 +85,22 @@ export class CallCarrier implements Carrier, Disposable {
   }
 
   /**
-   * Resets the calls to and from nodes that are gone. For a lost one that is done once: it may be
-   * back, and calling, before the table says so.
+   * Resets the calls to and from nodes that are gone. The proxy of a lost one is asked first: what
+   * was given up is its daemon, which may only be slow to start.
    */
   noteNodes(table: Pick<RouteTable, "silentNodes" | "removedNodes">): void {
     const lost = new Set(
       table.silentNodes.filter((each) => each.isLost).map((each) => each.nodeId),
     );
     this.#removed = new Set(table.removedNodes);
-    const gone = lost.difference(this.#lost).union(this.#removed);
+    const doubted = lost.difference(this.#lost);
     this.#lost = lost;
-    this.#dropPeers((peer) => gone.has(peer.route.nodeId));
-    for (const [link, nodes] of this.#served) if (nodes.some((node) => gone.has(node))) link.cut();
+    this.#dropPeers((peer) => this.#removed.has(peer.route.nodeId));
+    for (const peer of this.#peers.values()) if (doubted.has(peer.route.nodeId)) peer.doubt();
+    for (const [link, nodes] of this.#served) {
+      if (nodes.some((node) => this.#removed.has(node))) link.cut();
+      else if (nodes.some((node) => doubted.has(node))) link.doubt();
+    }
   }
 
   sweep(nowMs: number): void {

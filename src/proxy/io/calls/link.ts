@@ -7,7 +7,7 @@ import {
   streamIdMax,
 } from "../../call-frames.ts";
 import { readLent } from "../direct-io.ts";
-import { linkPingMs, linkSilenceMaxMs, streamsPerLinkMax } from "../limits.ts";
+import { linkDoubtMs, linkPingMs, linkSilenceMaxMs, streamsPerLinkMax } from "../limits.ts";
 import { Outbox } from "./outbox.ts";
 
 /** This side's end of a call on a link. */
@@ -39,6 +39,7 @@ export class Link {
   /** Of the ping that is not answered yet. */
   #pingedAtMs: number | undefined;
   #roundTripMs = 0;
+  #isDoubted = false;
   #isClosed = false;
 
   constructor(socket: Socket, events: LinkEvents) {
@@ -118,7 +119,14 @@ export class Link {
     this.send(frameKinds.ping, 0);
   }
 
+  /** It is cut soon, unless it answers. */
+  doubt(): void {
+    this.#isDoubted = true;
+    this.ping();
+  }
+
   sweep(nowMs: number): void {
+    if (this.#isDoubted && nowMs - (this.#pingedAtMs ?? nowMs) >= linkDoubtMs) this.cut();
     if (this.#heard?.reads !== this.#reads) this.#heard = { reads: this.#reads, atMs: nowMs };
     const silenceMs = nowMs - this.#heard.atMs;
     if (silenceMs >= linkSilenceMaxMs && this.#pingedAtMs !== undefined) this.cut();
@@ -158,6 +166,7 @@ export class Link {
       case frameKinds.pong:
         this.#roundTripMs = this.#pingAgeMs;
         this.#pingedAtMs = undefined;
+        this.#isDoubted = false;
         this.#events.onPong?.();
         return true;
       default:

@@ -64,6 +64,10 @@ export class Peer {
     return !isIdle || this.#links.size > 0;
   }
 
+  doubt(): void {
+    for (const link of this.#links) link.doubt();
+  }
+
   /** Resets all calls. */
   [Symbol.dispose](): void {
     this.#isDisposed = true;
