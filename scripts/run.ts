@@ -9,6 +9,9 @@ export const root: string = dirname(dirname(fileURLToPath(import.meta.url)));
 /** For the environment of tests: most of a start goes into stripping types and compiling. */
 export const compileCache = { NODE_COMPILE_CACHE: join(root, ".tap", "compiled") };
 
+/** The program of the sources, unless the runner of the tests has bundled one. */
+export const skein = process.env["SKEIN_BUNDLED"] ?? join(root, "bin", "skein");
+
 /** Runs a command with its output shown; resolves with its exit status (128 for a signal). */
 export async function run(
   command: string,

@@ -1,5 +1,6 @@
-import { createWriteStream, existsSync, globSync, mkdirSync, statSync } from "node:fs";
+import { createWriteStream, existsSync, globSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { buildPackage } from "./package.ts";
 import { compileCache, root } from "./run.ts";
 import { TapLines } from "./tap-lines.ts";
 import { type FileTime, runJobs, type TestJob } from "./test-jobs.ts";
@@ -115,6 +116,12 @@ async function runRound(name: string, jobs: readonly TestJob[], atOnce: number):
 const modest = jobsOf(simulated, 2_400).map((job) => ({ ...job, isModest: true }));
 const simulating = runRound("sim", modest, 1);
 await runRound("unit", jobsOf(unit, 300), 2);
+if (files.some(isEndToEnd)) {
+  // It is what people install, and a daemon of it starts with half the work.
+  const directory = join(reports, "package");
+  rmSync(directory, { recursive: true, force: true });
+  process.env["SKEIN_BUNDLED"] = await buildPackage(directory);
+}
 // These wait for half of their time.
 await runRound("e2e", jobsOf(others, isLong ? 1_800 : 600), 3);
 await simulating;

@@ -3,9 +3,9 @@ import { createWriteStream, existsSync, readFileSync } from "node:fs";
 import http from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { root } from "../run.ts";
+import { skein } from "../run.ts";
 
-export const skein = join(root, "bin", "skein");
+export { skein };
 
 type Result = { readonly status: number; readonly stdout: string; readonly stderr: string };
 
@@ -25,7 +25,7 @@ export class DemoNode {
     readonly runtime: string;
     /** More of the daemon's flags. */
     readonly flags?: readonly string[];
-    /** What starts Skein; absent: from its sources. */
+    /** What starts Skein; absent: this checkout. */
     readonly program?: readonly string[];
   }) {
     this.#program = options.program ?? [skein];

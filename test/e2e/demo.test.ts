@@ -13,7 +13,8 @@ const withoutEngine = { DOCKER_HOST: "unix:///no/such/engine.sock" };
 
 function startDemo(env: Readonly<Record<string, string>>): ChildProcess {
   return spawn(process.execPath, [join(root, "scripts", "demo.ts")], {
-    env: { ...process.env, ...env },
+    // From the sources, as a newcomer has it.
+    env: { ...process.env, SKEIN_BUNDLED: undefined, ...env },
     stdio: ["ignore", "pipe", "pipe"],
     // As a terminal starts it, whose Ctrl-C goes to the whole group.
     detached: true,

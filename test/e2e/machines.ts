@@ -24,6 +24,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { skein as ownSkein } from "../../scripts/run.ts";
 
 /**
  * N "machines" on this host for end-to-end tests: each with its own network namespace on a
@@ -33,7 +34,6 @@ import { fileURLToPath } from "node:url";
  */
 
 const here = dirname(fileURLToPath(import.meta.url));
-const root = dirname(dirname(here));
 const subnet = "10.98.0";
 
 /** The machines' router, a neighbour that is in no cluster. Commands run there as on a machine. */
@@ -107,7 +107,7 @@ export class Machines implements AsyncDisposable {
   readonly #daemons = new Map<number, ChildProcess>();
 
   constructor(options: MachinesOptions = {}) {
-    const { skein = join(root, "bin", "skein"), resolvConf } = options;
+    const { skein = ownSkein, resolvConf } = options;
     this.#resolvConf = resolvConf;
     this.#skein = skein;
     this.#containerdStore = options.containerdStore ?? [];

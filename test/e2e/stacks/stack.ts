@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
+import { skein } from "../../../scripts/run.ts";
 import { type CommandResult, neighbour } from "../machines.ts";
 import { type Cluster, numbers } from "../names/cluster.ts";
 import { allowedMs } from "../watch.ts";
@@ -14,7 +15,6 @@ export const m3 = "10.98.0.3";
 /** Brings a stack up and uses it. */
 export type Check = (t: Test, stack: Stack) => Promise<void>;
 
-const skein = join(import.meta.dirname, "../../../bin/skein");
 /** Cron takes up to a minute. */
 const patienceMs = 75_000;
 const pollMs = 500;
