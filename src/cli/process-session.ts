@@ -1,3 +1,4 @@
+import { isatty } from "node:tty";
 import { checkedNamespace } from "./checked-namespace.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
@@ -37,12 +38,24 @@ export function makeSession(
     print: (text, { asItStands } = { asItStands: false }) =>
       process.stdout.write(asItStands ? text : shown(text)),
     note: (text) => process.stderr.write(visible(typedHere(text, options))),
+    ask: isatty(0) && isatty(2) ? (prompt) => readAnswer(prompt, signal) : undefined,
     setExitCode: (code) => {
       process.exitCode = code;
     },
     now: () => Date.now(),
     signal,
   };
+}
+
+/** Empty at the end of the input. The terminal itself edits the line, so Ctrl-C stays a signal. */
+async function readAnswer(prompt: string, signal: AbortSignal): Promise<string> {
+  const { createInterface } = await import("node:readline");
+  process.stderr.write(visible(prompt));
+  using lines = createInterface({ input: process.stdin, terminal: false, signal });
+  for await (const line of lines) return line;
+  process.stderr.write("\n");
+  signal.throwIfAborted();
+  return "";
 }
 
 function workingDirectory(): string {

@@ -15,6 +15,8 @@ export type Session = {
   readonly print: (text: string, how?: { readonly asItStands: boolean }) => void;
   /** Progress and warnings, on stderr. */
   readonly note: (text: string) => void;
+  /** Shows a prompt and reads a line. Undefined where nobody sits at a terminal. */
+  readonly ask?: ((prompt: string) => Promise<string>) | undefined;
   readonly setExitCode: (code: number) => void;
   readonly now: () => number;
   /** Aborted by Ctrl-C. */

@@ -1,6 +1,6 @@
-import { createInterface } from "node:readline/promises";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
+import { confirm } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
 import { findService, type Session } from "../session.ts";
 import { shortImage } from "../table.ts";
@@ -45,7 +45,8 @@ export async function promote(
     if (isJson) session.print(`${JSON.stringify(shown, undefined, 2)}\n`);
     return;
   }
-  if (!yes) await confirm(session, to);
+  const refusal = "To promote without being asked, add --yes.";
+  await confirm(session, { yes, question: `Run this in "${to}"?`, refusal });
   const applied = await client.call("promoteService", {
     params,
     body: { to, isWhole: all, dryRun: false, version: shown.version },
@@ -55,18 +56,4 @@ export async function promote(
   if (detach) return;
   const { changes } = applied;
   await followRollout(session, new Set([name]), { namespace: to, isUpdate: true, changes });
-}
-
-async function confirm({ signal }: Session, to: string): Promise<void> {
-  if (!process.stdin.isTTY) {
-    throw new CliError("usage", "To promote without being asked, add --yes.");
-  }
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  try {
-    const answer = await terminal.question(`Run this in "${to}"? [y/N] `, { signal });
-    if (/^y(es)?$/i.test(answer.trim())) return;
-    throw new CliError("interrupted", "Nothing was changed.");
-  } finally {
-    terminal.close();
-  }
 }

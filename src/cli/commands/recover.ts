@@ -1,6 +1,6 @@
-import { createInterface } from "node:readline/promises";
 import type { RecoveryView } from "../../api/index.ts";
 import { CliError } from "../cli-error.ts";
+import { confirm } from "../confirm.ts";
 import type { Session } from "../session.ts";
 
 type RecoverOptions = { readonly yes?: boolean };
@@ -16,7 +16,8 @@ export async function recover(session: Session, { yes }: RecoverOptions): Promis
   }
   if (view.refusal !== null) throw new CliError("conflict", view.refusal);
   if (!isJson) session.print(describe(view));
-  if (yes !== true) await confirm(session);
+  const refusal = "To go on without being asked, say: skein recover --yes";
+  await confirm(session, { yes, question: "\nGo on?", word: "recover", refusal });
   const lost = view.nodes.filter(({ position }) => position === null).map(({ id }) => id);
   const { index } = await client.call("recover", { body: { lost }, signal });
   session.print(
@@ -52,17 +53,4 @@ ${open > 0 ? `The last ${open === 1 ? "entry" : `${open} entries`} of this log m
 If a machine of ${names(gone)} can still come back with its disk, start it instead: then nothing is lost.
 Whichever comes back later is told to rejoin as a new member.
 `;
-}
-
-async function confirm({ signal }: Session): Promise<void> {
-  if (!process.stdin.isTTY) {
-    throw new CliError("usage", "To go on without being asked, say: skein recover --yes");
-  }
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  try {
-    const answer = await terminal.question('\nType "recover" to go on: ', { signal });
-    if (answer.trim() !== "recover") throw new CliError("interrupted", "Nothing was changed.");
-  } finally {
-    terminal.close();
-  }
 }

@@ -5,6 +5,8 @@ export const noQueue = [
   "fail where there is no quorum, instead of waiting for one",
 ] as const;
 
+export const yes = ["-y, --yes", "do it without asking"] as const;
+
 /** The flags of all commands that read manifests. */
 export function files(command: Command): Command {
   return command
