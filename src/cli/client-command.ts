@@ -15,8 +15,10 @@ type Action = (
 /** A command that talks to a daemon, with the flags that all of those have. */
 export function client(command: Command, action: Action): void {
   addOptions(command, clientOptions);
+  // There, people's -p is a port and a password.
+  if (!["run", "login"].includes(command.name())) addProjectName(command);
   shared(command, async (args, own: Shared) => {
-    const options = { ...givenBefore(command), ...own };
+    const options = joined(givenBefore(command), own);
     const interrupted = new AbortController();
     const interrupt = () => interrupted.abort(new CliError("interrupted", "Interrupted."));
     process.once("SIGINT", interrupt);
@@ -47,6 +49,14 @@ export const clientOptions = [
   new Option("-n, --namespace <NAME>", "the namespace; the Compose project's name"),
 ];
 
+const projectName = new Option("-p, --project-name <NAME>", "the same as -n");
+
+export function addProjectName(command: Command): void {
+  command
+    .addOption(projectName)
+    .on("option:project-name", (name: string) => command.setOptionValue("namespace", name));
+}
+
 export function addOptions(command: Command, options: readonly Option[]): void {
   for (const option of options) command.addOption(option);
 }
@@ -54,6 +64,15 @@ export function addOptions(command: Command, options: readonly Option[]): void {
 /** The options that stand before the command's own name. */
 export function givenBefore({ parent }: Command): Partial<Shared> {
   return parent === null ? {} : { ...givenBefore(parent), ...parent.opts<Partial<Shared>>() };
+}
+
+/** The later value counts; of an option that may be given several times, all do. */
+function joined(before: Readonly<Record<string, unknown>>, own: Shared): Shared {
+  const later = Object.entries(own).map(([name, value]) => {
+    const earlier = before[name];
+    return [name, Array.isArray(earlier) ? earlier.concat(value) : value];
+  });
+  return { ...before, ...Object.fromEntries(later) };
 }
 
 export function shared<Options>(

@@ -1,7 +1,15 @@
 import { Command, CommanderError } from "commander";
 import { codeOf, messageOf } from "../kernel/index.ts";
-import { addOptions, clientOptions, givenBefore, outputOptions, shared } from "./client-command.ts";
+import {
+  addOptions,
+  addProjectName,
+  clientOptions,
+  givenBefore,
+  outputOptions,
+  shared,
+} from "./client-command.ts";
 import { exitCode, exitCodeOf } from "./exit-code.ts";
+import { projectFiles } from "./groups/arguments.ts";
 import { addCertificates } from "./groups/certificates.ts";
 import { addChanging, addQueue } from "./groups/changing.ts";
 import { addExplaining } from "./groups/explaining.ts";
@@ -19,6 +27,7 @@ import { addSeeing } from "./groups/seeing.ts";
 import { addTokens } from "./groups/tokens.ts";
 import { addValues } from "./groups/values.ts";
 import { addVolumes } from "./groups/volumes.ts";
+import { groupedHelp } from "./help.ts";
 import { outputOf, type Shared } from "./process-session.ts";
 import { type Asked, typedHere } from "./typed-here.ts";
 import { visible } from "./visible.ts";
@@ -32,9 +41,12 @@ export function makeProgram(version: string): Command {
     .description("A container orchestrator without a master: every machine runs the same daemon.")
     .version(version, "-V, --version")
     .exitOverride()
+    .configureHelp(groupedHelp)
     .showSuggestionAfterError(true);
   // They stand before the command's name or behind it, as people know it from docker and kubectl.
   addOptions(program, clientOptions);
+  addProjectName(program);
+  projectFiles(program);
   addSeeing(program);
   addNodes(program);
   addFirewall(program);

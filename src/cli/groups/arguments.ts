@@ -9,11 +9,18 @@ export const yes = ["-y, --yes", "do it without asking"] as const;
 
 /** The flags of all commands that read manifests. */
 export function files(command: Command): Command {
+  return projectFiles(command).option(
+    "--allow-ignored",
+    "list what has no effect yet instead of refusing it",
+  );
+}
+
+/** These may also stand before the command's name, as with Compose. */
+export function projectFiles(command: Command): Command {
   return command
     .option("-f, --file <FILE>", "the Compose file; may be given several times", collect)
     .option("--env-file <FILE>", "variables for it, instead of those in .env", collect)
-    .option("--profile <NAME>", "run also the services of this profile; * for all", collect)
-    .option("--allow-ignored", "list what has no effect yet instead of refusing it");
+    .option("--profile <NAME>", "run also the services of this profile; * for all", collect);
 }
 
 export function collect(value: string, before: readonly string[] | undefined): readonly string[] {

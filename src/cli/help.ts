@@ -1,0 +1,55 @@
+import { type Command, Help, type HelpConfiguration } from "commander";
+
+/** The commands under their headings, in the order in which help lists them. */
+const groups: Readonly<Record<string, string>> = {
+  "Every day:": "up down ls ps logs exec run inspect status",
+  "Change what runs:": "restart stop start scale rm rollback rollout promote job cron",
+  "Find out why:": "why events history plan doctor",
+  "Compose files and images:": "config lint convert export build image registry",
+  "Data and traffic:": "volume secret config-file ns route certificate ca",
+  "Machines:": "install upgrade uninstall daemon node token firewall",
+  "The cluster's state:": "backup restore voters queue recover",
+  "This command:": "completion version help",
+};
+
+/** Names alone in the list of all commands, which leaves each of them one line of 80 columns. */
+export const groupedHelp: HelpConfiguration = {
+  minWidthToWrap: 20,
+  subcommandTerm(command) {
+    return Help.prototype.subcommandTerm.call(this, command).replace(" [options]", "");
+  },
+  formatHelp(command, helper) {
+    if (command.parent !== null) return Help.prototype.formatHelp.call(helper, command, helper);
+    return [
+      `Usage: ${helper.commandUsage(command)}\n`,
+      `${helper.boxWrap(command.description(), helper.helpWidth ?? 80)}\n`,
+      ...commandLists(command, helper),
+      ...optionList(command, helper),
+      "A command tells its own options with --help.\n",
+    ].join("\n");
+  },
+};
+
+function commandLists(program: Command, helper: Help): readonly string[] {
+  const commands = helper.visibleCommands(program);
+  const width = Math.max(...commands.map((command) => command.name().length));
+  const named = (name: string) => commands.filter((command) => command.name() === name);
+  const lists = Object.entries(groups).map(([heading, names]) => ({
+    heading,
+    members: names.split(" ").flatMap(named),
+  }));
+  const others = commands.filter((each) => !lists.some(({ members }) => members.includes(each)));
+  const line = (command: Command) =>
+    helper.formatItem(command.name(), width, helper.subcommandDescription(command), helper);
+  return [...lists, { heading: "Others:", members: others }].flatMap(({ heading, members }) =>
+    helper.formatItemList(heading, members.map(line), helper),
+  );
+}
+
+function optionList(program: Command, helper: Help): readonly string[] {
+  const width = helper.longestOptionTermLength(program, helper);
+  const lines = helper
+    .visibleOptions(program)
+    .map((option) => helper.formatItem(option.flags, width, option.description, helper));
+  return helper.formatItemList("Options:", lines, helper);
+}
