@@ -1,0 +1,49 @@
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import t from "tap";
+
+const root = join(import.meta.dirname, "../..");
+const pages = globSync(["*.md", "docs/**/*.md"], { cwd: root });
+
+function proseOf(page: string): string {
+  return readFileSync(join(root, page), "utf8").replaceAll(/^ *```.*?^ *```/gms, "");
+}
+
+/** Those within the repository, with paths from its root. */
+function linksOf(page: string) {
+  const text = proseOf(page).replaceAll(/`[^`\n]*`/g, "");
+  return [...text.matchAll(/\]\((?!\w+:)([^)#]*)(?:#([^)]*))?\)/g)].map(([, path, anchor]) => ({
+    page,
+    target: path ? join(dirname(page), path) : page,
+    anchor,
+  }));
+}
+
+/** As GitHub makes them of headings. */
+function anchorsOf(page: string): readonly string[] {
+  return [...proseOf(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
+      .replaceAll(" ", "-"),
+  );
+}
+
+t.test("every link leads to a file, and to a heading where it names one", async (t) => {
+  const links = pages.flatMap(linksOf);
+  t.ok(links.some(({ anchor }) => anchor !== undefined));
+  const broken = links.filter(
+    ({ target, anchor }) =>
+      !existsSync(join(root, target)) ||
+      (anchor !== undefined && !anchorsOf(target).includes(anchor)),
+  );
+  t.strictSame(broken, []);
+});
+
+t.test("every page is at most two links away from the README", async (t) => {
+  const near = (page: string) =>
+    [page, ...linksOf(page).map(({ target }) => target)].filter((each) => pages.includes(each));
+  const reached = near("README.md").flatMap(near);
+  const lost = pages.filter((page) => !reached.includes(page));
+  t.strictSame(lost, [], "List a new page in docs/README.md or docs/decisions/README.md.");
+});
