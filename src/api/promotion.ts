@@ -1,5 +1,10 @@
 import type { Service } from "../cluster/index.ts";
-import { type MountSpec, mapValueUses, type ServiceSpec } from "../spec/index.ts";
+import {
+  type MountSpec,
+  mapValueUses,
+  type ServiceSpec,
+  type TaskTemplate,
+} from "../spec/index.ts";
 import { ApiError } from "./problem.ts";
 
 type PromotionOptions = {
@@ -11,15 +16,15 @@ type PromotionOptions = {
 /**
  * A service as it is to be in another namespace: what runs in the one, to the digest, with
  * what belongs to the other. A service that is there already keeps its environment and all
- * else, and gets the image; its number of replicas, ports, host names and networks it keeps in any
- * case: what `db` means is a matter of the namespace.
+ * else, and gets the images; its replicas and their scaling, ports, host names and networks it keeps
+ * in any case: what `db` means is a matter of the namespace.
  */
 export function promotedSpec(
   source: Service,
   target: Service | undefined,
   { namespace, isWhole }: PromotionOptions,
 ): ServiceSpec {
-  const { isStopped: _stopped, network: _network, ...spec } = source.spec;
+  const { isStopped: _stopped, network: _network, autoscale: _autoscale, ...spec } = source.spec;
   if (spec.namespace === namespace) {
     throw new ApiError("invalid", `${spec.name} is in namespace "${namespace}" already.`);
   }
@@ -30,17 +35,35 @@ export function promotedSpec(
     );
   }
   if (target !== undefined && !isWhole) {
-    const { image } = spec.template;
-    return { ...target.spec, template: { ...target.spec.template, image } };
+    return { ...target.spec, template: withImagesOf(spec.template, target.spec.template) };
   }
   const own = target && {
     mode: target.spec.mode,
     ports: target.spec.ports,
     ingress: target.spec.ingress,
   };
-  const { network } = (target ?? source).spec;
+  const { network, autoscale } = (target ?? source).spec;
   const moved = withValuesOf(withVolumesOf(spec, namespace), namespace);
-  return { ...moved, ...own, ...(network && { network }), namespace };
+  return {
+    ...moved,
+    ...own,
+    ...(network && { network }),
+    ...(autoscale && { autoscale }),
+    namespace,
+  };
+}
+
+/** A container of a pod that the source does not have keeps its image. */
+function withImagesOf(source: TaskTemplate, target: TaskTemplate): TaskTemplate {
+  const images = new Map(source.pod?.others.map(({ name, image }) => [name, image]));
+  const pod = target.pod && {
+    ...target.pod,
+    others: target.pod.others.map((each) => ({
+      ...each,
+      image: images.get(each.name) ?? each.image,
+    })),
+  };
+  return { ...target, image: source.image, ...(pod && { pod }) };
 }
 
 /** Volumes that were named after the one namespace are those of the other. */
