@@ -85,8 +85,7 @@ function shortMount(item: Placed, context: Context): MountSpec | undefined {
     parts.length === 1 ? [undefined, ...parts] : parts;
   if (source === "") {
     const what = `the mount \`${shortened(item.text)}\` has an empty source`;
-    const hint =
-      "name one, or write only the path for a volume that lives as long as the container";
+    const hint = "name one, or write only the path for a volume without a name";
     context.diagnostics.problem(position, what, hint);
     return undefined;
   }

@@ -70,7 +70,7 @@ export const containerKeys: SectionRules = {
     '["/dev/null:/dev/xnull:r"]',
     "Devices of the node.",
   ),
-  dns: supported(texts, "9.9.9.9", "Other DNS servers, by address."),
+  dns: supported(texts, "9.9.9.9", "DNS servers for names outside the cluster, by address."),
   dns_opt: supported(texts, '["ndots:2"]', "Options of the resolver."),
   dns_search: supported(texts, "example.com", "Domains to search."),
   domainname: supported(text, "example.com", "The container's domain name."),

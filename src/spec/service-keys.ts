@@ -101,7 +101,7 @@ const supportedServiceKeys: SectionRules = {
   volumes: supported(
     { kind: "items", section: "mount", shape: "[SOURCE:]TARGET[:ro]", identity: "target" },
     '["/srv/data:/data:ro"]',
-    "A source that starts with `/` is a directory of the node; one that starts with `.` or `~` is delivered from where `skein up` runs; another one is a volume declared under the top-level `volumes`; without a source the volume lives as long as the container.",
+    "A source that starts with `/` is a directory of the node; one that starts with `.`, `~` or `$PWD` is delivered from where `skein up` runs; another one is a volume declared under the top-level `volumes`; without a source the volume has no name, and passes to the replica's next task on that node.",
   ),
   tmpfs: supported(
     { kind: "items", shape: "PATH[:OPTIONS]", identity: "target" },
@@ -121,7 +121,7 @@ const supportedServiceKeys: SectionRules = {
   "x-ingress": supported(
     { kind: "items", section: "ingress", shape: "HOST[/PATH][:PORT]" },
     '["shop.example.com/api:8080"]',
-    "Routes requests for a host name, on the HTTP port of every node, to a port of the container. `*.example.com` matches one label. The port may be left out when the service has only one.",
+    "Routes requests for a host name, on the HTTP and HTTPS ports of every node, to a port of the container. `*.example.com` matches one label. The port may be left out when the service has only one.",
   ),
   "x-ports": supported(
     { kind: "items", shape: "HOST:PORT/http" },

@@ -17,7 +17,7 @@ const cases: readonly {
     name: "a mount whose source is an empty variable is no volume that goes with the container",
     lines: 'volumes: ["$DATA:/data"]',
     expected: [
-      "c.yaml:4:15: the mount `:/data` has an empty source; name one, or write only the path for a volume that lives as long as the container",
+      "c.yaml:4:15: the mount `:/data` has an empty source; name one, or write only the path for a volume without a name",
     ],
   },
   {
