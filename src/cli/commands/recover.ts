@@ -5,6 +5,12 @@ import type { Session } from "../session.ts";
 
 type RecoverOptions = { readonly yes?: boolean };
 
+/** Only voters have it, and for a short while those that are about to vote or just did. */
+const keyLoss = `
+No voter is left, so expect the cluster's key to be lost: then no machine can join, no certificate is renewed, and secrets reach no further machine.
+Services run on, but plan to restore a backup in a new cluster.
+`;
+
 /** `skein recover`: shows what is lost with the quorum, asks, and goes on with the survivors. */
 export async function recover(session: Session, { yes }: RecoverOptions): Promise<void> {
   const { client, signal, output } = session;
@@ -20,10 +26,13 @@ export async function recover(session: Session, { yes }: RecoverOptions): Promis
   await confirm(session, { yes, question: "\nGo on?", word: "recover", refusal });
   const lost = view.nodes.filter(({ position }) => position === null).map(({ id }) => id);
   const { index } = await client.call("recover", { body: { lost }, signal });
+  const next = view.nodes.some(({ isVoter, position }) => isVoter && position !== null)
+    ? "Back to three voters: join other machines, see: skein token create"
+    : "Whether its key is lost shows within a minute: skein status";
   session.print(
     isJson
       ? `${JSON.stringify({ ...view, index }, undefined, 2)}\n`
-      : "The cluster works again. See: skein node ls\nBack to three voters: join other machines, see: skein token create\n",
+      : `The cluster works again. See: skein node ls\n${next}\n`,
   );
 }
 
@@ -47,7 +56,7 @@ function describe({ nodes, commitIndex, volumes }: RecoveryView): string {
 
   stays   ${names(staying)}
   goes    ${names(gone)}: their membership ends, their tasks start elsewhere
-${data.join("")}
+${data.join("")}${answering.length === 0 ? keyLoss : ""}
 May be lost: whatever was agreed after entry ${last} of the log without ${names(staying)}.
 ${open > 0 ? `The last ${open === 1 ? "entry" : `${open} entries`} of this log may never have been agreed; they will count as agreed.\n` : ""}
 If a machine of ${names(gone)} can still come back with its disk, start it instead: then nothing is lost.
