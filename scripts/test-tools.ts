@@ -28,6 +28,7 @@ const longPackages: readonly Package[] = [
   { name: "git", file: "/usr/bin/git" },
   { name: "golang-go", file: "/usr/bin/go" },
   { name: "haproxy", file: "/usr/sbin/haproxy" },
+  { name: "mmdebstrap", file: "/usr/bin/mmdebstrap" },
   { name: "mosquitto-clients", file: "/usr/bin/mosquitto_sub" },
   { name: "nginx", file: "/usr/sbin/nginx" },
   { name: "nghttp2-client", file: "/usr/bin/h2load" },
