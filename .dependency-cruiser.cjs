@@ -60,7 +60,7 @@ const mayImport = {
 // Ways into a folder beside its index.ts. A command that starts, asks and ends loads only what it
 // needs: the API's own half, and of other folders these files, which import next to nothing.
 const leaves =
-  "api/quota|api/saved-https|cluster/names|cluster/voter-counts|content/piece|content/portions|network/token|spec/autoscale-spec|spec/balance-spec|spec/build-spec|spec/ingress-spec|spec/limits|spec/login-schema|spec/network-spec|spec/port-address|spec/registry-login|spec/route-texts|spec/service-name|spec/service-spec|spec/value-spec|spec/values";
+  "api/quota|api/saved-https|cluster/names|cluster/voter-counts|content/piece|content/portions|network/token|spec/autoscale-spec|spec/balance-spec|spec/build-spec|spec/ingress-spec|spec/limits|spec/login-schema|spec/nearest|spec/network-spec|spec/port-address|spec/registry-login|spec/route-texts|spec/service-name|spec/service-spec|spec/value-spec|spec/values";
 // The proxy process is where the adapters of names run: it plugs them in, and carries their calls.
 // Secrets are sealed as the cluster key is. An engine and its command describe an image alike.
 const doors = `([^/]+/index|images/io/inspection|names/io/(carrier|switchboard)|network/io/seal|api/(console|server)|${leaves})\\.ts$`;

@@ -31,11 +31,13 @@ export const imageTransferSchema = z.object({
   node: z.string(),
   /** A machine; null for its registry. */
   from: z.string().nullable(),
-  /** `pulling`; or `packing`, `fetching`, `loading`. */
+  /** `pulling`, `unpacking`; or `packing`, `fetching`, `loading`. */
   step: z.string(),
   bytes: z.number(),
   /** Of what the machine lacks. */
   totalBytes: z.number(),
+  /** More is to come, of a size that is not known yet. */
+  isTotalOpen: z.boolean().optional(),
 });
 
 export const pushedImageSchema = z.object({

@@ -67,6 +67,17 @@ export const serviceViewSchema = z.object({
   endpoints: z.array(z.string()),
   /** Why something is pending, in sentences. */
   pending: z.array(z.string()),
+  /** Why tasks do not start or stay up: a few causes, each with one task that has it. */
+  troubles: z
+    .array(
+      z.object({
+        task: z.string(),
+        node: z.string(),
+        message: z.string(),
+        remedy: z.string().optional(),
+      }),
+    )
+    .optional(),
   createdAt: time,
   updatedAt: time,
   /** Null for a service that runs all the time. */

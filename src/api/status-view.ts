@@ -84,16 +84,20 @@ export function statusView(facts: Facts): StatusView {
 function unsettledServices(facts: Facts): StatusView["unsettled"] {
   return serviceViews(facts)
     .filter(
-      ({ running, desired, rollout, pending }) =>
-        running < desired || rollout !== "normal" || pending.length > 0,
+      ({ running, desired, rollout, pending, troubles }) =>
+        running < desired || rollout !== "normal" || pending.length > 0 || troubles !== undefined,
     )
-    .map(({ namespace, name, running, desired, rollout, pauseCause, pending }) => {
+    .map(({ namespace, name, running, desired, rollout, pauseCause, pending, troubles = [] }) => {
       const service = serviceKey(namespace, name);
       const halted = rolloutText(service, { rollout, pauseCause });
       // What is missing is missing for a reason of its own, whatever became of the last update.
       const missing =
         pending.length > 0 || running >= desired ? pending : notServing(facts, service);
-      const reasons = [...(halted === "" ? [] : [halted]), ...missing];
+      const causes = troubles
+        .filter(({ message }) => !missing.some((line) => line.includes(message)))
+        .map(({ task, node, message }) => `${task} on ${node}: ${message}`);
+      const remedies = new Set(troubles.flatMap(({ remedy }) => remedy ?? []));
+      const reasons = [...(halted === "" ? [] : [halted]), ...missing, ...causes, ...remedies];
       return { service, running, desired, reasons };
     });
 }

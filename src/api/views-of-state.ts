@@ -32,6 +32,7 @@ import type { ServiceView } from "./service-views.ts";
 import { taskNetworkView } from "./task-network.ts";
 import type { TaskView } from "./task-views.ts";
 import { timeText } from "./time-text.ts";
+import { troublesOf } from "./troubles.ts";
 
 /** Everything that a view is made from, at one moment. */
 export type Facts = {
@@ -90,6 +91,7 @@ export function serviceView(facts: Facts, key: ServiceKey, service: Service): Se
     ...(address && { address }),
     endpoints: endpointsOf(facts, service),
     pending: [...(facts.pending.get(key) ?? [])],
+    ...troublesOf(facts, service, tasks),
     createdAt: timeText(service.createdAtMs),
     updatedAt: timeText(service.updatedAtMs),
     job: jobView(service, tasks, facts.nowMs ?? 0),

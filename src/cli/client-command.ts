@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { codeOf } from "../kernel/index.ts";
 import { CliError } from "./cli-error.ts";
-import { makeSession, type Shared } from "./process-session.ts";
+import { fitTables, makeSession, type Shared } from "./process-session.ts";
 import type { Session } from "./session.ts";
 
 type Action = (
@@ -24,8 +24,15 @@ export function client(command: Command, action: Action): void {
     process.once("SIGINT", interrupt);
     try {
       const { connect } = await import("./connection.ts");
-      const session = makeSession(options, () => connect(options, process.env), interrupted.signal);
-      await action(session, args, options);
+      const sessionOf = (given: Shared) =>
+        makeSession(given, () => connect(given, process.env), interrupted.signal);
+      const session = sessionOf(await withProjectOfFile(command, options, sessionOf(options)));
+      await fitTables(options);
+      await action(session, args, options).catch(async (error: unknown) => {
+        if (codeOf(error) !== "not_found") throw error;
+        const { withNearNames } = await import("./near-names.ts");
+        throw await withNearNames(session, command, error);
+      });
     } catch (error) {
       // Whatever broke because of it: the person asked for it. Some commands say what goes on.
       const isSaid = codeOf(error) === "interrupted";
@@ -34,6 +41,22 @@ export function client(command: Command, action: Action): void {
       process.removeListener("SIGINT", interrupt);
     }
   });
+}
+
+/** To a command that reads no manifest itself, as in `skein -f FILE ps`, the file is as good as `-n`. */
+async function withProjectOfFile(
+  command: Command,
+  options: Shared,
+  session: Session,
+): Promise<Shared> {
+  if (options.file === undefined || command.options.some(({ long }) => long === "--file"))
+    return options;
+  const namespace = await session.project?.();
+  if (namespace !== undefined) return { ...options, namespace };
+  throw new CliError(
+    "usage",
+    `No project can be read from ${options.file.join(", ")}. Name it with -n`,
+  );
 }
 
 // Made once for all commands, as every start makes all of these.

@@ -1,6 +1,7 @@
 import type { ServiceView } from "../api/index.ts";
 import { afterAccepted } from "./accepted.ts";
 import { CliError, ServiceError } from "./cli-error.ts";
+import { watchTransfers } from "./images/transfer-watch.ts";
 import { type FollowOptions, RolloutWatch } from "./rollout-watch.ts";
 import type { Session } from "./session.ts";
 import { withTicks } from "./with-ticks.ts";
@@ -18,6 +19,7 @@ export async function followRollout(
   names: ReadonlySet<string>,
   options: FollowOptions,
 ): Promise<readonly ServiceView[]> {
+  using _transfers = watchTransfers(session, { namespace: options.namespace });
   return await afterAccepted(session.signal, () => untilSettled(session, names, options));
 }
 

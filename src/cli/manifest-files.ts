@@ -5,6 +5,7 @@ import {
   type Manifest,
   type ManifestFile,
   type ManifestProblem,
+  namespaceOfFiles,
   nearest,
   type ParseManifestOptions,
   parseManifest,
@@ -14,16 +15,9 @@ import { checkedNamespace } from "./checked-namespace.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 import { readGivenFiles, readTextFile, requireText } from "./text-file.ts";
+import { defaultFiles, defaultOverrides } from "./usual-files.ts";
 
-/** In the order in which Compose looks for them. */
-const defaultFiles = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
-const defaultOverrides = [
-  "compose.override.yml",
-  "compose.override.yaml",
-  "docker-compose.override.yml",
-  "docker-compose.override.yaml",
-];
-
+type Place = Pick<Session, "workingDirectory" | "environment" | "namespace" | "note" | "signal">;
 type Variables = Readonly<Record<string, string>>;
 
 export type ManifestFlags = {
@@ -50,7 +44,7 @@ export function readManifest(
   return parsed.manifest;
 }
 
-function showNotices(session: Session, notices: readonly ManifestProblem[]): void {
+function showNotices(session: Place, notices: readonly ManifestProblem[]): void {
   for (const line of noticeLines(notices)) session.note(`notice: ${line}\n`);
 }
 
@@ -80,7 +74,7 @@ function noteUnknown(session: Session, asked: readonly string[], known: readonly
  * may name: variables, profiles, further files.
  */
 export async function manifestOptions(
-  session: Session,
+  session: Place,
   flags: ManifestFlags,
 ): Promise<ParseManifestOptions> {
   const { workingDirectory, environment, namespace } = session;
@@ -105,6 +99,20 @@ export async function manifestOptions(
     ...(flags.allowIgnored === undefined ? {} : { allowIgnored: flags.allowIgnored }),
     readFile: (path) => readTextFile(resolve(workingDirectory, path), path),
   };
+}
+
+/**
+ * The namespace that `skein up` would use here, or that `COMPOSE_PROJECT_NAME` gives without a file.
+ * @throws CliError `usage` where there is no file to read
+ */
+export async function namespaceHere(
+  place: Place,
+  flags: ManifestFlags,
+): Promise<string | undefined> {
+  const named = place.environment["COMPOSE_PROJECT_NAME"];
+  if (named) return checkedNamespace(named);
+  const options = await manifestOptions(place, flags);
+  return options.projectName ?? namespaceOfFiles(options);
 }
 
 /** What `COMPOSE_FILE` names; like all variables of Compose it may stand in `.env`. */

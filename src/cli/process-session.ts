@@ -1,11 +1,12 @@
 import { isatty } from "node:tty";
 import { checkedNamespace } from "./checked-namespace.ts";
 import { CliError } from "./cli-error.ts";
+import type { ManifestFlags } from "./manifest-files.ts";
 import type { Session } from "./session.ts";
 import { typedHere } from "./typed-here.ts";
 import { visible } from "./visible.ts";
 
-export type Shared = {
+export type Shared = ManifestFlags & {
   readonly host?: string;
   readonly tokenFile?: string;
   readonly output?: string;
@@ -22,7 +23,8 @@ export function makeSession(
   const output = outputOf(options);
   const shown = (text: string) => visible(output === "json" ? text : typedHere(text, options));
   let client: Session["client"] | undefined;
-  return {
+  let project: Promise<string | undefined> | undefined;
+  const session: Session = {
     // Not before it is needed: some commands only read files.
     get client() {
       client ??= connect();
@@ -35,6 +37,10 @@ export function makeSession(
       return workingDirectory();
     },
     namespace: namespace === undefined ? undefined : checkedNamespace(namespace),
+    project: () => {
+      project ??= import("./project.ts").then(({ findProject }) => findProject(session, options));
+      return project;
+    },
     print: (text, { asItStands } = { asItStands: false }) =>
       process.stdout.write(asItStands ? text : shown(text)),
     note: (text) => process.stderr.write(visible(typedHere(text, options))),
@@ -45,6 +51,14 @@ export function makeSession(
     now: () => Date.now(),
     signal,
   };
+  return session;
+}
+
+/** On a terminal, unless `-o wide` asks for all. */
+export async function fitTables(options: Shared): Promise<void> {
+  if (!isatty(1) || options.output === "wide") return;
+  const { fitTablesTo } = await import("./table.ts");
+  await fitTablesTo(process.stdout, (text) => visible(typedHere(text, options)));
 }
 
 /** Empty at the end of the input. The terminal itself edits the line, so Ctrl-C stays a signal. */

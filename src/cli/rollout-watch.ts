@@ -2,6 +2,7 @@ import type { Change, JobView, RunView, ServiceView } from "../api/index.ts";
 import { ServiceError } from "./cli-error.ts";
 import { OthersWatch, type Scaled } from "./others-watch.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
+import { NewReasons } from "./reasons.ts";
 import { judgeWaiting, stoppedRollout, type Told } from "./rollout-failures.ts";
 import type { Session } from "./session.ts";
 import { isWaitedFor, StallWatch, standingOf } from "./stalled.ts";
@@ -40,6 +41,7 @@ export class RolloutWatch {
   readonly #options: FollowOptions;
   readonly #startedAt: number;
   readonly #shown = new Map<string, string>();
+  readonly #reasons = new NewReasons();
   readonly #stall: StallWatch;
   readonly #starts: StartWatch;
   readonly #quorum: QuorumWatch;
@@ -114,10 +116,12 @@ export class RolloutWatch {
 
   #showProgress(service: ServiceView): void {
     const text = progressOf(service);
-    if (this.#shown.get(service.name) === text) return;
-    this.#shown.set(service.name, text);
-    this.#progressedAt = this.#session.now();
-    this.note(service.name, text);
+    if (this.#shown.get(service.name) !== text) {
+      this.#shown.set(service.name, text);
+      this.#progressedAt = this.#session.now();
+      this.note(service.name, text);
+    }
+    for (const reason of this.#reasons.of(service)) this.note(service.name, reason);
   }
 
   async #sayWhatIsWaitedFor(unsettled: readonly ServiceView[]): Promise<void> {

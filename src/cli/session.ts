@@ -8,6 +8,8 @@ export type Session = {
   readonly environment: NodeJS.ProcessEnv;
   readonly workingDirectory: string;
   readonly namespace: string | undefined;
+  /** The asked namespace, else that of the project in this folder: where a bare name is sought first. */
+  readonly project?: () => Promise<string | undefined>;
   /**
    * Results. What steers a terminal is made visible, unless the text is passed on as it stands:
    * what a program prints may well have colours.
@@ -53,7 +55,7 @@ export function withoutQuorum({ voters, votersAlive }: StatusView["quorum"]): st
 
 /**
  * The service that a name means: `NAMESPACE/NAME`, or a bare name in the asked namespace, else
- * in the only one that has it.
+ * in the project of this folder, else in the only one that has it.
  */
 export async function findService(session: Session, text: string): Promise<ServiceView> {
   const { client, signal } = session;
@@ -68,6 +70,9 @@ export async function findService(session: Session, text: string): Promise<Servi
     throw new CliError("not_found", `There is no service "${name}"${where}. See: skein ls`);
   }
   if (others.length > 0) {
+    const project = await session.project?.();
+    const own = found.find((service) => service.namespace === project);
+    if (own !== undefined) return own;
     const names = found.map((service) => service.namespace).join(", ");
     throw new CliError(
       "usage",

@@ -3,28 +3,58 @@ export function shortImage(image: string): string {
   return image.replace(/(@(?:sha256|content):[a-f0-9]{12})[a-f0-9]+$/, "$1");
 }
 
+type Rows = readonly (readonly string[])[];
+type Fitting = (rows: Rows, spare: readonly string[]) => string;
+
+let fitting: Fitting | undefined;
+
 /**
- * Lays out rows under headings, two spaces between columns. Cells keep their text whole, on one
- * line; the last column is not padded, so that copying a line gives no trailing blanks.
+ * From now on tables fit the terminal, of which a process has one. `shown` is what becomes of a
+ * text on its way there.
  */
-export function table(headings: readonly string[], rows: readonly (readonly string[])[]): string {
+export async function fitTablesTo(
+  terminal: { readonly columns: number },
+  shown: (text: string) => string,
+): Promise<void> {
+  const { fitTable } = await import("./layout/fit-table.ts");
+  fitting = (rows, spare) =>
+    fitTable(
+      rows.map((row) => row.map((cell) => shown(cell).replaceAll("\t", " "))),
+      // A terminal that was never given a size says 0.
+      { width: terminal.columns || 80, spare },
+    );
+}
+
+/**
+ * Lays out rows under headings, two spaces between columns and none at the end. For a pipe, cells
+ * keep their text whole, on one line. A narrow terminal goes without the `spare` columns.
+ */
+export function table(
+  headings: readonly string[],
+  rows: Rows,
+  { spare = [] }: { readonly spare?: readonly string[] } = {},
+): string {
   const all = [headings, ...rows].map((row) =>
     row.map((cell) => cell.replace(/\s*[\r\n]\s*/g, " ")),
   );
+  if (fitting !== undefined) return fitting(all, spare);
   const widths = headings.map((_, column) =>
     Math.max(...all.map((row) => (row[column] ?? "").length)),
   );
   return all
-    .map((row) =>
-      row
-        .map((cell, column) =>
-          column === row.length - 1 ? cell : cell.padEnd(widths[column] ?? 0),
-        )
-        .join("  ")
-        .trimEnd(),
-    )
-    .map((line) => `${line}\n`)
+    .map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join("  "))
+    .map((line) => `${line.trimEnd()}\n`)
     .join("");
+}
+
+export type Facts = readonly (readonly [name: string, value: string])[];
+
+/** Names with their values, which begin at `indent` or later. Empty ones are left out. */
+export function factsText(facts: Facts, indent: number): string {
+  const [first, ...others] = facts
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => [name.padEnd(indent - 2), value]);
+  return first === undefined ? "" : table(first, others);
 }
 
 /** `1.5` for 1500 thousandths of a core. */

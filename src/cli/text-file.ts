@@ -18,7 +18,7 @@ type ReadText = string | UnreadableFile | undefined;
  * waited for until Ctrl-C.
  */
 export async function readGivenFiles(
-  { workingDirectory, signal }: Session,
+  { workingDirectory, signal }: Pick<Session, "workingDirectory" | "signal">,
   names: readonly string[],
 ): Promise<readonly ManifestFile[]> {
   const files: ManifestFile[] = [];

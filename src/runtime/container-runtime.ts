@@ -116,7 +116,17 @@ export type RuntimeInfo = {
 /** The container that has run out of memory, with its labels as they were then. */
 export type MemoryAlarm = Pick<Container, "id" | "taskId" | "labels">;
 
+/** Of the layers that this machine lacks, as the registry sends them. */
+export type PullProgress = {
+  readonly step: "pulling" | "unpacking";
+  readonly bytes: number;
+  readonly totalBytes: number;
+  /** The size of some is not known yet. */
+  readonly isTotalOpen: boolean;
+};
+
 export type PullOptions = {
+  readonly onProgress?: ((progress: PullProgress) => void) | undefined;
   /** For the registry of the image. */
   readonly login?: RegistryLogin | undefined;
   readonly signal: AbortSignal;

@@ -14,6 +14,7 @@ export type {
   LogLine,
   LogOptions,
   MemoryAlarm,
+  PullOptions,
   RemoveOptions,
   RuntimeInfo,
 } from "./container-runtime.ts";

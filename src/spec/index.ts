@@ -47,7 +47,7 @@ export type { UnreadableFile } from "./named-file.ts";
 export { nearest } from "./nearest.ts";
 export { networkName, usualAttachment } from "./network-names.ts";
 export type { NetworkSpec } from "./network-spec.ts";
-export { type ParseManifestOptions, parseManifest } from "./parse-manifest.ts";
+export { namespaceOfFiles, type ParseManifestOptions, parseManifest } from "./parse-manifest.ts";
 export { localPath } from "./paths.ts";
 export {
   containersOf,

@@ -59,6 +59,11 @@ export function parseManifest(options: ParseManifestOptions): ParsedManifest {
   return { kind: "valid", manifest: { ...rest, services: specs }, notices, profiles };
 }
 
+/** The namespace of the files, whatever is wrong with their services; none if they are unreadable. */
+export function namespaceOfFiles(options: ParseManifestOptions): string | undefined {
+  return compileManifest(options, new Diagnostics({ allowIgnored: true }))?.namespace;
+}
+
 /** A manifest whose services still know where they stand. */
 export type CompiledManifest = Omit<Manifest, "services"> & {
   readonly services: readonly CompiledService[];

@@ -55,7 +55,8 @@ async function run(
     intents: { views: () => [] },
   } as unknown as ApiBackend);
   const client = {
-    call: (route: keyof typeof handlers, request: never) => handlers[route](request),
+    call: (route: keyof typeof handlers, request: never) =>
+      route === "listEvents" ? { events: [], unreachable: [] } : handlers[route](request),
   };
   const printed: string[] = [];
   const statuses = [0];

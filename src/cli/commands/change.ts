@@ -1,6 +1,9 @@
+import { counted } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
+import type { YesFlag } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
+import { confirmHarm, serviceLoss } from "../harm.ts";
 import { findService, type Session, show } from "../session.ts";
 import { showRemoved } from "./namespace.ts";
 import { eachEvenIfQueued, type QueueFlags, queueQuery } from "./queue.ts";
@@ -90,9 +93,10 @@ export function parsePair(text: string): { readonly name: string; readonly repli
 export async function remove(
   session: Session,
   names: readonly string[],
-  flags: QueueFlags,
+  flags: QueueFlags & YesFlag,
 ): Promise<void> {
   const found = await Promise.all(names.map((name) => findService(session, name)));
+  await confirmHarm(session, flags, "removes", () => found.map(serviceLoss));
   await eachEvenIfQueued(found, async ({ namespace, name }) => {
     const done = await session.client.call("removeService", {
       params: { namespace, name },
@@ -108,8 +112,17 @@ export async function remove(
 export async function removeNodes(
   session: Session,
   names: readonly string[],
-  { force = false }: { readonly force?: boolean },
+  { force = false, yes }: YesFlag & { readonly force?: boolean },
 ): Promise<void> {
+  await confirmHarm(session, { yes }, "removes for good", () =>
+    Array.fromAsync(names, async (node) => {
+      const { name, status, tasks } = await session.client.call("getNode", {
+        params: { node },
+        signal: session.signal,
+      });
+      return `machine ${name} (${status}, ${counted(tasks, "task")}); the data of its volumes stays behind`;
+    }),
+  );
   for (const node of names) {
     const { name, volumes } = await session.client.call("removeNode", {
       params: { node },

@@ -1,4 +1,5 @@
 import type { EventsView, EventView } from "../../api/index.ts";
+import { objectInProject } from "../bare-names.ts";
 import { CliError } from "../cli-error.ts";
 import { clockText, parseSinceMs } from "../clock-text.ts";
 import { exitCode } from "../exit-code.ts";
@@ -27,7 +28,10 @@ export async function events(
   options: EventsOptions,
 ): Promise<void> {
   const { signal, client } = session;
-  const query = queryOf(session, objects, options);
+  const meant = options.allNamespaces
+    ? objects
+    : await Promise.all(objects.map((text) => objectInProject(session, text)));
+  const query = queryOf(session, meant, options);
   if (!options.follow) {
     const view = await client.call("listEvents", { query, signal });
     session.print(

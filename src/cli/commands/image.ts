@@ -1,5 +1,7 @@
 import { isImageName, isPinned, pinnedByContent } from "../../spec/index.ts";
 import { CliError } from "../cli-error.ts";
+import type { YesFlag } from "../confirm.ts";
+import { confirmHarm } from "../harm.ts";
 import { deliverImage } from "../images/deliver-image.ts";
 import { findLocalImage } from "../images/docker-command.ts";
 import { watchTransfers } from "../images/transfer-watch.ts";
@@ -62,12 +64,17 @@ export async function pushImage(
 /** `skein image prune`: what the hourly clean-up would remove in the end. */
 export async function pruneImages(
   session: Session,
-  { dryRun = false }: { readonly dryRun?: boolean },
+  { dryRun = false, yes }: YesFlag & { readonly dryRun?: boolean },
 ): Promise<void> {
-  const pruned = await session.client.call("pruneImages", {
-    body: { dryRun },
-    signal: session.signal,
+  const prune = (body: { readonly dryRun: boolean }) =>
+    session.client.call("pruneImages", { body, signal: session.signal });
+  await confirmHarm(session, { yes: yes || dryRun }, "deletes", async () => {
+    const { removed } = await prune({ dryRun: true });
+    return removed.map(
+      ({ node, image, size }) => `${shortImage(image)} on ${node} (${bytes(size)})`,
+    );
   });
+  const pruned = await prune({ dryRun });
   const verb = dryRun ? "would remove" : "removed";
   show(
     session,

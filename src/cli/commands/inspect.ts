@@ -1,9 +1,16 @@
 import type { NetworkView, ServiceView, TaskView } from "../../api/index.ts";
+import { codeOf } from "../../kernel/index.ts";
 import { shortEndpoints } from "../addresses-text.ts";
 import { findNamed, findTask } from "../find-task.ts";
+import { transferText } from "../images/transfer-watch.ts";
+import { reasonsOf } from "../reasons.ts";
+import { recentEvents, recentText } from "../recent-events.ts";
 import { type Session, show, warnWithoutQuorum } from "../session.ts";
-import { shortImage, table } from "../table.ts";
-import { replicasText, statusWord } from "./see.ts";
+import { specFacts } from "../spec-facts.ts";
+import { type Facts, factsText, shortImage, table } from "../table.ts";
+import { statusWord, transfersFor } from "../task-table.ts";
+import { inspectNode } from "./node.ts";
+import { replicasText } from "./see.ts";
 
 type Inspected = {
   readonly service: ServiceView;
@@ -12,34 +19,68 @@ type Inspected = {
   readonly tasks: readonly TaskView[];
 };
 
-type Rows = readonly (readonly [string, string])[];
-
-/** `skein inspect SERVICE[.SLOT]` */
+/** `skein inspect SERVICE[.SLOT]|NODE`. A service goes before a machine of its name. */
 export async function inspect(session: Session, text: string): Promise<void> {
   const { client, signal } = session;
-  const { service, task: asked } = await findNamed(session, text);
-  const { namespace, name, address } = service;
-  const params = { namespace, name };
-  const network =
-    address === undefined ? null : await client.call("serviceNetwork", { params, signal });
-  if (asked === undefined) {
-    const tasks = await client.call("listTasks", { query: { namespace, service: name }, signal });
-    show(session, { service, network, tasks }, serviceText);
-  } else {
-    const task = await findTask(session, text);
-    show(session, { service, network, tasks: [task] }, () => taskText(task, network));
+  let named: Awaited<ReturnType<typeof findNamed>>;
+  try {
+    named = await findNamed(session, text);
+  } catch (error) {
+    if (codeOf(error) !== "not_found") throw error;
+    const nodes = await client.call("listNodes", { signal });
+    const isNode =
+      text.startsWith("node/") || nodes.some(({ name, id }) => text === name || text === id);
+    if (!isNode) throw error;
+    return await inspectNode(session, text.replace(/^node\//, ""));
   }
+  await describe(
+    session,
+    named.service,
+    named.task === undefined ? undefined : await findTask(session, text),
+  );
   await warnWithoutQuorum(session);
 }
 
+async function describe(
+  session: Session,
+  service: ServiceView,
+  task: TaskView | undefined,
+): Promise<void> {
+  const { client, signal } = session;
+  const { namespace, name, address } = service;
+  const [network, tasks, events] = await Promise.all([
+    address === undefined
+      ? null
+      : client.call("serviceNetwork", { params: { namespace, name }, signal }),
+    task ? [task] : client.call("listTasks", { query: { namespace, service: name }, signal }),
+    recentEvents(session, `${namespace}/${task?.name ?? name}`),
+  ]);
+  const fetching: Facts = (await transfersFor(session, tasks, [service]))
+    .filter(({ image, node }) => image === service.image && node === (task?.node ?? node))
+    .map((transfer) => ["fetching", transferText(transfer)]);
+  show(
+    session,
+    { service, network, tasks, events },
+    (all) =>
+      (task ? taskText(task, all, fetching) : serviceText(all, fetching)) +
+      recentText(events, session.now()),
+  );
+}
+
+const maxReasons = 5;
 const noAddress = "none until all machines are upgraded";
 
-function serviceText({ service, network, tasks }: Inspected): string {
+function serviceText({ service, network, tasks }: Inspected, fetching: Facts): string {
   const head = rowsText([
     ["service", `${service.namespace}/${service.name} (revision ${service.revision})`],
     ["image", shortImage(service.image)],
     ["replicas", `${replicasText(service)}, ${service.mode}`],
-    ...service.pending.map((reason) => ["pending", reason] as const),
+    ["update", service.rollout === "normal" ? "" : service.rollout.replace("_", " ")],
+    ...reasonsOf({ ...service, pending: service.pending.slice(0, maxReasons) }).map(
+      (reason) => ["reason", reason] as const,
+    ),
+    ...fetching,
+    ...specFacts(service.spec),
     ["published", shortEndpoints(service).join(", ")],
     ["address", network?.address ?? noAddress],
     ["names", network?.names.join(", ") ?? ""],
@@ -63,7 +104,7 @@ function serviceText({ service, network, tasks }: Inspected): string {
   return `${head}\n${table(["PLACE", "ADDRESS", "NODE", "STATUS", "LISTENS ON"], rows)}`;
 }
 
-function taskText(task: TaskView, network: NetworkView | null): string {
+function taskText(task: TaskView, { service: its, network }: Inspected, fetching: Facts): string {
   const { name, namespace, service, listens, address } = task;
   const place = name.slice(service.length + 1);
   const names = [
@@ -77,7 +118,13 @@ function taskText(task: TaskView, network: NetworkView | null): string {
     ["image", shortImage(task.image)],
     ["status", stateText(task)],
     ["message", task.message],
+    ["remedy", its.troubles?.find(({ message }) => message === task.message)?.remedy ?? ""],
+    ...fetching,
+    ["restarts", task.restarts === 0 ? "" : String(task.restarts)],
     ["node", task.node],
+    ["placed", task.placement],
+    // That of an earlier revision is not at hand.
+    ...(task.revision === its.revision ? specFacts(its.spec) : []),
     ["container", task.containerId ?? ""],
     ["host ports", task.ports.join(", ")],
     ["address", network === null ? noAddress : (address ?? "")],
@@ -94,7 +141,7 @@ function stateText(task: TaskView): string {
   );
 }
 
-function networkRows(network: NetworkView | null): Rows {
+function networkRows(network: NetworkView | null): Facts {
   if (network === null) return [];
   const { networks, isInternal, allow, callers, callees, otherNames } = network;
   const on = networks.map(({ name, aliases }) =>
@@ -116,7 +163,6 @@ function networkRows(network: NetworkView | null): Rows {
   ];
 }
 
-/** Without those that have nothing to say. */
-function rowsText(rows: Rows): string {
-  return rows.map(([name, value]) => (value === "" ? "" : `${name.padEnd(13)}${value}\n`)).join("");
+function rowsText(facts: Facts): string {
+  return factsText(facts, 13);
 }

@@ -72,7 +72,8 @@ export async function exportManifest(
 ): Promise<void> {
   const isJson = formOf(session, flags.format) === "json";
   const { services } = await session.client.call("backup", { signal: session.signal });
-  const namespace = wanted ?? session.namespace ?? onlyNamespace(services);
+  const namespace =
+    wanted ?? session.namespace ?? onlyNamespace(services, await session.project?.());
   const found = services.filter((service) => service.namespace === namespace);
   if (found.length === 0) {
     throw new CliError(
@@ -85,7 +86,12 @@ export async function exportManifest(
   await warnWithoutQuorum(session);
 }
 
-function onlyNamespace(services: readonly { readonly namespace: string }[]): string {
+function onlyNamespace(
+  services: readonly { readonly namespace: string }[],
+  project: string | undefined,
+): string {
+  if (project !== undefined && services.some(({ namespace }) => namespace === project))
+    return project;
   const [only, ...others] = [...new Set(services.map(({ namespace }) => namespace))].sort();
   if (only === undefined) throw new CliError("not_found", "There are no services to export.");
   if (others.length > 0) {

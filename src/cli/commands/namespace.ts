@@ -1,6 +1,8 @@
 import type { NamespaceView, Removed } from "../../api/index.ts";
 import { readBytes, readCpuMillis } from "../../spec/values.ts";
 import { CliError } from "../cli-error.ts";
+import type { YesFlag } from "../confirm.ts";
+import { confirmHarm, serviceLoss } from "../harm.ts";
 import { type Session, show } from "../session.ts";
 import { bytes, cores, table } from "../table.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
@@ -103,8 +105,15 @@ function readCount(text: string): number | undefined {
 export async function removeNamespace(
   session: Session,
   namespace: string,
-  flags: QueueFlags,
+  flags: QueueFlags & YesFlag,
 ): Promise<void> {
+  await confirmHarm(session, flags, "removes", async () => {
+    const services = await session.client.call("listServices", {
+      query: { namespace },
+      signal: session.signal,
+    });
+    return services.map(serviceLoss);
+  });
   const done = await session.client.call("removeNamespace", {
     params: { namespace },
     query: queueQuery(flags),

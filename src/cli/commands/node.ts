@@ -2,8 +2,9 @@ import type { NodeDetail } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import { CliError } from "../cli-error.ts";
 import { parseDurationMs } from "../duration.ts";
+import { recentEvents, recentText } from "../recent-events.ts";
 import { type Session, show } from "../session.ts";
-import { age, bytes, cores, table } from "../table.ts";
+import { age, bytes, cores, type Facts, factsText, table } from "../table.ts";
 
 /** `skein node inspect NAME` */
 export async function inspectNode(session: Session, name: string): Promise<void> {
@@ -11,7 +12,8 @@ export async function inspectNode(session: Session, name: string): Promise<void>
     params: { node: name },
     signal: session.signal,
   });
-  show(session, node, (view) => nodeText(view, session.now()));
+  const events = session.output === "json" ? [] : await recentEvents(session, `node/${node.name}`);
+  show(session, node, (view) => nodeText(view, session.now()) + recentText(events, session.now()));
 }
 
 function nodeText(node: NodeDetail, nowMs: number): string {
@@ -19,7 +21,7 @@ function nodeText(node: NodeDetail, nowMs: number): string {
   const labels = Object.entries(node.labels).map(([name, value]) => `${name}=${value}`);
   const usedCpu = cpu.usedMillis === null ? "" : `${cores(cpu.usedMillis)} used, `;
   const usedMemory = memory.usedBytes === null ? "" : `${bytes(memory.usedBytes)} used, `;
-  const rows: readonly (readonly [string, string])[] = [
+  const rows: Facts = [
     ["name", `${node.name}${node.isSelf ? " (the node you talk to)" : ""}`],
     ["id", node.id],
     ["address", node.address],
@@ -51,8 +53,7 @@ function nodeText(node: NodeDetail, nowMs: number): string {
     ["joined", `${age(node.admittedAt, nowMs)} ago`],
     ...node.pending.map((reason) => ["pending", reason] as const),
   ];
-  const head = rows.map(([name, value]) => `${name.padEnd(11)}${value}\n`).join("");
-  return `${head}\n${taskText(node)}`;
+  return `${factsText(rows, 11)}\n${taskText(node)}`;
 }
 
 function stateText({ status, eligibility }: NodeDetail): string {

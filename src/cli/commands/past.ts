@@ -1,4 +1,5 @@
 import type { EventView, PastTaskView, PastView } from "../../api/index.ts";
+import { objectInProject } from "../bare-names.ts";
 import { CliError } from "../cli-error.ts";
 import { clockText, parseTimeMs } from "../clock-text.ts";
 import { type Session, show } from "../session.ts";
@@ -14,7 +15,7 @@ export async function whyThen(session: Session, name: string, at: string): Promi
   const namespace = name.includes("/") ? undefined : session.namespace;
   const view = await session.client.call("whyThen", {
     query: {
-      object: name,
+      object: await objectInProject(session, name),
       at: new Date(atMs).toISOString(),
       ...(namespace === undefined ? {} : { namespace }),
     },

@@ -36,9 +36,11 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
         files,
       })
     : [];
+  // The files may be pipes, which are not read twice.
+  const place = files ? { ...session, project: async () => services[0]?.namespace } : session;
   const scaled: { namespace: string; name: string; replicas: number }[] = [];
   for (const { name, replicas } of scale.map(parsePair)) {
-    const { namespace, name: service } = await findService(session, name);
+    const { namespace, name: service } = await findService(place, name);
     scaled.push({ namespace, name: service, replicas });
   }
   const load = await Promise.all(
@@ -46,7 +48,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
       // That of the file need not run yet.
       const { namespace, name } =
         services.find((each) => [each.name, `${each.namespace}/${each.name}`].includes(service)) ??
-        (await findService(session, service));
+        (await findService(place, service));
       return { namespace, name, ...amounts };
     }),
   );

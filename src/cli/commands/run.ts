@@ -5,6 +5,7 @@ import type { ServiceView, TaskView } from "../../api/index.ts";
 import { codeOf, messageOf, taskId } from "../../kernel/index.ts";
 import { CliError } from "../cli-error.ts";
 import { noteUnreadInput, passExitCode, requireTerminal, runConsole } from "../console.ts";
+import { watchTransfers } from "../images/transfer-watch.ts";
 import { oneOffSpec, type RunOptions } from "../one-off.ts";
 import { handOverLogins } from "../registries/hand-over.ts";
 import type { Session } from "../session.ts";
@@ -54,6 +55,7 @@ export async function run(
     return;
   }
   await submit();
+  using _transfers = watchTransfers(session, { namespace });
   await waitForTask(session, oneOff, ({ status }) =>
     ["running", "completed", "failed"].includes(status),
   );
@@ -66,6 +68,7 @@ async function runHere(
   oneOff: OneOff,
   { tty = false, interactive: stdin = false, rm = false }: RunOptions,
 ): Promise<ConsoleEnd> {
+  using transfers = watchTransfers(session, oneOff);
   let hasStarted = false;
   let end: ConsoleEnd | undefined;
   try {
@@ -81,6 +84,7 @@ async function runHere(
         signal: new AbortController().signal,
         onStart: () => {
           hasStarted = true;
+          transfers[Symbol.dispose]();
         },
       },
     );

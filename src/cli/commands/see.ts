@@ -1,21 +1,25 @@
-import type { NodeView, ServiceView, StatusView, TaskView } from "../../api/index.ts";
+import type { ImageTransfer, NodeView, ServiceView, StatusView } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import { shortEndpoints } from "../addresses-text.ts";
+import { transfersNow, transferText } from "../images/transfer-watch.ts";
 import { findService, type Session, show, warnWithoutQuorum, withoutQuorum } from "../session.ts";
-import { age, bytes, cores, shortImage, table } from "../table.ts";
+import { age, bytes, cores, type Facts, factsText, shortImage, table } from "../table.ts";
+import { taskTable, transfersFor } from "../task-table.ts";
 import { showQueued } from "./queue.ts";
 
 /** `skein status` */
 export async function status(session: Session): Promise<void> {
   const view = await session.client.call("status", { signal: session.signal });
-  show(session, view, (shown) => statusText(shown, session.now()));
+  const mayWait = session.output === "table" && view.unsettled.length > 0;
+  const transfers = mayWait ? await transfersNow(session) : [];
+  show(session, view, (shown) => statusText(shown, transfers, session.now()));
 }
 
 /** An end of the certificate that is nearer than this is told of. */
 const certificateWarningMs = 3 * 86_400_000;
 
-function statusText(view: StatusView, nowMs: number): string {
-  const rows: readonly (readonly [string, string])[] = [
+function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs: number): string {
+  const rows: Facts = [
     ["cluster", view.clusterId],
     ["node", `${view.node.name} (skein ${view.version})`],
     ["state", healthText(view)],
@@ -24,12 +28,13 @@ function statusText(view: StatusView, nowMs: number): string {
     ["nodes", nodesText(view)],
     ["services", servicesText(view)],
     ...view.unsettled.flatMap(unsettledRows),
+    ...transfers.map((transfer) => ["fetching", transferText(transfer)] as const),
     ["tasks", `${view.tasks.running} of ${view.tasks.desired} running`],
     ...certificateRows(view, nowMs),
     ...view.warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],
   ];
-  return rows.map(([name, value]) => `${name.padEnd(12)}${value}\n`).join("");
+  return factsText(rows, 12);
 }
 
 function healthText({ quorum }: StatusView): string {
@@ -62,17 +67,14 @@ function unsettledRows({
   running,
   desired,
   reasons,
-}: StatusView["unsettled"][number]): readonly (readonly [string, string])[] {
+}: StatusView["unsettled"][number]): Facts {
   return [
     ["", `${service} ${running}/${desired}`],
     ...reasons.map((reason) => ["", `  ${reason}`] as const),
   ];
 }
 
-function certificateRows(
-  { certificateExpiresAt, node }: StatusView,
-  nowMs: number,
-): readonly (readonly [string, string])[] {
+function certificateRows({ certificateExpiresAt, node }: StatusView, nowMs: number): Facts {
   if (certificateExpiresAt === null) return [];
   const leftMs = Date.parse(certificateExpiresAt) - nowMs;
   const days = counted(Math.floor(leftMs / 86_400_000), "day");
@@ -102,6 +104,7 @@ function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
       node.address,
       age(node.admittedAt, nowMs),
     ]),
+    { spare: ["AGE", "ADDRESS"] },
   );
 }
 
@@ -121,6 +124,7 @@ export async function listServices(session: Session): Promise<void> {
   const query = { namespace: session.namespace };
   const services = await session.client.call("listServices", { query, signal: session.signal });
   show(session, services, (views) => serviceTable(views, session.now()));
+  if (services.length === 0) await noteEmpty(session);
   await showQueued(session);
   await warnWithoutQuorum(session);
 }
@@ -150,6 +154,7 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
       shortEndpoints(service, { urlsMax: 4 }).join(","),
       age(service.createdAt, nowMs),
     ]),
+    { spare: ["ADDRESS", "MODE", "UPDATED", "AGE"] },
   );
 }
 
@@ -181,88 +186,14 @@ export async function listTasks(session: Session, service: string | undefined): 
       ? []
       : await client.call("listServices", { query: inNamespace, signal });
   const asked = services.filter((each) => found === undefined || each.name === found.name);
-  show(session, tasks, (views) => taskTable(views, asked, session.now()));
+  const transfers = await transfersFor(session, tasks, asked);
+  show(session, tasks, (views) => taskTable(views, asked, transfers, session.now()));
+  if (services.length === 0) await noteEmpty(session);
   await warnWithoutQuorum(session);
 }
 
-function taskTable(
-  tasks: readonly TaskView[],
-  services: readonly ServiceView[],
-  nowMs: number,
-): string {
-  const headings = [
-    "TASK",
-    "STATUS",
-    "PHASE",
-    "HEALTH",
-    "RESTARTS",
-    "NODE",
-    "ADDRESS",
-    "PORTS",
-    "AGE",
-    "MESSAGE",
-  ];
-  // `shop/web.1` only where another namespace has a `web`, too.
-  const namesakes = Map.groupBy(services, ({ name }) => name);
-  const nameOf = ({ namespace, service, name }: TaskView) =>
-    namesakes.get(service)?.some((each) => each.namespace !== namespace)
-      ? `${namespace}/${name}`
-      : name;
-  const rows = tasks.map((task) => [
-    task.containerNames ? `${nameOf(task)} (${task.containerNames.join(", ")})` : nameOf(task),
-    statusWord(task) + readyText(task),
-    task.phase,
-    task.health === "none" || task.isPaused ? "-" : task.health,
-    String(task.restarts),
-    task.node,
-    task.address ?? "-",
-    task.ports.join(","),
-    age(task.createdAt, nowMs),
-    messageText(task),
-  ]);
-  return table(headings, [...rows, ...services.flatMap((each) => unplacedRows(each, tasks))]);
-}
-
-function messageText({ throttledPercent, message }: TaskView): string {
-  return throttledPercent === undefined
-    ? message
-    : `CPU throttled ${throttledPercent} %. ${message}`.trimEnd();
-}
-
-/** What waits for room has no task yet; whoever looks for it looks here. */
-function unplacedRows(service: ServiceView, tasks: readonly TaskView[]): readonly string[][] {
-  const { namespace, name, desired, pending } = service;
-  const placed = tasks.filter(
-    (task) =>
-      task.namespace === namespace &&
-      task.service === name &&
-      task.desired === "running" &&
-      (task.phase === "Pending" || task.phase === "Running"),
-  ).length;
-  const [reason] = pending;
-  if (reason === undefined || placed >= desired) return [];
-  const text = `${reason} (skein why ${namespace}/${name})`;
-  return [
-    [`${name} (${desired - placed} more)`, "pending", "Pending", "-", "0", "-", "-", "", "", text],
-  ];
-}
-
-export function statusWord({ desired, status, run, isStandby, isPaused }: TaskView): string {
-  if (isPaused && status === "running") return "paused";
-  if (desired === "stopped" && status === "running") return "draining";
-  if (isStandby && status === "running") return "standby";
-  // What a job is there for; of others it only says that they ended.
-  return status === "completed" && run !== null ? "succeeded" : status;
-}
-
-/** Of a pod, how many of the containers that run as long as it does are as they should be: ` 1/2`. */
-function readyText({ containers }: TaskView): string {
-  const lasting = containers.filter(({ role }) => role !== "init");
-  if (lasting.length === 0) return "";
-  const ready = lasting.filter(
-    ({ status, health, role }) =>
-      (status === "running" && (health === "none" || health === "healthy")) ||
-      (status === "succeeded" && role === "companion"),
-  );
-  return ` ${ready.length}/${lasting.length}`;
+async function noteEmpty(session: Session): Promise<void> {
+  if (session.namespace === undefined || session.output === "json") return;
+  const { noteNearNamespaces } = await import("../near-names.ts");
+  await noteNearNamespaces(session, session.namespace);
 }

@@ -2,18 +2,20 @@ import { codeOf } from "../../kernel/index.ts";
 import { describeAddresses, portWarnings } from "../addresses-text.ts";
 import { withAwaitedUrls } from "../awaited-urls.ts";
 import { describeChanges } from "../changes-text.ts";
+import { confirm, type YesFlag } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
-import { watchTransfers } from "../images/transfer-watch.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { refusedStarts } from "../refused-starts.ts";
 import type { Session } from "../session.ts";
 import { servicesToSubmit } from "../submission.ts";
 import type { SubmissionOptions } from "../submission-step.ts";
+import { tellWhereabouts } from "../whereabouts.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 
 type UpOptions = ManifestFlags &
   Pick<SubmissionOptions, "onConflict" | "registryAuth"> &
+  YesFlag &
   QueueFlags & {
     readonly detach?: boolean;
     readonly dryRun?: boolean;
@@ -25,6 +27,9 @@ type UpOptions = ManifestFlags &
 export async function up(session: Session, options: UpOptions): Promise<void> {
   const files = await manifestOptions(session, options);
   const manifest = readManifest(session, options, files);
+  const { isInDoubt, remember } = await tellWhereabouts(session, files, manifest);
+  if (isInDoubt && !options.dryRun)
+    await confirm(session, { yes: options.yes, question: "Deploy it all the same?" });
   const specs = await servicesToSubmit(session, manifest, {
     isDryRun: options.dryRun ?? false,
     onConflict: options.onConflict,
@@ -39,6 +44,7 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
     body: { services: specs, dryRun: options.dryRun ?? false, pull: options.pull },
     signal: session.signal,
   });
+  if (!options.dryRun) remember();
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
   noteLeftOver(session, files, applied.others);
@@ -49,7 +55,6 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
     return;
   }
   const { namespace, services: submitted } = manifest;
-  using _transfers = watchTransfers(session, { namespace });
   const running = await followRollout(session, new Set(submitted.map(({ name }) => name)), {
     namespace,
     isUpdate: true,

@@ -3,9 +3,12 @@ import { buffer } from "node:stream/consumers";
 import type { ValueView } from "../../api/index.ts";
 import type { ValueName } from "../../cluster/index.ts";
 import { maxValueBytes, type ValueKind } from "../../spec/value-spec.ts";
+import { nameInProject, nameToFill } from "../bare-names.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
+import type { YesFlag } from "../confirm.ts";
 import { followNamespaces } from "../follow-namespaces.ts";
+import { confirmHarm } from "../harm.ts";
 import { type Session, show, warnWithoutQuorum } from "../session.ts";
 import { age, bytes, table } from "../table.ts";
 import { readValueBytes } from "../value-bytes.ts";
@@ -21,11 +24,11 @@ type SetOptions = {
 /** `skein secret|config-file set`. The value is no argument: everybody would read it in `ps`. */
 export async function setValue(
   session: Session,
-  value: ValueName,
+  { kind, name }: ValueName,
   options: SetOptions,
 ): Promise<void> {
   const { file = "-", label, templateDriver, dryRun = false, detach } = options;
-  const it = `${value.kind} ${value.name}`;
+  const it = `${kind} ${name}`;
   const settings = {
     ...(label && { labels: Object.fromEntries(label.map(labelOf)) }),
     ...(templateDriver !== undefined && { isTemplate: isTemplating(templateDriver) }),
@@ -33,18 +36,19 @@ export async function setValue(
   if (file === "-" && process.stdin.isTTY) {
     throw new CliError("usage", `Name the file that holds the ${it}, or pipe its value in.`);
   }
-  const reading = { what: `the ${it}`, maxBytes: maxValueBytes[value.kind] };
+  const reading = { what: `the ${it}`, maxBytes: maxValueBytes[kind] };
   const data = (await readValueBytes(session, file, reading)).toString("base64");
   // The command before the pipe has failed, most likely; all users would be rolled to nothing.
   if (file === "-" && data === "") {
     throw new CliError("usage", `Nothing came in for the ${it}. To empty it, name /dev/null.`);
   }
   const { client, signal } = session;
+  const value = { kind, name: await nameToFill(session, name, await valuesOf(session, kind)) };
   const body = { data, ...settings, dryRun };
   const stored = await client.call("putValue", { params: value, body, signal });
   show(session, stored, ({ version, isNew, changes }) =>
     [
-      `${it}: version ${version}${isNew ? "" : " holds that already"}\n`,
+      `${kind} ${value.name}: version ${version}${isNew ? "" : " holds that already"}\n`,
       changes.length > 0 ? describeChanges(stored, false) : "",
       dryRun ? "nothing was changed (dry run)\n" : "",
     ].join(""),
@@ -68,8 +72,8 @@ function isTemplating(driver: string): boolean {
 }
 
 export async function listValues(session: Session, kind: ValueKind): Promise<void> {
-  const { client, signal, namespace } = session;
-  const all = await client.call("listValues", { query: { kind }, signal });
+  const { namespace } = session;
+  const all = await valuesOf(session, kind);
   const isWanted = ({ name, usedBy }: ValueView) =>
     namespace === undefined ||
     name.startsWith(`${namespace}_`) ||
@@ -91,7 +95,7 @@ export async function inspectValue(
   { content }: { readonly content?: boolean },
 ): Promise<void> {
   const { client, signal } = session;
-  const view = await client.call("getValue", { params: value, signal });
+  const view = await findValue(session, value);
   const shown = currentOf(view) ?? view.versions.at(-1);
   if (content && shown?.piece !== undefined) {
     const data = await buffer(client.download(shown.piece, { signal }));
@@ -113,8 +117,7 @@ export async function inspectValue(
 }
 
 export async function valueHistory(session: Session, value: ValueName): Promise<void> {
-  const { client, signal } = session;
-  const { versions } = await client.call("getValue", { params: value, signal });
+  const { versions } = await findValue(session, value);
   const rows = versions.map(({ version, createdAt, state, usedBy }) => [
     String(version),
     age(createdAt, session.now()),
@@ -127,14 +130,34 @@ export async function valueHistory(session: Session, value: ValueName): Promise<
 export async function removeValues(
   session: Session,
   kind: ValueKind,
-  names: readonly string[],
+  texts: readonly string[],
+  flags: YesFlag = {},
 ): Promise<void> {
+  const known = await valuesOf(session, kind);
+  const names = await Promise.all(texts.map((text) => nameInProject(session, text, known)));
   const removed = [...new Set(names)];
+  await confirmHarm(session, flags, "deletes for good", () =>
+    known
+      .filter(({ name }) => removed.includes(name))
+      .map(({ name }) => `${kind} ${name}, with all its versions`),
+  );
   for (const name of removed) {
     await session.client.call("removeValue", { params: { kind, name }, signal: session.signal });
     if (session.output !== "json") session.print(`removed ${kind} ${name}\n`);
   }
   show(session, { removed }, () => "");
+}
+
+async function valuesOf(
+  { client, signal }: Session,
+  kind: ValueName["kind"],
+): Promise<readonly ValueView[]> {
+  return await client.call("listValues", { query: { kind }, signal });
+}
+
+async function findValue(session: Session, { kind, name: text }: ValueName): Promise<ValueView> {
+  const name = await nameInProject(session, text, await valuesOf(session, kind));
+  return await session.client.call("getValue", { params: { kind, name }, signal: session.signal });
 }
 
 function currentOf({ versions }: ValueView) {

@@ -9,16 +9,20 @@ import type { VolumeStep } from "../../api/index.ts";
 import type { Piece } from "../../content/piece.ts";
 import { portions } from "../../content/portions.ts";
 import { messageOf } from "../../kernel/index.ts";
+import { nameInProject, nameToFill } from "../bare-names.ts";
 import { CliError } from "../cli-error.ts";
+import type { YesFlag } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
+import { confirmHarm } from "../harm.ts";
 import { openPipe } from "../pipe.ts";
 import { type Session, show } from "../session.ts";
 import { bytes } from "../table.ts";
+import { knownVolumes } from "./volume.ts";
 
 const pieceBytes = 32 * 2 ** 20;
 const progressEveryMs = 2_000;
 
-type Flags = {
+type Flags = YesFlag & {
   readonly node?: string;
   readonly from?: string;
   readonly stop?: boolean;
@@ -30,10 +34,15 @@ type Flags = {
 /** `skein volume copy VOLUME --to NODE` */
 export async function copyVolume(
   session: Session,
-  volume: string,
-  { to, from, replace, leaveUnnamed, detach }: Flags & { readonly to: string },
+  text: string,
+  { to, from, replace, leaveUnnamed, detach, yes }: Flags & { readonly to: string },
 ): Promise<void> {
   const { client, signal } = session;
+  const volume = await nameInProject(session, text, await knownVolumes(session));
+  if (replace)
+    await confirmHarm(session, { yes }, "deletes for good", () => [
+      `what volume ${volume} holds on ${to}`,
+    ]);
   const stream = client.stream("copyVolume", {
     params: { volume },
     body: { to, from, replace, leaveUnnamed },
@@ -56,11 +65,12 @@ export async function copyVolume(
 /** `skein volume export VOLUME FILE`: the file is there only once it is whole. */
 export async function exportVolume(
   session: Session,
-  volume: string,
+  text: string,
   file: string,
   { node, stop }: Flags,
 ): Promise<void> {
   const { client, signal } = session;
+  const volume = await nameInProject(session, text, await knownVolumes(session));
   let size = 0;
   async function* archive() {
     const stream = client.stream("exportVolume", {
@@ -106,11 +116,16 @@ export async function exportVolume(
 /** `skein volume import VOLUME FILE`: nothing stops before all of the file is uploaded. */
 export async function importVolume(
   session: Session,
-  volume: string,
+  text: string,
   file: string,
-  { node, replace, detach }: Flags,
+  { node, replace, detach, yes }: Flags,
 ): Promise<void> {
   const { client, signal } = session;
+  const volume = await nameToFill(session, text, await knownVolumes(session), { yes });
+  if (replace)
+    await confirmHarm(session, { yes }, "deletes for good", () => [
+      `what volume ${volume} holds now; its tasks stop until ${file} is in it`,
+    ]);
   const tell = progressLines(session);
   const pieces: Piece[] = [];
   let size = 0;

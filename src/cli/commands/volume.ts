@@ -1,5 +1,8 @@
 import type { VolumeList, VolumeView } from "../../api/index.ts";
+import { nameInProject } from "../bare-names.ts";
 import { CliError } from "../cli-error.ts";
+import type { YesFlag } from "../confirm.ts";
+import { confirmHarm } from "../harm.ts";
 import { type Session, show } from "../session.ts";
 import { bytes, table } from "../table.ts";
 
@@ -16,7 +19,8 @@ export async function listVolumes(
 }
 
 /** `skein volume inspect VOLUME` */
-export async function inspectVolume(session: Session, volume: string): Promise<void> {
+export async function inspectVolume(session: Session, text: string): Promise<void> {
+  const volume = await nameInProject(session, text, await knownVolumes(session));
   const list = await session.client.call("getVolume", {
     params: { volume },
     signal: session.signal,
@@ -27,10 +31,13 @@ export async function inspectVolume(session: Session, volume: string): Promise<v
 /** `skein volume rm VOLUME …`: none of them where one is used. */
 export async function removeVolumes(
   session: Session,
-  names: readonly string[],
-  where: Where,
+  texts: readonly string[],
+  where: Where & YesFlag,
 ): Promise<void> {
-  const views = (await gather(session, where)).filter(({ name }) => names.includes(name));
+  const all = await gather(session, where);
+  const known = await knownVolumes(session);
+  const names = await Promise.all(texts.map((text) => nameInProject(session, text, known)));
+  const views = all.filter(({ name }) => names.includes(name));
   const missing = names.find((name) => !views.some((view) => view.name === name));
   if (missing !== undefined) {
     throw new CliError(
@@ -49,14 +56,11 @@ export async function removeVolumes(
       `The volume ${used.name} on ${used.node} is used by ${usersOf(used) || "a task that is stopping"}, now or after a roll-back. ${remedy}`,
     );
   }
-  await remove(session, views);
+  await remove(session, views, where);
 }
 
 /** `skein volume prune` */
-export async function pruneVolumes(
-  session: Session,
-  flags: Where & { readonly yes?: boolean },
-): Promise<void> {
+export async function pruneVolumes(session: Session, flags: Where & YesFlag): Promise<void> {
   const all = await gather(session, {});
   const node = await nodeNameOf(session, flags);
   // What was left behind may be all that there is, while the machine of its successor is away.
@@ -68,18 +72,33 @@ export async function pruneVolumes(
     .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
     .filter(({ name, status }) => status === "unused" || (status === "left" && hasSuccessor(name)));
   if (views.length === 0) return show(session, views, () => "nothing to remove\n");
-  if (flags.yes) return await remove(session, views);
+  const isAsked = session.ask !== undefined && session.output === "table";
+  if (flags.yes || isAsked) return await remove(session, views, flags);
   show(session, views, volumeTable);
   session.note("nothing was removed. To delete these with their data, add --yes\n");
 }
 
-async function remove(session: Session, views: readonly VolumeView[]): Promise<void> {
+async function remove(
+  session: Session,
+  views: readonly VolumeView[],
+  flags: YesFlag,
+): Promise<void> {
+  await confirmHarm(session, flags, "deletes for good", () =>
+    views.map(({ name, node }) => `the data of volume ${name} on ${node}`),
+  );
   const { client, signal } = session;
   for (const { name, node } of views) {
     await client.call("removeVolume", { params: { volume: name }, query: { node }, signal });
     if (session.output === "table") session.print(`removed ${name} on ${node}\n`);
   }
   show(session, views, () => "");
+}
+
+/** What a bare name may stand for. None while a machine is silent: it may have one of just that name. */
+export async function knownVolumes(session: Session): Promise<readonly VolumeView[]> {
+  if ((await session.project?.()) === undefined) return [];
+  const list = await session.client.call("listVolumes", { signal: session.signal });
+  return list.unanswered.length === 0 ? list.volumes : [];
 }
 
 async function gather(session: Session, where: Where): Promise<readonly VolumeView[]> {

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { client } from "../client-command.ts";
-import { files, noQueue, noRegistryAuth, onConflict, texts } from "./arguments.ts";
+import { files, noQueue, noRegistryAuth, onConflict, texts, yes } from "./arguments.ts";
 
 const load = {
   change: () => import("../commands/change.ts"),
@@ -17,6 +17,7 @@ export function addChanging(program: Command): void {
       .option(...noRegistryAuth)
       .option("--dry-run", "only show what would change")
       .addOption(onConflict())
+      .option(...yes)
       .option("--build", "build all images, not only those that are missing")
       .option("--no-build", "build none")
       .addOption(
@@ -34,7 +35,9 @@ export function addChanging(program: Command): void {
       program
         .command("down")
         .description("remove the services of the Compose file; with -n alone, a whole namespace"),
-    ).option(...noQueue),
+    )
+      .option(...noQueue)
+      .option(...yes),
     async (session, _, options) => (await load.down()).down(session, options),
   );
   client(
@@ -52,6 +55,7 @@ export function addChanging(program: Command): void {
     program
       .command("rm")
       .description("remove services")
+      .option(...yes)
       .argument("<SERVICE...>")
       .option(...noQueue),
     async (session, [names], options) =>

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { collect, files, texts } from "./arguments.ts";
+import { collect, files, texts, yes } from "./arguments.ts";
 
 const load = {
   build: () => import("../commands/build.ts"),
@@ -42,7 +42,8 @@ export function addImages(program: Command): void {
       .description(
         "remove the images that Skein brought and neither a service nor a rollback needs",
       )
-      .option("--dry-run", "only show what would go"),
+      .option("--dry-run", "only show what would go")
+      .option(...yes),
     async (session, _, options) => (await load.image()).pruneImages(session, options),
   );
 }

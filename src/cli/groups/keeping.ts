@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { text } from "./arguments.ts";
+import { text, yes } from "./arguments.ts";
 
 const load = {
   backup: () => import("../commands/backup.ts"),
@@ -45,7 +45,7 @@ export function addKeeping(program: Command): void {
     program
       .command("recover")
       .description("go on with the survivors after a majority of the voters was lost for good")
-      .option("--yes", "do it without asking"),
+      .option(...yes),
     async (session, _, options) => (await load.recover()).recover(session, options),
   );
 }

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { noQueue } from "./arguments.ts";
+import { noQueue, yes } from "./arguments.ts";
 
 const load = {
   namespace: () => import("../commands/namespace.ts"),
@@ -33,7 +33,8 @@ export function addNamespaces(program: Command): void {
       .command("rm")
       .description("remove all that is in a namespace, on every machine; data of volumes stays")
       .argument("<NAMESPACE>")
-      .option(...noQueue),
+      .option(...noQueue)
+      .option(...yes),
     async (session, [name], options) =>
       (await load.namespace()).removeNamespace(session, String(name), options),
   );

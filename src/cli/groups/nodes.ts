@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { texts } from "./arguments.ts";
+import { texts, yes } from "./arguments.ts";
 
 const load = {
   change: () => import("../commands/change.ts"),
@@ -18,7 +18,8 @@ export function addNodes(program: Command): void {
       .command("rm")
       .description("remove machines for good; they can return only with a new token")
       .argument("<NODE...>")
-      .option("--force", "also one that is gone, or still has tasks: they start elsewhere"),
+      .option("--force", "also one that is gone, or still has tasks: they start elsewhere")
+      .option(...yes),
     async (session, [names], options) =>
       (await load.change()).removeNodes(session, texts(names), options),
   );

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
+import { yes } from "./arguments.ts";
 
 const load = {
   promote: () => import("../commands/promote.ts"),
@@ -36,7 +37,7 @@ export function addPromotion(program: Command): void {
       .requiredOption("--to <NS>", "the namespace that it is for")
       .option("--from <NS>", "the namespace that it is in")
       .option("--all", "take over its environment and limits too, not only its image")
-      .option("-y, --yes", "do it without asking")
+      .option(...yes)
       .option("--dry-run", "only show what would change")
       .option("-d, --detach", "return when it is accepted"),
     async (session, [name], options) =>

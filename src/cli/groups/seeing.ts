@@ -28,8 +28,9 @@ export function addSeeing(program: Command): void {
   client(
     program
       .command("inspect")
-      .description("a service or a task at a glance: address, names, networks, callers")
-      .argument("<SERVICE[.SLOT]>"),
+      .alias("describe")
+      .description("a service, task or machine: settings, state, events")
+      .argument("<OBJECT>", "a service, a task such as web.2, or a machine"),
     async (session, [name]) => (await load.inspect()).inspect(session, String(name)),
   );
   client(

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { collect, text, texts } from "./arguments.ts";
+import { collect, text, texts, yes } from "./arguments.ts";
 
 const load = () => import("../commands/values.ts");
 
@@ -46,7 +46,12 @@ function addKind(group: Command, kind: "config" | "secret"): void {
     async (session, [name]) => (await load()).valueHistory(session, { kind, name: String(name) }),
   );
   client(
-    group.command("rm").description(`remove ${kind}s that nothing uses`).argument("<NAME...>"),
-    async (session, [names]) => (await load()).removeValues(session, kind, texts(names)),
+    group
+      .command("rm")
+      .description(`remove ${kind}s that nothing uses`)
+      .argument("<NAME...>")
+      .option(...yes),
+    async (session, [names], options) =>
+      (await load()).removeValues(session, kind, texts(names), options),
   );
 }

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
+import { yes } from "./arguments.ts";
 
 const load = {
   volume: () => import("../commands/volume.ts"),
@@ -30,6 +31,7 @@ export function addVolumes(program: Command): void {
       .command("rm")
       .description("delete volumes that nobody uses, with their data")
       .argument("<VOLUME...>")
+      .option(...yes)
       .option(...onNode),
     async (session, [names], options) =>
       (await load.volume()).removeVolumes(session, names as string[], options),
@@ -38,7 +40,7 @@ export function addVolumes(program: Command): void {
     volume
       .command("prune")
       .description("list what this cluster has made and uses no more")
-      .option("--yes", "delete it")
+      .option("-y, --yes", "delete it without asking")
       .option(...onNode),
     async (session, _, options) => (await load.volume()).pruneVolumes(session, options),
   );
@@ -50,6 +52,7 @@ export function addVolumes(program: Command): void {
       .requiredOption("--to <NODE>", "where to")
       .option("--from <NODE>", "where several machines have one of this name")
       .option("--replace", "delete an earlier copy there")
+      .option(...yes)
       .option("--leave-unnamed", "also where tasks leave volumes without a name behind")
       .option(...detach),
     async (session, [name], options) =>
@@ -73,6 +76,7 @@ export function addVolumes(program: Command): void {
       .argument("<VOLUME>")
       .argument("<FILE>", "plain or gzip; - for stdin")
       .option("--replace", "stop its tasks, and delete the files that it has")
+      .option(...yes)
       .option(...onNode)
       .option(...detach),
     async (session, [name, file], options) =>

@@ -1,8 +1,12 @@
 import type { ImageTransfer } from "../../api/index.ts";
+import { timeoutSignal } from "../../kernel/io/system.ts";
 import type { Session } from "../session.ts";
 import { bytes, shortImage } from "../table.ts";
 
 const lookEveryMs = 1_500;
+/** The longer it takes, the fewer lines there are. */
+const lookAtLeastEveryMs = 6_000;
+const answerMs = 2_500;
 
 /** Says how far images have come on their way to machines, until it is disposed of. */
 export function watchTransfers(
@@ -19,14 +23,18 @@ export function watchTransfers(
       signal,
     });
     signal.throwIfAborted();
-    const lines = new Set(all.filter(({ image }) => image.startsWith(of.image ?? "")).map(lineOf));
+    const lines = new Set(
+      all.filter(({ image }) => image.startsWith(of.image ?? "")).map(transferText),
+    );
     const seconds = ((session.now() - startedAt) / 1_000).toFixed(1);
     for (const line of lines.difference(said)) session.note(`${seconds.padStart(6)}s  ${line}\n`);
     said = lines;
-    timer.refresh();
+    timer = lookIn(Math.min(lookEveryMs + (session.now() - startedAt) / 10, lookAtLeastEveryMs));
   };
   // An older daemon does not know the question, and of one that is gone the command itself tells.
-  const timer = setTimeout(() => look().catch(() => undefined), lookEveryMs);
+  const lookIn = (ms: number): NodeJS.Timeout =>
+    setTimeout(() => look().catch(() => undefined), ms);
+  let timer = lookIn(lookEveryMs);
   return {
     [Symbol.dispose]: () => {
       clearTimeout(timer);
@@ -35,7 +43,24 @@ export function watchTransfers(
   };
 }
 
-function lineOf({ image, node, from, step, bytes: come, totalBytes }: ImageTransfer): string {
-  const progress = step === "fetching" ? `${bytes(come)} of ${bytes(totalBytes)}` : step;
-  return `${shortImage(image)} from ${from ?? "its registry"} to ${node}: ${progress}`;
+/** Those under way now. None where the daemon is too old or too slow to say: it is only an addition. */
+export async function transfersNow(
+  session: Session,
+  namespace?: string,
+): Promise<readonly ImageTransfer[]> {
+  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  return await session.client
+    .call("imageTransfers", { query: { namespace }, signal })
+    .catch(() => []);
+}
+
+export function transferText(transfer: ImageTransfer): string {
+  const { image, node, from } = transfer;
+  return `${shortImage(image)} from ${from ?? "its registry"} to ${node}: ${progressOf(transfer)}`;
+}
+
+function progressOf({ step, bytes: come, totalBytes, isTotalOpen }: ImageTransfer): string {
+  if (totalBytes === 0) return step;
+  if (step !== "fetching" && step !== "pulling") return `${step} ${bytes(totalBytes)}`;
+  return `${bytes(come)} of ${isTotalOpen ? "at least " : ""}${bytes(totalBytes)}`;
 }

@@ -74,8 +74,11 @@ export class Bringer {
 
   async #pull(image: string, wanted: Wanted): Promise<Brought> {
     const { own, registries } = this.#parts;
-    this.#begin(image, null, "pulling");
-    await registries.pull(image, wanted);
+    const transfer = this.#begin(image, null, "pulling");
+    await registries.pull(image, {
+      ...wanted,
+      onProgress: (progress) => Object.assign(transfer, progress),
+    });
     const pulled = await own.find(image, wanted);
     if (pulled !== undefined) own.record(image, pulled, "pulled");
     return { name: image, bytes: 0 };

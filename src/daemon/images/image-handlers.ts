@@ -89,6 +89,9 @@ function checkPlatform(
   );
 }
 
+/** A machine that is silent must not hold up the progress of the others. */
+const transfersMs = 1_500;
+
 async function transfersOf(
   { state, peers }: ImageParts,
   namespace: string | undefined,
@@ -105,7 +108,7 @@ async function transfersOf(
   const { results } = await peers.each(
     peers.machines().filter(({ id }) => namespace === undefined || nodes.has(id)),
     (machine, wanted) => peers.ask(machine, { kind: "transfers" }, wanted),
-    { signal, withinMs: listMs },
+    { signal, withinMs: transfersMs },
   );
   const transfers = results.flat();
   if (namespace === undefined || transfers.length === 0) return transfers;

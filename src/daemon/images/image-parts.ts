@@ -1,6 +1,7 @@
 import type { ClusterState } from "../../cluster/index.ts";
 import type { Content } from "../../content/index.ts";
 import type { Clock, Logger, NodeId, ReadableCell } from "../../kernel/index.ts";
+import type { PullOptions } from "../../runtime/index.ts";
 import type { ImagePeers } from "./image-peers.ts";
 import type { Ledger } from "./ledger.ts";
 import type { OwnImages } from "./own-images.ts";
@@ -9,7 +10,7 @@ export type Wanted = { readonly signal: AbortSignal };
 
 /** All that is asked of registries. */
 export type Registries = {
-  pull(image: string, options: Wanted): Promise<void>;
+  pull(image: string, options: Omit<PullOptions, "login">): Promise<void>;
   /** As `pinImage` of a runtime, for a service of that namespace. */
   pin(
     image: string,

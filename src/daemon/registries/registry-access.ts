@@ -39,12 +39,15 @@ export class RegistryAccess implements Registries {
     this.#options = options;
   }
 
-  async pull(image: string, { signal }: Wanted): Promise<void> {
+  async pull(
+    image: string,
+    { signal, onProgress }: Parameters<Registries["pull"]>[1],
+  ): Promise<void> {
     const failures: unknown[] = [];
     for (const name of [...this.loginsFor(image), undefined]) {
       try {
         const login = await this.#open(name, { signal });
-        return await this.#options.runtime.ensureImage(image, { login, signal });
+        return await this.#options.runtime.ensureImage(image, { login, signal, onProgress });
       } catch (error) {
         if (signal.aborted || codeOf(error) === "engine_unreachable") throw error;
         failures.push(error);

@@ -7,6 +7,7 @@ import { RuntimeError } from "../errors.ts";
 import { type DockerEngine, engineReasonOf, engineStatusOf } from "./docker-engine.ts";
 import { readLines } from "./docker-lines.ts";
 import { authOf, isRefusal } from "./docker-login.ts";
+import { PullMeter, pullLineSchema } from "./pull-meter.ts";
 
 const pullTimeoutMs = 15 * 60_000;
 /** A pull that says nothing for this long will not end well. */
@@ -14,7 +15,6 @@ const pullStallMs = 90_000;
 
 const imageReference = /^[a-z0-9][a-z0-9._/:@-]{0,511}$/i;
 
-const progressSchema = z.object({ error: z.string().optional() });
 const imageSchema = z.object({
   Config: z.object({ Volumes: z.record(z.string(), z.unknown()).nullish() }).nullish(),
 });
@@ -37,10 +37,10 @@ export class DockerImages {
   }
 
   /** Makes an image available, and tells where it declares volumes. */
-  async ensure(image: string, { login, signal }: PullOptions): Promise<readonly string[]> {
+  async ensure(image: string, options: PullOptions): Promise<readonly string[]> {
     const seen = this.#seen.get(image);
     if (seen !== undefined && this.#clock.monotonic() - seen.atMs < seenForMs) return seen.volumes;
-    const volumes = await ensureDockerImage(this.#engine, image, { login, signal });
+    const volumes = await ensureDockerImage(this.#engine, image, options);
     if (this.#seen.size >= maxSeen) this.#seen.clear();
     this.#seen.set(image, { atMs: this.#clock.monotonic(), volumes });
     return volumes;
@@ -56,7 +56,7 @@ export class DockerImages {
 async function ensureDockerImage(
   engine: DockerEngine,
   image: string,
-  { login, signal }: PullOptions,
+  { login, signal, onProgress }: PullOptions,
 ): Promise<readonly string[]> {
   // It becomes part of the path of a request, which it must not be able to leave.
   if (!imageReference.test(image) || image.includes("..")) {
@@ -70,7 +70,14 @@ async function ensureDockerImage(
   const timer = setTimeout(() => stall.abort(), pullStallMs);
   const either = AbortSignal.any([signal, timeout, stall.signal]);
   try {
-    return await pull(engine, image, { login, signal: either, onProgress: () => timer.refresh() });
+    return await pull(engine, image, {
+      login,
+      signal: either,
+      onProgress: (progress) => {
+        timer.refresh();
+        onProgress?.(progress);
+      },
+    });
   } catch (error) {
     signal.throwIfAborted();
     if (stall.signal.aborted || timeout.aborted) {
@@ -104,18 +111,19 @@ async function volumesOfPresent(
 async function pull(
   engine: DockerEngine,
   image: string,
-  { login, signal, onProgress }: PullOptions & { readonly onProgress: () => void },
+  { login, signal, onProgress }: PullOptions,
 ): Promise<readonly string[]> {
   const stream = await engine.stream(
     `The image ${image} cannot be pulled`,
     (abortSignal) => engine.docker.pull(image, { ...authOf(image, login), abortSignal }),
     { signal, timeoutMs: pullStallMs },
   );
-  for await (const line of readLines(stream)) {
-    onProgress();
+  const meter = new PullMeter();
+  for await (const text of readLines(stream)) {
+    const line = pullLineOf(text);
     // A pull that fails on the way still has status 200: only the last line tells.
-    const failure = errorOfProgress(line);
-    if (failure !== undefined) throw new Error(failure);
+    if (line.error !== undefined) throw new Error(line.error);
+    onProgress?.(meter.read(line));
   }
   signal.throwIfAborted();
   const volumes = await volumesOfPresent(engine, image, { signal });
@@ -123,11 +131,11 @@ async function pull(
   return volumes;
 }
 
-function errorOfProgress(line: string): string | undefined {
+function pullLineOf(text: string): z.infer<typeof pullLineSchema> {
   try {
-    return progressSchema.parse(JSON.parse(line)).error;
+    return pullLineSchema.parse(JSON.parse(text));
   } catch (error) {
-    return `the engine's answer was not understood (${messageOf(error)})`;
+    return { error: `the engine's answer was not understood (${messageOf(error)})` };
   }
 }
 

@@ -239,8 +239,8 @@ class DockerRuntime implements ContainerRuntime {
     return await checkDockerLogin(this.#engine, registry, options);
   }
 
-  async ensureImage(image: string, { login, signal }: PullOptions): Promise<void> {
-    await this.#answered(this.#images.ensure(image, { login, signal }), signal);
+  async ensureImage(image: string, options: PullOptions): Promise<void> {
+    await this.#answered(this.#images.ensure(image, options), options.signal);
   }
 
   async run(

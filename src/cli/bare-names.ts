@@ -1,0 +1,39 @@
+import { agrees, type YesFlag } from "./confirm.ts";
+import type { Session } from "./session.ts";
+
+/** For the history, which knows more than services: `web.2` is `shop/web.2` if the project has `web`. */
+export async function objectInProject(session: Session, text: string): Promise<string> {
+  if (session.namespace !== undefined || text.includes("/")) return text;
+  const namespace = await session.project?.();
+  if (namespace === undefined) return text;
+  const { client, signal } = session;
+  const services = await client.call("listServices", { query: { namespace }, signal });
+  const isOwn = services.some(({ name }) => text === name || text.startsWith(`${name}.`));
+  return isOwn ? `${namespace}/${text}` : text;
+}
+
+type Named = readonly { readonly name: string }[];
+
+/** Of volumes, secrets and configs: `data` is the project's `shop_data`, unless there is a `data`. */
+export async function nameInProject(session: Session, text: string, known: Named): Promise<string> {
+  const alike = known.map(({ name }) => name).filter((name) => name.endsWith(text));
+  if (alike.length === 0 || alike.includes(text)) return text;
+  const namespace = await session.project?.();
+  const own = `${namespace}_${text}`;
+  return namespace !== undefined && alike.includes(own) ? own : text;
+}
+
+/** The same for a command that makes what is not there: only a person can say which is meant. */
+export async function nameToFill(
+  session: Session,
+  text: string,
+  known: Named,
+  { yes }: YesFlag = {},
+): Promise<string> {
+  const own = await nameInProject(session, text, known);
+  if (own === text) return text;
+  const question = `This project has ${own}. Take that, instead of making a new "${text}"?`;
+  if (session.ask !== undefined && !yes) return (await agrees(session, { question })) ? own : text;
+  session.note(`notice: "${text}" is a new one; that of this project is called ${own}\n`);
+  return text;
+}

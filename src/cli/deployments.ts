@@ -1,0 +1,62 @@
+import { hash } from "node:crypto";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+
+/** A project, by its folder and namespace, in a cluster. */
+export type Deployment = {
+  readonly folder: string;
+  readonly namespace: string;
+  readonly clusterId: string;
+};
+
+/**
+ * What this user has deployed last, from where and to where. A small file for each fact, so that
+ * commands side by side need no lock. It only serves warnings: where it cannot be kept, it is not.
+ */
+export class Deployments {
+  readonly #directory: string | undefined;
+
+  constructor({ XDG_STATE_HOME, HOME }: NodeJS.ProcessEnv) {
+    const state = XDG_STATE_HOME || (HOME && join(HOME, ".local/state"));
+    this.#directory = state ? join(state, "skein/deployments") : undefined;
+  }
+
+  /** From where the namespace of that cluster came. */
+  lastFolder({ clusterId, namespace }: Deployment): string | undefined {
+    return this.#read(clusterId, namespace);
+  }
+
+  /** Where the project of that folder went. */
+  lastCluster({
+    folder,
+    namespace,
+  }: Deployment): { readonly id: string; readonly text: string } | undefined {
+    const [id, text] = this.#read(folder, namespace)?.split("\n") ?? [];
+    return id && text ? { id, text } : undefined;
+  }
+
+  remember({ folder, namespace, clusterId }: Deployment, clusterText: string): void {
+    this.#write(clusterId, namespace, folder);
+    this.#write(folder, namespace, `${clusterId}\n${clusterText}`);
+  }
+
+  #read(place: string, namespace: string): string | undefined {
+    return this.#use(place, namespace, (path) => readFileSync(path, "utf8")) || undefined;
+  }
+
+  #write(place: string, namespace: string, text: string): void {
+    this.#use(place, namespace, (path) => {
+      mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+      writeFileSync(path, text);
+    });
+  }
+
+  #use<T>(place: string, namespace: string, use: (path: string) => T): T | undefined {
+    if (this.#directory === undefined) return undefined;
+    try {
+      return use(join(this.#directory, `${namespace}-${hash("sha256", place).slice(0, 16)}`));
+    } catch {
+      return undefined;
+    }
+  }
+}

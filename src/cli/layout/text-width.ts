@@ -1,0 +1,48 @@
+import { eastAsianWidth } from "get-east-asian-width";
+
+const plain = /^[ -~]*$/;
+/** A command that a message gives is one word, so that it can be copied. A list breaks at commas. */
+const words = /\(?skein [a-z-](?:(?![,;.)] ).)*\S? *|[^ ,]*,+ *|[^ ,]+ *| +/g;
+
+let segmenter: Intl.Segmenter | undefined;
+
+function signsOf(text: string): readonly string[] {
+  if (plain.test(text)) return [...text];
+  segmenter ??= new Intl.Segmenter();
+  return Array.from(segmenter.segment(text), ({ segment }) => segment);
+}
+
+/** How many columns of a terminal a line takes. */
+export function widthOf(text: string): number {
+  if (plain.test(text)) return text.length;
+  return signsOf(text).reduce((sum, sign) => sum + widthOfSign(sign), 0);
+}
+
+function widthOfSign(sign: string): number {
+  if (/^[\p{Mark}\p{Cf}]+$/u.test(sign)) return 0;
+  if (/\p{Emoji_Presentation}|\p{Emoji}\ufe0f/u.test(sign)) return 2;
+  return eastAsianWidth(sign.codePointAt(0) ?? 0);
+}
+
+export function widestWord(text: string): number {
+  return Math.max(0, ...(text.match(words) ?? []).map((word) => widthOf(word.trimEnd())));
+}
+
+/** Lines of at most that width. A word is broken only where it is wider than a line. */
+export function wrapped(text: string, width: number): readonly string[] {
+  const fits = (part: string) => widthOf(part.trimEnd()) <= width;
+  if (fits(text)) return [text.trimEnd()];
+  const parts = (text.match(words) ?? [])
+    .flatMap((word) => (fits(word) ? word : word.split(/(?<= )/)))
+    .flatMap((word) => (fits(word) ? word : signsOf(word)));
+  const lines: string[] = [];
+  let line = "";
+  for (const part of parts) {
+    if (line !== "" && !fits(line + part)) {
+      lines.push(line.trimEnd());
+      line = "";
+    }
+    line += part;
+  }
+  return [...lines, line.trimEnd()];
+}

@@ -1,0 +1,142 @@
+import type { Command } from "commander";
+import { messageOf } from "../kernel/index.ts";
+import { timeoutSignal } from "../kernel/io/system.ts";
+import { nearest, slips } from "../spec/nearest.ts";
+import { CliError } from "./cli-error.ts";
+import type { Session } from "./session.ts";
+
+const maxNear = 5;
+/** The error is known already, and is not to wait long for a hint. */
+const answerMs = 3_000;
+
+type Lister = (cluster: Pick<Session, "client" | "signal">) => Promise<readonly string[]>;
+
+const nameOf = ({ name }: { readonly name: string }) => name;
+const keyOf = (each: { readonly namespace: string; readonly name: string }) =>
+  `${each.namespace}/${each.name}`;
+
+const services: Lister = async ({ client, signal }) =>
+  (await client.call("listServices", { query: {}, signal })).map(keyOf);
+const tasks: Lister = async ({ client, signal }) =>
+  (await client.call("listTasks", { query: {}, signal })).map(keyOf);
+const nodes: Lister = async ({ client, signal }) =>
+  (await client.call("listNodes", { signal })).map(nameOf);
+const namespaces: Lister = async ({ client, signal }) =>
+  (await client.call("listNamespaces", { signal })).map(({ namespace }) => namespace);
+const volumes: Lister = async ({ client, signal }) =>
+  (await client.call("listVolumes", { signal })).volumes.map(nameOf);
+const images: Lister = async ({ client, signal }) =>
+  (await client.call("listImages", { signal })).images.map(({ image }) => image.replace(/@.*/, ""));
+const hosts: Lister = async ({ client, signal }) =>
+  (await client.call("listCertificates", { signal })).map(({ host }) => host);
+const tokens: Lister = async ({ client, signal }) =>
+  (await client.call("listTokens", { signal })).map(({ id }) => id);
+const values =
+  (kind: "secret" | "config" | "login"): Lister =>
+  async ({ client, signal }) =>
+    (await client.call("listValues", { query: { kind }, signal })).map(({ name }) =>
+      name.replace(/.*@/, ""),
+    );
+
+/** By what the help calls an argument; where that is just `NAME`, by its group. */
+const listers: Readonly<Record<string, readonly Lister[]>> = {
+  SERVICE: [services, tasks],
+  OBJECT: [services, tasks, nodes],
+  NODE: [nodes],
+  NAMESPACE: [namespaces],
+  NS: [namespaces],
+  VOLUME: [volumes],
+  IMAGE: [images],
+  HOST: [hosts],
+  REGISTRY: [values("login")],
+  ID: [tokens],
+  job: [services],
+  cron: [services],
+  secret: [values("secret")],
+  "config-file": [values("config")],
+};
+
+type Typed = { readonly kind: string; readonly text: string };
+
+/** The error of a command that has not found something, with the names near to what was typed. */
+export async function withNearNames(
+  session: Session,
+  command: Command,
+  error: unknown,
+): Promise<unknown> {
+  const message = messageOf(error);
+  if (/did you mean/i.test(message)) return error;
+  const said = new Set(message.split(/[\s"/,]+|[.:](?:\s|$)/));
+  const typed = [{ kind: "NAMESPACE", text: session.namespace ?? "" }, ...typedNames(command)];
+  const isBlamed = ({ text }: Typed) =>
+    [...text.split("/"), text.replace(/\.[^.]*$/, "")].some(
+      (part) => part !== "" && said.has(part),
+    );
+  const near = await nearTo(session, typed.filter(isBlamed));
+  if (near.length === 0) return error;
+  return new CliError("not_found", `${message}\nDid you mean ${near.join(", ")}?`, {
+    cause: error,
+  });
+}
+
+/** For a list that is empty, which is no error. */
+export async function noteNearNamespaces(session: Session, text: string): Promise<void> {
+  const near = await nearTo(session, [{ kind: "NAMESPACE", text }]);
+  if (near.length > 0)
+    session.note(`There is nothing in namespace "${text}". Did you mean ${near.join(", ")}?\n`);
+}
+
+function typedNames(command: Command): readonly Typed[] {
+  const given = [
+    ...command.registeredArguments.map((argument, index) => ({
+      placeholder: argument.name() === "NAME" ? (command.parent?.name() ?? "") : argument.name(),
+      value: command.processedArgs[index],
+    })),
+    ...command.options.map((option) => ({
+      placeholder: option.flags.split("<")[1] ?? "",
+      value: command.getOptionValue(option.attributeName()),
+    })),
+  ];
+  return given.flatMap(({ placeholder, value }) =>
+    [value ?? []].flat().map((text) => ({
+      kind: /^[\w-]*/.exec(placeholder)?.[0] ?? "",
+      text: String(text).replace(/=.*/, ""),
+    })),
+  );
+}
+
+/** Of the first one that does not exist and has neighbours. */
+async function nearTo(session: Session, typed: readonly Typed[]): Promise<readonly string[]> {
+  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  for (const { kind, text } of typed) {
+    const lists = (listers[kind] ?? [])
+      .filter((list) => list !== tasks || text.includes("."))
+      .map((list) => list({ client: session.client, signal }).catch(() => []));
+    const known = (await Promise.all(lists)).flat();
+    const isIt = (name: string) =>
+      name === text ||
+      (session.namespace === undefined
+        ? name.endsWith(`/${text}`)
+        : name === `${session.namespace}/${text}`);
+    const near = known.some(isIt) ? [] : nearNames(text, known);
+    if (near.length > 0) return near;
+  }
+  return [];
+}
+
+/** The nearest first. What a namespace puts before a name may be wrong, or left out. */
+function nearNames(text: string, known: readonly string[]): readonly string[] {
+  const bare = (name: string) => name.slice(name.lastIndexOf("/") + 1);
+  const word = bare(text);
+  const scored = [...new Set(known)].flatMap((name) => {
+    const forms = [bare(name), name.slice(name.indexOf("_") + 1)];
+    const form =
+      nearest(word, forms) ?? forms.find((each) => word.length >= 3 && each.startsWith(word));
+    if (form === undefined) return [];
+    return [{ name, distance: slips(text, word === text ? form : name, Number.POSITIVE_INFINITY) }];
+  });
+  return scored
+    .sort((a, b) => a.distance - b.distance)
+    .slice(0, maxNear)
+    .map(nameOf);
+}

@@ -1,0 +1,137 @@
+import type { ImageTransfer, ServiceView, TaskView } from "../api/index.ts";
+import { shortEndpoints } from "./addresses-text.ts";
+import { transfersNow, transferText } from "./images/transfer-watch.ts";
+import type { Session } from "./session.ts";
+import { age, table } from "./table.ts";
+
+/** The machines are asked only where something may wait for an image. */
+export async function transfersFor(
+  session: Session,
+  tasks: readonly TaskView[],
+  services: readonly ServiceView[],
+): Promise<readonly ImageTransfer[]> {
+  const waiting = [
+    ...tasks.filter(({ status }) => status === "preparing"),
+    ...services.filter(({ pending }) => pending.length > 0),
+  ];
+  const [namespace, ...others] = new Set(waiting.map((each) => each.namespace));
+  if (namespace === undefined || session.output === "json") return [];
+  return await transfersNow(session, others.length === 0 ? namespace : undefined);
+}
+
+export function taskTable(
+  tasks: readonly TaskView[],
+  services: readonly ServiceView[],
+  transfers: readonly ImageTransfer[],
+  nowMs: number,
+): string {
+  const headings = [
+    "TASK",
+    "STATUS",
+    "PHASE",
+    "HEALTH",
+    "RESTARTS",
+    "NODE",
+    "ADDRESS",
+    "NAMESPACE",
+    "PORTS",
+    "AGE",
+    "MESSAGE",
+  ];
+  // `shop/web.1` only where another namespace has a `web`, too.
+  const namesakes = Map.groupBy(services, ({ name }) => name);
+  const nameOf = ({ namespace, service, name }: TaskView) =>
+    namesakes.get(service)?.some((each) => each.namespace !== namespace)
+      ? `${namespace}/${name}`
+      : name;
+  const rows = tasks.map((task) => {
+    const service = namesakes
+      .get(task.service)
+      ?.find(({ namespace }) => namespace === task.namespace);
+    const transfer = transfers.find((each) => isAwaited(each, task, service));
+    return [
+      task.containerNames ? `${nameOf(task)} (${task.containerNames.join(", ")})` : nameOf(task),
+      (transfer && task.status === "preparing" ? "pulling" : statusWord(task)) + readyText(task),
+      task.phase,
+      task.health === "none" || task.isPaused ? "-" : task.health,
+      String(task.restarts),
+      task.node,
+      task.address ?? "-",
+      task.namespace,
+      [...task.ports, ...(service ? shortEndpoints(service, { urlsMax: 1 }) : [])].join(","),
+      age(task.createdAt, nowMs),
+      transfer?.totalBytes || (transfer && task.message === "")
+        ? transferText(transfer)
+        : messageText(task),
+    ];
+  });
+  return table(headings, [...rows, ...services.flatMap((each) => unplacedRows(each, tasks))], {
+    spare: ["PHASE", "ADDRESS", "AGE"],
+  });
+}
+
+/** By the task itself, or by the one that is to replace it. */
+function isAwaited(
+  { node, image }: ImageTransfer,
+  task: TaskView,
+  service: ServiceView | undefined,
+): boolean {
+  const users = task.status === "preparing" ? [task, ...task.containers] : [service];
+  return node === task.node && users.some((user) => user?.image === image);
+}
+
+function messageText({ throttledPercent, message }: TaskView): string {
+  return throttledPercent === undefined
+    ? message
+    : `CPU throttled ${throttledPercent} %. ${message}`.trimEnd();
+}
+
+/** What waits for room has no task yet; whoever looks for it looks here. */
+function unplacedRows(service: ServiceView, tasks: readonly TaskView[]): readonly string[][] {
+  const { namespace, name, desired, pending } = service;
+  const placed = tasks.filter(
+    (task) =>
+      task.namespace === namespace &&
+      task.service === name &&
+      task.desired === "running" &&
+      (task.phase === "Pending" || task.phase === "Running"),
+  ).length;
+  const [reason] = pending;
+  if (reason === undefined || placed >= desired) return [];
+  const text = `${reason} (skein why ${namespace}/${name})`;
+  return [
+    [
+      `${name} (${desired - placed} more)`,
+      "pending",
+      "Pending",
+      "-",
+      "0",
+      "-",
+      "-",
+      namespace,
+      "",
+      "",
+      text,
+    ],
+  ];
+}
+
+export function statusWord({ desired, status, run, isStandby, isPaused }: TaskView): string {
+  if (isPaused && status === "running") return "paused";
+  if (desired === "stopped" && status === "running") return "draining";
+  if (isStandby && status === "running") return "standby";
+  // What a job is there for; of others it only says that they ended.
+  return status === "completed" && run !== null ? "succeeded" : status;
+}
+
+/** Of a pod, how many of the containers that run as long as it does are as they should be: ` 1/2`. */
+function readyText({ containers }: TaskView): string {
+  const lasting = containers.filter(({ role }) => role !== "init");
+  if (lasting.length === 0) return "";
+  const ready = lasting.filter(
+    ({ status, health, role }) =>
+      (status === "running" && (health === "none" || health === "healthy")) ||
+      (status === "succeeded" && role === "companion"),
+  );
+  return ` ${ready.length}/${lasting.length}`;
+}
