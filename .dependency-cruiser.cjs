@@ -65,10 +65,13 @@ const leaves =
 // Secrets are sealed as the cluster key is. An engine and its command describe an image alike.
 const doors = `([^/]+/index|images/io/inspection|names/io/(carrier|switchboard)|network/io/seal|api/(console|server)|${leaves})\\.ts$`;
 
+// Commands for people that take a daemon's settings and undo its work: they know both sides.
+const installing = "^src/daemon/(command\\.ts$|install/)";
+
 const layers = Object.entries(mayImport).map(([folder, allowed]) => ({
   name: `layer-${folder}`,
   severity: "error",
-  from: { path: `^src/${folder}/` },
+  from: { path: `^src/${folder}/`, pathNot: installing },
   to: { path: "^src/", pathNot: `^src/(${[folder, ...allowed].join("|")})/` },
 }));
 
@@ -104,7 +107,7 @@ module.exports = {
       comment: "The composition root and the command line may also enter io/.",
       severity: "error",
       from: { path: "^src/(daemon|cli)/" },
-      to: { path: "^src/[^/]+/", pathNot: `^src/($1/|[^/]+/io/|${doors})` },
+      to: { path: "^src/[^/]+/", pathNot: `^src/($1/|cli/|[^/]+/io/|${doors})` },
     },
     {
       name: "leaves-are-light",

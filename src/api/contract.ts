@@ -51,7 +51,11 @@ export const routes = {
   removeNode: {
     /** A node's name or its whole id. */
     params: z.object({ node: z.string() }),
-    query: z.object({ force: z.enum(["true", "false"]).default("false") }),
+    query: z.object({
+      force: z.enum(["true", "false"]).default("false"),
+      /** It may be the node that is asked, which may end before it has answered. */
+      self: z.literal("true").optional(),
+    }),
     body: undefined,
   },
   ...nodeRoutes,

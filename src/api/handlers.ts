@@ -148,7 +148,10 @@ export function makeHandlers(
     removeNode: async (request) => {
       const { params, query } = request;
       const isForced = query.force === "true";
-      const node = removableNode(backend.facts(), params.node, { isForced });
+      const node = removableNode(backend.facts(), params.node, {
+        isForced,
+        mayBeSelf: query.self === "true",
+      });
       const { id, name } = node;
       const volumes = neededVolumesOn(backend.facts().state, [id]);
       const index = await submit(

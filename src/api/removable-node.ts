@@ -17,7 +17,7 @@ import type { Facts } from "./views-of-state.ts";
 export function removableNode(
   facts: Facts,
   text: string,
-  { isForced }: { readonly isForced: boolean },
+  { isForced, mayBeSelf }: { readonly isForced: boolean; readonly mayBeSelf?: boolean },
 ): ClusterNode {
   const node = [...facts.state.nodes.values()].find(({ id, name }) => id === text || name === text);
   if (node === undefined) {
@@ -25,7 +25,7 @@ export function removableNode(
   }
   const refusal =
     voteRefusal(facts, node) ??
-    selfRefusal(facts, node) ??
+    (mayBeSelf ? undefined : selfRefusal(facts, node)) ??
     (isForced ? undefined : (volumeRefusal(facts, node) ?? useRefusal(facts, node)));
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
   return node;

@@ -17,6 +17,23 @@ export function client(command: Command, action: Action): void {
   addOptions(command, clientOptions);
   // There, people's -p is a port and a password.
   if (!["run", "login"].includes(command.name())) addProjectName(command);
+  withSession(command, action);
+}
+
+/** A command that changes the machine on which it is typed, and no other. */
+export function local(command: Command, action: Action): void {
+  withSession(command, async (session, args, options: Shared) => {
+    if (options.host !== undefined) {
+      throw new CliError(
+        "usage",
+        `--host: ${command.name()} changes only the machine that it runs on. Run it on ${options.host}`,
+      );
+    }
+    await action(session, args, options);
+  });
+}
+
+function withSession(command: Command, action: Action): void {
   shared(command, async (args, own: Shared) => {
     const options = joined(givenBefore(command), own);
     const interrupted = new AbortController();

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { ApiClient } from "../api/index.ts";
 import { type HttpTransport, socketTransport, tlsTransport } from "../api/io/http-transport.ts";
 import { messageOf } from "../kernel/index.ts";
@@ -30,7 +30,7 @@ export function connect(
   const wanted = options.host ?? environment["SKEIN_HOST"];
   if (wanted === undefined || wanted === "") {
     const paths = defaultSocketPaths(environment);
-    const path = paths.find((each) => existsSync(each)) ?? paths[0] ?? "";
+    const path = paths.find(isUsable) ?? paths.find((each) => existsSync(each)) ?? paths[0] ?? "";
     return new ApiClient(socketTransport(path));
   }
   if (wanted.startsWith("/") || wanted.startsWith("unix:")) {
@@ -52,6 +52,15 @@ export function connect(
       return tlsTransport({ ...address, tokenId, secret, caFingerprint });
     }),
   );
+}
+
+function isUsable(socketPath: string): boolean {
+  try {
+    accessSync(socketPath, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function madeWhenUsed(make: () => Promise<HttpTransport>): HttpTransport {

@@ -1,12 +1,16 @@
+import { dirname } from "node:path";
 import type { Command } from "commander";
+import { addOptions, local } from "../cli/client-command.ts";
+import { yes } from "../cli/groups/arguments.ts";
+import type { Package } from "./install/install.ts";
 import type { DaemonFlags } from "./settings.ts";
 
-/** Adds `skein daemon` to the command line. The daemon itself is loaded only when it runs. */
+/** Adds `skein daemon`, `install` and `uninstall`. The code of each is loaded only when it runs. */
 export function addDaemonCommand(
   program: Command,
   skein: { readonly version: string; readonly mainPath: string },
 ): void {
-  program
+  const daemon = program
     .command("daemon")
     .description("run this machine's daemon; without --join it starts a new cluster")
     .option("--name <NAME>", "name in the cluster (default: the host name)")
@@ -65,6 +69,8 @@ export function addDaemonCommand(
       "the DNS server that is asked where a name leads (default: this machine's)",
     )
     .option("--dns-hook <PROGRAM>", "sets the DNS records by which wildcards are proved")
+    .option("--operator <USER>", "who may use this machine's daemon without sudo")
+    .option("--operator-group <GROUP>", "whose members may do so too")
     .option("--log-level <LEVEL>", "debug, info, warn or error (default: info)")
     .exitOverride()
     .action(async (flags: DaemonFlags) => {
@@ -75,6 +81,33 @@ export function addDaemonCommand(
       delete process.env["SKEIN_TOKEN"];
       process.exitCode = await runDaemon(settings, skein);
     });
+  addInstalling(program, { root: dirname(dirname(skein.mainPath)), options: daemon.options });
+}
+
+function addInstalling(program: Command, own: Package): void {
+  const dryRun = ["--dry-run", "say what would be done, and change nothing"] as const;
+  const install = program
+    .command("install")
+    .summary("make the daemon a service of this machine")
+    .description(
+      "make the daemon a service of this machine, with these settings and those that it has",
+    )
+    .option(...dryRun);
+  addOptions(install, own.options);
+  local(install, async (session, _, flags) =>
+    (await import("./install/install.ts")).install(session, flags, own),
+  );
+  local(
+    program
+      .command("uninstall")
+      .description("take this machine out of its cluster, and Skein off it")
+      .option("--purge", "delete its data too: volumes, images and the data directory")
+      .option("--force", "also where it cannot leave its cluster in good order")
+      .option(...dryRun)
+      .option(...yes),
+    async (session, _, flags) =>
+      (await import("./install/uninstall.ts")).uninstall(session, flags, own),
+  );
 }
 
 function collect(value: string, before: readonly string[] | undefined): readonly string[] {

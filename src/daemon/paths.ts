@@ -38,8 +38,15 @@ export type Paths = {
 /** The kernel's limit for the path of a unix socket, the final zero included. */
 const maxSocketPathBytes = 108;
 
+export const systemDataDirectory = "/var/lib/skein";
+
+/** For the secrets of a node that has no directory under /run. */
+export function sharedMemoryOf(nodeId: string): string {
+  return `/dev/shm/skein-${nodeId}`;
+}
+
 export function pathsOf(dataDirectory: string): Paths {
-  const run = dataDirectory === "/var/lib/skein" ? "/run/skein" : dataDirectory;
+  const run = dataDirectory === systemDataDirectory ? "/run/skein" : dataDirectory;
   const remoteApiSocket = join(run, "skein-remote.sock");
   if (Buffer.byteLength(remoteApiSocket) >= maxSocketPathBytes) {
     throw new SettingsError(

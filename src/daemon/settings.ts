@@ -16,6 +16,7 @@ export class SettingsError extends CodedError<"usage"> {}
 const labelPattern = /^([A-Za-z0-9][\w./-]{0,127})=(.{0,255})$/;
 const votersHint = "voters: 1, 3, 5 or 7, an even number bears no more failures";
 const httpsHint = "--https-port: a port from 1 to 65535, or off";
+const accountPattern = /^[^-:][^:]*$/;
 const namePattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 /** What `skein daemon` is started with. The only place where defaults stand. */
@@ -72,6 +73,12 @@ const settingsSchema = z.strictObject({
     .refine(isResolver, "--issuer-resolver: an IP address, or ADDRESS:PORT")
     .optional(),
   dnsHook: z.string().startsWith("/", "--dns-hook: the whole path of a program").optional(),
+  /** Who may use this machine's socket beside root. */
+  operator: z.string().regex(accountPattern, "--operator: the name of a user").optional(),
+  operatorGroup: z
+    .string()
+    .regex(accountPattern, "--operator-group: the name of a group")
+    .optional(),
   logLevel: z.enum(["debug", "info", "warn", "error"]),
 });
 
@@ -104,6 +111,8 @@ export type DaemonFlags = {
   readonly issuerEmail?: string;
   readonly issuerResolver?: string;
   readonly dnsHook?: string;
+  readonly operator?: string;
+  readonly operatorGroup?: string;
   readonly logLevel?: string;
 };
 
@@ -154,7 +163,7 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
     certificateLifetimeMs: durationMs(
       from(flags.certificateLifetime, "SKEIN_CERTIFICATE_LIFETIME", "90d"),
     ),
-    ...issuerSettings(flags, environment),
+    ...optionalSettings(flags, environment),
     logLevel: from(flags.logLevel, "SKEIN_LOG_LEVEL", "info"),
   });
   if (parsed.success) return parsed.data;
@@ -177,12 +186,14 @@ function httpsSetting(
   throw new SettingsError("usage", `--https-port: ${given} is that of ${other}. Choose another`);
 }
 
-function issuerSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
+function optionalSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
   const all = {
     issuer: flags.issuer ?? environment["SKEIN_ISSUER"],
     issuerEmail: flags.issuerEmail ?? environment["SKEIN_ISSUER_EMAIL"],
     issuerResolver: flags.issuerResolver ?? environment["SKEIN_ISSUER_RESOLVER"],
     dnsHook: flags.dnsHook ?? environment["SKEIN_DNS_HOOK"],
+    operator: flags.operator ?? environment["SKEIN_OPERATOR"],
+    operatorGroup: flags.operatorGroup ?? environment["SKEIN_OPERATOR_GROUP"],
   };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }

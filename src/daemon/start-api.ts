@@ -1,3 +1,4 @@
+import { mkdir } from "node:fs/promises";
 import { ApiError } from "../api/index.ts";
 import { startApiServer } from "../api/io/server.ts";
 import { makeHandlers } from "../api/server.ts";
@@ -17,6 +18,8 @@ import type { Firewall } from "./firewall/start-firewall.ts";
 import { ClusterEvents } from "./history/cluster-events.ts";
 import type { EventRecorder } from "./history/event-recorder.ts";
 import { startInquiries } from "./names/start-inquiries.ts";
+import { shareSocket } from "./operators.ts";
+import { pathsOf, systemDataDirectory } from "./paths.ts";
 import type { ExplainScaling } from "./scaling/start-scaling.ts";
 import { startIntents } from "./start-intents.ts";
 import type { Supplies } from "./start-supplies.ts";
@@ -136,6 +139,15 @@ export async function startApi(
   };
   starting.use(await startApiServer({ ...serving, socketPath: paths.remoteApiSocket, access }));
   starting.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
+  if ((base.settings.operator ?? base.settings.operatorGroup) !== undefined) {
+    // Where commands look, wherever the data is.
+    const { run, apiSocket } = pathsOf(systemDataDirectory);
+    if (apiSocket !== paths.apiSocket) {
+      await mkdir(run, { recursive: true });
+      starting.use(await startApiServer({ ...serving, socketPath: apiSocket }));
+    }
+    await shareSocket(apiSocket, base.settings, api);
+  }
   api.info({ socketPath: paths.apiSocket }, "API listens");
   return backend;
 }

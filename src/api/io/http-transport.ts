@@ -20,7 +20,7 @@ export function socketTransport(socketPath: string): HttpTransport {
     new TransportError(
       "unreachable",
       codeOf(error) === "EACCES"
-        ? `No access to ${socketPath}: run as the daemon's user (root), or name a node with --host.`
+        ? `No access to ${socketPath}: run as the daemon's user (root) or as a member of the group skein, or name a node with --host.`
         : `No daemon answers at ${socketPath} (${codeOf(error) ?? error.message}). Is "skein daemon" running on this machine? Name another node with --host.`,
       { cause: error },
     );

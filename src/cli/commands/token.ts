@@ -43,6 +43,8 @@ export async function createToken(
   if (created.joinCommand === "" || !isForPerson) return;
   const machines = uses === undefined ? "any number of machines" : counted(uses, "machine");
   session.note(`join another machine with (good for ${machines}):\n  ${created.joinCommand}\n`);
+  const flags = `--join ${created.joinCommand.split(" ").at(-1)} --token ${created.token}`;
+  session.note(`or, to run it as a service, add to its install command:\n  ${flags}\n`);
 }
 
 /** Undefined where it may admit any number. */

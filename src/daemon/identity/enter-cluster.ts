@@ -105,7 +105,7 @@ function clusterOfToken(settings: Settings): string | undefined {
 }
 
 /** To go on in the old cluster would be the opposite of what was asked for. */
-function refuseOtherCluster(settings: Settings, saved: Credentials): void {
+export function refuseOtherCluster(settings: Settings, saved: Credentials): void {
   const { dataDirectory } = settings;
   const clusterId = clusterOfToken(settings);
   if (clusterId === undefined || clusterId === saved.clusterId) return;
@@ -146,7 +146,8 @@ async function create({ settings, identity, clock, random }: EnterOptions): Prom
   return { kind: "created", isFounder: true, credentials, clusterKey, address };
 }
 
-async function join({ settings, identity, signal }: EnterOptions): Promise<Entered> {
+/** @throws SettingsError where there is none. */
+export function joinToken(settings: Settings): string {
   const token = readToken(settings);
   if (token === undefined || token === "") {
     throw new SettingsError(
@@ -154,10 +155,14 @@ async function join({ settings, identity, signal }: EnterOptions): Promise<Enter
       "To join, a token is needed: --token, --token-file or SKEIN_TOKEN. Make one on a member with: skein token create",
     );
   }
+  return token;
+}
+
+async function join({ settings, identity, signal }: EnterOptions): Promise<Entered> {
   const { credentials, address } = await joinCluster({
     identity,
     seeds: settings.join,
-    token,
+    token: joinToken(settings),
     name: settings.name,
     advertise: settledAddress(settings),
     port: settings.listen.port,

@@ -29,6 +29,10 @@ export function refuseRemoved(dataDirectory: string): void {
   if (existsSync(marker)) throw removedError(dataDirectory, readFileSync(marker, "utf8"));
 }
 
+export function isRemoved(dataDirectory: string): boolean {
+  return existsSync(join(dataDirectory, markerName));
+}
+
 export function markRemoved(dataDirectory: string, by: string): void {
   writeFileSync(join(dataDirectory, markerName), by, { mode: 0o600 });
 }

@@ -88,11 +88,11 @@ async function removeNames(
 }
 
 /** Somebody has named what was pulled by its digest: containerd's store would remove both. */
-function isClaimed(name: string, facts: ImageFacts): boolean {
+export function isClaimed(name: string, facts: ImageFacts): boolean {
   return isPinned(name) && tagsOf(facts).some((tag) => !isPinTag(tag));
 }
 
 /** Containerd's store lists a digest among them. */
-function tagsOf({ tags }: ImageFacts): readonly string[] {
+export function tagsOf({ tags }: ImageFacts): readonly string[] {
   return tags.filter((tag) => !isPinned(tag));
 }

@@ -22,6 +22,7 @@ import {
 import { isInMemory, MemoryFiles } from "../../secrets/io/memory-files.ts";
 import type { Base } from "../base.ts";
 import { onChange } from "../coalesce.ts";
+import { sharedMemoryOf } from "../paths.ts";
 import type { Preparation, SupplyParts } from "../supply.ts";
 import { GrantedKeys } from "./granted-keys.ts";
 import { KeyDesk } from "./key-desk.ts";
@@ -106,7 +107,7 @@ function startKeyDesk(base: Base, { network, raft, trust }: SupplyParts, grants:
 /** Never in the data directory, which people copy. */
 function memoryDirectory({ paths, self }: Base): string {
   const hasOwn = paths.run !== paths.data && isInMemory(paths.run);
-  return hasOwn ? join(paths.run, "values") : `/dev/shm/skein-${self}`;
+  return hasOwn ? join(paths.run, "values") : sharedMemoryOf(self);
 }
 
 /**

@@ -37,6 +37,17 @@ export async function removeOtherWays(kept: NameWay, resolver: string): Promise<
   await Promise.allSettled(firewalls.filter(({ way }) => way !== kept).map(remove));
 }
 
+/** Of all proxies that have rules on this machine, in whichever way. */
+export async function resolversWithRules(own: string): Promise<readonly string[]> {
+  const lists = firewalls.map(({ open }) =>
+    open(own).then(
+      (firewall) => firewall.resolvers(),
+      () => [],
+    ),
+  );
+  return (await Promise.all(lists)).flat();
+}
+
 type Why = Pick<NamesStatus, "reason" | "remedy">;
 
 export function asSet(way: NameWay): Why {

@@ -8,7 +8,7 @@ import { emptyArchive } from "./tar-entries.ts";
 
 /** Its value is the node. Without the labels of a task, so that no agent takes it for one. */
 export const hatchLabel = "skein.hatch";
-const emptyImage = { repo: "skein-empty", tag: "1" };
+export const emptyImage = { repo: "skein-empty", tag: "1" };
 
 type Hatch = AsyncDisposable & { readonly container: Container };
 

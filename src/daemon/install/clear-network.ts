@@ -1,0 +1,38 @@
+import { existsSync } from "node:fs";
+import { isInRange, rangeOf } from "../../cluster/index.ts";
+import { removalOf } from "../../names/index.ts";
+import { removeOtherWays, resolversWithRules } from "../../names/io/choose-way.ts";
+import { permitInput } from "../../names/io/input-permit.ts";
+import { unrouteRange } from "../../names/io/local-range.ts";
+import { nft } from "../../names/io/nftables.ts";
+import { notedResolver } from "../../names/io/seat.ts";
+import { firewallTableName } from "../firewall/firewall-rules.ts";
+import type { Paths } from "../paths.ts";
+import { run } from "./system.ts";
+
+/** Removes the rules and the route that outlive a daemon and its proxy; those of others stay. */
+export async function clearNetwork(paths: Paths): Promise<void> {
+  if (existsSync(paths.firewall)) await nft(removalOf(firewallTableName));
+  const resolver = await notedResolver(paths.resolver);
+  if (resolver === undefined) return;
+  await removeOtherWays("off", resolver);
+  const routes = await run(
+    "ip",
+    "-4",
+    "route",
+    "show",
+    "table",
+    "local",
+    "dev",
+    "lo",
+    "proto",
+    "boot",
+  );
+  const range = routes.match(/[\d.]+\/\d+/g)?.find((each) => isInRange(rangeOf(each), resolver));
+  if (range === undefined) return;
+  if ((await resolversWithRules(resolver)).some((other) => isInRange(rangeOf(range), other)))
+    return;
+  // A machine without iptables has no such rule.
+  await permitInput(range, []).catch(() => undefined);
+  await unrouteRange(range);
+}

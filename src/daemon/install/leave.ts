@@ -1,0 +1,72 @@
+import type { ApiClient } from "../../api/index.ts";
+import { CliError } from "../../cli/cli-error.ts";
+import { drainNode } from "../../cli/commands/node.ts";
+import type { Session } from "../../cli/session.ts";
+import { type Clock, codeOf, messageOf } from "../../kernel/index.ts";
+
+/** A drained voter is replaced within seconds. */
+const patienceMs = 20_000;
+const lookMs = 500;
+
+type Leaving = {
+  /** Of this machine's daemon. */
+  readonly client: ApiClient;
+  readonly name: string;
+  readonly isForced: boolean;
+  /** Whether the daemon has learnt of its removal: it may end before it has answered. */
+  readonly isRemoved: () => boolean;
+  readonly clock: Clock;
+};
+
+/**
+ * Moves this machine's tasks elsewhere and ends its membership. Where that fails it rejects, and
+ * the machine works as before; with force it resolves with false.
+ */
+export async function leaveCluster(session: Session, leaving: Leaving): Promise<boolean> {
+  const { client, name, isForced } = leaving;
+  const params = { node: name };
+  const { eligibility } = await client.call("getNode", { params, signal: session.signal });
+  try {
+    await drainNode({ ...session, client, print: () => undefined }, name, { detach: isForced });
+    await remove(leaving, session.signal);
+    return true;
+  } catch (error) {
+    if (isForced && !session.signal.aborted) {
+      session.note(`${messageOf(error)}\n${stillListed(name)}`);
+      return false;
+    }
+    const signal = AbortSignal.timeout(patienceMs);
+    await client.call("setEligibility", { params, body: { eligibility }, signal }).catch(() => {
+      session.note(
+        `${name} may still be drained. Give it work again with: skein node resume ${name}\n`,
+      );
+    });
+    // The first line of that one says that it stays drained.
+    const why =
+      codeOf(error) === "not_placeable"
+        ? messageOf(error).replace(/.*/, "Some of its tasks cannot run elsewhere:")
+        : messageOf(error);
+    throw new CliError("conflict", `${name} has not left its cluster. ${why}\n${forceHint}`);
+  }
+}
+
+export const forceHint = "Nothing was removed. To go on all the same: sudo skein uninstall --force";
+
+export function stillListed(name: string): string {
+  return `If the cluster has other machines, tell one of them: skein node rm --force ${name}\n`;
+}
+
+async function remove(leaving: Leaving, signal: AbortSignal): Promise<void> {
+  const { client, name, isForced, isRemoved, clock } = leaving;
+  const query = { force: isForced ? "true" : "false", self: "true" } as const;
+  const deadlineMs = clock.monotonic() + patienceMs;
+  while (!isRemoved()) {
+    try {
+      await client.call("removeNode", { params: { node: name }, query, signal });
+      return;
+    } catch (error) {
+      if (clock.monotonic() > deadlineMs && !isRemoved()) throw error;
+    }
+    await clock.sleep(lookMs, { signal });
+  }
+}

@@ -1,0 +1,215 @@
+import { existsSync, readdirSync } from "node:fs";
+import { readlink, rm, rmdir } from "node:fs/promises";
+import { join } from "node:path";
+import { ApiClient } from "../../api/index.ts";
+import { socketTransport } from "../../api/io/http-transport.ts";
+import { CliError } from "../../cli/cli-error.ts";
+import { confirm, type YesFlag } from "../../cli/confirm.ts";
+import type { Session } from "../../cli/session.ts";
+import { messageOf } from "../../kernel/index.ts";
+import { systemClock as clock } from "../../kernel/io/system.ts";
+import { dropClusterKey } from "../../network/io/cluster-key.ts";
+import { loadCredentials } from "../../network/io/credentials.ts";
+import { loadOrCreateIdentity } from "../../network/io/identity.ts";
+import { stopProxyAt } from "../../proxy/io/proxy-client.ts";
+import { isRemoved, markRemoved } from "../identity/removal.ts";
+import { pathsOf, sharedMemoryOf, systemDataDirectory } from "../paths.ts";
+import { readSettings, type Settings } from "../settings.ts";
+import { clearNetwork } from "./clear-network.ts";
+import { Holdings, type Member } from "./holdings.ts";
+import { clearingHomes } from "./homes.ts";
+import type { Package } from "./install.ts";
+import { forceHint, leaveCluster, stillListed } from "./leave.ts";
+import { operatorGroup, places } from "./places.ts";
+import { listOf, removeWithFolder, type Step, takeSteps } from "./steps.ts";
+import { refuseLooseDaemon, requireRootAndSystemd, run, statusAt, succeeds } from "./system.ts";
+import { readSetup } from "./unit.ts";
+
+export type UninstallFlags = YesFlag & {
+  readonly purge?: boolean;
+  readonly force?: boolean;
+  readonly dryRun?: boolean;
+};
+
+/** `skein uninstall`. The program goes last, so that it can be run again after a failure. */
+export async function uninstall(
+  session: Session,
+  flags: UninstallFlags,
+  { options }: Package,
+): Promise<void> {
+  requireRootAndSystemd();
+  const { variables } = readSetup("", options);
+  // The daemon's engine, whichever the caller has.
+  process.env["DOCKER_HOST"] = variables["DOCKER_HOST"] ?? "";
+  const settings = readSettings({}, variables);
+  const paths = pathsOf(settings.dataDirectory);
+  await refuseLooseDaemon(paths.apiSocket, session.signal);
+  const member = await memberIn(paths.data);
+  const { holdings, volumes = [] } = member
+    ? await survey(session, new Holdings(settings, member, session.signal), flags)
+    : {};
+  const steps: Step[] = [];
+  if (existsSync(places.unit)) {
+    if (member) steps.push(...(await leaving(session, settings, flags.force === true)));
+    steps.push({
+      says: "stop the daemon",
+      take: () => run("systemctl", "disable", "--now", "skein"),
+    });
+  }
+  if (member) steps.push(...clearing(settings, member, holdings));
+  if (flags.purge) steps.push(...purging(paths.data, holdings, volumes));
+  steps.push(...(await clearingHomes(settings)), ...(await removingService()));
+  if (flags.dryRun) return session.print(`It would:\n${listOf(steps)}`);
+  await confirm(session, {
+    yes: flags.yes,
+    would: `It would:\n${listOf(steps)}`,
+    question: `Remove Skein from ${settings.name}, and ${flags.purge ? "DELETE" : "keep"} its data?`,
+    ...(flags.purge && { word: settings.name }),
+    refusal: `This stops all that Skein runs on ${settings.name}. Without a terminal, add --yes.`,
+  });
+  await takeSteps(session, steps);
+  session.print(`Skein is removed from ${settings.name}.\n`);
+  if (existsSync(paths.data) && readdirSync(paths.data).length > 0)
+    session.print(`Kept: ${paths.data}\n`);
+  if (!flags.purge) session.print(volumes.map((name) => `Kept: volume ${name}\n`).join(""));
+}
+
+async function memberIn(dataDirectory: string): Promise<Member | undefined> {
+  const clusterId = loadCredentials(dataDirectory)?.clusterId;
+  if (clusterId === undefined) return undefined;
+  return { clusterId, nodeId: (await loadOrCreateIdentity(dataDirectory)).nodeId };
+}
+
+/** With force it does without an engine that does not answer. */
+async function survey(
+  { note }: Session,
+  holdings: Holdings,
+  { force }: UninstallFlags,
+): Promise<{ readonly holdings?: Holdings; readonly volumes?: readonly string[] }> {
+  try {
+    return { holdings, volumes: await holdings.volumes() };
+  } catch (error) {
+    if (!force) throw new CliError("unreachable", `${messageOf(error)}\n${forceHint}`);
+    note(`${messageOf(error)}\nIts containers, volumes and images stay.\n`);
+    return {};
+  }
+}
+
+/** The last machine stays a member: its data is the cluster. */
+async function leaving(
+  session: Session,
+  settings: Settings,
+  isForced: boolean,
+): Promise<readonly Step[]> {
+  const { data, apiSocket } = pathsOf(settings.dataDirectory);
+  if (isRemoved(data)) return [];
+  const status = await statusAt(apiSocket, session.signal);
+  if (status === undefined) {
+    const what = "The daemon does not answer, so this machine cannot leave its cluster.";
+    if (!isForced) {
+      throw new CliError(
+        "unreachable",
+        `${what} Start it: sudo systemctl start skein\n${forceHint}`,
+      );
+    }
+    session.note(`${what}\n${stillListed(settings.name)}`);
+    return [];
+  }
+  if (status.nodes.total === 1) return [];
+  const { name } = status.node;
+  const client = new ApiClient(socketTransport(apiSocket));
+  const take = async () => {
+    const how = { client, name, isForced, isRemoved: () => isRemoved(data), clock };
+    if (!(await leaveCluster(session, how))) return;
+    // The daemon may be stopped before it gets to that.
+    markRemoved(data, "its uninstall");
+    dropClusterKey(data);
+  };
+  return [
+    { says: `move the tasks of ${name} elsewhere, and leave cluster ${status.clusterId}`, take },
+  ];
+}
+
+function clearing(
+  { dataDirectory }: Settings,
+  { nodeId }: Member,
+  holdings: Holdings | undefined,
+): readonly Step[] {
+  const paths = pathsOf(dataDirectory);
+  const removeWays = async () => {
+    await stopProxyAt(paths.proxySocket).catch(() => undefined);
+    // A proxy that hangs, or one that an upgrade has retired.
+    await succeeds("systemctl", "kill", "--signal=KILL", "skein");
+    await rm(sharedMemoryOf(nodeId), { recursive: true, force: true });
+    await clearNetwork(paths);
+  };
+  return [
+    ...(holdings
+      ? [{ says: "stop and remove its containers", take: () => holdings.removeContainers() }]
+      : []),
+    { says: "stop the proxy, and remove its route and firewall rules", take: removeWays },
+  ];
+}
+
+function purging(
+  data: string,
+  holdings: Holdings | undefined,
+  volumes: readonly string[],
+): readonly Step[] {
+  const steps: Step[] = [];
+  if (holdings !== undefined) {
+    const list = volumes.map((name) => `\n  DELETE the volume ${name}`).join("");
+    steps.push({
+      says: `DELETE the images that it brought${list}`,
+      take: () => holdings.removeData(volumes),
+    });
+  }
+  // A directory that somebody chose may hold more than what the daemon put there.
+  if (data !== systemDataDirectory || !existsSync(data)) return steps;
+  const take = async () => {
+    for (const name of readdirSync(data)) await rm(join(data, name), { recursive: true });
+    // It may be a disk of its own.
+    await rmdir(data).catch(() => undefined);
+  };
+  return [...steps, { says: `DELETE ${data}: services, secrets, certificates and keys`, take }];
+}
+
+async function removingService(): Promise<readonly Step[]> {
+  const steps: Step[] = [];
+  if (existsSync(places.unit)) {
+    const take = async () => {
+      for (const path of [places.dropIns, places.unit])
+        await rm(path, { recursive: true, force: true });
+      await run("systemctl", "daemon-reload");
+      await succeeds("systemctl", "reset-failed", "skein");
+    };
+    steps.push({ says: `remove ${places.unit}`, take });
+  }
+  if (existsSync(places.settings)) {
+    steps.push({
+      says: `remove ${places.settings}`,
+      take: () => removeWithFolder(places.settings),
+    });
+  }
+  // That of a user of this name is not ours.
+  if (
+    (await succeeds("getent", "group", operatorGroup)) &&
+    !(await succeeds("id", operatorGroup))
+  ) {
+    steps.push({
+      says: `remove the group ${operatorGroup}`,
+      take: () => run("groupdel", operatorGroup),
+    });
+  }
+  const isLinked = (await readlink(places.command).catch(() => "")).startsWith(`${places.copies}/`);
+  const paths = [
+    pathsOf(systemDataDirectory).run,
+    places.cache,
+    ...(isLinked ? [places.command] : []),
+    places.copies,
+  ];
+  for (const path of paths.filter((each) => existsSync(each))) {
+    steps.push({ says: `remove ${path}`, take: () => rm(path, { recursive: true, force: true }) });
+  }
+  return steps;
+}

@@ -1,0 +1,190 @@
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { root } from "../../scripts/run.ts";
+import { longPackagesMissing } from "../../scripts/test-tools.ts";
+import { notLong } from "../long.ts";
+import { type DebianMachine, DebianMachines } from "./debian-machine.ts";
+import { shortDirectory } from "./directory.ts";
+
+/** `skein install` and `uninstall` with the real systemd, typed as the README has them. */
+
+const options = { skip: notLong ?? longPackagesMissing() ?? false, timeout: 900_000 };
+t.setTimeout(3 * options.timeout);
+
+const npx = "sudo npx -y ./skein.tgz";
+const page = "curl -fsS -m 2 localhost:8080";
+const daemonId = "systemctl show --value -p MainPID skein";
+
+const packages = shortDirectory(t);
+let tarball: string | undefined;
+
+function cleanMachines(t: Test): (name: string) => Promise<DebianMachine> {
+  const pack = ["pack", "--silent", "--pack-destination", packages];
+  tarball ??= execFileSync("npm", pack, { cwd: root, encoding: "utf8" }).trim().split("\n").at(-1);
+  const machines = new DebianMachines();
+  t.teardown(() => machines[Symbol.asyncDispose]());
+  return async (name) => {
+    const machine = await machines.add(name);
+    await machine.copy(join(packages, tarball ?? ""), "/home/ann/skein.tgz");
+    return machine;
+  };
+}
+
+/** All of a machine, but for logs, npm's cache, and what systemd, sudo and the engine note. */
+async function survey(machine: DebianMachine): Promise<ReadonlySet<string>> {
+  const text = await machine.must(`
+    find / /run /dev/shm -xdev -regextype egrep -regex \\
+      '/root/.npm|/var/log|/(run|var/lib)/(systemd|sudo|docker|containerd|mount)' -prune \\
+      -o -path /var/lib/skein -prune -print -o -printf '%p %u:%g %m %l\\n'
+    find /etc /usr/local -type f ! -name '*-' ! -name hosts -exec md5sum {} +
+    nft --stateless list ruleset; ip -4 route show table all | sed 's/ linkdown//'; ls /sys/class/net
+    ps -eo comm=; ss -Hltun | awk '$5 !~ /^127.0.0.11:/ { print $5 }'
+    systemctl list-units --all --plain --no-legend 'skein*'
+    docker ps -aq; docker network ls --format {{.Name}}; docker volume ls -q
+    docker images --format {{.Repository}}:{{.Tag}}`);
+  // The ports of the outer engine's resolver differ from boot to boot.
+  return new Set(text.split("\n").filter((line) => !line.includes("127.0.0.11")));
+}
+
+async function tracesOn(machine: DebianMachine, clean: ReadonlySet<string>): Promise<string[]> {
+  return [...(await survey(machine)).symmetricDifference(clean)].sort();
+}
+
+const shop = JSON.stringify({
+  name: "shop",
+  services: {
+    db: { image: "hello:1", volumes: ["data:/data"], networks: ["back"], secrets: ["key"] },
+    site: { image: "hello:1", networks: ["back", "default"], "x-ingress": ["shop.localhost:80"] },
+  },
+  ...{ volumes: { data: {} }, networks: { back: {} }, secrets: { key: { file: ".profile" } } },
+});
+const upShop = `echo '${shop}' | skein up -f -`;
+
+t.test(
+  "two commands give a service that survives a reboot, one more leaves only data",
+  options,
+  async (t) => {
+    const a = await cleanMachines(t)("a");
+    const clean = await survey(a);
+    t.match(
+      await a.must(`${npx} install --dry-run`, "ann"),
+      "write /etc/systemd/system/skein.service",
+    );
+    t.strictSame(await tracesOn(a, clean), [], "a dry run changes nothing");
+
+    // In one shell, which has the groups of before.
+    await a.must(
+      `${npx} install; skein run -d --restart always --name web -p 8080:80 hello:1`,
+      "ann",
+    );
+    await a.must(upShop, "ann");
+    await a.must("skein firewall enable; skein firewall confirm");
+    await a.must("rm -r /root/.npm/_npx");
+    await a.reboot();
+    t.equal(await a.eventually(page), "hello");
+    t.equal(await a.eventually("curl -fsk -m 2 https://shop.localhost"), "hello");
+    t.equal(await a.eventually("skein exec shop/site -- busybox wget -qO- db"), "hello");
+    t.match(await a.must("skein ls", "ann"), "web");
+    t.equal(await a.must("find /usr/local/lib/skein ! -user root -o -perm /022"), "");
+
+    t.match(await a.shell("skein ls", "bob"), { status: 9, stderr: /No access/ });
+    t.match(await a.shell("skein install", "bob"), { status: 2, stderr: /with sudo/ });
+    await a.must("sudo usermod -aG skein bob");
+    t.match(await a.must("skein ls", "bob"), "web");
+    t.equal(await a.must("find /run/skein/* -maxdepth 0 -perm /077"), "/run/skein/skein.sock");
+
+    const [daemon, containers] = [await a.must(daemonId), await a.must("docker ps -q")];
+    t.match(await a.must("sudo skein install", "ann"), "nothing to change");
+    t.equal(await a.must(daemonId), daemon);
+    await a.must(`sudo skein install --label 'rack=a "$1" %H \\'`, "ann");
+    await a.eventually(`skein node inspect a | grep -F 'a "$1" %H \\'`);
+    t.equal(await a.must("docker ps -q"), containers);
+
+    t.match(await a.shell("sudo skein uninstall", "ann"), { status: 2, stderr: /add --yes/ });
+    const typing = (answer: string, command: string) =>
+      `script -qec '${command}' /dev/null < <(echo ${answer})`;
+    t.match(await a.shell(typing("y", "skein uninstall --purge")), {
+      status: 130,
+      stdout: /DELETE the volume shop_data/,
+    });
+    await a.must("skein exec shop/db -- sh -c 'echo kept >/data/file'");
+    await a.must("sudo skein uninstall --yes", "ann");
+    t.match(await tracesOn(a, clean), {
+      ...["/var/lib/skein", /^hello:skein-/, "shop_data"],
+      length: 3,
+    });
+
+    await a.must(`${npx} install`, "ann");
+    t.equal(await a.eventually("skein exec shop/db -- busybox cat /data/file"), "kept");
+    await a.must("systemctl kill --signal=KILL skein; systemctl stop skein");
+    t.match(await a.shell("skein uninstall --yes"), { status: 9, stderr: /uninstall --force/ });
+    await a.must("sudo skein uninstall --force --purge --yes", "ann");
+    t.strictSame(await tracesOn(a, clean), [], "nor does a daemon that was killed leave anything");
+  },
+);
+
+t.test("a machine joins with no token left on it, and the founder leaves", options, async (t) => {
+  const add = cleanMachines(t);
+  const [a, b] = await Promise.all([add("a"), add("b")]);
+  const clean = await survey(b);
+  await a.must(
+    `${npx} install; skein run -d --restart always --name web -p 8080:80 hello:1; ${upShop}`,
+    "ann",
+  );
+  const address = await a.must("hostname -i");
+  const joining = (token: string) => `${npx} install --join ${address} --token ${token}`;
+  const late = await b.shell(joining(await a.must("skein token create --ttl 1s; sleep 1")), "ann");
+  t.match(late, { status: 1, stderr: /taken back.*expired/s });
+  t.strictSame(await tracesOn(b, clean), ["/var/lib/skein"]);
+
+  const token = await a.must("skein token create --uses 1");
+  t.match(await b.must(`${joining(token)} --data-dir /srv/skein`, "ann"), "cluster of 2 machines");
+  const places = `/etc /run/skein /srv/skein /proc/$(${daemonId})/{environ,cmdline}`;
+  t.match(await b.shell(`grep -rl ${token} ${places}`), { status: 1 });
+  t.match(await b.must(joining(token), "ann"), "nothing to change");
+
+  t.match(await a.shell("skein uninstall --yes"), {
+    status: 7,
+    stderr: /has not left.*shop_data/s,
+  });
+  t.match(JSON.parse(await a.must("skein node inspect a --json")), { eligibility: "active" });
+  await a.must("skein rm shop/db; skein uninstall --yes");
+  t.match(JSON.parse(await b.must("skein node ls --json", "ann")), { 0: { name: "b" }, length: 1 });
+  t.equal(await b.must(page), "hello");
+  await b.must("skein scale web=2", "ann");
+  t.match(await a.shell(`${npx} install`, "ann"), { status: 8, stderr: /was removed/ });
+  await a.must(`${npx} uninstall --purge --yes; test ! -e /var/lib/skein`, "ann");
+});
+
+t.test("a machine that was set up by hand is taken over as it runs", options, async (t) => {
+  const a = await cleanMachines(t)("a");
+  await a.must("npm install -g /home/ann/skein.tgz; systemctl stop docker.socket docker");
+  t.match(await a.shell("skein install"), { status: 2, stderr: /Docker does not answer/ });
+  const without = (path: string) => `unshare -m sh -c 'mount ${path}; skein install'`;
+  t.match(await a.shell(without("--bind /dev/null /usr/bin/docker")), {
+    status: 2,
+    stderr: /Docker is not installed/,
+  });
+  t.match(await a.shell(without("-t tmpfs none /run")), {
+    status: 2,
+    stderr: /not started by systemd/,
+  });
+  await a.must(`sudo systemctl enable --now docker
+    sed 's/skein daemon$/& --name old --label zone=x\\nNice=3/' \\
+      /usr/local/lib/node_modules/skein/deploy/skein.service >/etc/systemd/system/skein.service
+    systemctl enable --now skein`);
+  await a.eventually("skein node inspect old");
+  await a.must("skein run -d --restart always --name web -p 8080:80 hello:1");
+  await a.eventually(page);
+  const facts = "docker ps -q; pgrep -f 'prox[y] --socket'; systemctl show -p Nice skein";
+  const before = await a.must(facts);
+  t.match(await a.must("sudo skein install", "ann"), "runs on old");
+  t.match(await a.must("skein node inspect old", "ann"), "zone=x");
+  t.equal(await a.must(facts), before);
+
+  const bad = await a.shell("skein install --listen 192.0.2.1:7946");
+  t.match(bad, { status: 1, stderr: /started as before/ });
+  await a.eventually("skein ls");
+  t.equal(await a.eventually(page), "hello");
+});
