@@ -4,6 +4,7 @@ import t, { type Test } from "tap";
 import { root } from "../../scripts/run.ts";
 import { longPackagesMissing } from "../../scripts/test-tools.ts";
 import { notLong } from "../long.ts";
+import { matchWhole } from "../match-whole.ts";
 import { type DebianMachine, DebianMachines } from "./debian-machine.ts";
 import { shortDirectory } from "./directory.ts";
 
@@ -110,10 +111,7 @@ t.test(
     });
     await a.must("skein exec shop/db -- sh -c 'echo kept >/data/file'");
     await a.must("sudo skein uninstall --yes", "ann");
-    t.match(await tracesOn(a, clean), {
-      ...["/var/lib/skein", /^hello:skein-/, "shop_data"],
-      length: 3,
-    });
+    matchWhole(t, await tracesOn(a, clean), ["/var/lib/skein", /^hello:skein-/, "shop_data"]);
 
     await a.must(`${npx} install`, "ann");
     t.equal(await a.eventually("skein exec shop/db -- busybox cat /data/file"), "kept");
