@@ -46,7 +46,7 @@ export function checkKey(
     } else if (rule.status === "never-ignored") {
       diagnostics.neverIgnored(position, `${name} is not supported yet`, hint);
     } else if (!toldElsewhere.has(section)) {
-      diagnostics.notice(position, `${name} has no effect`, hint);
+      diagnostics.remark(position, `${name} has no effect`, hint);
     }
   } else if (rule === undefined && key.startsWith("x-")) {
     const meant = Object.keys(keyTable[section]).find((ours) => isSlipOfExtension(key, ours));
@@ -55,7 +55,7 @@ export function checkKey(
       diagnostics.notice(position, `\`${prefix}${key}\` has no effect`, hint);
     } else if (!keepsExtensions(section)) {
       const what = `\`${prefix}${key}\` has no effect, and \`skein config\` and \`skein export\` leave it out`;
-      diagnostics.notice(position, what);
+      diagnostics.remark(position, what);
     }
   } else if (rule === undefined) {
     // What follows a space is rather a value that has lost its key.

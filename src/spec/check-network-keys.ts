@@ -78,7 +78,7 @@ export function checkNetworkKeys(
         "images and mounted files are not changed, and no program can listen on such an address",
       );
     } else {
-      diagnostics.notice(keyPosition, `\`${key}\` has no effect`, hint);
+      diagnostics.remark(keyPosition, `\`${key}\` has no effect`, hint);
     }
   }
   return memberships;

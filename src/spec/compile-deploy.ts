@@ -36,7 +36,7 @@ export function compileMode(
   const replicas = deploy?.integer("replicas");
   const scale = service.integer("scale");
   if (deploy?.choice("endpoint_mode", endpointModes) === "dnsrr") {
-    diagnostics.notice(
+    diagnostics.remark(
       deploy.positionOf("endpoint_mode"),
       "`deploy.endpoint_mode: dnsrr` is read as `vip`: the name gives one address for all tasks",
       "ask for `tasks.NAME` to get the address of each",
@@ -55,7 +55,7 @@ export function compileMode(
   }
   if ((replicas ?? scale) === 1) {
     const what = `a number of replicas has no effect in mode \`${kind}\``;
-    diagnostics.notice(deploy?.positionOf("mode") ?? service.position, what);
+    diagnostics.remark(deploy?.positionOf("mode") ?? service.position, what);
   } else if (replicas !== undefined || scale !== undefined) {
     diagnostics.problem(
       deploy?.positionOf("mode") ?? service.position,

@@ -53,7 +53,7 @@ function ownVariables(
     }
     if (value === undefined) {
       const what = `the variable \`${key}\` is not set where the file is read, so the container does not get it`;
-      diagnostics.notice(position, what);
+      diagnostics.remark(position, what);
     }
     own.set(key, value);
   }

@@ -133,7 +133,7 @@ function noticeLabel(option: string, source: Placed, { diagnostics, environment 
   if (!text.startsWith("/")) return;
   const here = environment["PWD"];
   const doubt = here && `${text}/`.startsWith(`${here}/`) ? ", unless it is delivered" : "";
-  diagnostics.notice(position, `${option} has no effect`, selinuxRemedy + doubt);
+  diagnostics.remark(position, `${option} has no effect`, selinuxRemedy + doubt);
 }
 
 function longMount(item: Section, context: Context): MountSpec | undefined {

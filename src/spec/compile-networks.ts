@@ -111,7 +111,7 @@ function attachmentsOf(
     if (section.has("networks")) section.reject("network_mode", "left out beside `networks`");
     const key = relations.network;
     const what = `\`network_mode\` is read as the external network \`${shortened(key)}\``;
-    diagnostics.notice(section.positionOf("network_mode"), what);
+    diagnostics.remark(section.positionOf("network_mode"), what);
     return [{ key, name: key, isExternal: true }];
   }
   return section.references("networks").map(({ name: key, position, section: entry }) => {
@@ -132,7 +132,7 @@ function modeOf(member: Member, attachments: readonly Attachment[], usual: Attac
   if (attachments.length === 0) {
     if (section.text("network_mode") === "bridge") {
       const what = "`network_mode: bridge` is read as the network `default`";
-      diagnostics.notice(
+      diagnostics.remark(
         section.positionOf("network_mode"),
         what,
         "`networks` keeps services apart",

@@ -167,7 +167,7 @@ function checkHealthChecks({ members }: Composed, byName: ReadonlyMap<string, Me
         diagnostics.problem(position, what, "switch it on, or wait for `service_started`");
       } else {
         const what = `\`${name}\` has no \`healthcheck\`: unless its image has one, it counts as healthy once it runs`;
-        diagnostics.notice(position, what);
+        diagnostics.remark(position, what);
       }
     }
   }

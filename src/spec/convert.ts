@@ -1,7 +1,7 @@
 import { isMap, isNode, parseDocument, type YAMLMap } from "yaml";
 import { type Entry, entriesOf, entryLines, speller } from "./convert-entries.ts";
 import { containersOf } from "./pod.ts";
-import type { ServiceSpec } from "./service-spec.ts";
+import type { Json, ServiceSpec } from "./service-spec.ts";
 import { type Router, readTraefikLabels } from "./traefik-routers.ts";
 
 export type Conversion = {
@@ -77,6 +77,26 @@ export function convertManifest(
     })),
     left,
   };
+}
+
+/** The `x-ingress` of each service whose routers can all be converted. */
+export function convertibleEntries(
+  specs: readonly ServiceSpec[],
+): ReadonlyMap<string, readonly Json[]> {
+  const routers = readTraefikLabels(specs).routers.map(
+    (each): Router => ({ ...each, port: each.port ?? "PORT" }),
+  );
+  const fit = routers.filter((each) => (whyNot(each) ?? whyNotBeside(each, routers)) === undefined);
+  const entries = new Map<string, readonly Json[]>();
+  for (const [service, own] of Map.groupBy(routers, (router) => router.service)) {
+    const needed = own.filter((router) => !isTakenOver(router, fit));
+    if (needed.length === 0 || !needed.every((router) => fit.includes(router))) continue;
+    entries.set(
+      service,
+      entriesOf(needed, (value) => value).map(({ written }) => written),
+    );
+  }
+  return entries;
 }
 
 /** One that only sends people to HTTPS has nothing left to do where the route there does so. */

@@ -16,6 +16,7 @@ type Hint = string | (() => string | undefined);
 export class Diagnostics {
   readonly #allowIgnored: boolean;
   readonly #isLeftOut: boolean;
+  readonly #withRemarks: boolean;
   readonly #problems = new Map<string, ManifestProblem>();
   readonly #notices = new Map<string, ManifestProblem>();
   readonly #broken = new Set<string>();
@@ -24,9 +25,11 @@ export class Diagnostics {
     readonly allowIgnored: boolean;
     /** Of what is not deployed: it must be written well, but needs nothing that Skein cannot do. */
     readonly isLeftOut?: boolean;
+    readonly withRemarks?: boolean;
   }) {
     this.#allowIgnored = options.allowIgnored;
     this.#isLeftOut = options.isLeftOut ?? false;
+    this.#withRemarks = options.withRemarks ?? true;
   }
 
   problem(position: Position, message: string, hint?: Hint): void {
@@ -42,6 +45,11 @@ export class Diagnostics {
   /** What has no effect, or another one than people expect. */
   notice(position: Position, message: string, hint?: Hint): void {
     add(this.#notices, { position, message, hint });
+  }
+
+  /** A notice of what is most likely meant so, or does no harm: nobody has to act on it. */
+  remark(position: Position, message: string, hint?: Hint): void {
+    if (this.#withRemarks) this.notice(position, message, hint);
   }
 
   /** A problem, unless the user asked to have what is not supported yet ignored. */

@@ -1,125 +1,85 @@
 import type { CompiledService } from "./compile-service.ts";
 import { Diagnostics } from "./diagnostics.ts";
+import { advise, type Warn } from "./lint-advice.ts";
 import { compileManifest, type ParseManifestOptions } from "./parse-manifest.ts";
-import type { ManifestProblem, Position, ServiceSpec } from "./service-spec.ts";
+import type { ManifestProblem, Position } from "./service-spec.ts";
 
 export type LintedManifest =
   | { readonly kind: "invalid"; readonly problems: readonly ManifestProblem[] }
   | { readonly kind: "valid"; readonly warnings: readonly ManifestProblem[] };
 
-/** What is allowed in a manifest, but rarely meant. */
-export function lintManifest(options: ParseManifestOptions): LintedManifest {
-  const diagnostics = new Diagnostics({ allowIgnored: options.allowIgnored ?? false });
+const ignoring = /(?:^|\s)#\s*skein-lint: ignore\b/;
+
+/** What is allowed in a manifest, but rarely meant; `withAdvice` adds what may well be. */
+export function lintManifest(
+  options: ParseManifestOptions,
+  { withAdvice = false } = {},
+): LintedManifest {
+  const diagnostics = new Diagnostics({
+    allowIgnored: options.allowIgnored ?? false,
+    withRemarks: withAdvice,
+  });
   const compiled = compileManifest(options, diagnostics);
   const problems = diagnostics.problems();
   if (problems.length > 0 || compiled === undefined) return { kind: "invalid", problems };
+  const lineAt = lineReader(options);
   const found = new Diagnostics({ allowIgnored: false });
-  for (const { position, message, hint } of diagnostics.notices()) {
-    found.problem(position, message, hint);
-  }
+  const report = ({ position, message, hint }: ManifestProblem) => {
+    if (!ignoring.test(lineAt(position))) found.problem(position, message, hint);
+  };
+  diagnostics.notices().forEach(report);
   for (const service of compiled.services) {
-    const warn = warner(service, found);
-    for (const check of checks) check(service, warn);
+    const { section, position } = service;
+    const warn: Warn = (key, message, hint) =>
+      report({ position: section.has(key) ? section.positionOf(key) : position, message, hint });
+    checkInterval(service, warn);
+    writtenSecrets(service, lineAt).forEach(report);
+    if (withAdvice) advise(service, warn);
   }
   return { kind: "valid", warnings: found.problems() };
 }
 
-type Warn = (key: string, message: string, hint: string) => void;
-type Check = (service: CompiledService, warn: Warn) => void;
+/** A line as it is written, with its comment and its variables. */
+type LineAt = (position: Position) => string;
 
-/** Places a warning at a key of the service, or at its name where it has no such key. */
-function warner({ section, position }: CompiledService, found: Diagnostics): Warn {
-  return (key, message, hint) => {
-    const place: Position = section.has(key) ? section.positionOf(key) : position;
-    found.problem(place, message, hint);
+function lineReader({ files, readFile }: ParseManifestOptions): LineAt {
+  const known = new Map(files.map(({ name, text }) => [name, text.split("\n")]));
+  return ({ file, line }) => {
+    if (!known.has(file)) {
+      const text = readFile?.(file);
+      known.set(file, typeof text === "string" ? text.split("\n") : []);
+    }
+    return known.get(file)?.[line - 1] ?? "";
   };
 }
 
-const checks: readonly Check[] = [
-  checkImage,
-  checkHealth,
-  checkLimits,
-  checkReplicas,
-  checkSecrets,
-  checkRollout,
-];
-
-function checkImage({ spec, section }: CompiledService, warn: Warn): void {
-  const { image } = spec.template;
-  if (image.startsWith("/") || image.includes("@") || section.has("build")) return;
-  const name = image.slice(image.lastIndexOf("/") + 1);
-  if (name.includes(":") && !name.endsWith(":latest")) return;
-  const what = `the image \`${image}\` is whatever was pushed last`;
-  warn("image", what, "name a version, so that every node runs the same");
-}
-
-function checkHealth({ spec }: CompiledService, warn: Warn): void {
+function checkInterval({ spec }: CompiledService, warn: Warn): void {
   const { healthCheck } = spec.template;
-  if (healthCheck === undefined && isServing(spec)) {
-    const what = `the service \`${spec.name}\` takes requests as soon as it runs, unless its image has a health check`;
-    warn("healthcheck", what, "add `healthcheck`, or `x-healthcheck` where the image has no tools");
-  }
-  if (healthCheck === undefined) return;
+  if (healthCheck === undefined || healthCheck.intervalMs >= 1_000) return;
   const key = healthCheck.test.kind === "command" ? "healthcheck" : "x-healthcheck";
-  if (healthCheck.intervalMs < 1_000) {
-    const what = `the health check runs every ${healthCheck.intervalMs} ms`;
-    warn(key, what, "checks cost as much as requests; 1s is seldom too slow");
-  }
-  if (healthCheck.timeoutMs > healthCheck.intervalMs) {
-    const what = "one health check may take longer than the time between two";
-    warn(key, what, "make `timeout` at most as long as `interval`");
-  }
+  const what = `the health check runs every ${healthCheck.intervalMs} ms`;
+  warn(key, what, "checks cost as much as requests; 1s is seldom too slow");
 }
 
-function isServing({ ports, ingress, template }: ServiceSpec): boolean {
-  return ports.length > 0 || ingress.length > 0 || template.hostPorts.length > 0;
-}
+/** By its end: `TOKEN_TTL` and `PASSWORD_FILE` are none. */
+const secretName =
+  /(?:passw(?:or)?d|(?<!proxy)_pass|secret|token|(?:secret|private|api|secret_access)_?key)$/i;
+/** Switches, paths and addresses. */
+const noSecret = /^(?:true|false|yes|no|on|off|null|none|[01]|\/.*|\w+:\/\/.*|)$/i;
 
-function checkLimits({ spec }: CompiledService, warn: Warn): void {
-  const { limits, reservations } = spec.template;
-  if (limits.memoryBytes === undefined) {
-    const what = `the service \`${spec.name}\` may use all memory of its node`;
-    warn("deploy", what, "set `deploy.resources.limits.memory`");
-  }
-  if (reservations.memoryBytes === undefined && reservations.cpuMillis === undefined) {
-    const what = `nothing is kept free for the service \`${spec.name}\`, so its nodes may be overbooked`;
-    warn("deploy", what, "set `deploy.resources.reservations`");
-  }
-}
-
-function checkReplicas({ spec }: CompiledService, warn: Warn): void {
-  if (spec.mode.kind !== "replicated" || spec.mode.replicas !== 1 || !isServing(spec)) return;
-  if (spec.autoscale !== undefined) return;
-  if (spec.template.mounts.some(({ kind, source }) => kind === "volume" && source)) return;
-  const what = `the service \`${spec.name}\` has one replica, so it is away while its node is replaced`;
-  warn("deploy", what, "set `deploy.replicas` to 2 or more");
-}
-
-const secretName = /pass|secret|token|credential|private_?key|api_?key/i;
-
-function checkSecrets({ spec }: CompiledService, warn: Warn): void {
-  for (const [name, value] of Object.entries(spec.template.environment)) {
-    if (!secretName.test(name) || /_FILE$/.test(name) || value === "" || value.startsWith("/"))
-      continue;
-    const what = `the variable \`${name}\` looks like a secret, and is shown to all who see the service`;
-    warn("environment", what, "read it from a file, where the image can");
-  }
-}
-
-function checkRollout({ spec }: CompiledService, warn: Warn): void {
-  const { update, template } = spec;
-  if (
-    update.order === "stop-first" &&
-    spec.mode.kind === "replicated" &&
-    (spec.autoscale === undefined ? spec.mode.replicas === 1 : spec.autoscale.min <= 1)
-  ) {
-    if (isServing(spec) && template.healthCheck !== undefined) {
-      const what = `each update of the service \`${spec.name}\` stops its only task before the new one starts`;
-      warn("deploy", what, "write `order: start-first`, where two tasks can run at once");
-    }
-  }
-  if (update.failureAction === "continue") {
-    const what = `an update of the service \`${spec.name}\` goes on although its tasks fail`;
-    warn("deploy", what, "write `failure_action: rollback`");
-  }
+/** Not those that come from a variable or an `env_file`, which stay out of a repository. */
+function writtenSecrets({ section }: CompiledService, lineAt: LineAt): readonly ManifestProblem[] {
+  return [...section.pairs("environment")].flatMap(([name, { text = "", position }]) => {
+    if (!secretName.test(name) || noSecret.test(text)) return [];
+    const pair = lineAt(position)
+      .slice(position.column - 1)
+      .replaceAll("$$", "$");
+    if (!pair.replace(/^[^:=]*[:=][\s"']*/, "").startsWith(text)) return [];
+    const message = `the variable \`${name}\` looks like a secret, and its value stands in the file`;
+    return {
+      position,
+      message,
+      hint: `write \`\${${name}}\` and set it in \`.env\`, or use \`secrets\``,
+    };
+  });
 }

@@ -38,7 +38,7 @@ export function noticePowers(
   const [first] = powers;
   if (first === undefined) return;
   const list = new Intl.ListFormat("en").format(powers.map(({ words }) => words));
-  diagnostics.notice(
+  diagnostics.remark(
     section.has(first.key) ? section.positionOf(first.key) : position,
     `the service \`${spec.name}\` has power over its machine: ${list}`,
     "give that only to what you trust with the whole machine",

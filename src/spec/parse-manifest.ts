@@ -123,10 +123,8 @@ export function compileManifest(
     };
   });
   const members = compiled.filter((service) => service.diagnostics !== leftOut);
-  for (const { compiled, diagnostics: own } of members) {
-    noticePowers(compiled, own);
-    noticeRoutingLabels(compiled, own);
-  }
+  for (const { compiled, diagnostics: own } of members) noticePowers(compiled, own);
+  noticeRoutingLabels(members.map((each) => each.compiled));
   const addressed = checkNetworkKeys(
     networks,
     members.map((each) => each.compiled),
@@ -230,7 +228,7 @@ function chooseNamespace(top: Section, options: ParseManifestOptions): string {
       better === "" ? undefined : `write \`${better}\``,
     );
   } else if (written !== undefined && better !== written) {
-    top.diagnostics.notice(top.positionOf(key), `\`${key}\` is read as \`${better}\``);
+    top.diagnostics.remark(top.positionOf(key), `\`${key}\` is read as \`${better}\``);
   }
   for (const candidate of [options.projectName, written, options.directory]) {
     const name = normalise(candidate ?? "");

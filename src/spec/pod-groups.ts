@@ -57,7 +57,7 @@ export function groupPods(services: readonly Related[]): readonly PodGroup[] {
     for (const { name: source, makesPod, position } of relations.volumesFrom) {
       if (!makesPod || !known.has(source) || groups.get(source) === groups.get(name)) continue;
       const what = `for its mounts \`${name}\` becomes one pod with \`${source}\`: they start together, and cannot listen on the same port`;
-      diagnostics.notice(position, what);
+      diagnostics.remark(position, what);
       join(source, name);
     }
   }

@@ -146,7 +146,7 @@ export class Section {
       if (meant !== undefined) {
         const { prefix } = this.#options;
         const what = `\`${prefix}${key}: ${text}\` is read as \`${meant}\``;
-        this.diagnostics.notice(position, what);
+        this.diagnostics.remark(position, what);
       }
       return words.find((word) => word === (meant ?? text));
     });

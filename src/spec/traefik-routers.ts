@@ -14,7 +14,8 @@ export type Router = {
   /** What its middlewares and its service ask for, at each of the matches. */
   readonly keys: readonly Keys[];
   readonly priority: number;
-  readonly port: number | undefined;
+  /** `PORT` stands in a hint, for its reader to fill in. */
+  readonly port: number | "PORT" | undefined;
   readonly hasTls: boolean;
   /** Whether it answers in plain HTTP; undefined where only Traefik's own files could tell. */
   readonly servesPlain: boolean | undefined;

@@ -10,7 +10,7 @@ t.test(
   "Labels by which other proxies route lead nowhere, which is said once a service",
   async (t) => {
     const rule = "traefik.http.routers.web.rule: 'Host(`a.example`)'";
-    const hint = "; `skein convert` writes the `x-ingress` that says the same";
+    const hint = '; write `x-ingress: ["a.example:PORT"]`, or see `skein convert`';
     const what = "Skein routes nothing to `web` by its label `traefik.http.routers.web.rule`";
     t.strictSame(noticesOf(`deploy: {labels: {traefik.enable: true, ${rule}}}`), [
       `4:13: ${what}${hint}`,

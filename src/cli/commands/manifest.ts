@@ -47,9 +47,11 @@ export async function config(session: Session, flags: ConfigFlags): Promise<void
 /** `skein lint`: what is allowed, but rarely meant. */
 export async function lint(
   session: Session,
-  flags: ManifestFlags & { readonly strict?: boolean },
+  flags: ManifestFlags & { readonly strict?: boolean; readonly all?: boolean },
 ): Promise<void> {
-  const linted = lintManifest(await manifestOptions(session, flags));
+  const linted = lintManifest(await manifestOptions(session, flags), {
+    withAdvice: flags.all === true,
+  });
   if (linted.kind === "invalid") {
     throw new CliError("usage", linted.problems.map(formatProblem).join("\n"));
   }

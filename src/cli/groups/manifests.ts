@@ -19,10 +19,9 @@ export function addManifests(program: Command): void {
     async (session, _, options) => (await load.manifest()).config(session, options),
   );
   client(
-    files(program.command("lint").description("warn of what is allowed, but rarely meant")).option(
-      "--strict",
-      "end with status 1 where there is a warning",
-    ),
+    files(program.command("lint").description("warn of what is allowed, but rarely meant"))
+      .option("--strict", "end with status 1 where there is a warning")
+      .option("--all", "also advice, such as on limits, and what has no effect but does no harm"),
     async (session, _, options) => (await load.manifest()).lint(session, options),
   );
   client(
