@@ -339,14 +339,16 @@ t.test("skein lint", async (t) => {
   const directory = t.testdir({
     "compose.yaml": "services:\n  web:\n    image: web\n    ports: ['80:80']\n",
   });
-  const plain = await skein(directory, ["lint"]);
+  const clean = await skein(directory, ["lint", "--strict"]);
+  t.strictSame([clean.status, clean.stdout], [0, ""]);
+  const plain = await skein(directory, ["lint", "--all"]);
   t.equal(plain.status, 0);
   t.match(
     plain.stdout,
     /^compose\.yaml:3:12: the image `web` is whatever was pushed last; name a version/m,
   );
   t.match(plain.stdout, /^compose\.yaml:2:3: the service `web` takes requests as soon as it runs/m);
-  const strict = await skein(directory, ["lint", "--strict", "--json"]);
+  const strict = await skein(directory, ["lint", "--all", "--strict", "--json"]);
   t.equal(strict.status, 1);
   t.equal(JSON.parse(strict.stdout).length, plain.stdout.trim().split("\n").length);
 });

@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import {
   chmodSync,
   chownSync,
@@ -67,4 +68,12 @@ t.test("a directory of somebody else is refused, and one where he has been", asR
   writeFileSync(join(open, "identity.key"), "");
   chownSync(join(open, "identity.key"), 1_234, 1_234);
   t.match(ownDirectory(open), /open has identity\.key in it, which is not the daemon's/);
+});
+
+t.test("a directory that cannot be made is an error, also under /proc", async (t) => {
+  const module = new URL("../../src/daemon/identity/own-directory.ts", import.meta.url);
+  // In a process of its own, since nothing but a kill would end the loop.
+  const script = `(await import("${module}")).ownDirectory("/proc/x/y")`;
+  const limit = { timeout: 60_000, killSignal: "SIGKILL", encoding: "utf8" } as const;
+  t.match(spawnSync(process.execPath, ["-e", script], limit).stderr, /mkdir '\/proc\/x'/);
 });

@@ -8,7 +8,7 @@ import manifest from "../../package.json" with { type: "json" };
 
 const image = "skein-test/debian:1";
 const packages =
-  "systemd-sysv,dbus,docker.io,nodejs,npm,sudo,nftables,iproute2,procps,curl,busybox-static";
+  "systemd-sysv,dbus,docker.io,nodejs,npm,libatomic1,sudo,nftables,iproute2,procps,curl,busybox-static";
 /** They would set up the kernel and the consoles, which are this host's. */
 const masked =
   "systemd-sysctl systemd-binfmt systemd-modules-load systemd-remount-fs systemd-pstore systemd-random-seed getty.target fstrim.timer proc-sys-fs-binfmt_misc.automount";

@@ -64,7 +64,7 @@ const upShop = `echo '${shop}' | skein up -f -`;
 
 t.test(
   "two commands give a service that survives a reboot, one more leaves only data",
-  options,
+  { ...options },
   async (t) => {
     const a = await cleanMachines(t)("a");
     const clean = await survey(a);
@@ -122,40 +122,53 @@ t.test(
   },
 );
 
-t.test("a machine joins with no token left on it, and the founder leaves", options, async (t) => {
-  const add = cleanMachines(t);
-  const [a, b] = await Promise.all([add("a"), add("b")]);
-  const clean = await survey(b);
-  await a.must(
-    `${npx} install; skein run -d --restart always --name web -p 8080:80 hello:1; ${upShop}`,
-    "ann",
-  );
-  const address = await a.must("hostname -i");
-  const joining = (token: string) => `${npx} install --join ${address} --token ${token}`;
-  const late = await b.shell(joining(await a.must("skein token create --ttl 1s; sleep 1")), "ann");
-  t.match(late, { status: 1, stderr: /taken back.*expired/s });
-  t.strictSame(await tracesOn(b, clean), ["/var/lib/skein"]);
+t.test(
+  "a machine joins with no token left on it, and the founder leaves",
+  { ...options },
+  async (t) => {
+    const add = cleanMachines(t);
+    const [a, b] = await Promise.all([add("a"), add("b")]);
+    const clean = await survey(b);
+    await a.must(
+      `${npx} install; skein run -d --restart always --name web -p 8080:80 hello:1; ${upShop}`,
+      "ann",
+    );
+    const address = await a.must("hostname -i");
+    const joining = (token: string) => `${npx} install --join ${address} --token ${token}`;
+    const late = await b.shell(
+      joining(await a.must("skein token create --ttl 1s; sleep 1")),
+      "ann",
+    );
+    t.match(late, { status: 1, stderr: /taken back.*expired/s });
+    t.strictSame(await tracesOn(b, clean), ["/var/lib/skein"]);
 
-  const token = await a.must("skein token create --uses 1");
-  t.match(await b.must(`${joining(token)} --data-dir /srv/skein`, "ann"), "cluster of 2 machines");
-  const places = `/etc /run/skein /srv/skein /proc/$(${daemonId})/{environ,cmdline}`;
-  t.match(await b.shell(`grep -rl ${token} ${places}`), { status: 1 });
-  t.match(await b.must(joining(token), "ann"), "nothing to change");
+    const token = await a.must("skein token create --uses 1");
+    t.match(
+      await b.must(`${joining(token)} --data-dir /srv/skein`, "ann"),
+      "cluster of 2 machines",
+    );
+    const places = `/etc /run/skein /srv/skein /proc/$(${daemonId})/{environ,cmdline}`;
+    t.match(await b.shell(`grep -rl ${token} ${places}`), { status: 1 });
+    t.match(await b.must(joining(token), "ann"), "nothing to change");
 
-  t.match(await a.shell("skein uninstall --yes"), {
-    status: 7,
-    stderr: /has not left.*shop_data/s,
-  });
-  t.match(JSON.parse(await a.must("skein node inspect a --json")), { eligibility: "active" });
-  await a.must("skein rm shop/db; skein uninstall --yes");
-  t.match(JSON.parse(await b.must("skein node ls --json", "ann")), { 0: { name: "b" }, length: 1 });
-  t.equal(await b.must(page), "hello");
-  await b.must("skein scale web=2", "ann");
-  t.match(await a.shell(`${npx} install`, "ann"), { status: 8, stderr: /was removed/ });
-  await a.must(`${npx} uninstall --purge --yes; test ! -e /var/lib/skein`, "ann");
-});
+    t.match(await a.shell("skein uninstall --yes"), {
+      status: 7,
+      stderr: /has not left.*shop_data/s,
+    });
+    t.match(JSON.parse(await a.must("skein node inspect a --json")), { eligibility: "active" });
+    await a.must("skein rm shop/db; skein uninstall --yes");
+    t.match(JSON.parse(await b.must("skein node ls --json", "ann")), {
+      0: { name: "b" },
+      length: 1,
+    });
+    t.equal(await b.must(page), "hello");
+    await b.must("skein scale web=2", "ann");
+    t.match(await a.shell(`${npx} install`, "ann"), { status: 8, stderr: /was removed/ });
+    await a.must(`${npx} uninstall --purge --yes; test ! -e /var/lib/skein`, "ann");
+  },
+);
 
-t.test("a machine that was set up by hand is taken over as it runs", options, async (t) => {
+t.test("a machine that was set up by hand is taken over as it runs", { ...options }, async (t) => {
   const a = await cleanMachines(t)("a");
   await a.must("npm install -g /home/ann/skein.tgz; systemctl stop docker.socket docker");
   t.match(await a.shell("skein install"), { status: 2, stderr: /Docker does not answer/ });
@@ -167,6 +180,10 @@ t.test("a machine that was set up by hand is taken over as it runs", options, as
   t.match(await a.shell(without("-t tmpfs none /run")), {
     status: 2,
     stderr: /not started by systemd/,
+  });
+  t.match(await a.shell(without("--bind /dev/null /usr/lib/*/libatomic.so.1")), {
+    status: 2,
+    stderr: /apt-get install libatomic1/,
   });
   await a.must(`sudo systemctl enable --now docker
     sed 's/skein daemon$/& --name old --label zone=x\\nNice=3/' \\

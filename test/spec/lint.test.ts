@@ -1,5 +1,7 @@
+import { globSync, readFileSync } from "node:fs";
 import t from "tap";
 import { formatProblem, lintManifest } from "../../src/spec/index.ts";
+import { matchWhole } from "../match-whole.ts";
 import { webFile } from "./parse.ts";
 
 /** Without anything to warn of. */
@@ -8,9 +10,9 @@ const sound = `deploy:
   resources: {limits: {memory: 64M}, reservations: {memory: 32M}}
 `;
 
-function warnings(lines: string): readonly string[] {
-  const files = [{ name: "c.yaml", text: webFile(`${sound}${lines}`) }];
-  const linted = lintManifest({ files, environment: {} });
+function warnings(lines: string, withAdvice = false): readonly string[] {
+  const files = [{ name: "c.yaml", text: webFile(lines) }];
+  const linted = lintManifest({ files, environment: {} }, { withAdvice });
   return (linted.kind === "valid" ? linted.warnings : linted.problems).map(formatProblem);
 }
 
@@ -41,11 +43,11 @@ const cases: readonly (readonly [name: string, lines: string, expected: RegExp])
   ["a variable without a value", "environment: {A: $NONE}", /`NONE` is not set/],
 ];
 
-t.test("Warnings", async (t) => {
+t.test("Warnings and advice", async (t) => {
   t.test("there are none for a sound service", async (t) => {
-    t.strictSame(warnings(""), []);
+    t.strictSame(warnings(sound, true), []);
     const check = 'ports: ["80:80"]\nx-healthcheck: {http: ":80", interval: 5s, timeout: 2s}';
-    t.strictSame(warnings(check), []);
+    t.strictSame(warnings(sound + check, true), []);
     t.strictSame(warnings("environment: {DB_PASSWORD_FILE: /run/x, TOKEN_PATH: /x}"), []);
   });
 
@@ -56,7 +58,7 @@ t.test("Warnings", async (t) => {
       const files = [
         { name: "c.yaml", text: isImage ? text.replace("    image: web:1\n", "") : text },
       ];
-      const linted = lintManifest({ files, environment: {} });
+      const linted = lintManifest({ files, environment: {} }, { withAdvice: true });
       t.equal(linted.kind, "valid");
       const found = linted.kind === "valid" ? linted.warnings.map(formatProblem) : [];
       t.equal(found.length, 1, found.join("\n"));
@@ -67,7 +69,10 @@ t.test("Warnings", async (t) => {
   t.test("nothing bounded, one replica, and a roll-out that goes on", async (t) => {
     const text =
       "services: {web: {image: 'a:1', x-ingress: ['a.b:80'], deploy: {update_config: {failure_action: continue}}}}";
-    const linted = lintManifest({ files: [{ name: "c.yaml", text }], environment: {} });
+    const linted = lintManifest(
+      { files: [{ name: "c.yaml", text }], environment: {} },
+      { withAdvice: true },
+    );
     const found = linted.kind === "valid" ? linted.warnings.map(({ message }) => message) : [];
     for (const words of [/all memory/, /nothing is kept free/, /one replica/, /goes on although/]) {
       t.ok(
@@ -80,4 +85,83 @@ t.test("Warnings", async (t) => {
   t.test("a manifest that is invalid has problems, not warnings", async (t) => {
     t.match(lintManifest({ files: [], environment: {} }), { kind: "invalid" });
   });
+});
+
+t.test("A clean file of an experienced user gives no line", async (t) => {
+  const text = `version: "3.8"
+services:
+  web:
+    image: web
+    ports: ["80:80"]
+    volumes: ["/var/run/docker.sock:/var/run/docker.sock:ro", "/srv:/srv:z"]
+    environment: [DEBUG, TOKEN_TTL=60, "DB_PASSWORD=$SECRET", "API_KEY=\${KEY:-none-yet}"]
+    env_file: web.env
+    labels: {traefik.enable: false, traefik.http.routers.web.rule: "Host(\`a.test\`)"}
+  db:
+    image: db:1
+    environment:
+      ALLOW_EMPTY_PASSWORD: "no"
+      TEST_PASSWORD: test # skein-lint: ignore
+    healthcheck: {test: ready, interval: 5s}`;
+  const options = { files: [{ name: "c.yaml", text }], environment: { SECRET: "SECRET" } };
+  t.strictSame(lintManifest({ ...options, readFile: () => "SMTP_PASS=abc" }), {
+    kind: "valid",
+    warnings: [],
+  });
+});
+
+t.test("Nor do four of five of the corpus's stacks", async (t) => {
+  const counts = globSync(
+    `${import.meta.dirname}/corpus/{web,home,monitoring,queue}-*.yaml`,
+  ).flatMap((name) => {
+    const files = [{ name, text: readFileSync(name, "utf8") }];
+    const linted = lintManifest({ files, environment: {}, readFile: () => "" });
+    return linted.kind === "valid"
+      ? linted.warnings.filter(({ message }) => !/is not set/.test(message)).length
+      : [];
+  });
+  t.ok(counts.filter((count) => count === 0).length > 0.8 * counts.length, counts.join());
+});
+
+t.test("A password is found where it stands, also in an included file", async (t) => {
+  const linted = lintManifest({
+    files: [{ name: "c.yaml", text: "include: [db.yaml]" }],
+    environment: {},
+    readFile: (path) =>
+      path === "db.yaml" ? webFile("environment:\n  - 'DB_PASS=a$$b'") : undefined,
+  });
+  t.match(
+    linted.kind === "valid" && linted.warnings.map(formatProblem).join(),
+    /^db\.yaml:5:\d+: .*`DB_PASS`/,
+  );
+});
+
+const router = 'traefik.http.routers.r.rule: "Host(`a.test`) && PathPrefix(`/api`)"';
+
+t.test("Routes for other proxies are told with an x-ingress that mends them", async (t) => {
+  const routes = {
+    [`expose: [81]\nlabels: {${router}}`]: '["a.test/api:81"]',
+    [`expose: [81]\ndeploy: {labels: {${router}, traefik.http.routers.r.tls: true}}`]:
+      '[{"host": "a.test", "path": "/api", "port": 81, "https_redirect": true}]',
+    'labels: {traefik.frontend.rule: "Host:a.test,b.test", traefik.port: 82}':
+      '["a.test:82", "b.test:82"]',
+    'labels: {caddy: "https://a.test", caddy.reverse_proxy: "{{upstreams 83}}"}': '["a.test:83"]',
+    'labels: {caddy_1: a.test, caddy_1.reverse_proxy: "{{upstreams}}"}': '["a.test:80"]',
+    "environment: {VIRTUAL_HOST: a.test, VIRTUAL_PATH: /b/, VIRTUAL_PORT: 84}": '["a.test/b:84"]',
+  };
+  for (const [lines, entries] of Object.entries(routes)) {
+    matchWhole(t, warnings(lines), [`; write \`x-ingress: ${entries}\``]);
+    t.strictSame(warnings(`${lines}\nx-ingress: ${entries}`), []);
+  }
+});
+
+t.test("No such hint drops a login in silence, or shows it", async (t) => {
+  const guarded = `${router}, traefik.http.routers.r.middlewares: m`;
+  const users =
+    'traefik.http.middlewares.m.basicauth.users: "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ="';
+  matchWhole(t, warnings(`labels: {${guarded}}`), [/; `skein convert` tells/]);
+  matchWhole(t, warnings(`labels: {${guarded}, ${users}}`), [/; `skein convert` writes/]);
+  matchWhole(t, warnings("labels: {caddy: a.test, caddy.basicauth.ann: x}"), [
+    /which leaves out `caddy.basicauth`$/,
+  ]);
 });

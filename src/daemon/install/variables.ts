@@ -5,7 +5,7 @@ import { type DaemonFlags, SettingsError } from "../settings.ts";
 /** The environment of the installed daemon, in which each of its flags has a variable. */
 export type Variables = Readonly<Record<string, string>>;
 
-export function variableOf(option: Option): string {
+function variableOf(option: Option): string {
   const name = option.name() === "label" ? "labels" : option.name();
   return `SKEIN_${name.toUpperCase().replaceAll("-", "_")}`;
 }
