@@ -63,7 +63,8 @@ const withPlainBuiltins: Plugin = {
       (_, whole: string | undefined, names: string | undefined, module: string) => {
         const parts = [whole, names && `{ ${names.replaceAll(" as ", ": ")} }`];
         const taken = parts.filter((part) => part !== undefined);
-        return `const ${taken.map((part) => `${part} = process.getBuiltinModule("${module}")`).join(", ")};`;
+        // One of them may be called `process`.
+        return `const ${taken.map((part) => `${part} = globalThis.process.getBuiltinModule("${module}")`).join(", ")};`;
       },
     ),
 };

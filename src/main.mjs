@@ -20,7 +20,8 @@ function openCompileCache() {
   enableCompileCache(directory);
 }
 
-openCompileCache();
+// A dry run of these, or a refusal, leaves nothing on the machine.
+if (process.argv[2] !== "install" && process.argv[2] !== "uninstall") openCompileCache();
 
 /** @type {{ version: string }} */
 const manifest = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8"));

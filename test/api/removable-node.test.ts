@@ -169,6 +169,11 @@ t.test("a node is named by its name or its id", async (t) => {
   t.throws(() => removableNode(facts, "n9", { isForced: true }), { code: "not_found" });
 });
 
+t.test("a machine that is being uninstalled may remove itself", async (t) => {
+  const how = { isForced: true, mayBeSelf: true };
+  t.equal(removableNode(factsOf({ name: "" }), "n1", how).name, "n1");
+});
+
 t.test("node rm: one with data that a service needs, only by force", async (t) => {
   const mounts = [
     { kind: "volume", source: "shop_data", target: "/data", readOnly: false } as const,

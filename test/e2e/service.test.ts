@@ -85,7 +85,7 @@ t.test(
     await a.reboot();
     t.equal(await a.eventually(page), "hello");
     t.equal(await a.eventually("curl -fsk -m 2 https://shop.localhost"), "hello");
-    t.equal(await a.eventually("skein exec shop/site -- busybox wget -qO- db"), "hello");
+    t.equal(await a.eventually("skein exec shop/site busybox wget -qO- db"), "hello");
     t.match(await a.must("skein ls", "ann"), "web");
     t.equal(await a.must("find /usr/local/lib/skein ! -user root -o -perm /022"), "");
 
@@ -109,12 +109,12 @@ t.test(
       status: 130,
       stdout: /DELETE the volume shop_data/,
     });
-    await a.must("skein exec shop/db -- sh -c 'echo kept >/data/file'");
+    await a.must("skein exec shop/db sh -c 'echo kept >/data/file'");
     await a.must("sudo skein uninstall --yes", "ann");
     matchWhole(t, await tracesOn(a, clean), ["/var/lib/skein", /^hello:skein-/, "shop_data"]);
 
     await a.must(`${npx} install`, "ann");
-    t.equal(await a.eventually("skein exec shop/db -- busybox cat /data/file"), "kept");
+    t.equal(await a.eventually("skein exec shop/db busybox cat /data/file"), "kept");
     await a.must("systemctl kill --signal=KILL skein; systemctl stop skein");
     t.match(await a.shell("skein uninstall --yes"), { status: 9, stderr: /uninstall --force/ });
     await a.must("sudo skein uninstall --force --purge --yes", "ann");
