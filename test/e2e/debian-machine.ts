@@ -26,7 +26,7 @@ const furnish = `
   useradd --create-home ann && useradd --create-home bob
   echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
   echo offline=true >/root/.npmrc
-  cd "$(mktemp -d)" && mkdir bin www && cp /bin/busybox bin && ln -s busybox bin/sh
+  mkdir hello && cd hello && mkdir bin www && cp /bin/busybox bin && ln -s busybox bin/sh
   echo hello >www/index.html
   echo 'trap exit TERM; busybox httpd -f -h /www & wait' >serve
   tar c . | docker import --change 'CMD ["sh", "/serve"]' - hello:1`;

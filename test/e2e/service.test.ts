@@ -36,11 +36,11 @@ function cleanMachines(t: Test): (name: string) => Promise<DebianMachine> {
 async function survey(machine: DebianMachine): Promise<ReadonlySet<string>> {
   const text = await machine.must(`
     find / /run /dev/shm -xdev -regextype egrep -regex \\
-      '/root/.npm|/var/log|/(run|var/lib)/(systemd|sudo|docker|containerd|mount)' -prune \\
+      '/root/.npm|/var/log|.*/systemd-private-.*|/(run|var/lib)/(systemd|sudo|docker|containerd|mount)' -prune \\
       -o -path /var/lib/skein -prune -print -o -printf '%p %u:%g %m %l\\n'
     find /etc /usr/local -type f ! -name '*-' ! -name hosts -exec md5sum {} +
     nft --stateless list ruleset; ip -4 route show table all | sed 's/ linkdown//'; ls /sys/class/net
-    ps -eo comm=; ss -Hltun | awk '$5 !~ /^127.0.0.11:/ { print $5 }'
+    ps -eo comm=; ss -Hltunp | awk '!/containerd/ { print $5 }'
     systemctl list-units --all --plain --no-legend 'skein*'
     docker ps -aq; docker network ls --format {{.Name}}; docker volume ls -q
     docker images --format {{.Repository}}:{{.Tag}}`);
@@ -104,7 +104,7 @@ t.test(
 
     t.match(await a.shell("sudo skein uninstall", "ann"), { status: 2, stderr: /add --yes/ });
     const typing = (answer: string, command: string) =>
-      `script -qec '${command}' /dev/null < <(echo ${answer})`;
+      `script -qec '${command}' /dev/null <<<${answer}`;
     t.match(await a.shell(typing("y", "skein uninstall --purge")), {
       status: 130,
       stdout: /DELETE the volume shop_data/,

@@ -170,7 +170,10 @@ function starting(paths: Paths, signal: AbortSignal): Step {
     undo: async () => {
       await run("systemctl", "stop", "skein");
       await succeeds("systemctl", "reset-failed", "skein");
-      if (isNew) await stopProxyAt(paths.proxySocket);
+      if (!isNew) return;
+      await stopProxyAt(paths.proxySocket);
+      for (const path of [places.run, places.cache])
+        await rm(path, { recursive: true, force: true });
     },
   };
 }

@@ -7,6 +7,7 @@ export const places = {
   unit: "/etc/systemd/system/skein.service",
   dropIns: "/etc/systemd/system/skein.service.d",
   settings: "/etc/skein/daemon.env",
+  run: "/run/skein",
   /** In memory, and only until the daemon has joined. */
   joinToken: "/run/skein/join-token",
   cache: "/var/cache/skein",

@@ -202,12 +202,7 @@ async function removingService(): Promise<readonly Step[]> {
     });
   }
   const isLinked = (await readlink(places.command).catch(() => "")).startsWith(`${places.copies}/`);
-  const paths = [
-    pathsOf(systemDataDirectory).run,
-    places.cache,
-    ...(isLinked ? [places.command] : []),
-    places.copies,
-  ];
+  const paths = [places.run, places.cache, ...(isLinked ? [places.command] : []), places.copies];
   for (const path of paths.filter((each) => existsSync(each))) {
     steps.push({ says: `remove ${path}`, take: () => rm(path, { recursive: true, force: true }) });
   }
