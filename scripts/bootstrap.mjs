@@ -97,6 +97,8 @@ const end = await run(node, [join(root, "scripts", `${task}.ts`), ...args], {
     ...process.env,
     // No daemon of a test, a bench or the demo asks a public issuer.
     SKEIN_ISSUER: "local",
+    // Nor do their projects get into the notes of what this user has deployed.
+    XDG_STATE_HOME: join(modules, ".cache", "state"),
     // Tools started by name must be the installed ones, and run on the pinned Node.
     PATH: [dirname(node), join(modules, ".bin"), process.env.PATH].join(":"),
   },

@@ -6,7 +6,7 @@ import type { Session } from "./session.ts";
 /** A cluster has no name: people know it by its machines. */
 export function clusterText({ clusterId, node, nodes }: StatusView): string {
   const others = nodes.total > 1 ? ` and ${nodes.total - 1} more` : "";
-  return `cluster ${clusterId.slice(0, 8)} (${node.name}${others})`;
+  return `cluster ${clusterId} (${node.name}${others})`;
 }
 
 /** On a terminal: says what would be lost, and in which cluster, and asks. Of nothing it does not. */

@@ -3,6 +3,9 @@ import type { ServiceView } from "../api/index.ts";
 /** Of one service, while it is waited for. */
 const maxTold = 10;
 
+/** Which task it is and where, what it printed, and counts. */
+const particulars = /^\S+ (?:on \S+ )?|".*"|\(.*?\)|\S*\d\S*/g;
+
 /** All that is known of why a service is not as it should be, in sentences. */
 export function reasonsOf({ pending, troubles = [] }: ServiceView): readonly string[] {
   return [
@@ -12,7 +15,7 @@ export function reasonsOf({ pending, troubles = [] }: ServiceView): readonly str
   ];
 }
 
-/** Gives each reason once. Those that differ in numbers alone, as of replicas or attempts, are one. */
+/** Gives each reason once. Those that differ in particulars alone are one. */
 export class NewReasons {
   readonly #told = new Map<string, Set<string>>();
 
@@ -21,7 +24,7 @@ export class NewReasons {
     this.#told.set(service.name, told);
     const news: string[] = [];
     for (const reason of reasonsOf(service)) {
-      const kind = reason.replace(/^\S+ (on \S+ )?|\d+/g, "");
+      const kind = reason.replace(particulars, "");
       if (told.has(kind) || told.size >= maxTold) continue;
       told.add(kind);
       news.push(reason);

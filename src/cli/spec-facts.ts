@@ -2,7 +2,7 @@ import { renderManifest, type ServiceSpec } from "../spec/index.ts";
 import type { Facts } from "./table.ts";
 
 /** Who inspects a service is told these by how they stand now. */
-const toldElsewhere = new Set(["image", "replicas", "networks"]);
+const toldElsewhere = new Set(["image", "replicas", "networks", "depends_on"]);
 
 /** A service in the words of a Compose file, a line for each key that is not as by default. */
 export function specFacts(spec: ServiceSpec): Facts {

@@ -86,7 +86,7 @@ export class StartWatch {
     if (!isProven && tasks.some(({ hasUnnamedVolumes }) => hasUnnamedVolumes)) {
       this.#options.note(name, unnamedVolumes);
     }
-    if (watchedMs > 0) {
+    if (watchedMs > 0 && service.troubles === undefined) {
       this.#options.note(name, `all up, watched for ${watchedMs / 1_000} s`);
     }
     return started;

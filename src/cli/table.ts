@@ -6,6 +6,13 @@ export function shortImage(image: string): string {
 type Rows = readonly (readonly string[])[];
 type Fitting = (rows: Rows, spare: readonly string[]) => string;
 
+type OnTerminal = {
+  /** Headings of the columns that a narrow one goes without, the least needed first. */
+  readonly spare?: readonly string[];
+  /** For a part of one screen: how many rows it has, and the command that shows all. */
+  readonly cut?: { readonly after: number; readonly see: string };
+};
+
 let fitting: Fitting | undefined;
 
 /**
@@ -27,17 +34,18 @@ export async function fitTablesTo(
 
 /**
  * Lays out rows under headings, two spaces between columns and none at the end. For a pipe, cells
- * keep their text whole, on one line. A narrow terminal goes without the `spare` columns.
+ * keep their text whole, on one line.
  */
 export function table(
   headings: readonly string[],
   rows: Rows,
-  { spare = [] }: { readonly spare?: readonly string[] } = {},
+  { spare = [], cut }: OnTerminal = {},
 ): string {
-  const all = [headings, ...rows].map((row) =>
-    row.map((cell) => cell.replace(/\s*[\r\n]\s*/g, " ")),
-  );
-  if (fitting !== undefined) return fitting(all, spare);
+  const all = [headings, ...rows].map((row) => row.map(oneLine));
+  if (fitting !== undefined) {
+    if (cut === undefined || rows.length <= cut.after) return fitting(all, spare);
+    return `${fitting(all.slice(0, cut.after + 1), spare)}and ${rows.length - cut.after} more: ${cut.see}\n`;
+  }
   const widths = headings.map((_, column) =>
     Math.max(...all.map((row) => (row[column] ?? "").length)),
   );
@@ -49,12 +57,20 @@ export function table(
 
 export type Facts = readonly (readonly [name: string, value: string])[];
 
-/** Names with their values, which begin at `indent` or later. Empty ones are left out. */
+/** Names with their values, which for a pipe begin at `indent` or later. Empty ones are left out. */
 export function factsText(facts: Facts, indent: number): string {
-  const [first, ...others] = facts
-    .filter(([, value]) => value !== "")
-    .map(([name, value]) => [name.padEnd(indent - 2), value]);
-  return first === undefined ? "" : table(first, others);
+  const told = facts.filter(([, value]) => value !== "");
+  const width = Math.max(indent, ...told.map(([name]) => name.length + 1));
+  return fitting === undefined
+    ? told.map(([name, value]) => `${name.padEnd(width)}${oneLine(value)}\n`).join("")
+    : fitting(
+        told.map(([name, value]) => [name, oneLine(value)]),
+        [],
+      );
+}
+
+function oneLine(text: string): string {
+  return text.replace(/\s*[\r\n]\s*/g, " ");
 }
 
 /** `1.5` for 1500 thousandths of a core. */

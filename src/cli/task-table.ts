@@ -70,14 +70,15 @@ export function taskTable(
   });
 }
 
-/** By the task itself, or by the one that is to replace it. */
+/** By the task itself, or by a successor that is made only once the image is there. */
 function isAwaited(
   { node, image }: ImageTransfer,
   task: TaskView,
   service: ServiceView | undefined,
 ): boolean {
-  const users = task.status === "preparing" ? [task, ...task.containers] : [service];
-  return node === task.node && users.some((user) => user?.image === image);
+  const successors = service?.pending.length ? [service] : [];
+  const users = task.status === "preparing" ? [task, ...task.containers] : successors;
+  return node === task.node && users.some((user) => user.image === image);
 }
 
 function messageText({ throttledPercent, message }: TaskView): string {

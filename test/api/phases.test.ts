@@ -80,6 +80,7 @@ async function printed(of: Facts): Promise<string> {
     output: "text",
     client: {
       call: async (route: string) => {
+        if (route === "imageTransfers") return [];
         if (route === "listTasks") return taskViews(of, {});
         return route === "listServices" ? serviceViews(of) : { quorum: { hasQuorum: true } };
       },
@@ -194,6 +195,21 @@ t.test("status says why a service is down that must not be restarted", async (t)
   matchWhole(t, unsettled, [{ reasons: [`web.1 on n1 is failed: ${message}`] }]);
   t.strictSame(tasks, { desired: 1, running: 0 });
 });
+
+t.test(
+  "status tells of what ends again and again also while it runs, until it stays up",
+  async (t) => {
+    const reasonsAt = (nowMs: number, status: Partial<TaskStatus>) => {
+      const of = facts({ restarts: 2, exitCode: 3, message: "It exited.", ...status }, "alive");
+      const state = { ...of.state, services: servicesWith(1, of) };
+      return statusView({ ...of, state, nowMs }).unsettled.flatMap(({ reasons }) => reasons);
+    };
+    t.strictSame(reasonsAt(500, {}), ["web.1 on n1: It exited."]);
+    t.match(reasonsAt(500, { exitCode: 0 })[1], 'write: restart: "no"');
+    t.strictSame(reasonsAt(60_000, {}), []);
+    t.strictSame(reasonsAt(500, { interruptions: 2 }), [], "reboots are not its fault");
+  },
+);
 
 t.test("a service whose task ended well, and is left so, lacks nothing", async (t) => {
   const of = facts({ phase: "completed", exitCode: 0 }, "alive");

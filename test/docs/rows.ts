@@ -132,6 +132,7 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
   [
     "Applications and people",
     {
+      M5: "Specification, state, recent events and reasons on one screen",
       M9: "What is built reaches the machines without a registry",
       M10: "Image, manifest, one command, done",
       M12: "Projects run as they were written for Compose or Swarm",

@@ -67,6 +67,7 @@ async function describe(
   );
 }
 
+const maxPlaces = 10;
 const maxReasons = 5;
 const noAddress = "none until all machines are upgraded";
 
@@ -81,6 +82,7 @@ function serviceText({ service, network, tasks }: Inspected, fetching: Facts): s
     ),
     ...fetching,
     ...specFacts(service.spec),
+    ["depends_on", service.spec.dependsOn?.map((on) => on.service).join(", ") ?? ""],
     ["published", shortEndpoints(service).join(", ")],
     ["address", network?.address ?? noAddress],
     ["names", network?.names.join(", ") ?? ""],
@@ -101,7 +103,8 @@ function serviceText({ service, network, tasks }: Inspected, fetching: Facts): s
     ...empty.map(({ name, address }) => [name, address, "-", "no task", "-"]),
   ];
   if (rows.length === 0) return head;
-  return `${head}\n${table(["PLACE", "ADDRESS", "NODE", "STATUS", "LISTENS ON"], rows)}`;
+  const cut = { after: maxPlaces, see: `skein ps ${service.namespace}/${service.name}` };
+  return `${head}\n${table(["PLACE", "ADDRESS", "NODE", "STATUS", "LISTENS ON"], rows, { cut })}`;
 }
 
 function taskText(task: TaskView, { service: its, network }: Inspected, fetching: Facts): string {

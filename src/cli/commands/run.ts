@@ -9,6 +9,7 @@ import { watchTransfers } from "../images/transfer-watch.ts";
 import { oneOffSpec, type RunOptions } from "../one-off.ts";
 import { handOverLogins } from "../registries/hand-over.ts";
 import type { Session } from "../session.ts";
+import { visible } from "../visible.ts";
 
 const defaultNamespace = "default";
 const pollMs = 100;
@@ -68,13 +69,16 @@ async function runHere(
   oneOff: OneOff,
   { tty = false, interactive: stdin = false, rm = false }: RunOptions,
 ): Promise<ConsoleEnd> {
-  using transfers = watchTransfers(session, oneOff);
+  const { client, signal, now } = session;
+  // A terminal that is handed to the process does not return to the margin by itself.
+  const note = (line: string) => process.stderr.write(visible(line) + (tty ? "\r" : ""));
+  using transfers = watchTransfers({ client, signal, now, note }, oneOff);
   let hasStarted = false;
   let end: ConsoleEnd | undefined;
   try {
     const task = await waitForTask(session, oneOff, () => true);
     end = await runConsole(
-      session.client,
+      client,
       { kind: "attach", taskId: taskId(task.id), stdin },
       // Not the session's signal: what Ctrl-C means is for the process to decide.
       {

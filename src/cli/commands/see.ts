@@ -10,8 +10,8 @@ import { showQueued } from "./queue.ts";
 /** `skein status` */
 export async function status(session: Session): Promise<void> {
   const view = await session.client.call("status", { signal: session.signal });
-  const mayWait = session.output === "table" && view.unsettled.length > 0;
-  const transfers = mayWait ? await transfersNow(session) : [];
+  const mayWait = view.unsettled.length > 0 || view.tasks.running < view.tasks.desired;
+  const transfers = mayWait && session.output === "table" ? await transfersNow(session) : [];
   show(session, view, (shown) => statusText(shown, transfers, session.now()));
 }
 

@@ -1,5 +1,5 @@
 import type { ImageTransfer } from "../../api/index.ts";
-import { timeoutSignal } from "../../kernel/io/system.ts";
+import { systemClock, timeoutSignal } from "../../kernel/io/system.ts";
 import type { Session } from "../session.ts";
 import { bytes, shortImage } from "../table.ts";
 
@@ -10,7 +10,7 @@ const answerMs = 2_500;
 
 /** Says how far images have come on their way to machines, until it is disposed of. */
 export function watchTransfers(
-  session: Session,
+  session: Pick<Session, "client" | "signal" | "now" | "note">,
   of: { readonly namespace?: string; readonly image?: string },
 ): Disposable {
   const done = new AbortController();
@@ -29,18 +29,16 @@ export function watchTransfers(
     const seconds = ((session.now() - startedAt) / 1_000).toFixed(1);
     for (const line of lines.difference(said)) session.note(`${seconds.padStart(6)}s  ${line}\n`);
     said = lines;
-    timer = lookIn(Math.min(lookEveryMs + (session.now() - startedAt) / 10, lookAtLeastEveryMs));
+  };
+  const watch = async () => {
+    for (let pauseMs = lookEveryMs; ; pauseMs = Math.min(pauseMs * 1.1, lookAtLeastEveryMs)) {
+      await systemClock.sleep(pauseMs, { signal });
+      await look();
+    }
   };
   // An older daemon does not know the question, and of one that is gone the command itself tells.
-  const lookIn = (ms: number): NodeJS.Timeout =>
-    setTimeout(() => look().catch(() => undefined), ms);
-  let timer = lookIn(lookEveryMs);
-  return {
-    [Symbol.dispose]: () => {
-      clearTimeout(timer);
-      done.abort();
-    },
-  };
+  watch().catch(() => undefined);
+  return { [Symbol.dispose]: () => done.abort() };
 }
 
 /** Those under way now. None where the daemon is too old or too slow to say: it is only an addition. */

@@ -1,8 +1,11 @@
 import { eastAsianWidth } from "get-east-asian-width";
 
 const plain = /^[ -~]*$/;
-/** A command that a message gives is one word, so that it can be copied. A list breaks at commas. */
-const words = /\(?skein [a-z-](?:(?![,;.)] ).)*\S? *|[^ ,]*,+ *|[^ ,]+ *| +/g;
+/**
+ * A command that a message gives is one word, so that it can be copied. A list breaks at commas,
+ * and an image before its digest.
+ */
+const words = /\(?skein [a-z-](?:(?![,;.)] ).)*\S? *|.[^ ,@]*,* */g;
 
 let segmenter: Intl.Segmenter | undefined;
 
@@ -28,10 +31,12 @@ export function widestWord(text: string): number {
   return Math.max(0, ...(text.match(words) ?? []).map((word) => widthOf(word.trimEnd())));
 }
 
-/** Lines of at most that width. A word is broken only where it is wider than a line. */
+/** Lines of at most that width, indented alike. A word is broken only if no line holds it. */
 export function wrapped(text: string, width: number): readonly string[] {
   const fits = (part: string) => widthOf(part.trimEnd()) <= width;
   if (fits(text)) return [text.trimEnd()];
+  if (text.startsWith(" ") && width > 2)
+    return wrapped(text.slice(1), width - 1).map((line) => ` ${line}`);
   const parts = (text.match(words) ?? [])
     .flatMap((word) => (fits(word) ? word : word.split(/(?<= )/)))
     .flatMap((word) => (fits(word) ? word : signsOf(word)));

@@ -1,0 +1,178 @@
+import { join } from "node:path";
+import type { Command } from "commander";
+import t from "tap";
+import { CliError } from "../../src/cli/cli-error.ts";
+import { remove, removeNodes } from "../../src/cli/commands/change.ts";
+import { pruneImages } from "../../src/cli/commands/image.ts";
+import { removeNamespace } from "../../src/cli/commands/namespace.ts";
+import { up } from "../../src/cli/commands/up.ts";
+import { removeValues } from "../../src/cli/commands/values.ts";
+import { pruneVolumes, removeVolumes } from "../../src/cli/commands/volume.ts";
+import { copyVolume, importVolume } from "../../src/cli/commands/volume-files.ts";
+import { confirm } from "../../src/cli/confirm.ts";
+import { withNearNames } from "../../src/cli/near-names.ts";
+import { makeProgram } from "../../src/cli/program.ts";
+import type { Session } from "../../src/cli/session.ts";
+import { messageOf } from "../../src/kernel/index.ts";
+import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";
+
+const project = (image: string) => ({
+  shop: { "compose.yaml": `services: {web: {image: "${image}"}}` },
+});
+const directory = t.testdir({
+  a: project("web:2"),
+  b: project("web:2"),
+  c: project("wiki:1"),
+  "data.tar": "ustar".padStart(262),
+});
+const status = statusWith({ hasQuorum: true });
+const readings = {
+  status,
+  listServices: [serviceView({ running: 2 })],
+  listTasks: [taskView()],
+  listNodes: [nodeDetail({ name: "alpha" }), nodeDetail({ name: "alpha2" })],
+  getNode: nodeDetail(),
+  listNamespaces: [{ namespace: "shop" }],
+  listValues: [{ name: "shop_password" }],
+  listCertificates: [{ host: "shop.example" }],
+  listVolumes: {
+    volumes: [{ name: "shop_data", node: "n1", status: "unused", isOwn: true }],
+    unanswered: [],
+  },
+  "dry pruneImages": { removed: [{ node: "n1", image: "web:0", size: 1024 }] },
+};
+
+/** A cluster that ends with `changed` whatever it has no answer to. */
+function sessionWith(overrides: Partial<Session>, more: object = {}) {
+  const answers: Record<string, unknown> = { ...readings, ...more };
+  const changed = () => {
+    throw new Error("changed");
+  };
+  const call = async (route: string, { body }: { body?: { dryRun?: boolean } }) =>
+    answers[body?.dryRun ? `dry ${route}` : route] ?? changed();
+  const client = { call, stream: changed, upload: changed } as unknown as Session["client"];
+  const notes: string[] = [];
+  const workingDirectory = join(directory, "a/shop");
+  return {
+    ...quietSession(client, { workingDirectory, note: (text) => notes.push(text), ...overrides }),
+    notes,
+  };
+}
+
+const no = async () => "";
+
+const harms: Record<
+  string,
+  [string, (session: Session, flags: { yes?: boolean }) => Promise<void>]
+> = {
+  rm: ["shop/web", (session, flags) => remove(session, ["web"], flags)],
+  "ns rm": ["shop/web", (session, flags) => removeNamespace(session, "shop", flags)],
+  "node rm": ["machine n1", (session, flags) => removeNodes(session, ["n1"], flags)],
+  "volume rm": [
+    "shop_data on n1",
+    (session, flags) => removeVolumes(session, ["shop_data"], flags),
+  ],
+  "volume copy": [
+    "v holds on n2",
+    (session, flags) => copyVolume(session, "v", { to: "n2", replace: true, ...flags }),
+  ],
+  "volume import": [
+    "v holds now",
+    (session, flags) => importVolume(session, "v", "../../data.tar", { replace: true, ...flags }),
+  ],
+  "secret rm": [
+    "shop_password",
+    (session, flags) => removeValues(session, "secret", ["shop_password"], flags),
+  ],
+  "image prune": ["web:0 on n1 (1K)", pruneImages],
+};
+for (const [name, [loss, run]] of Object.entries(harms)) {
+  t.test(`${name} says what would go and asks a person, but no script`, async (t) => {
+    const refusing = sessionWith({ ask: no });
+    await t.rejects(run(refusing, {}), { code: "interrupted" });
+    t.match(refusing.notes.join(""), "In cluster c (n1 and 2 more)");
+    t.match(refusing.notes.join(""), loss);
+    await t.rejects(run(refusing, { yes: true }), /^changed/);
+    await t.rejects(run(sessionWith({ ask: async () => " Y" }), {}), /^changed/);
+    await t.rejects(run(sessionWith({}), {}), /^changed/);
+  });
+}
+
+t.test("volume prune deletes what a person agrees to", async (t) => {
+  await t.rejects(pruneVolumes(sessionWith({ ask: no }), {}), { code: "interrupted" });
+  await t.rejects(pruneVolumes(sessionWith({ ask: async () => "y" }), {}), /^changed/);
+});
+
+t.test("the gravest questions take a word, and refuse a script", async (t) => {
+  const question = { question: "Go on?", word: "recover", refusal: "Add --yes." };
+  await t.rejects(confirm(sessionWith({}), question), { code: "usage" });
+  await t.rejects(confirm(sessionWith({ ask: async () => "y" }), question), {
+    code: "interrupted",
+  });
+  await t.resolves(confirm(sessionWith({ ask: async () => "recover" }), question));
+});
+
+t.test("up names where it acts, and asks about another folder, project or cluster", async (t) => {
+  const environment = { XDG_STATE_HOME: join(directory, "state") };
+  const from = async (folder: string, clusterId: string, ask: Session["ask"]) => {
+    const session = sessionWith(
+      { workingDirectory: join(directory, folder, "shop"), environment, ask },
+      { status: { ...status, clusterId }, applyServices: { changes: [], others: [], notices: [] } },
+    );
+    const end = await up(session, { detach: true, registryAuth: false }).then(
+      () => "done",
+      messageOf,
+    );
+    return (session.notes.join("") + end).replaceAll(directory, "");
+  };
+  t.match(await from("c", "one", no), /web runs web, not wiki.*\nNothing was changed/);
+  t.equal(
+    await from("a", "one", no),
+    "/a/shop/compose.yaml: namespace shop in cluster one (n1 and 2 more)\ndone",
+  );
+  t.match(
+    await from("b", "one", no),
+    /deployed from \/a\/shop, which has web too.*\nNothing was changed/,
+  );
+  t.match(await from("a", "two", no), /another cluster: cluster one.*\nNothing was changed/);
+  t.match(await from("a", "two", undefined), /more\)\ndone/);
+  t.match(await from("a", "two", no), /more\)\ndone/);
+});
+
+/** The command that a line comes to, with its arguments. */
+function commandOf(line: string): Command {
+  const program = makeProgram("0");
+  let found = program;
+  const idle = (command: Command): void => {
+    if (command.commands.length === 0)
+      command.action(() => {
+        found = command;
+      });
+    command.commands.forEach(idle);
+  };
+  idle(program);
+  program.parse(line.split(" "), { from: "user" });
+  return found;
+}
+
+t.test("a typo in any kind of name lists the near ones", async (t) => {
+  const typos = [
+    ["logs wbe", "wbe", "shop/web"],
+    ["scale web=1 shpo/web=2", "shpo", "shop/web"],
+    ["exec web.7 sh", "web.7", "shop/web.1"],
+    ["job run wbe", "wbe", "shop/web"],
+    ["describe alpha3", "alpha3", "alpha, alpha2"],
+    ["volume copy shop_data --to alhpa", "alhpa", "alpha"],
+    ["volume rm dta", "dta", "shop_data"],
+    ["secret inspect pasword", "pasword", "shop_password"],
+    ["ns rm shpo", "shpo", "shop"],
+    ["certificate renew shop.exmaple", "shop.exmaple", "shop.example"],
+    ["logs postgres", "postgres", undefined],
+    ["logs web", "web", undefined],
+  ] as const;
+  for (const [line, blamed, near] of typos) {
+    const error = new CliError("not_found", `There is no ${blamed}.`);
+    const told = messageOf(await withNearNames(sessionWith({}), commandOf(line), error));
+    t.equal(told.split("\n")[1], near && `Did you mean ${near}?`, line);
+  }
+});
