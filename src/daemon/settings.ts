@@ -15,6 +15,7 @@ export class SettingsError extends CodedError<"usage"> {}
 
 const labelPattern = /^([A-Za-z0-9][\w./-]{0,127})=(.{0,255})$/;
 const votersHint = "voters: 1, 3, 5 or 7, an even number bears no more failures";
+const httpHint = "--http-port: a port up to 65535";
 const httpsHint = "--https-port: a port from 1 to 65535, or off";
 const accountPattern = /^[^-:][^:]*$/;
 const namePattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -34,7 +35,7 @@ const settingsSchema = z.strictObject({
   token: z.string().optional(),
   /** Holds the token. Read only to join: whoever has joined may delete it. */
   tokenFile: z.string().optional(),
-  httpPort: z.number().int().min(0).max(65_535),
+  httpPort: z.int(httpHint).min(0, httpHint).max(65_535, httpHint),
   /** Absent: this machine serves no HTTPS. */
   httpsPort: z.int(httpsHint).min(1, httpsHint).max(65_535, httpsHint).optional(),
   /** Nobody has asked for that port, so it is left to another program that has it. */

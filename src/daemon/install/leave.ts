@@ -28,6 +28,7 @@ export async function leaveCluster(session: Session, leaving: Leaving): Promise<
   const { eligibility } = await client.call("getNode", { params, signal: session.signal });
   try {
     await drainNode({ ...session, client, print: () => undefined }, name, { detach: isForced });
+    await untilReplaced(leaving, session.signal);
     await remove(leaving, session.signal);
     return true;
   } catch (error) {
@@ -56,6 +57,22 @@ export function stillListed(name: string): string {
   return `If the cluster has other machines, tell one of them: skein node rm --force ${name}\n`;
 }
 
+/** It should not end while the voters change. Where none can take its place, it stays one. */
+async function untilReplaced({ client, clock }: Leaving, signal: AbortSignal): Promise<void> {
+  const deadlineMs = clock.monotonic() + patienceMs;
+  while (clock.monotonic() < deadlineMs) {
+    const nodes = await client.call("listNodes", { signal });
+    const spare = nodes.filter(({ role }) => role === "follower" || role === "learner");
+    if (spare.some(({ isSelf }) => isSelf)) return;
+    const isChanging = (nodes.length - spare.length) % 2 === 0;
+    const hasSuccessor = spare.some(
+      (each) => each.status === "ready" && each.eligibility === "active",
+    );
+    if (!isChanging && !hasSuccessor) return;
+    await clock.sleep(lookMs, { signal });
+  }
+}
+
 async function remove(leaving: Leaving, signal: AbortSignal): Promise<void> {
   const { client, name, isForced, isRemoved, clock } = leaving;
   const query = { force: isForced ? "true" : "false", self: "true" } as const;
@@ -65,7 +82,8 @@ async function remove(leaving: Leaving, signal: AbortSignal): Promise<void> {
       await client.call("removeNode", { params: { node: name }, query, signal });
       return;
     } catch (error) {
-      if (clock.monotonic() > deadlineMs && !isRemoved()) throw error;
+      const isFinal = codeOf(error) === "conflict" || clock.monotonic() > deadlineMs;
+      if (isFinal && !isRemoved()) throw error;
     }
     await clock.sleep(lookMs, { signal });
   }
