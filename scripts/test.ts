@@ -33,9 +33,17 @@ const timed = ["hostile", "main-job", ...(isLong ? ["idle", "names-load"] : [])]
 );
 
 /** They take more than a minute and begin first, so that none is left alone at the end. */
-const lengthy = ["demo", "jobs", "names", "names-idle", "nodes", "stacks", "trust", "updates"].map(
-  (name) => `test/e2e/${name}.test.ts`,
-);
+const lengthy = [
+  "demo",
+  "jobs",
+  "names",
+  "names-idle",
+  "nodes",
+  "printed",
+  "stacks",
+  "trust",
+  "updates",
+].map((name) => `test/e2e/${name}.test.ts`);
 
 const slowestShown = 10;
 

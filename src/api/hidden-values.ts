@@ -38,7 +38,7 @@ export function withSecretsRestored(
       if (typeof before === "string" && shownAt(before, path) === text) return before;
       throw new ApiError(
         "invalid",
-        `${path.join(".")} of service ${keyOf(spec)} holds "${mask}", which views show in the place of a secret. Write the value itself; this shows it: skein export`,
+        `${path.join(".")} of service ${keyOf(spec)} holds "${mask}", which views show in the place of a secret. Write the value itself; this shows it: skein export ${spec.namespace}`,
       );
     });
   });

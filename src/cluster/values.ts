@@ -56,8 +56,8 @@ export function lastVersion(value: StoredValue | undefined): number {
 /** For what was asked for and is not there, with the remedy. */
 export function missingValueText(wanted: ValueReference): string {
   const { kind, name, version } = wanted;
-  if (kind === "login") return `There is no login ${name}. See: ${valueCommands.login} ls`;
+  if (kind === "login") return `There is no login ${name}. See: skein registry ls`;
   return version === undefined
-    ? `There is no ${valueKey(wanted)}. Make it with: ${valueCommands[kind]} set ${name} FILE`
+    ? `There is no ${valueKey(wanted)}. Make it with: skein ${valueCommands[kind]} set ${name} FILE`
     : `Version ${version} of ${valueKey(wanted)} is not kept. Submit the service again: skein up`;
 }

@@ -3,6 +3,7 @@ import { Cell, type Logger, type NodeId } from "../kernel/index.ts";
 import { systemClock as clock, systemRandom as random } from "../kernel/io/system.ts";
 import { type Credentials, loadCredentials } from "../network/io/credentials.ts";
 import { type Identity, loadOrCreateIdentity } from "../network/io/identity.ts";
+import type { chooseRuntime } from "../runtime/io/choose-runtime.ts";
 import { type Entered, enterCluster } from "./identity/enter-cluster.ts";
 import { ownDirectory } from "./identity/own-directory.ts";
 import { refuseRemoved } from "./identity/removal.ts";
@@ -16,6 +17,8 @@ export type DaemonOptions = {
   /** The file that this program began with; the proxy process begins with it too. */
   readonly mainPath: string;
   readonly logger: Logger;
+  /** In place of the runtimes of this machine. */
+  readonly openRuntime?: typeof chooseRuntime;
   /** Something broke that only a restart from disk can mend. */
   readonly onFatal: (error: unknown) => void;
   readonly print: (text: string) => void;

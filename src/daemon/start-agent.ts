@@ -21,10 +21,10 @@ import type { Supplies } from "./start-supplies.ts";
 import { startDrainWatch } from "./traffic/drain-watch.ts";
 
 export async function startRuntime(
-  { settings, self, credentials, paths, logger, signal }: Base,
+  { settings, self, credentials, paths, logger, signal, openRuntime = chooseRuntime }: Base,
   starting: AsyncDisposableStack,
 ) {
-  const { runtime, kind, reason } = await chooseRuntime(settings.runtime, {
+  const { runtime, kind, reason } = await openRuntime(settings.runtime, {
     nodeId: self,
     clusterId: credentials.clusterId,
     dataDir: paths.containers,

@@ -19,9 +19,9 @@ export const maxValueBytes: Readonly<Record<ValueKind, number>> = {
 
 /** The command that looks after each kind. */
 export const valueCommands: Readonly<Record<ValueKind, string>> = {
-  config: "skein config-file",
-  secret: "skein secret",
-  login: "skein registry",
+  config: "config-file",
+  secret: "secret",
+  login: "registry",
 };
 
 export const valueNameRule = "at most 200 letters, digits, `_`, `.` and `-`, not dots alone";

@@ -4,10 +4,10 @@ import { pack } from "tar-stream";
 import { runVolumes } from "../../src/daemon/volumes/start-volumes.ts";
 import { Cell, type Clock, silentLogger, whenCell } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
-import type { Volume, VolumeStore } from "../../src/runtime/index.ts";
 import type { MountSpec, ServiceSpec } from "../../src/spec/index.ts";
 import { template } from "../builders.ts";
 import { threeMembers } from "../content/members.ts";
+import { memoryVolumes } from "../runtime/memory-volumes.ts";
 import { World } from "../scheduler/world.ts";
 
 export function archiveOf(text: string): Promise<Buffer> {
@@ -15,31 +15,6 @@ export function archiveOf(text: string): Promise<Buffer> {
   archive.entry({ name: "./file" }, text);
   archive.finalize();
   return buffer(archive);
-}
-
-/** A volume is the archive that was last written to it. `onWrite` may hold that up, or change it. */
-function memoryVolumes() {
-  const volumes = new Map<string, Volume>();
-  const files = new Map<string, Buffer>();
-  const paths = new Set<string>();
-  const hooks = { onWrite: async (archive: Buffer, _signal: AbortSignal) => archive };
-  const store: VolumeStore = {
-    list: async () => [...volumes.values()],
-    find: async (name) => volumes.get(name),
-    users: async () => [],
-    size: async (name) => files.get(name)?.length,
-    create: async ({ name, driver = "local", options = {}, labels = {} }) =>
-      volumes.getOrInsert(name, { name, driver, options, labels, mountpoint: "" }),
-    hasPath: async (path) => paths.has(path),
-    makePath: async (path) => void paths.add(path),
-    remove: async (name) => void (volumes.delete(name) && files.delete(name)),
-    async *read(name) {
-      yield files.get(name) ?? Buffer.alloc(1_024);
-    },
-    write: async (name, archive, { signal }) =>
-      void files.set(name, await hooks.onWrite(await buffer(archive), signal)),
-  };
-  return { store, files, paths, hooks };
 }
 
 /** Three members under the real scheduler. `shop/web` runs on `a`, with the volume `data`; `a` leads. */

@@ -11,8 +11,11 @@ const hasEngine = spawnSync("docker", ["version"], { stdio: "ignore" }).status =
 
 const withoutEngine = { DOCKER_HOST: "unix:///no/such/engine.sock" };
 
-function startDemo(env: Readonly<Record<string, string>>): ChildProcess {
-  return spawn(process.execPath, [join(root, "scripts", "demo.ts")], {
+function startDemo(
+  env: Readonly<Record<string, string>>,
+  ...flags: readonly string[]
+): ChildProcess {
+  return spawn(process.execPath, [join(root, "scripts", "demo.ts"), ...flags], {
     // From the sources, as a newcomer has it.
     env: { ...process.env, SKEIN_BUNDLED: undefined, ...env },
     stdio: ["ignore", "pipe", "pipe"],
@@ -32,8 +35,8 @@ const mayHaveNames = spawnSync("unshare", ["--mount", "nft", "list", "tables"]).
 const calledByName = mayHaveNames ? /web-\d:8080 \(on n[13]\): version 1/ : /calls another by name/;
 
 /** The demo as a newcomer runs it, its packages installed already. */
-async function runDemo(env: Readonly<Record<string, string>>) {
-  const child = startDemo(env);
+async function runDemo(env: Readonly<Record<string, string>>, ...flags: readonly string[]) {
+  const child = startDemo(env, ...flags);
   let output = "";
   child.stdout?.on("data", (chunk) => {
     output += chunk;
@@ -45,13 +48,23 @@ async function runDemo(env: Readonly<Record<string, string>>) {
   return { status, output };
 }
 
-t.test("the demo ends well without a container engine", async (t) => {
-  const { status, output } = await runDemo(withoutEngine);
-  t.equal(status, 0, output);
-  t.match(output, /replicas are plain processes/);
-  t.match(output, calledByName);
-  t.strictSame(leftInNetwork(), []);
-});
+t.test(
+  "the demo ends well without a container engine, and is kept until it is stopped",
+  async (t) => {
+    const { status, output } = await runDemo(withoutEngine, "--keep");
+    t.equal(status, 0, output);
+    t.match(output, /replicas are plain processes/);
+    t.match(output, calledByName);
+    const [, lookAround = "false"] = /Look around with:\n(.*)\nEnd it/s.exec(output) ?? [];
+    t.match(spawnSync("sh", ["-ec", lookAround], { cwd: root, encoding: "utf8" }), {
+      status: 0,
+      stdout: /web\.1/,
+    });
+    t.match(await runDemo(withoutEngine, "--stop"), { status: 0 });
+    t.strictSame(demosOnThisMachine(), { running: undefined, left: [] });
+    t.strictSame(leftInNetwork(), []);
+  },
+);
 
 const skip = hasEngine ? false : "no container engine answers here";
 t.test("the demo ends well with one", { skip }, async (t) => {

@@ -203,3 +203,22 @@ t.test("a machine that was set up by hand is taken over as it runs", { ...option
   await a.eventually("skein ls");
   t.equal(await a.eventually(page), "hello");
 });
+
+t.test("what pages and messages say of the service works as typed", { ...options }, async (t) => {
+  const a = await cleanMachines(t)("a");
+  await a.must("systemctl stop docker.socket docker; systemctl start docker");
+  await a.must(`${npx} install`, "ann");
+  await a.must("sudo skein install --label zone=a --label disk=ssd", "ann");
+  t.match(await a.eventually("skein node inspect a | grep zone=a"), "disk=ssd");
+  await a.must('sudo skein install --label ""', "ann");
+  await a.eventually("skein node inspect a >/tmp/node && ! grep zone=a /tmp/node");
+  await a.must("sudo skein install --operator bob", "ann");
+  await a.must("skein ls", "bob");
+  await a.must(`printf '[Service]\\nNice=3\\n' >/tmp/edited
+    SYSTEMD_EDITOR='cp /tmp/edited' script -qec 'systemctl edit skein' /dev/null`);
+  await a.must("sudo systemctl restart skein", "ann");
+  t.equal(await a.must("systemctl show -p Nice skein"), "Nice=3");
+  await a.must("sudo systemctl stop skein; sudo systemctl start skein", "ann");
+  await a.eventually("skein ls");
+  t.match(await a.must("sudo journalctl -u skein", "ann"), "cluster entered");
+});

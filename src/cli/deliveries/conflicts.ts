@@ -34,14 +34,14 @@ export async function settleConflicts(
   const listed = (lines: readonly string[]) => [...new Set(lines)].sort().join("");
   if (stuck.length > 0) {
     note(
-      `warning: removed here, but only a daemon that can write to its engine's directory of volumes can do so there; use skein exec:\n${listed(stuck)}`,
+      `warning: removed here, but only a daemon that can write to its engine's directory of volumes can do so there; use \`skein exec\`:\n${listed(stuck)}`,
     );
   }
   if (conflicts.length === 0) return;
   if (onConflict === undefined) {
     throw new CliError(
       "conflict",
-      `Changed both here and by the application:\n${listed(conflicts)}Nothing was submitted. Make both sides the same (skein exec shows the application's), or choose:\n  --on-conflict keep       the application's version stays\n  --on-conflict overwrite  the version from here replaces it`,
+      `Changed both here and by the application:\n${listed(conflicts)}Nothing was submitted. Make both sides the same (\`skein exec\` shows the application's), or choose:\n  --on-conflict keep       the application's version stays\n  --on-conflict overwrite  the version from here replaces it`,
     );
   }
   const fate = onConflict === "keep" ? "stays" : "is replaced";

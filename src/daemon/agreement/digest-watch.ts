@@ -49,7 +49,7 @@ export function watchDigests({
       [...differing].map(
         ([node, index]) =>
           `The agreed state at index ${index} differs between ${nameOf(self)} and ${nameOf(node)}. ` +
-          "Ask the other nodes with skein status which of the two is alone with it; that one has to join anew.",
+          "Ask the other nodes with `skein status` which of the two is alone with it; that one has to join anew.",
       ),
     [Symbol.dispose]: () => {
       for (const stop of stops) stop();

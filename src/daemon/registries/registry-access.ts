@@ -99,10 +99,11 @@ export class RegistryAccess implements Registries {
     try {
       return loginSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
     } catch {
+      const registryAndScope = name.replace(/(.*)@(.*)/, "$2 -n $1");
       // A parser's own message would quote it.
       throw new CodedError(
         "invalid",
-        `The login ${name} is unreadable. Store it again: skein registry login`,
+        `The login ${name} is unreadable. Store it again: skein registry login ${registryAndScope}`,
       );
     }
   }

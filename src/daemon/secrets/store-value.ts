@@ -117,10 +117,13 @@ function refuseOtherForm(state: ClusterState, { params, body }: Request): void {
   const { isStaged, version } = body;
   const rival = isStaged ? findVersion(state, { ...params, version }) : findValue(state, params);
   if (rival === undefined) return;
-  const remove = `${valueCommands[params.kind]} ${params.kind === "login" ? "logout" : "rm"}`;
+  const remove =
+    params.kind === "login"
+      ? `skein registry logout ${params.name}`
+      : `skein ${valueCommands[params.kind]} rm ${params.name}`;
   throw new ApiError(
     "conflict",
-    `The ${valueKey(params)} is here already, in another form. A backup is restored into a new cluster; or remove it first: ${remove} ${params.name}`,
+    `The ${valueKey(params)} is here already, in another form. A backup is restored into a new cluster; or remove it first: ${remove}`,
   );
 }
 

@@ -23,7 +23,7 @@ export function corruptLog(
 ): StorageError {
   const remedy =
     "This node cannot go on from it. Move its data directory away and let the machine join " +
-    "anew, under another name (skein daemon --name … --join … --token …).";
+    "anew, under another name (skein daemon --name NEW --join ADDRESS --token TOKEN).";
   const message = `The replicated log is damaged: ${path} at offset ${offset}: ${problem}. ${remedy}`;
   return new StorageError("corrupt_log", message, options);
 }

@@ -1,0 +1,65 @@
+import { readFileSync } from "node:fs";
+import t from "tap";
+import { exceptions } from "../printed/exceptions.ts";
+import { findPrinted, inMessage, inPage, inSource } from "../printed/find.ts";
+import { plan } from "../printed/plan.ts";
+
+/** The account of all printed commands; test/e2e/printed.test.ts types them. */
+
+const printed = findPrinted();
+const { trials, excepted, problems } = plan(printed);
+
+t.test("every printed command is typed by a test, or it is said why not", async (t) => {
+  t.strictSame(problems, []);
+  for (const where of ["README", "docs/", "src/", "bin/"]) {
+    t.ok(
+      printed.some(({ file }) => file.startsWith(where)),
+      `some are found in ${where}`,
+    );
+  }
+  t.comment(`${printed.length} found`);
+  for (const [stage, some] of Map.groupBy(trials, (trial) => trial.stage)) {
+    t.comment(`${some.length} lines are typed on the stage of ${stage}`);
+  }
+});
+
+t.test("each exception is needed, and none leaves a command of Skein unrun", async (t) => {
+  for (const exception of exceptions) {
+    const found = excepted.get(exception) ?? [];
+    const texts = [...new Set(found.map(({ text }) => text))];
+    const why = exception.kind === "run elsewhere" ? exception.test : exception.why;
+    t.ok(
+      found.length > 0,
+      `${found.length} ${exception.kind} (${why}): ${texts.join("; ") || exception.fits}`,
+    );
+    if (exception.kind === "run elsewhere") {
+      const code = readFileSync(new URL(`../../${exception.test}`, import.meta.url), "utf8");
+      const flags = texts.flatMap((text) => text.match(/(?<= )--?[a-z][\w-]*/g) ?? []);
+      const missing = [exception.code, ...flags].filter((each) => !code.includes(each));
+      t.strictSame(missing, [], "and that test has it, with all its flags");
+    } else if (exception.kind !== "no command") {
+      t.strictSame(
+        texts.filter((text) => /^(?:sudo )?skein /.test(text)),
+        [],
+      );
+    }
+  }
+});
+
+t.test("a command is told from the words around it", async (t) => {
+  const texts = (found: readonly { text: string }[]) => found.map(({ text }) => text);
+  t.strictSame(
+    texts(inMessage("It waits (skein why a/b.2). See: skein ls, skein ps. Or: docker ps")),
+    ["skein why a/b.2", "skein ls", "skein ps", "docker ps"],
+  );
+  const page =
+    "`skein ls` and `web`\n```sh\na# make \\\n  all # it\n```\n```\n$ skein ps\nTASK\n```";
+  t.strictSame(texts(inPage("a.md", page)), ["skein ls", "make all", "skein ps"]);
+});
+
+t.test("a new command that no test runs is told with what to add", async (t) => {
+  const problemOf = (text: string) => plan(inSource("a.ts", `\`${text}\``)).problems.join();
+  t.match(problemOf("See: skein weave"), /^a\.ts:1: no test runs `skein weave`: .*situations\.ts/);
+  t.match(problemOf(`See: skein ps \${it}`), /what it stands for, in `holes`/);
+  t.match(problemOf("See: skein ps THING"), /what THING stands for, in `blanks`/);
+});

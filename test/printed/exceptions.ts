@@ -1,0 +1,75 @@
+/** What is found, and not typed on a stage. */
+export type Exception = {
+  /** Of the text as it is found, without `sudo` and variables in front. */
+  readonly fits: RegExp;
+  readonly printedIn?: RegExp;
+} & (
+  | { readonly kind: "no command" | "only named" | "not run"; readonly why: string }
+  /** That test has to hold `code`, and each flag of the command. */
+  | { readonly kind: "run elsewhere"; readonly test: string; readonly code: string }
+);
+
+const because =
+  (kind: "no command" | "only named" | "not run") =>
+  (fits: RegExp, why: string, printedIn = /./): Exception => ({ kind, fits, why, printedIn });
+const noCommand = because("no command");
+const onlyNamed = because("only named");
+const notRun = because("not run");
+
+function runBy(fits: RegExp, test: string, code: string): Exception {
+  return { kind: "run elsewhere", fits, test, code };
+}
+
+function typedBy(test: string, lines: readonly string[]): readonly Exception[] {
+  return lines.map((line) => runBy(new RegExp(`^${RegExp.escape(line)}$`), test, line));
+}
+
+const service = "test/e2e/service.test.ts";
+
+export const exceptions: readonly Exception[] = [
+  noCommand(/^(?:skein «[\w.]*version»|(?:skein|docker) \d\S+)$/, "a version"),
+  noCommand(/^skein (?:api|seal) 1$/, "what a key is made for"),
+  noCommand(/^(?:ip |skein -j )/, "what the daemon tells the kernel", /^src\/(?:daemon\/)?names\//),
+  noCommand(/^docker «args/, "what has failed", /docker-command\.ts/),
+  noCommand(/^skein run$/, "the name of a file that nobody wrote", /one-off\.ts/),
+
+  onlyNamed(
+    /^docker (?:build|load|save|pull|rmi|run|run -p|stop|volume inspect|plugin install|compose watch|service create -d|save \| ssh \| docker load)$/,
+    "a sentence speaks of it",
+  ),
+
+  runBy(/^npm run demo\b/, "test/e2e/demo.test.ts", '"scripts", "demo.ts"'),
+  runBy(/^npx -y \S+ install\b/, service, "{npx} install"),
+  runBy(/^npx -y \S+ uninstall\b/, service, "{npx} uninstall"),
+  runBy(/^skein install\b/, service, "sudo skein install"),
+  runBy(/^skein uninstall\b/, service, "sudo skein uninstall"),
+  ...typedBy(service, [
+    "usermod -aG skein bob",
+    "journalctl -u skein",
+    "systemctl edit skein",
+    "systemctl restart skein",
+    "systemctl start skein",
+    "systemctl start docker",
+    "systemctl enable --now docker",
+  ]),
+  runBy(/^npm pack$/, "test/e2e/install.test.ts", '"npm", "pack"'),
+  runBy(
+    /^npm install -g \S+\.tgz$/,
+    "test/e2e/install.test.ts",
+    '"-g", "--prefix", directory, tarball',
+  ),
+
+  notRun(
+    /^npm (?:test|ci|run (?:bench|mutants|sim|build|check|e2e))\b/,
+    "the tools of contributors",
+  ),
+  notRun(
+    /^(?:apt-get|dnf|pacman|modprobe|ln -s|cp skein-ca\.crt) /,
+    "changes the host's files or kernel",
+  ),
+  notRun(
+    /^(?:trust|security|certutil|ufw|firewall-cmd) /,
+    "of systems and firewalls that the stages do not have",
+  ),
+  notRun(/^node app\.js$|^docker login /, "needs the reader's own program or registry"),
+];

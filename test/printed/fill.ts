@@ -1,0 +1,147 @@
+import type { Printed } from "./find.ts";
+
+/** What stands for it, where the text of the command (followed by ` @FILE`) fits. The first counts. */
+type Filling = readonly [hole: RegExp, value: string, where?: RegExp];
+
+const ofJobs = /^skein (?:job|cron) |run-jobs/;
+
+/**
+ * What messages fill in, by its code. A `key` has its namespace and a `name` has none, so a hint that
+ * gives only the name of a service fails.
+ */
+const holes: readonly Filling[] = [
+  [/^(?:reasons|unless|lines\.join.*)$/, ""],
+  [/^valueCommands/, "secret|config-file"],
+  [/(?:^|\.)namespace$|^only$|^project$/, "shop"],
+  [/^(?:key|service)$/, "shop/backup", ofJobs],
+  [/(?:^|\.)key$|^keyOf\(|^(?:from|backend)\.service$|^(?:owner|known)$/, "shop/web"],
+  [/^service$/, "shop/web", /commands\/rollout\.ts/],
+  [/^(?:old|services|shown)\.join/, "shop/web shop/db", /nameless\.ts|left-over\.ts/],
+  [/(?:^|\.)node$/, "n2"],
+  [/(?:^|\.)name$|^shown$/, "n3", /^skein node /],
+  [/^name$|^volumes\.join/, "shop_data", /^skein volume /],
+  [/name$|^secret/, "tls", /^skein (?:secret|config-file|«valueCommands)/],
+  [/name$|^registry/, "registry.example.com", /^skein registry /],
+  [/^name$/, "paused", /^docker unpause/],
+  [/(?:^|\.)name$|^service$/, "web"],
+  [/^host\.slice/, "db"],
+  [/^host$/, "shop.localhost"],
+  [/^image$/, "web", /whole-project\.ts/],
+  [/^image$|^withoutPin/, "example/web:1"],
+  [/(?:proxySocket|socketPath)$/, "/run/stage/n7/proxy.sock"],
+  [/^text$/, "skein1_…", /^SKEIN_TOKEN=/],
+  [/^address$/, "10.0.0.1:7946"],
+  [/^number$/, "3"],
+  [/^maxVoters$/, "1"],
+  [/^directory$/, "data"],
+  [/^ownId/, "0"],
+  [/^chain$/, "inet filter input"],
+  [/^bridge$/, "docker0"],
+  [/^range$/, "198.18.0.0/15"],
+  [/^route$/, "ip route replace local 198.18.0.0/15 dev lo"],
+];
+
+/** What the reader fills in, by its word in capitals. */
+const blanks: readonly Filling[] = [
+  [/^(?:NAME|SERVICE|JOB)$/, "backup", ofJobs],
+  [/^NAME$/, "shop", /-n NAME|^skein ns /],
+  [/^NAME$/, "index.html", /DIR\/NAME/],
+  [/^NAME$/, "once", /^skein run /],
+  [/^NAME$/, "fresh", / create NAME/],
+  [/^NAME$/, "n3", /^skein node /],
+  [/^NAME$/, "tls", /^skein (?:secret|config-file) /],
+  [/^SERVICE$/, "shop/web", /@src/],
+  [/^(?:NAME|SERVICE)$/, "web"],
+  [/^(?:NAMESPACE|PROJECT|STACK)$/, "shop"],
+  [/^(?:NODE|MACHINE)$/, "n2", /^skein volume rm /],
+  [/^(?:NODE|MACHINE)$/, "n3"],
+  [/^NEW$/, "n7"],
+  [/^VOLUME$/, "shop_data"],
+  [/^FILE$/, "data.tgz", /^skein volume /],
+  [/^FILE$/, "cluster.json", /^skein (?:backup|restore) /],
+  [/^FILE$/, "compose.yaml", /-f FILE/],
+  [/^FILE$/, "copy", /> FILE/],
+  [/^FILE$/, "key.pem"],
+  [/^IMAGE$/, "example/web:1"],
+  [/^(?:COMMAND|ARGS)$/, "date"],
+  [/^TASK$/, "web.1"],
+  [/^PAIRS$/, "web=2"],
+  [/^LABEL$/, "zone=b"],
+  [/^KEY$/, "disk"],
+  [/^SIGNAL$/, "HUP"],
+  [/^DIR$/, "/www"],
+  [/^FROM$/, "html"],
+  [/^TO$/, "data"],
+  [/^PATH$/, "/www/index.html", /^skein exec /],
+  [/^N$/, "1", /--to N/],
+  [/^REGISTRY$/, "registry.example.com"],
+  [/^HOST$/, "shop.localhost"],
+  [/^PATH$/, "index.html"],
+  [/^URL$/, "https://shop.localhost/"],
+  [/^ADDR(?:ESS)?$/, "10.0.0.1:7946"],
+  [/^TOKEN$/, "skein1_…"],
+  [/^ID$/, "3f2a…"],
+  [/^N$/, "2"],
+  [/^PRESET$/, "lan"],
+  [/^PROGRAM$/, "/run/stage/shop/hook"],
+  [/^(?:INPUT|ACCEPT)$/, "$&", /^iptables /],
+];
+
+/** What follows where a sentence only names a command or a flag. */
+const rests: readonly (readonly [end: RegExp, rest: string])[] = [
+  [
+    /^skein (?:why|inspect|describe|history|rollback|rm|rollout \w+|logs|stop|start|restart)$/,
+    "SERVICE",
+  ],
+  [
+    /^skein (?:job runs?|cron (?:suspend|resume)|node (?:drain|resume|inspect|rm|rm --force))$/,
+    "NAME",
+  ],
+  [/^skein (?:secret|config-file|registry|volume|image|certificate|node|ns|token)$/, "ls"],
+  [/^skein (?:secret|config-file) set$/, "NAME FILE"],
+  [/^skein (?:backup|restore)$/, "FILE"],
+  [/^skein volume (?:export|import)$/, "VOLUME FILE"],
+  [/^skein volume (?:rm|inspect)$/, "VOLUME"],
+  [/^skein volume copy$/, "VOLUME --to NODE"],
+  [/^skein node label$/, "n2 disk=ssd zone=b"],
+  [/^skein export$/, "NAMESPACE"],
+  [/^skein scale$/, "SERVICE=N"],
+  [/^skein exec$/, "SERVICE COMMAND"],
+  [/^skein run$/, "-d IMAGE"],
+  [/^skein image push$/, "IMAGE"],
+  [/^skein promote$/, "web --from staging --to prod"],
+  [/^skein certificate renew$/, "HOST"],
+  [/^skein queue apply$/, "3"],
+  [/^skein why --at$/, "14:05 SERVICE"],
+  [/ --join$/, "ADDRESS --token TOKEN"],
+  [/ --trusted-proxy$/, "192.0.2.10"],
+  [/ --proxy-workers$/, "N"],
+];
+
+/** The lines that somebody would type who reads it. @throws where a part is not known. */
+export function fill({ text, file, isInSentence }: Printed): readonly string[] {
+  const lookUp = (table: readonly Filling[], name: string, word: string) => {
+    const found = table.find(
+      ([hole, , where]) => hole.test(word) && (where?.test(`${text} @${file}`) ?? true),
+    );
+    if (found !== undefined) return word.replace(/.+/, found[1]);
+    throw new Error(`say what ${word} stands for, in \`${name}\` of test/printed/fill.ts`);
+  };
+  const filled = text.replace(/«(.*?)»/g, (_, code) => lookUp(holes, "holes", code));
+  return variantsOf(filled.replace(/(?<=[A-Z])(?:…|\.{3})| …$/g, "")).map((line) => {
+    const rest = isInSentence ? rests.find(([end]) => end.test(line)) : undefined;
+    return (rest === undefined ? line : `${line} ${rest[1]}`).replace(
+      /(?<=[ /=:.])[A-Z]+\b/g,
+      (word) => lookUp(blanks, "blanks", word),
+    );
+  });
+}
+
+/** With and without what is `[optional]`, and with each of `one|other`. */
+function variantsOf(line: string): readonly string[] {
+  const [optional, inner] = / \[([^[\]]+)\]/.exec(line) ?? [];
+  if (optional)
+    return ["", ` ${inner}`].flatMap((each) => variantsOf(line.replace(optional, each)));
+  const [choice] = /[\w-]+(?:\|[\w-]+)+/.exec(line) ?? [];
+  return choice?.split("|").flatMap((each) => variantsOf(line.replace(choice, each))) ?? [line];
+}

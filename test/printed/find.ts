@@ -1,0 +1,125 @@
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import ts from "typescript";
+import { root } from "../../scripts/run.ts";
+
+/** A command that somebody gets to read. */
+export type Printed = {
+  /** What a message fills in stands there as its code, in «guillemets». */
+  readonly text: string;
+  readonly file: string;
+  readonly line: number;
+  /** A sentence may name a command without its arguments; a hint or a block has to give them. */
+  readonly isInSentence: boolean;
+  /** The Compose files that its page shows, the nearest first. */
+  readonly manifests: readonly string[];
+};
+
+/** By these a command is known within a text. In a block of shell every line is one. */
+const programs =
+  `skein bin/skein sudo apt apt-get certutil chmod chown curl dnf docker docker-compose
+  firewall-cmd git gpasswd htpasswd ip iptables journalctl ln loginctl modprobe newgrp nft
+  node(?=.\\S+js) npm(?!.is\\b) npx rm(?=.-) scp setcap source(?=.<) ssh sysctl systemctl timedatectl ufw
+  useradd userdel usermod`.split(/\s+/);
+const start = `(?:[A-Z_]+=\\S+ |\\w+=\\$\\()*(?:${programs.join("|")}) (?=[^ ])`;
+const isCommand = (text: string) => new RegExp(`^${start}`).test(text);
+
+export function findPrinted(): readonly Printed[] {
+  const each = (patterns: readonly string[], find: typeof inPage) =>
+    globSync(patterns, { cwd: root })
+      .sort()
+      .flatMap((file) => find(file, readFileSync(join(root, file), "utf8")));
+  return [
+    ...each(["README.md", "CHANGELOG.md", "docs/**/*.md"], inPage),
+    ...each(["src/**/*.{ts,mjs}", "scripts/demo.ts"], inSource),
+    ...each(["bin/skein"], (file, text) =>
+      inSource(file, text.replace(/^.*?("[^"\n]*: [^"\n]*").*$|^.+$/gm, "$1;")),
+    ),
+  ];
+}
+
+export function inPage(file: string, page: string): readonly Printed[] {
+  const shown = [...page.matchAll(/^```yaml\n(.*?)^```/gms)]
+    .map(({ 1: text = "", index }) => ({ text, line: page.slice(0, index).split("\n").length }))
+    .filter(({ text }) => /^services:/m.test(text));
+  let fence: string | undefined;
+  let begun = "";
+  let isTranslating = false;
+  return page.split("\n").flatMap((raw, index) => {
+    const row = begun + raw.trim();
+    begun = fence !== undefined && row.endsWith("\\") ? row.slice(0, -1) : "";
+    if (begun !== "") return [];
+    if (row.startsWith("```")) fence = fence === undefined ? row.slice(3) : undefined;
+    else if (row.startsWith("#!")) fence = "script";
+    isTranslating = row.startsWith(isTranslating ? "|" : "| There | Here |");
+    // The table of other tools' commands: messages print its second column behind `skein`.
+    const said = isTranslating
+      ? row.replace(/^\| `[^`]+` \| (`?)/, (_, tick) => tick && "`skein ")
+      : row;
+    const manifests = [
+      ...shown.filter(({ line }) => line <= index).reverse(),
+      ...shown.filter(({ line }) => line > index),
+    ].map(({ text }) => text);
+    return inRow(said, fence).map((found) => ({ ...found, file, line: index + 1, manifests }));
+  });
+}
+
+type Found = Pick<Printed, "text" | "isInSentence">;
+
+function inRow(row: string, fence: string | undefined): readonly Found[] {
+  if (row === "" || row.startsWith("```")) return [];
+  if (fence === undefined) return inBackticks(row.replaceAll("\\|", "|"));
+  // What a container runs is not the reader's to type.
+  if (fence === "yaml") return inMessage(/# .*/.exec(row)?.[0] ?? "");
+  const [, prompt, text = "", comment = ""] =
+    /^(\w*\$ |\w+# )?(.*?)((?:^| +)# .*)?$/.exec(row) ?? [];
+  const isTyped = prompt !== undefined || /^(?:ba|z|fi)?sh$/.test(fence) || isCommand(text);
+  if (!isTyped || text === "") return inMessage(row);
+  return [{ text, isInSentence: false }, ...inBackticks(comment)];
+}
+
+function inBackticks(text: string): readonly Found[] {
+  return [...text.matchAll(/`([^`]+)`/g)]
+    .map(([, code = ""]) => ({ text: code, isInSentence: true }))
+    .filter(({ text: code }) => isCommand(code));
+}
+
+const inText = new RegExp(
+  // Any program where a hint begins, and this one wherever it stands,
+  `(?:(?<=[:;,] |\\(|^ *|  )${start}|(?<=[ "])skein (?=[a-z«-]))` +
+    // up to a mark of the sentence around it.
+    `(?:«.*?»|'[^'\\n]*'|[$<]\\(.*?\\)|(?![.:;,](?: |$)|  )[^()"\\n])+`,
+  "gm",
+);
+
+/** In a text that the product prints. */
+export function inMessage(message: string): readonly Found[] {
+  const hints = [...message.replace(/`[^`]+`/g, "``").matchAll(inText)].map((match) => ({
+    text: match[0].trim(),
+    isInSentence: false,
+  }));
+  return [...inBackticks(message), ...hints];
+}
+
+export function inSource(file: string, code: string): readonly Printed[] {
+  if (!new RegExp(`\\b${start}`).test(code)) return [];
+  const source = ts.createSourceFile(file, code, ts.ScriptTarget.Latest);
+  const hole = (node: ts.Node) => `«${node.getText(source).replace(/[\s`]+/g, "")}»`;
+  const textOf = (node: ts.Node): string => {
+    if (ts.isStringLiteralLike(node)) return node.text;
+    if (!ts.isTemplateExpression(node)) return "";
+    const rest = node.templateSpans.map((span) => hole(span.expression) + span.literal.text);
+    return node.head.text + rest.join("");
+  };
+  const found: Printed[] = [];
+  const visit = (node: ts.Node): void => {
+    const text = textOf(node);
+    for (const each of text.includes(" ") ? inMessage(text) : []) {
+      const { line } = source.getLineAndCharacterOfPosition(node.getStart(source));
+      found.push({ ...each, file, line: line + 1, manifests: [] });
+    }
+    ts.forEachChild(node, visit);
+  };
+  visit(source);
+  return found;
+}

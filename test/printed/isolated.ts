@@ -1,0 +1,37 @@
+import { spawn, spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { collect } from "../e2e/machines.ts";
+import type { Result } from "./perform.ts";
+import type { Trial } from "./plan.ts";
+
+const isolate = [
+  ...["--pdeathsig", "KILL", "unshare", ...(process.getuid?.() === 0 ? [] : ["--map-root-user"])],
+  ...["--net", "--mount-proc", "--pid", "--fork", "--kill-child"],
+];
+
+export function whyNoStage(): string | false {
+  const { status } = spawnSync("setpriv", [
+    ...isolate,
+    "which",
+    "ip",
+    "nft",
+    "iptables",
+    "curl",
+    "openssl",
+  ]);
+  return status !== 0 && "needs namespaces, ip, nft, iptables, curl and openssl";
+}
+
+/** On a cluster in memory, from which nothing else can be reached. */
+export async function performIsolated(trials: readonly Trial[]): Promise<readonly Result[]> {
+  const child = spawn("setpriv", [
+    ...isolate,
+    process.execPath,
+    join(import.meta.dirname, "in-memory.ts"),
+  ]);
+  child.stdin.end(JSON.stringify(trials));
+  const { status, stdout, stderr } = await collect(child);
+  const lines = stdout.split("\n").slice(0, -1);
+  if (status === 0 && lines.length === trials.length) return lines.map((line) => JSON.parse(line));
+  throw new Error(`the stage ended at \`${trials[lines.length]?.line}\`: ${stderr}`);
+}

@@ -1,0 +1,93 @@
+import { execFileSync } from "node:child_process";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { skein } from "../../scripts/run.ts";
+import { collect, type Machines } from "../e2e/machines.ts";
+import type { Outcome, Stage, Typing } from "./stage.ts";
+
+/** One image stands for all that the pages name: busybox, with a page on their ports. */
+const images = [
+  "example/web:1",
+  "example/backup:1",
+  "alpine:3",
+  "busybox:1.37",
+  "nginx",
+  "postgres",
+  "postgres:17",
+];
+const serve = 'trap "exit 0" TERM; httpd -p 5432 -h /www; httpd -f -p 80 -h /www & wait';
+
+const numberOf = (machine: string) => Number(machine.slice(1));
+
+/** Machines with a container engine each, and a shell in a real terminal. */
+export class MachineStage implements Stage {
+  readonly directory: string;
+  readonly #machines: Machines;
+
+  constructor(machines: Machines, directory: string) {
+    this.directory = directory;
+    this.#machines = machines;
+    mkdirSync(join(directory, "bin"));
+    symlinkSync(skein, join(directory, "bin/skein"));
+    writeFileSync(join(directory, "bin/sudo"), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });
+    const script = `mkdir -p image/bin image/www image/data; cd image; echo hello >www/index.html
+      cp "$(command -v busybox)" bin
+      for each in $(busybox --list | grep -vx busybox); do ln -s busybox "bin/$each"; done
+      tar -cf ../image.tar .`;
+    execFileSync("sh", ["-ec", script], { cwd: directory });
+    const command = `CMD ${JSON.stringify(["sh", "-c", serve])}`;
+    for (const number of [1, 2, 3]) {
+      const id = machines.docker(
+        number,
+        "import",
+        "-c",
+        command,
+        join(directory, "image.tar"),
+      ).stdout;
+      machines.docker(
+        number,
+        "import",
+        "-c",
+        'CMD ["date"]',
+        join(directory, "image.tar"),
+        "example/once:1",
+      );
+      for (const image of images) machines.docker(number, "tag", id.trim(), image);
+    }
+  }
+
+  async type(line: string, { folder, on, answer }: Typing): Promise<Outcome> {
+    const env = [
+      "env",
+      "-C",
+      folder,
+      `HOME=${this.directory}`,
+      `PATH=${this.directory}/bin:${process.env["PATH"]}`,
+      "SHELL=/bin/bash",
+      `SKEIN_DATA_DIR=${this.directory}/${on}`,
+    ];
+    if (line.includes("skein daemon")) {
+      const argv = [...env, `SKEIN_NAME=${on}`, "bash", "-c", line];
+      this.#machines.spawn(numberOf(on), argv, { logFile: join(this.directory, `${on}.log`) });
+      return await this.type(`until skein node inspect ${on}; do sleep 0.5; done`, { folder, on });
+    }
+    const shell = answer === undefined ? ["bash", "-c"] : ["script", "/dev/null", "-qec"];
+    const child = this.#machines.open(numberOf(on), [
+      ...env,
+      "timeout",
+      "90",
+      ...shell,
+      `set -o pipefail; ${line}`,
+    ]);
+    child.stdin.on("error", () => undefined);
+    child.stdout.on("data", (text) => {
+      if (/password: |\[y\/N\] |\/ # /.test(text)) child.stdin.write(`${answer}\n`);
+    });
+    const { status, stdout, stderr } = await collect(child);
+    return { status, output: stdout + stderr };
+  }
+
+  stop(machine: string): Promise<void> {
+    return this.#machines.kill(numberOf(machine));
+  }
+}

@@ -1,0 +1,30 @@
+import { createServer } from "node:http";
+import type { DaemonOptions } from "../../src/daemon/base.ts";
+import { systemClock } from "../../src/kernel/io/system.ts";
+import { MemoryMachine, MemoryRuntime } from "../../src/runtime/index.ts";
+import { memoryVolumes } from "../runtime/memory-volumes.ts";
+
+let engines = 0;
+
+/** Has every image. A container prints a line and answers HTTP on its ports; that of a job ends. */
+export function memoryEngine(): NonNullable<DaemonOptions["openRuntime"]> {
+  engines += 1;
+  const machine: MemoryMachine = new MemoryMachine({
+    clock: systemClock,
+    firstPort: 10_000 + 400 * engines,
+    command: ({ exit }) => exit(0),
+    program: ({ containerId, request, print, exit }) => {
+      print("stdout", "hello");
+      if (/migrate|backup|fetch/.test(request.name)) return exit(0);
+      for (const { address, port } of machine.find(containerId)?.endpoints ?? []) {
+        createServer((_, response) => response.end("hello\n")).listen(port, address);
+      }
+    },
+  });
+  const volumes = memoryVolumes().store;
+  return async (_, { nodeId, clusterId }) => ({
+    runtime: Object.assign(new MemoryRuntime({ machine, nodeId, clusterId }), { volumes }),
+    kind: "docker",
+    reason: "It is played in memory.",
+  });
+}

@@ -1,0 +1,125 @@
+import { execFileSync, spawn } from "node:child_process";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { root, skein } from "../../scripts/run.ts";
+import { makeProgram } from "../../src/cli/program.ts";
+import { addDaemonCommand } from "../../src/daemon/command.ts";
+import { type DaemonFlags, readSettings } from "../../src/daemon/settings.ts";
+import { type Daemon, startDaemon } from "../../src/daemon/start-daemon.ts";
+import { silentLogger } from "../../src/kernel/index.ts";
+import { collect } from "../e2e/machines.ts";
+import { memoryEngine } from "./memory-engine.ts";
+import { Operator, type Outcome, type Stage, type Typing } from "./stage.ts";
+import { runHere } from "./terminal.ts";
+
+const own = {
+  version: "0.2.0",
+  mainPath:
+    process.env["SKEIN_BUNDLED"] === undefined
+      ? join(root, "src/main.mjs")
+      : join(skein, "../../dist/main.mjs"),
+};
+
+/** A line for which no shell is needed. `skein proxy` is read by the entry point. */
+const plain = /^(?:sudo )?((?:[A-Z_]+=\S+ )*)(?:bin\/)?skein (?!proxy )([^|<>$&;'"]+)$/;
+
+/**
+ * Real daemons in this process, each with its real proxy, and an engine in memory. The process has
+ * a network and a /run of its own, so addresses and ports are those of the pages: `nN` is 10.0.0.N.
+ */
+export class MemoryStage implements Stage {
+  readonly directory = "/run/stage";
+  readonly #daemons = new Map<string, Daemon>();
+  readonly #engines = new Map<string, ReturnType<typeof memoryEngine>>();
+
+  constructor() {
+    if (process.pid !== 1)
+      throw new Error("This changes the network: it needs namespaces of its own.");
+    const steps =
+      "mount -t tmpfs -o mode=755 none /run; ip link set lo up; ip address add 10.0.0.1/24 dev lo";
+    execFileSync("sh", ["-ec", steps]);
+    const bin = join(this.directory, "bin");
+    mkdirSync(bin, { recursive: true });
+    symlinkSync(skein, join(bin, "skein"));
+    const standIns = {
+      sudo: 'exec "$@"',
+      ssh: `export SKEIN_DATA_DIR=${this.directory}/$1; shift; exec "$@"`,
+    };
+    for (const [name, script] of Object.entries(standIns)) {
+      writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    }
+    const here = ["localhost", "shop.localhost"].map((name) => `connect-to ${name}::10.0.0.1:\n`);
+    writeFileSync(
+      join(this.directory, ".curlrc"),
+      `${here.join("")}fail\nretry 6\nretry-all-errors\n`,
+    );
+  }
+
+  async type(line: string, typing: Typing): Promise<Outcome> {
+    const env = this.#environmentOf(typing.on);
+    const [, variables = "", words] = plain.exec(line) ?? [];
+    if (words === undefined) {
+      const { status, stdout, stderr } = await collect(
+        spawn("bash", ["-o", "pipefail", "-c", line], {
+          cwd: typing.folder,
+          env,
+          stdio: ["ignore", "pipe", "pipe"],
+          timeout: 90_000,
+        }),
+      );
+      return { status, output: stdout + stderr };
+    }
+    for (const [, name = "", value] of variables.matchAll(/(\w+)=(\S+)/g)) env[name] = value;
+    const program = makeProgram(own.version);
+    addDaemonCommand(program, own);
+    let name: string | undefined;
+    program.commands
+      .find((command) => command.name() === "daemon")
+      ?.action(async (flags: DaemonFlags) => {
+        name = await this.#start(typing.on, flags);
+      });
+    const outcome = await runHere(program, words.split(/ +/), { ...typing, env });
+    if (name !== undefined) {
+      const isMember = (nodes: readonly { name: string }[]) =>
+        nodes.some((node) => node.name === name);
+      await new Operator(this, typing.folder).until("skein node ls", isMember, typing.on);
+    }
+    return outcome;
+  }
+
+  async stop(machine: string): Promise<void> {
+    await this.#daemons.get(machine)?.stop({ keepProxy: false });
+    this.#daemons.delete(machine);
+  }
+
+  async #start(machine: string, flags: DaemonFlags): Promise<string> {
+    const settings = readSettings(flags, process.env);
+    const daemon = await startDaemon({
+      ...own,
+      settings,
+      openRuntime: this.#engines.getOrInsertComputed(machine, memoryEngine),
+      logger: silentLogger,
+      // As when it was removed; whoever did that stops it.
+      onFatal: () => undefined,
+      print: () => undefined,
+      isTerminal: false,
+      signal: new AbortController().signal,
+    });
+    this.#daemons.set(machine, daemon);
+    return settings.name;
+  }
+
+  #environmentOf(machine: string): NodeJS.ProcessEnv {
+    return {
+      PATH: `${this.directory}/bin:${dirname(process.execPath)}:/usr/sbin:/usr/bin:/sbin:/bin`,
+      HOME: this.directory,
+      NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
+      SKEIN_NAME: machine,
+      SKEIN_DATA_DIR: join(this.directory, machine),
+      SKEIN_LISTEN: `10.0.0.${machine.slice(1)}`,
+      SKEIN_LABELS: "disk=ssd",
+      SKEIN_NAMES: "off",
+      SKEIN_ISSUER: "local",
+    };
+  }
+}

@@ -1,0 +1,106 @@
+import { execFileSync } from "node:child_process";
+import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { parse } from "yaml";
+import { root } from "../../scripts/run.ts";
+import { registryOf, serverAddressOf } from "../../src/spec/registry-login.ts";
+
+/** What hints are about, and pages that show no file of their own. */
+export const shop = `
+name: shop
+services:
+  web:
+    image: example/web:1
+    ports: ["8080:80"]
+    x-ingress: ["shop.localhost:80"]
+    deploy: {replicas: 4}
+  db: {image: "postgres:17", volumes: ["data:/data"], deploy: {replicas: 2}}
+  backup: {image: "example/backup:1", x-schedule: {cron: "0 3 29 2 *"}}
+volumes:
+  data:
+`;
+
+/** For what starts and stops tasks, which takes time for each. */
+export const smallShop = shop
+  .replace(/replicas: \d/g, "replicas: 1")
+  .replace(/^ {4}(?:ports|x-ingress).*\n/gm, "");
+
+/** Where machines come and go. */
+export const stateless = "services: {web: {image: example/web:1}}";
+
+type Service = {
+  readonly image?: string;
+  readonly depends_on?: object;
+  readonly deploy?: { readonly update_config?: object; readonly replicas?: number };
+};
+type Compose = { readonly name?: string; readonly services: Record<string, Service> };
+
+const parsed = new Map<string, Required<Compose>>();
+
+export function read(manifest: string): Required<Compose> {
+  return parsed.getOrInsertComputed(manifest, () => ({
+    name: "shop",
+    ...parse(manifest, { merge: true }),
+  }));
+}
+
+/** The file, but with at most four replicas, which are not watched for seconds; and with what a fragment depends on. */
+export function hurried(manifest: string): string {
+  const { services, ...rest }: Compose = parse(
+    manifest
+      .replace(/bake: \w+/, "bake: 0s")
+      .replace(/replicas: (?:[5-9]|\d\d+)\b/g, "replicas: 4"),
+    { merge: true },
+  );
+  for (const { depends_on: needed = [] } of Object.values(services)) {
+    for (const name of Array.isArray(needed) ? needed : Object.keys(needed)) {
+      services[name] ??= {
+        image: "example/web:1",
+        ...(name === "migrate"
+          ? { restart: "no" }
+          : { healthcheck: { test: "true", interval: "1s" } }),
+      };
+    }
+  }
+  for (const [name, service] of Object.entries(services)) {
+    if (/x-schedule|-job"|"service:/.test(JSON.stringify(service))) continue;
+    const update = { ...service.deploy?.update_config, monitor: "0s" };
+    services[name] = { ...service, deploy: { ...service.deploy, update_config: update } };
+  }
+  return JSON.stringify({ ...rest, services }, undefined, 2);
+}
+
+const login = { auth: btoa("deploy:secret") };
+
+/** What pages take to be beside their Compose file. */
+const beside = {
+  ".env": "DB_PASSWORD=secret\n",
+  ".docker/config.json": JSON.stringify({
+    auths: { "registry.example.com": login, [serverAddressOf(registryOf("web"))]: login },
+  }),
+  "data/row": "1\n",
+  "dump.sql": "select 1;\n",
+  hook: "#!/bin/sh\ncat >/dev/null\n",
+  "html/index.html": "hello\n",
+  "nginx.conf": "events {}\n",
+  "phrase.txt": "a phrase that is long enough\n",
+  "production.yaml": "services: {web: {environment: {STAGE: production}}}\n",
+  "site.conf": "name = shop\n",
+  "token.txt": "secret\n",
+  "web/Dockerfile": "FROM example/web:1\nENV BUILT=1\n",
+};
+
+export function furnish(folder: string): void {
+  const examples = globSync("examples/*.yaml", { cwd: root }).map(
+    (path) => [path, hurried(readFileSync(join(root, path), "utf8"))] as const,
+  );
+  for (const [path, text] of [...Object.entries(beside), ...examples]) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text, { mode: 0o755 });
+  }
+  const script = `tar -czf data.tgz -C data .
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=shop \\
+      -addext subjectAltName=DNS:shop.example.com -keyout privkey.pem -out fullchain.pem
+    cp privkey.pem key.pem`;
+  execFileSync("sh", ["-ec", script], { cwd: folder, stdio: "pipe" });
+}

@@ -1,0 +1,111 @@
+import type { ServiceView, StatusView, TaskView } from "../../src/api/index.ts";
+import type { Operator } from "./stage.ts";
+
+/** A line to type in the project's folder; or code, which may put into the line what only it knows. */
+export type Step = string | ((operator: Operator, line: string) => Promise<string> | Promise<void>);
+
+export async function settle(operator: Operator): Promise<void> {
+  await operator.until<readonly ServiceView[]>("skein ls", (services) =>
+    services.every(
+      ({ mode, desired, updated, stopping }) =>
+        mode.endsWith("job") || (updated === desired && stopping === 0),
+    ),
+  );
+}
+
+export async function withToken(operator: Operator, line: string): Promise<string> {
+  const { token, id } = await operator.json<{ token: string; id: string }>("skein token create");
+  const file = `${operator.stage.directory}/join-token`;
+  await operator.must(`echo ${token} >${file}`);
+  return line
+    .replace("skein1_…", token)
+    .replace("/etc/skein/join-token", file)
+    .replace("3f2a…", id);
+}
+
+export function piping(file: string): Step {
+  return async (_, line) => `${line} <${file}`;
+}
+
+export async function dropFresh(operator: Operator): Promise<void> {
+  for (const kind of ["secret", "config-file"]) await operator.try(`skein ${kind} rm fresh`);
+}
+
+export async function withTime(_: Operator, line: string): Promise<string> {
+  return line.replace("14:05", new Date().toISOString());
+}
+
+const nodeIn = (line: string) => /\bn[23]\b/.exec(line)?.[0] ?? "n3";
+
+export function node(verb: string): Step {
+  return async (operator, line) => {
+    await operator.must(`skein node ${verb} ${nodeIn(line)}`);
+  };
+}
+
+export async function loseNode(operator: Operator, line: string): Promise<void> {
+  await operator.stage.stop(nodeIn(line));
+  await operator.untilNode(nodeIn(line), (status) => !["ready", "suspect"].includes(status));
+}
+
+export async function rejoin(operator: Operator, line: string): Promise<void> {
+  await operator.wipe(nodeIn(line));
+  await operator.join(nodeIn(line));
+}
+
+/** `n7` is the machine that is new, or a cluster of its own. */
+export async function startSpare(operator: Operator): Promise<void> {
+  await operator.must("skein daemon", "n7");
+}
+
+export async function dropSpare(operator: Operator, line: string): Promise<void> {
+  if (line.includes("--join")) await operator.must("skein node rm --force n7");
+  await operator.wipe("n7");
+}
+
+function untilQuorum(
+  operator: Operator,
+  holds: (quorum: StatusView["quorum"]) => boolean,
+  on = "n1",
+) {
+  return operator.until<StatusView>("skein status", ({ quorum }) => holds(quorum), on);
+}
+
+export async function loseQuorum(operator: Operator): Promise<void> {
+  if (!(await operator.json<StatusView>("skein status")).quorum.hasQuorum) return;
+  if ((await operator.json<unknown[]>("skein node ls")).length < 3) {
+    for (const lost of ["n2", "n3"]) await rejoin(operator, lost);
+  }
+  await operator.must("skein voters 3");
+  for (const on of ["n1", "n2", "n3"])
+    await untilQuorum(operator, ({ voters }) => voters === 3, on);
+  await Promise.all(["n2", "n3"].map((machine) => operator.stage.stop(machine)));
+  await untilQuorum(operator, ({ hasQuorum, votersAlive }) => !hasQuorum && votersAlive === 1);
+}
+
+export async function queueChange(operator: Operator, line: string): Promise<string> {
+  const { output } = await operator.try("skein scale shop/web=5");
+  return line.replace(/\d+$/, /queue cancel (\d+)/.exec(output)?.[1] ?? output);
+}
+
+/** The two others decide otherwise while `n1` is away, so that its change is held. */
+export async function overtakeChange(operator: Operator): Promise<void> {
+  await operator.stage.stop("n1");
+  for (const machine of ["n2", "n3"]) await operator.must("skein daemon", machine);
+  await untilQuorum(operator, ({ hasQuorum }) => hasQuorum, "n2");
+  await operator.must("skein scale -d shop/web=2", "n2");
+  await operator.must("skein daemon");
+  await operator.until("skein queue ls", (changes) => /conflict/i.test(JSON.stringify(changes)));
+}
+
+export async function dropVolume(operator: Operator): Promise<void> {
+  for (const each of ["n1", "n2", "n3"])
+    await operator.try(`skein volume rm shop_data --node ${each}`);
+}
+
+/** The data of `db` lies on `n2`, and only there. */
+export async function placeVolume(operator: Operator): Promise<void> {
+  const [task] = await operator.json<readonly TaskView[]>("skein ps shop/db");
+  if (task?.node !== "n2") await operator.must("skein volume copy shop_data --to n2 --replace");
+  for (const other of ["n1", "n3"]) await operator.try(`skein volume rm shop_data --node ${other}`);
+}

@@ -1,0 +1,50 @@
+import { syncBuiltinESMExports } from "node:module";
+import { PassThrough, Writable } from "node:stream";
+import tty from "node:tty";
+import type { Command } from "commander";
+import { runProgram } from "../../src/cli/program.ts";
+import type { Outcome, Typing } from "./stage.ts";
+
+const patienceMs = 90_000;
+
+tty.isatty = (descriptor) => descriptor !== 1 && process.stdin.isTTY;
+syncBuiltinESMExports();
+
+/** Runs the command line as if this process had been started for it; so only one at a time. */
+export async function runHere(
+  program: Command,
+  argv: readonly string[],
+  { folder, answer, isEndless, env }: Typing & { readonly env: NodeJS.ProcessEnv },
+): Promise<Outcome> {
+  let output = "";
+  let isPressed = false;
+  const stdin = Object.assign(new PassThrough(), { isTTY: answer !== undefined });
+  if (answer === undefined) stdin.end();
+  const screen = (shown: (text: string) => void) =>
+    new Writable({
+      write: (bytes, _, done) => {
+        output += bytes;
+        setImmediate(shown, String(bytes));
+        done();
+      },
+    });
+  const stdout = screen(() => {
+    if (isEndless && !isPressed) isPressed = process.emit("SIGINT");
+  });
+  const stderr = screen((text) => {
+    if (answer !== undefined && /[:?\]] $/.test(text)) stdin.write(`${answer}\n`);
+  });
+  using undo = new DisposableStack();
+  for (const [name, value] of Object.entries({ stdin, stdout, stderr, env })) {
+    const own = Object.getOwnPropertyDescriptor(process, name) ?? {};
+    Object.defineProperty(process, name, { value, configurable: true });
+    undo.defer(() => Object.defineProperty(process, name, own));
+  }
+  const late = AbortSignal.timeout(patienceMs);
+  undo.use(setTimeout(() => process.emit("SIGINT"), patienceMs));
+  process.chdir(folder);
+  process.exitCode = undefined;
+  const status = await runProgram(program, argv);
+  if (late.aborted) return { status: 124, output: `${output}(it does not end)` };
+  return { status: isPressed && status === 130 ? 0 : status, output };
+}
