@@ -6,6 +6,7 @@ const mayImport = {
   gossip: ["kernel", "network"],
   content: ["kernel", "network"],
   images: ["kernel", "content"],
+  upgrade: ["kernel", "content"],
   spec: ["kernel"],
   cluster: ["kernel", "spec"],
   secrets: ["kernel", "network", "spec", "cluster"],
@@ -20,7 +21,17 @@ const mayImport = {
   names: ["kernel", "spec", "cluster"],
   proxy: ["kernel", "spec", "cluster", "names"],
   events: ["kernel", "spec", "cluster"],
-  api: ["kernel", "content", "images", "spec", "cluster", "certificates", "names", "proxy"],
+  api: [
+    "kernel",
+    "content",
+    "images",
+    "spec",
+    "cluster",
+    "certificates",
+    "names",
+    "proxy",
+    "upgrade",
+  ],
   cli: [
     "kernel",
     "network",
@@ -30,6 +41,7 @@ const mayImport = {
     "cluster",
     "secrets",
     "deliveries",
+    "upgrade",
     "api",
   ],
   daemon: [
@@ -53,6 +65,7 @@ const mayImport = {
     "names",
     "proxy",
     "events",
+    "upgrade",
     "api",
   ],
 };

@@ -1,6 +1,7 @@
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { bundle, licencesOf } from "./bundle.ts";
+import { programs } from "./package.ts";
 import { root } from "./run.ts";
 
 /**
@@ -9,6 +10,6 @@ import { root } from "./run.ts";
  */
 const directory = join(root, "dist");
 await rm(directory, { recursive: true, force: true });
-const { packages } = await bundle({ programs: { main: join(root, "src", "main.mjs") }, directory });
+const { packages } = await bundle({ programs, directory });
 await writeFile(join(directory, "THIRD-PARTY-LICENCES"), await licencesOf(packages));
 console.error(`skein: built dist/ with the code of ${packages.length} packages`);

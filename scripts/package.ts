@@ -3,9 +3,13 @@ import { join } from "node:path";
 import { bundle } from "./bundle.ts";
 import { root } from "./run.ts";
 
+export const programs = {
+  main: join(root, "src", "main.mjs"),
+  "stand-in": join(root, "src", "daemon", "upgrade", "stand-in.ts"),
+};
+
 /** The published form of Skein: bundled, with its Node beside it. Returns the program. */
 export async function buildPackage(directory: string): Promise<string> {
-  const programs = { main: join(root, "src", "main.mjs") };
   await bundle({ programs, directory: join(directory, "dist") });
   await mkdir(join(directory, "bin"));
   await copyFile(join(root, "package.json"), join(directory, "package.json"));

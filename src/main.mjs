@@ -44,9 +44,14 @@ if (command === "proxy") {
     await runProxyProcess({ socketPath });
   }
 } else {
+  const mainPath = import.meta.filename;
+  // After an upgrade, the daemon to run is another than the installed one.
+  const launcher =
+    command === "daemon" ? await import("./daemon/upgrade/launch-daemon.ts") : undefined;
+  const trial = await launcher?.launchDaemon(launcher.rootOf(mainPath), process.argv.slice(2));
   const { makeProgram, runProgram } = await import("./cli/program.ts");
   const { addDaemonCommand } = await import("./daemon/command.ts");
   const program = makeProgram(manifest.version);
-  addDaemonCommand(program, { version: manifest.version, mainPath: import.meta.filename });
+  addDaemonCommand(program, { version: manifest.version, mainPath, trial });
   process.exitCode = await runProgram(program, process.argv.slice(2));
 }

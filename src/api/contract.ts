@@ -19,6 +19,7 @@ import {
 import { namespaceRoutes } from "./namespace-routes.ts";
 import { networkRoutes } from "./network-routes.ts";
 import { nodeRoutes } from "./node-routes.ts";
+import { upgradeRoutes } from "./upgrade-routes.ts";
 import { valueRoutes } from "./value-routes.ts";
 import { volumeRoutes } from "./volume-routes.ts";
 
@@ -60,6 +61,7 @@ export const routes = {
   },
   ...nodeRoutes,
   ...firewallRoutes,
+  ...upgradeRoutes,
   ...eventRoutes,
   ...intentRoutes,
   ...namespaceRoutes,
@@ -304,4 +306,5 @@ export type Handlers = {
 };
 
 export type FirewallHandlers = Pick<Handlers, keyof typeof firewallRoutes>;
+export type UpgradeHandlers = Pick<Handlers, keyof typeof upgradeRoutes>;
 export type SupplyHandlers = Pick<Handlers, keyof typeof supplyRoutes>;

@@ -12,6 +12,7 @@ const endpoints = {
   removeNode: "DELETE /v1/nodes/:node",
   setEligibility: "POST /v1/nodes/:node/eligibility",
   labelNode: "POST /v1/nodes/:node/labels",
+  askUpgrade: "POST /v1/nodes/:node/upgrade",
   setMaxVoters: "POST /v1/voters",
   doctor: "POST /v1/doctor",
   getFirewall: "GET /v1/firewall",

@@ -2,7 +2,12 @@
 
 export type { ApiAccess } from "./access.ts";
 export { changeOf, withRevision } from "./changes.ts";
-export type { FirewallHandlers, RouteRequest, SupplyHandlers } from "./contract.ts";
+export type {
+  FirewallHandlers,
+  RouteRequest,
+  SupplyHandlers,
+  UpgradeHandlers,
+} from "./contract.ts";
 export { type DeliveryCheck, deliveryCheckSchema } from "./delivery-routes.ts";
 export { obstaclesSchema } from "./delivery-views.ts";
 export type { EventsBackend } from "./event-handlers.ts";

@@ -25,6 +25,7 @@ import { addPromotion, addRollouts } from "./groups/rollouts.ts";
 import { addRunning } from "./groups/running.ts";
 import { addSeeing } from "./groups/seeing.ts";
 import { addTokens } from "./groups/tokens.ts";
+import { addUpgrade } from "./groups/upgrade.ts";
 import { addValues } from "./groups/values.ts";
 import { addVolumes } from "./groups/volumes.ts";
 import { groupedHelp } from "./help.ts";
@@ -50,6 +51,7 @@ export function makeProgram(version: string): Command {
   addSeeing(program);
   addNodes(program);
   addFirewall(program);
+  addUpgrade(program);
   addRunning(program);
   addChanging(program);
   addQueue(program);

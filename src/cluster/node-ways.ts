@@ -24,8 +24,15 @@ export function wayToNode(
   nodeId: NodeId,
 ) {
   const address = splitAddress(state.nodes.get(nodeId)?.address ?? "");
-  const isDetour = observations.reports.get(nodeId)?.isDialOutOnly === true;
-  return address && { nodeId, ...address, ...(isDetour && { isDetour }) };
+  const { isDialOutOnly: isDetour, proxyPid } = observations.reports.get(nodeId) ?? {};
+  return (
+    address && {
+      nodeId,
+      ...address,
+      ...(isDetour && { isDetour }),
+      ...(proxyPid !== undefined && { proxyPid }),
+    }
+  );
 }
 
 /** `host:port`, an IPv6 host in brackets; undefined when it is neither. */

@@ -7,6 +7,10 @@ import type { TaskStatus } from "./task.ts";
 export type NodeReport = {
   readonly nodeId: NodeId;
   readonly skeinVersion: string;
+  /** Its daemon is about to end and to be back, with one version or the other. */
+  readonly isUpgrading?: boolean;
+  /** When it changes, connections to the former proxy are given nothing new. */
+  readonly proxyPid?: number;
   /** `docker`, `process` or `memory`, or what a newer daemon has. */
   readonly runtime: string;
   readonly runtimeVersion: string;

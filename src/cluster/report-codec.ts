@@ -94,6 +94,8 @@ const equipmentSchema = z.object({
 const reportSchema = z.object({
   nodeId: z.string().max(128).transform(nodeId),
   skeinVersion: z.string().max(64),
+  isUpgrading: z.boolean().exactOptional(),
+  proxyPid: z.int().exactOptional(),
   runtime: z.string().max(32),
   runtimeVersion: z.string().max(64),
   platform: z.object({ os: z.string().max(32), arch: z.string().max(32) }),

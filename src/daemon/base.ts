@@ -4,6 +4,7 @@ import { systemClock as clock, systemRandom as random } from "../kernel/io/syste
 import { type Credentials, loadCredentials } from "../network/io/credentials.ts";
 import { type Identity, loadOrCreateIdentity } from "../network/io/identity.ts";
 import type { chooseRuntime } from "../runtime/io/choose-runtime.ts";
+import type { Trial } from "../upgrade/io/trial.ts";
 import { type Entered, enterCluster } from "./identity/enter-cluster.ts";
 import { ownDirectory } from "./identity/own-directory.ts";
 import { refuseRemoved } from "./identity/removal.ts";
@@ -16,6 +17,10 @@ export type DaemonOptions = {
   readonly version: string;
   /** The file that this program began with; the proxy process begins with it too. */
   readonly mainPath: string;
+  /** Where an upgrade is trying this version. */
+  readonly trial?: Trial | undefined;
+  /** Stops the daemon as SIGTERM does, and launches it again in this process. */
+  readonly relaunch: () => void;
   readonly logger: Logger;
   /** In place of the runtimes of this machine. */
   readonly openRuntime?: typeof chooseRuntime;

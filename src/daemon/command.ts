@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import type { Launched } from "./run-daemon.ts";
 import type { Command } from "commander";
 import { addOptions, local } from "../cli/client-command.ts";
 import { yes } from "../cli/groups/arguments.ts";
@@ -8,7 +9,7 @@ import type { DaemonFlags } from "./settings.ts";
 /** Adds `skein daemon`, `install` and `uninstall`. The code of each is loaded only when it runs. */
 export function addDaemonCommand(
   program: Command,
-  skein: { readonly version: string; readonly mainPath: string },
+  skein: Launched,
 ): void {
   const daemon = program
     .command("daemon")

@@ -1,21 +1,24 @@
 import { flushCompileCache } from "node:module";
 import { CodedError, codeOf, messageOf } from "../kernel/index.ts";
 import { outliveHabitualSignals } from "../kernel/io/signals.ts";
+import { become } from "../upgrade/io/launch.ts";
+import { programIn } from "../upgrade/io/package.ts";
+import type { DaemonOptions } from "./base.ts";
 import { makeLogger } from "./log-output.ts";
 import type { Settings } from "./settings.ts";
 import { startDaemon } from "./start-daemon.ts";
+import { rootOf } from "./upgrade/launch-daemon.ts";
 
 /** Stopping must not hang a machine's shutdown: past this the process just ends. */
 const stopTimeoutMs = 4_500;
+
+export type Launched = Pick<DaemonOptions, "version" | "mainPath" | "trial">;
 
 /**
  * Runs the daemon until SIGTERM or SIGINT and resolves with the exit status. SIGTERM leaves
  * containers and the proxy running, for a restart or an upgrade; SIGINT stops the proxy too.
  */
-export async function runDaemon(
-  settings: Settings,
-  { version, mainPath }: { readonly version: string; readonly mainPath: string },
-): Promise<number> {
+export async function runDaemon(settings: Settings, launched: Launched): Promise<number> {
   const logger = makeLogger({
     level: settings.logLevel,
     node: settings.name,
@@ -30,6 +33,18 @@ export async function runDaemon(
     stopping.abort(new Error(`stopped by ${signal}`));
     setTimeout(() => process.exit(0), stopTimeoutMs).unref();
   };
+  // Who stops the daemon meanwhile has the last word.
+  const launchUnlessSignalled = () => {
+    if (!stopping.signal.aborted || signalled !== undefined) return;
+    become(
+      programIn(rootOf(launched.mainPath)),
+      process.argv.slice(process.argv.indexOf("daemon")),
+    );
+  };
+  const relaunch = () => {
+    stopping.abort(new Error("stopped for an upgrade"));
+    setTimeout(launchUnlessSignalled, stopTimeoutMs);
+  };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
   // In a terminal SIGHUP says that the terminal is gone.
@@ -42,8 +57,8 @@ export async function runDaemon(
   try {
     await using daemon = await startDaemon({
       settings,
-      version,
-      mainPath,
+      ...launched,
+      relaunch,
       logger,
       onFatal: fatal.reject,
       print: (text) => process.stdout.write(text),
@@ -64,6 +79,8 @@ export async function runDaemon(
       logger.error({ code: codeOf(error), error: messageOf(error) }, "the daemon ends");
     }
     throw hasStarted ? error : inWords(error, settings);
+  } finally {
+    launchUnlessSignalled();
   }
 }
 

@@ -274,7 +274,7 @@ function defaultName(): string {
 }
 
 /** `/var/lib/skein` as root; without root a place that the user owns. */
-function defaultDataDirectory(environment: NodeJS.ProcessEnv): string {
+export function defaultDataDirectory(environment: NodeJS.ProcessEnv): string {
   const isRoot = process.getuid?.() === 0;
   if (isRoot) return "/var/lib/skein";
   return join(environment["HOME"] ?? ".", ".local", "share", "skein");

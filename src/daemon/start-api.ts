@@ -28,6 +28,7 @@ import { TaskLogs } from "./streams/task-logs.ts";
 import type { Trust } from "./trust/start-trust.ts";
 import { TokenAccess } from "./trust/token-access.ts";
 import type { TokenTime } from "./trust/token-time.ts";
+import type { Upgrades } from "./upgrade/start-upgrades.ts";
 
 /** Answers people and tools: over the local socket, and over the one port to whoever has a token. */
 export async function startApi(
@@ -40,6 +41,7 @@ export async function startApi(
     readonly proxy: ProxyClient;
     readonly supplies: Supplies;
     readonly firewall: Firewall;
+    readonly upgrades: Upgrades;
     readonly trust: Trust;
     readonly tokenTime: TokenTime;
     readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
@@ -121,7 +123,12 @@ export async function startApi(
     clock,
   });
   const api = logger.child({ part: "api" });
-  const handlers = { ...makeHandlers(backend), ...supplies.handlers, ...parts.firewall.handlers };
+  const handlers = {
+    ...makeHandlers(backend),
+    ...supplies.handlers,
+    ...parts.firewall.handlers,
+    ...parts.upgrades.handlers,
+  };
   const access = new TokenAccess({
     self,
     state: store.state,

@@ -35,6 +35,7 @@ import { startRouteLoop } from "./traffic/route-loop.ts";
 import { ownEdge, startProxy } from "./traffic/start-proxy.ts";
 import { startTrust } from "./trust/start-trust.ts";
 import { TokenTime } from "./trust/token-time.ts";
+import { startUpgrades } from "./upgrade/start-upgrades.ts";
 
 export type Daemon = AsyncDisposable & {
   /** Hands leadership over and stops. Containers run on; the proxy too, unless told otherwise. */
@@ -220,7 +221,18 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
       explanations: scheduler.explanations,
     }),
   );
+  const upgrades = startUpgrades(base, {
+    network,
+    raft,
+    observations,
+    proxy,
+    content: supplies.content,
+    hasLooked: agent.hasLooked,
+    routesIndex: routes.routesIndex,
+    starting,
+  });
   const warnings = await startReporting(base, {
+    upgrade: upgrades.news,
     firewall,
     supplies,
     runtime,
@@ -241,6 +253,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     starting,
   });
   const { createToken } = await startApi(base, {
+    upgrades,
     firewall,
     explainScaling,
     supplies,
@@ -282,6 +295,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     if (!signal.aborted) options.onFatal(error);
   });
 
+  upgrades.settleIn();
   hasFailed = false;
   const running = starting.move();
   return {

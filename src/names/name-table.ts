@@ -85,6 +85,7 @@ const nodeSchema = z.object({
   port,
   /** It cannot be connected to: by way of the daemons. */
   isDetour: z.boolean().optional(),
+  proxyPid: z.number().optional(),
 });
 
 export const nameTableSchema = z.object({

@@ -80,6 +80,7 @@ const endpointSchema = z.object({
       host: text,
       port,
       isDetour: z.boolean().optional(),
+      proxyPid: z.number().optional(),
     }),
   ]),
 });
@@ -155,6 +156,8 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   wantedSchema,
   /** How names are, and what was refused since the last such question. */
   z.object({ kind: z.literal("names") }),
+  /** To the proxy that this command starts. Refused where that fails, and then all goes on. */
+  z.object({ kind: z.literal("handOver"), command: z.array(z.string()).readonly() }),
   z.object({ kind: z.literal("stop") }),
 ]);
 
@@ -176,6 +179,8 @@ const helloAnswerSchema = z.object({
   /** Absent: the first. */
   revision: z.number().optional(),
   pid: z.number(),
+  /** The file that it began with; absent from one that cannot hand over. */
+  program: z.string().optional(),
   /** 0 when it has no table yet. */
   tableVersion: z.number(),
 });
@@ -221,6 +226,7 @@ export const controlAnswerSchema = z.discriminatedUnion("kind", [
     refusals: refusalsSchema,
   }),
   z.object({ kind: z.literal("stop") }),
+  z.object({ kind: z.literal("handOver") }),
   z.object({ kind: z.literal("refused"), message: z.string() }),
 ]);
 

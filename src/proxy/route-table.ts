@@ -18,6 +18,8 @@ export type Endpoint = {
         readonly port: number;
         /** It cannot be connected to: by way of the daemons. */
         readonly isDetour?: boolean | undefined;
+        /** Connections to a proxy that has handed over are not used again. */
+        readonly proxyPid?: number | undefined;
       };
 };
 

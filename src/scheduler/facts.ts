@@ -37,6 +37,9 @@ export const defaultSchedulerSettings: SchedulerSettings = {
   replaceEngineSilentAfterMs: 10_000,
 };
 
+/** More for a daemon that has ended for an upgrade: a version that hangs is given up within this. */
+const upgradeGraceMs = 50_000;
+
 export type FactsInput = {
   readonly state: ClusterState;
   readonly observations: Observations;
@@ -231,10 +234,13 @@ function nodeFactsOf(node: ClusterNode, input: FactsInput): NodeFacts {
 function lostAtMsOf(
   { id }: ClusterNode,
   { status, sinceMs, isGone = false }: Member,
-  { settings, silentForMs, now }: FactsInput,
+  { settings, silentForMs, now, observations }: FactsInput,
 ): number | undefined {
   if (status !== "failed" && status !== "left") return undefined;
-  if (status === "left" || isGone) return sinceMs + settings.replaceEndedAfterMs;
+  if (status === "left" || isGone) {
+    const graceMs = observations.reports.get(id)?.isUpgrading ? upgradeGraceMs : 0;
+    return sinceMs + settings.replaceEndedAfterMs + graceMs;
+  }
   const givenUpMs = sinceMs + settings.replaceAfterMs;
   const forMs = silentForMs?.get(id);
   if (forMs === undefined) return givenUpMs;

@@ -6,8 +6,8 @@ import { root } from "../../scripts/run.ts";
 export const release = "7f83205";
 
 /** The sources of the release, with the packages of this state. */
-export function checkOut(directory: string): string | undefined {
-  const archive = spawnSync("git", ["archive", release], { cwd: root, maxBuffer: 64 << 20 });
+export function checkOut(directory: string, commit = release): string | undefined {
+  const archive = spawnSync("git", ["archive", commit], { cwd: root, maxBuffer: 64 << 20 });
   if (archive.status !== 0) return undefined;
   const path = join(directory, "release");
   mkdirSync(path);

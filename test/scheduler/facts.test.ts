@@ -55,6 +55,9 @@ t.test("when a task is lost depends on how its node went", async (t) => {
   t.equal(seen({}, { ...since, status: "left" }).lostAtMs, now + 10_000);
   t.equal(seen({}, engine, {}, silent).lostAtMs, now + 8_000);
   t.equal(seen({}, engine).lostAtMs, undefined);
+  const upgrading = { ...since, report: { isUpgrading: true } };
+  t.equal(seen({}, { ...upgrading, status: "left" }).lostAtMs, now + 60_000);
+  t.equal(seen({}, upgrading).lostAtMs, now + 5_000);
   for (const node of [{}, suspect, { report: null }])
     t.equal(seen({}, node, {}, silent).lostAtMs, undefined);
   t.equal(seen({ on: "removed" }).lostAtMs, undefined);

@@ -91,7 +91,17 @@ export async function listNodes(session: Session): Promise<void> {
 }
 
 function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
-  const headings = ["NAME", "STATUS", "ROLE", "TASKS", "CPU", "MEMORY", "ADDRESS", "AGE"];
+  const headings = [
+    "NAME",
+    "STATUS",
+    "ROLE",
+    "TASKS",
+    "CPU",
+    "MEMORY",
+    "ADDRESS",
+    "AGE",
+    "VERSION",
+  ];
   return table(
     headings,
     nodes.map((node) => [
@@ -103,6 +113,7 @@ function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
       memoryText(node),
       node.address,
       age(node.admittedAt, nowMs),
+      node.version || "-",
     ]),
     { spare: ["AGE", "ADDRESS"] },
   );

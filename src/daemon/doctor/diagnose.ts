@@ -297,7 +297,8 @@ function clockFinding(name: string, aheadMs: number | undefined, by: string): Fi
 function differentVersions(examined: readonly Judged[]): Finding[] {
   const byVersion = Map.groupBy(
     examined.flatMap((each) => ("result" in each ? [each] : [])),
-    ({ result }) => result.version,
+    // One that was installed has no digest behind its version, as one that an upgrade brought has.
+    ({ result }) => result.version.split("+")[0],
   );
   if (byVersion.size < 2) return [];
   const text = [...byVersion]

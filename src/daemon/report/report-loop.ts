@@ -25,6 +25,8 @@ const progressDelayMs = 500;
 /** Progress of the log alone is not worth a message to everybody each time. */
 const quietIntervalMs = 5_000;
 
+export type UpgradeNews = Pick<NodeReport, "isUpgrading" | "proxyPid" | "isDialOutOnly">;
+
 type ReportOptions = {
   readonly self: NodeId;
   readonly fixed: Pick<
@@ -64,6 +66,7 @@ type ReportOptions = {
   readonly images: ReadableCell<readonly ImageAhead[]>;
   /** Whether this node has the external ones. */
   readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
+  readonly upgrade?: ReadableCell<UpgradeNews>;
   readonly digest: () => NodeReport["digest"];
   readonly portProblems: ReadableCell<readonly PortProblem[]>;
   readonly portAddresses: ReadableCell<NodeReport["portAddresses"]>;
@@ -116,6 +119,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     return {
       nodeId: self,
       ...fixed,
+      ...options.upgrade?.get(),
       routesIndex: routesIndex.get(),
       ...optional("awaited", awaited.get()),
       appliedIndex: state.get().index,
@@ -152,6 +156,8 @@ export function startReportLoop(options: ReportOptions): Disposable {
       !sameValue(report.images, last.images) ||
       !sameValue(report.volumes, last.volumes) ||
       report.isDialOutOnly !== last.isDialOutOnly ||
+      report.isUpgrading !== last.isUpgrading ||
+      report.proxyPid !== last.proxyPid ||
       report.isEngineSilent !== last.isEngineSilent ||
       !sameValue(report.portProblems, last.portProblems) ||
       !sameValue(report.portAddresses, last.portAddresses) ||
@@ -172,7 +178,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
   }
 
   const changing = [
-    ...(options.volumes ? [options.volumes] : []),
+    ...[options.volumes, options.upgrade].filter((cell) => cell !== undefined),
     state,
     statuses,
     hasLooked,

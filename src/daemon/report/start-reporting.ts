@@ -18,7 +18,7 @@ import type { TokenTime } from "../trust/token-time.ts";
 import { diskWarnings } from "./disk-warning.ts";
 import { machineMeter, watchUsage } from "./machine-usage.ts";
 import { watchReachability } from "./reachability.ts";
-import { startReportLoop } from "./report-loop.ts";
+import { startReportLoop, type UpgradeNews } from "./report-loop.ts";
 
 /**
  * Measures this machine, and publishes this node's report whenever something of it changed.
@@ -42,6 +42,7 @@ export async function startReporting(
     readonly portProblems: ReadableCell<readonly PortProblem[]>;
     readonly proxy: ProxyClient;
     readonly firewall: Firewall;
+    readonly upgrade: ReadableCell<UpgradeNews>;
     readonly trust: Trust;
     readonly tokenTime: TokenTime;
     readonly starting: AsyncDisposableStack;
@@ -99,8 +100,9 @@ export async function startReporting(
     startReportLoop({
       self,
       fixed: {
-        skeinVersion: version,
-        rules: knownRules,
+        skeinVersion: base.trial ? `${version},trial` : version,
+        // Newer rules must not come into force while this machine may still fall back.
+        rules: Math.min(knownRules, base.trial?.rules ?? knownRules),
         runtime: kind,
         runtimeVersion: info.version,
         platform: { os: info.os, arch: info.arch },
@@ -130,6 +132,7 @@ export async function startReporting(
         signal: measuring.signal,
       }),
       volumes: parts.volumes,
+      upgrade: parts.upgrade,
       images: starting.use(
         startImagesAhead({
           self,

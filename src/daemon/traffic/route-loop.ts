@@ -159,7 +159,8 @@ function routedFacts({
   observations: { members, reports },
 }: Pick<RoutingFacts, "state" | "observations">): readonly unknown[] {
   const facts: unknown[] = [services, tasks, nodes, removedNodes, addresses, members];
-  for (const [node, report] of reports) facts.push(node, report.tasks, report.isDialOutOnly);
+  for (const [node, report] of reports)
+    facts.push(node, report.tasks, report.isDialOutOnly, report.proxyPid);
   return facts;
 }
 

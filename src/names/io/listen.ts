@@ -1,6 +1,7 @@
 import { createSocket, type Socket as DatagramSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6, type Server } from "node:net";
+import { takeSocket } from "../../kernel/io/listening.ts";
 
 /** Errors that follow are of one connection or datagram, or of a moment without descriptors. */
 export function ignore(): void {
@@ -10,7 +11,8 @@ export function ignore(): void {
 /** Rejects when the port cannot be had. Its connections come paused and half-open. */
 export async function listenTcp(host: string, port: number): Promise<Server> {
   const server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true });
-  await once(server.listen({ host, port, backlog: 4096 }), "listening");
+  const where = takeSocket({ protocol: "tcp", host, port }) ?? { host, port };
+  await once(server.listen(where, 4096), "listening");
   return server.on("error", ignore);
 }
 
@@ -18,7 +20,7 @@ export async function listenUdp(address: string, port: number): Promise<Datagram
   const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
   try {
     const bound = once(socket, "listening");
-    socket.bind({ address, port });
+    socket.bind(takeSocket({ protocol: "udp", host: address, port }) ?? { address, port });
     await bound;
   } catch (error) {
     socket.close();

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { type PortProblem, reservedAddresses } from "../../cluster/index.ts";
 import { Cell, type Logger, messageOf, randomBelow, whenCell } from "../../kernel/index.ts";
+import { areSocketsOffered } from "../../kernel/io/listening.ts";
 import { Directory } from "../directory.ts";
 import type { NameTable } from "../name-table.ts";
 import type { NamesStatus, NameWay, Refusal } from "../names-status.ts";
@@ -125,8 +126,11 @@ export class Switchboard {
   /** Lets go of all ports; `ended` resolves when short calls have. */
   async close({
     isReplaced,
+    patience,
   }: {
     readonly isReplaced: boolean;
+    /** Ends the wait for calls, where that is to be longer. */
+    readonly patience?: AbortSignal | undefined;
   }): Promise<{ readonly ended: Promise<unknown> }> {
     await this.#inTurn(async () => {
       this.#isClosed = true;
@@ -137,7 +141,7 @@ export class Switchboard {
       if (isReplaced || table === undefined) return;
       await this.#plumbing?.dismantle(new Directory(withoutTasks(table, hasEnded)));
     });
-    const signal = AbortSignal.timeout(lastCallsMs);
+    const signal = patience ?? AbortSignal.timeout(lastCallsMs);
     const ended = whenCell(this.#reception.connections, (open) => open === 0, { signal });
     return { ended: ended.catch(() => undefined) };
   }
@@ -164,6 +168,8 @@ export class Switchboard {
     if (this.#plumbing?.isFor({ range, way: settings.way }) === false) this.#unplumb();
     try {
       if (this.#off === undefined) this.#plumbing ??= await this.#plumb(range, settings);
+      // The rules of the proxy that hands over stand, and calls come as soon as a door is taken.
+      if (areSocketsOffered()) this.#wired.set(directory);
       await this.#plumbing?.apply(directory, settings.ownPorts);
     } catch (error) {
       this.#unplumb();

@@ -1,4 +1,5 @@
 import { type AddressInfo, createServer, type Server } from "node:net";
+import { takeSocket } from "../../kernel/io/listening.ts";
 
 /** As a host to bind: all that the machine has, of IPv4 and IPv6. */
 export const everyAddress = "*";
@@ -13,6 +14,10 @@ export async function bind(
   port: number,
   sharing?: Sharing,
 ): Promise<void> {
+  for (const each of host === everyAddress ? ["::", "0.0.0.0"] : [host]) {
+    const open = takeSocket({ protocol: "tcp", host: each, port });
+    if (open !== undefined) return await listen(server, open);
+  }
   if (sharing !== undefined) {
     await listen(server, {
       host: sharing === "first" ? await freeHost(host, port) : host,
@@ -50,14 +55,14 @@ export function takeOver(server: Server, bound: Server): Promise<void> {
 
 async function listen(
   server: Server,
-  where: Server | { readonly host: string; readonly port: number; readonly reusePort?: boolean },
+  where:
+    | Server
+    | { readonly fd: number }
+    | { readonly host: string; readonly port: number; readonly reusePort?: boolean },
 ): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   server.once("error", reject);
-  server.listen(
-    where instanceof Object && "port" in where ? { ...where, backlog: 1024 } : where,
-    resolve,
-  );
+  server.listen(where, 1024, resolve);
   await promise.finally(() => {
     server.off("error", reject);
     server.off("listening", resolve);

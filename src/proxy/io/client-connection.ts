@@ -190,7 +190,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
 
   #startRequest(head: RequestHead, bytes: Buffer): void {
     const exchange = dispatch(head, bytes, this.#arrival, this);
-    if (this.#isDraining) exchange.endsConnection();
+    if (this.#isDraining || this.#arrival.context.isRetired) exchange.endsConnection();
     const isWhole = exchange.isSent;
     const restStart = isWhole ? head.end + Math.max(0, head.contentLength) : head.end;
     if (restStart < bytes.length) this.#wire.hold(bytes.subarray(restStart));

@@ -19,6 +19,8 @@ export type ProxyContext = {
   /** Of HTTP/2, each of which may take a connection to a replica. */
   readonly streams: Quota;
   readonly gate: Gate;
+  /** It has handed over: each answer tells its client to connect anew. */
+  isRetired?: boolean;
   readonly keys: KeyRing;
   /** Where this machine serves a Host over TLS; undefined when it does not. */
   readonly httpsPortOf: (host: string) => number | undefined;

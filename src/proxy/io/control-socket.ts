@@ -66,7 +66,12 @@ export class ControlSocket implements AsyncDisposable {
 
   /** Whether a daemon could still find this process. */
   isReachable(): boolean {
-    return inodeOf(this.#path) === this.#inode;
+    return this.#server.listening && inodeOf(this.#path) === this.#inode;
+  }
+
+  /** Frees the path for another process. Who is attached stays so. */
+  stopListening(): void {
+    this.#server.close();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -61,6 +61,9 @@ export const drainTimeoutMs = 60_000;
 /** All that is open when the process is told to end, and what nobody sends anything on. */
 export const lastDrainTimeoutMs = 10_000;
 export const lastSilenceMs = 1_000;
+/** After a proxy has handed over: until it closes connections without a request, and until it cuts all. */
+export const retiredIdleMs = 10_000;
+export const retiredMaxMs = 600_000;
 /** Kept of what a client sends ahead of its turn, before it is made to wait. */
 export const pipelinedMaxBytes = 65_536;
 /** Messages up to this size are put together in one piece. */

@@ -119,13 +119,24 @@ export class ListenerSet implements AsyncDisposable {
     await this.apply([]);
     this.dropInherited();
     for (const listener of this.#draining) listener.drainSoon();
-    return { ended: this.#ended() };
+    return { ended: this.#ended(AbortSignal.timeout(lastDrainTimeoutMs)) };
   }
 
-  async #ended(): Promise<void> {
-    const giveUpAtMs = performance.now() + lastDrainTimeoutMs;
+  /** The same where another process has the ports: nothing is cut until `patience` ends. */
+  async retire(patience: AbortSignal): Promise<{ readonly ended: Promise<void> }> {
+    await this.#pass;
+    for (const { listener } of this.#open.values()) {
+      this.#draining.add(listener);
+      listener.retire();
+    }
+    this.#open.clear();
+    this.#wanted = [];
+    return { ended: this.#ended(patience) };
+  }
+
+  async #ended(patience: AbortSignal): Promise<void> {
     const isOpen = () => [...this.#draining].some((listener) => !listener.isEmpty);
-    while (isOpen() && performance.now() < giveUpAtMs) await sleep(endPollMs);
+    while (isOpen() && !patience.aborted) await sleep(endPollMs);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

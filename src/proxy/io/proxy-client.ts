@@ -50,6 +50,7 @@ export type ProxyClientOptions = {
 type Session = {
   readonly connection: ControlConnection;
   version: number;
+  readonly pid: number;
   /** Ports of the configuration that could not be bound at once. */
   readonly problems: readonly PortProblem[];
   /** What it went by when it was attached to. */
@@ -72,6 +73,7 @@ export class ProxyClient implements AsyncDisposable {
   readonly #session = new Cell<Session | undefined>(undefined);
   readonly #acknowledged = new Cell<Acknowledged | undefined>(undefined);
   readonly #names = new Cell<NamesStatus | undefined>(undefined);
+  readonly #pid = new Cell(0);
   #configuration: ProxyConfiguration;
   #wanted: { readonly sequence: number; readonly plan: RoutePlan } | undefined;
   #keys: ServingKeys | undefined;
@@ -121,6 +123,11 @@ export class ProxyClient implements AsyncDisposable {
     return [
       `the proxy of this machine runs since before the upgrade, and lacks what that has mended.${closed && ` It answers 503 for ${closed}, whose rules it does not know.`} To have it replaced, which cuts its open connections, run there: skein proxy --stop --socket ${this.#options.socketPath}`,
     ];
+  }
+
+  /** Of the process that was attached to last. */
+  get pid(): ReadableCell<number> {
+    return this.#pid;
   }
 
   /** Whether the process answers at the moment. */
@@ -259,6 +266,7 @@ export class ProxyClient implements AsyncDisposable {
     while (!signal.aborted) {
       if (session !== undefined) {
         this.#session.set(session);
+        this.#pid.set(session.pid);
         this.#send();
         await session.connection.closed;
         this.#session.set(undefined);
@@ -356,8 +364,8 @@ export class ProxyClient implements AsyncDisposable {
       if (problems.length > 0) logger.warn({ problems }, "some ports cannot be served");
       const table = hello.tableVersion > 0 ? await readTable(connection, signal) : undefined;
       logger.info({ pid: hello.pid, tableVersion: hello.tableVersion }, "proxy attached");
-      const { revision = 1 } = hello;
-      const session = { connection, version: hello.tableVersion, problems, table, revision };
+      const { revision = 1, pid } = hello;
+      const session = { connection, pid, version: hello.tableVersion, problems, table, revision };
       // Before the first table, which lets in the clients that have waited.
       await this.#sendKeys(session, signal);
       return session;

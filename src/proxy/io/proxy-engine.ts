@@ -21,7 +21,7 @@ import { FailureLog } from "./failure-log.ts";
 import { HttpsPort } from "./https-port.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { KeyRing } from "./key-ring.ts";
-import { sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
+import { retiredMaxMs, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
 import { ListenerSet, type WantedListener } from "./listener-set.ts";
 import { LiveBackends } from "./live-backends.ts";
 import { LocalUsage } from "./local-usage.ts";
@@ -30,6 +30,9 @@ import { RemovalTeller } from "./removal-teller.ts";
 import { Gate } from "./rules/gate.ts";
 import { ServiceCalls } from "./service-calls.ts";
 import type { Team } from "./workers/team.ts";
+
+/** Whether another proxy is going to be started, or serves already. */
+export type Closing = { readonly isReplaced: boolean; readonly hasHandedOver?: boolean };
 
 export type ProxyEngineOptions = {
   readonly random: Random;
@@ -187,10 +190,15 @@ export class ProxyEngine implements AsyncDisposable {
     return { tableVersion, connections: this.#limit.open, ...this.#counters, problems };
   }
 
-  /** Lets go of all ports; `ended` resolves when what is under way has ended, in some seconds. */
-  async close(how = { isReplaced: false }): Promise<{ readonly ended: Promise<unknown> }> {
+  /** Lets go of all ports; `ended` resolves when what is under way has ended, or is given up. */
+  async close(how: Closing = { isReplaced: false }): Promise<{ readonly ended: Promise<unknown> }> {
     this.demands.close();
-    const closed = await Promise.all([this.#listeners.close(), this.calls.switchboard.close(how)]);
+    const patience = how.hasHandedOver ? AbortSignal.timeout(retiredMaxMs) : undefined;
+    this.#context.isRetired = patience !== undefined;
+    const closed = await Promise.all([
+      patience ? this.#listeners.retire(patience) : this.#listeners.close(),
+      this.calls.switchboard.close({ ...how, patience }),
+    ]);
     return { ended: Promise.all(closed.map(({ ended }) => ended)) };
   }
 

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { pino } from "pino";
 import { type Logger, messageOf } from "../../kernel/index.ts";
 import { logDestination } from "../../kernel/io/log-destination.ts";
@@ -11,6 +12,7 @@ import {
 } from "../control-protocol.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { type InheritedPort, inheritPorts } from "./inherited-ports.ts";
+import { isSuccessor, startSuccessor, succeed } from "./succession.ts";
 import { Crew } from "./workers/crew.ts";
 
 /** How often a proxy without a daemon looks whether one could still find it. */
@@ -29,7 +31,7 @@ export type ProxyProcessOptions = {
 export async function runProxyProcess({ socketPath, logger }: ProxyProcessOptions): Promise<void> {
   const log: Logger = logger ?? pino({ name: "proxy" }, logDestination(1));
   outliveHabitualSignals(log);
-  const inherited = await inheritPorts();
+  const inherited = isSuccessor() ? new Map() : await inheritPorts();
   await using proxy = await startProxyServer({ socketPath, logger: log, inherited });
   process.on("SIGTERM", proxy.requestStop);
   process.on("SIGINT", proxy.requestStop);
@@ -59,6 +61,7 @@ export async function startProxyServer({
   const { promise: stopped, resolve } = Promise.withResolvers<void>();
   let attached = 0;
   let isReplaced = false;
+  let hasHandedOver = false;
   // A daemon that is attached, and does not ask for the stop itself, starts another proxy.
   const stopAskedBy = (connections: number) => () => {
     isReplaced = attached > connections;
@@ -71,27 +74,46 @@ export async function startProxyServer({
     isDaemonAttached: () => attached > 0,
     inherited: inherited ?? new Map(),
   });
-  const control = await ControlSocket.open({
-    path: socketPath,
-    answer: (request) => answer(crew, request, { requestStop: stopAskedBy(1), logger }),
-    onAttached: (count) => {
-      if (count === 0) logger.info({}, "no daemon attached, going on alone");
-      attached = count;
-    },
-  }).catch(async (error: unknown) => {
+  const handOver = async (command: readonly string[]) => {
+    const onServing = () => {
+      hasHandedOver = true;
+      control.stopListening();
+    };
+    await startSuccessor({ command, orders: crew.orders, onServing }).finally(() => {
+      if (hasHandedOver) setImmediate(resolve);
+    });
+  };
+  const obey = (request: ControlRequest) =>
+    answer(crew, request, { requestStop: stopAskedBy(1), handOver, logger });
+  const openControl = () =>
+    ControlSocket.open({
+      path: socketPath,
+      answer: obey,
+      onAttached: (count) => {
+        if (count === 0) logger.info({}, "no daemon attached, going on alone");
+        attached = count;
+      },
+    });
+  const opening = isSuccessor() ? succeed(obey, openControl) : openControl();
+  const control: ControlSocket = await opening.catch(async (error: unknown) => {
     await crew[Symbol.asyncDispose]();
     throw error;
   });
   const orphanCheck = setInterval(() => {
     // Without its socket no daemon can ever find this process, but its ports would be taken.
     if (attached === 0 && !control.isReachable()) requestStop();
+    // Its successor was stopped, and with that all traffic through this node is to end.
+    if (hasHandedOver && attached === 0 && !existsSync(socketPath)) process.exit(0);
   }, orphanCheckIntervalMs);
   return {
     requestStop,
     stopped,
     [Symbol.asyncDispose]: async () => {
-      clearInterval(orphanCheck);
-      const { ended } = await crew.close({ isReplaced });
+      using _checking = orphanCheck;
+      const { ended } = await crew.close({
+        isReplaced: isReplaced || hasHandedOver,
+        hasHandedOver,
+      });
       // From here on another proxy may take over.
       await control[Symbol.asyncDispose]();
       await ended;
@@ -103,7 +125,15 @@ export async function startProxyServer({
 async function answer(
   crew: Crew,
   request: ControlRequest,
-  { requestStop, logger }: { readonly requestStop: () => void; readonly logger: Logger },
+  {
+    requestStop,
+    handOver,
+    logger,
+  }: {
+    readonly requestStop: () => void;
+    readonly handOver: (command: readonly string[]) => Promise<void>;
+    readonly logger: Logger;
+  },
 ): Promise<ControlAnswer> {
   const { engine } = crew;
   const { switchboard } = engine.calls;
@@ -114,6 +144,7 @@ async function answer(
         protocol: controlProtocolVersion,
         revision: proxyRevision,
         pid: process.pid,
+        program: process.argv[1],
         tableVersion: engine.tableVersion,
       };
     case "configure":
@@ -151,6 +182,9 @@ async function answer(
         refusals: await switchboard.takeRefusals(),
         status: switchboard.status,
       };
+    case "handOver":
+      await handOver(request.command);
+      return { kind: "handOver" };
     case "stop":
       // After the answer is on its way.
       setImmediate(requestStop);

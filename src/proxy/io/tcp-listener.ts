@@ -5,7 +5,7 @@ import { absorbErrors } from "./connect-tcp.ts";
 import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
 import { letGo } from "./direct-io.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
-import { drainTimeoutMs } from "./limits.ts";
+import { drainTimeoutMs, retiredIdleMs } from "./limits.ts";
 
 /** A connection that a listener has accepted, as long as it is open. */
 export interface ServedConnection extends CountedConnection {
@@ -87,6 +87,15 @@ export class TcpListener {
     this.#server.close();
     for (const connection of this.#connections.all()) connection.drain();
     this.#drainTimer = setTimeout(() => this.destroy(), drainTimeoutMs);
+    this.#endDrainWhenEmpty();
+  }
+
+  /** Another process accepts from now on. Who seems idle may have sent a request, and is given time. */
+  retire(): void {
+    this.#server.close();
+    this.#drainTimer = setTimeout(() => {
+      for (const connection of this.#connections.all()) connection.drain();
+    }, retiredIdleMs);
     this.#endDrainWhenEmpty();
   }
 

@@ -120,7 +120,7 @@ export class CallCarrier implements Carrier, Disposable {
     join: Placing<S>["join"],
   ): Promise<S | CallFailure> {
     if (this.#isDisposed || this.#removed.has(node.nodeId)) return Promise.resolve("unreachable");
-    const key = `${node.nodeId} ${node.host} ${node.port} ${node.isDetour === true}`;
+    const key = `${node.nodeId} ${node.host} ${node.port} ${node.proxyPid} ${node.isDetour === true}`;
     const peer = this.#peers.get(key) ?? new Peer(node, () => this.#options.dialer.dialCalls(node));
     this.#peers.set(key, peer);
     return peer.call(call, join);

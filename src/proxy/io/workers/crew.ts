@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Logger, messageOf, type ServiceKey, type TaskId } from "../../../kernel/index.ts";
 import {
+  type ControlRequest,
   type DemandFigures,
   type ProxyConfiguration,
   type ProxyStats,
@@ -10,7 +11,7 @@ import type { RouteTable } from "../../route-table.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 import { busyShare, sharedPortsMax, workerRetryMs } from "../limits.ts";
 import type { SharedPorts, WantedListener } from "../listener-set.ts";
-import { ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
+import { type Closing, ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
 import type { Team } from "./team.ts";
 import { WorkerLink } from "./worker-link.ts";
@@ -65,6 +66,21 @@ export class Crew implements Team, AsyncDisposable {
     this.engine.setKeys(keys);
     this.#keys = keys;
     await this.#orderAll("keys", keys);
+  }
+
+  /** What another proxy has to be told to do the same. */
+  get orders(): readonly ControlRequest[] {
+    const [keys, configuration, table] = [this.#keys, this.#configuration, this.engine.table];
+    const orders: (ControlRequest | undefined)[] = [
+      keys && { kind: "keys", keys },
+      // Whether its ports can be shared has been decided.
+      configuration && {
+        kind: "configure",
+        configuration: { ...configuration, workers: this.#size },
+      },
+      table && { kind: "table", table },
+    ];
+    return orders.filter((order) => order !== undefined);
   }
 
   listenersOf(
@@ -146,9 +162,9 @@ export class Crew implements Team, AsyncDisposable {
     return (await Promise.race([this.engine.demands.wanted(services), ...others])) ?? [];
   }
 
-  async close(how: { readonly isReplaced: boolean }): ReturnType<ProxyEngine["close"]> {
+  async close(how: Closing): ReturnType<ProxyEngine["close"]> {
     this.#isClosed = true;
-    const [, closed] = await Promise.all([this.#orderAll("close"), this.engine.close(how)]);
+    const [, closed] = await Promise.all([this.#orderAll("close", how), this.engine.close(how)]);
     return closed;
   }
 

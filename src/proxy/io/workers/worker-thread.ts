@@ -6,7 +6,7 @@ import type { RouteTable } from "../../route-table.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 import { keyOfPort } from "../bindings.ts";
 import type { SharedPorts } from "../listener-set.ts";
-import { ProxyEngine } from "../proxy-engine.ts";
+import { type Closing, ProxyEngine } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
 import type { Team } from "./team.ts";
 
@@ -56,8 +56,8 @@ function ordersOf({ census, buckets }: Kit, first: MessagePort) {
     stats: () => engine.stats(),
     demand: () => engine.demands.take(),
     wanted: (services: readonly ServiceKey[]) => engine.demands.wanted(services),
-    close: async () => {
-      ({ ended } = await engine.close());
+    close: async (how: Closing) => {
+      ({ ended } = await engine.close(how));
     },
     end: async () => {
       await ended;

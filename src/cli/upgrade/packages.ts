@@ -1,0 +1,137 @@
+import { execFile } from "node:child_process";
+import { createHash } from "node:crypto";
+import { statSync } from "node:fs";
+import { mkdtempDisposable, readdir, readFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
+import type { LoadedPiece } from "../../deliveries/io/parcel.ts";
+import { codeOf, messageOf } from "../../kernel/index.ts";
+import type { Parcel, Standing, Version } from "../../upgrade/index.ts";
+import { nodePackage, parseManifest, pinnedNode } from "../../upgrade/io/package.ts";
+import { filesOf } from "../../upgrade/io/tarball.ts";
+import { CliError } from "../cli-error.ts";
+import type { Session } from "../session.ts";
+
+/** A parcel with its bytes, the package's first. */
+export type Shipment = { readonly parcel: Parcel; readonly pieces: readonly LoadedPiece[] };
+
+export type Package = {
+  readonly version: Version;
+  readonly piece: LoadedPiece;
+  /** With the Node that it pins, where the machine has another. */
+  readonly shipmentFor: (machine: Pick<Standing, "node" | "arch">) => Promise<Shipment>;
+};
+
+/** Reads a package of Skein, and runs nothing of it. Two builds of one version get two names. */
+export async function loadPackage(
+  session: Session,
+  source: string,
+  nodeFiles: readonly string[],
+): Promise<Package> {
+  const { piece, about: manifest, paths } = await load(session, source, parseManifest);
+  if (manifest.skein === undefined) {
+    throw new CliError(
+      "usage",
+      `${source} is older than this command, and could not say whether it is well. To take the last upgrade back: skein upgrade --rollback`,
+    );
+  }
+  const missing = ["bin/skein", "dist/main.mjs"].find((path) => !paths.has(path));
+  if (missing !== undefined)
+    throw new CliError(
+      "usage",
+      `${source} has no ${missing}. Make it with: npm pack --ignore-scripts=false`,
+    );
+  const name = `${manifest.version.split("+")[0]}+${piece.digest.slice("sha256:".length).slice(0, 8)}`;
+  const nodes = new Map<string, Promise<LoadedPiece>>();
+  for (const file of nodeFiles) {
+    const node = await load(session, file, specOf);
+    nodes.set(node.about, Promise.resolve(node.piece));
+  }
+  const fetchNode = (spec: string) =>
+    load(session, spec, specOf).then(
+      (node) => node.piece,
+      (cause: unknown) => {
+        throw new CliError(
+          "failed",
+          `${name} needs ${spec}: name its tarball with --node-package. ${messageOf(cause)}`,
+          { cause },
+        );
+      },
+    );
+  return {
+    version: { name, rules: manifest.skein.rules },
+    piece,
+    shipmentFor: async ({ node: has, arch }) => {
+      const pinned = pinnedNode(manifest, arch);
+      const parcel = { name, package: { digest: piece.digest, size: piece.size } };
+      if (pinned === has || pinned === "") return { parcel, pieces: [piece] };
+      const node = await nodes.getOrInsertComputed(`${nodePackage(arch)}@${pinned}`, fetchNode);
+      return {
+        parcel: { ...parcel, node: { digest: node.digest, size: node.size } },
+        pieces: [piece, node],
+      };
+    },
+  };
+}
+
+function specOf(manifest: string): string {
+  const { name, version } = JSON.parse(manifest) as Readonly<Record<string, unknown>>;
+  return `${name}@${version}`;
+}
+
+async function load<About>(session: Session, source: string, parse: (manifest: string) => About) {
+  const bytes = await tarballOf(session, source);
+  const digest = `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
+  try {
+    const paths = new Set<string>();
+    let about: About | undefined;
+    for await (const file of filesOf([bytes])) {
+      paths.add(file.path);
+      if (file.path === "package.json") about = parse(await text(file.bytes));
+    }
+    if (about === undefined) throw new Error("it has no package.json");
+    return { piece: { digest, size: bytes.length, bytes }, about, paths };
+  } catch (cause) {
+    throw new CliError(
+      "usage",
+      `${source} cannot be used: ${messageOf(cause)}. Name a tarball that \`npm pack\` has made.`,
+      { cause },
+    );
+  }
+}
+
+async function tarballOf(
+  { workingDirectory, environment, note, signal }: Session,
+  source: string,
+): Promise<Buffer> {
+  const path = resolve(workingDirectory, source);
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (found?.isDirectory() === false) return await readFile(path);
+  // A mistyped file must not be looked up in a registry, where anybody may have that name.
+  if (found === undefined && (/^[./]/.test(source) || !/.[@:]/.test(source))) {
+    throw new CliError(
+      "usage",
+      `${path} does not exist. Name a tarball, a folder, a URL, or NAME@VERSION.`,
+    );
+  }
+  note(`packing ${source}\n`);
+  await using scratch = await mkdtempDisposable(join(tmpdir(), "skein-"));
+  const args = [
+    "pack",
+    "--loglevel=error",
+    "--pack-destination",
+    scratch.path,
+    "--",
+    found ? path : source,
+  ];
+  await promisify(execFile)("npm", args, { cwd: workingDirectory, env: environment, signal }).catch(
+    (cause: unknown) => {
+      const why = codeOf(cause) === "ENOENT" ? "npm is not installed." : messageOf(cause).trim();
+      throw new CliError("failed", `${source} cannot be packed: ${why}`, { cause });
+    },
+  );
+  const [file = ""] = await readdir(scratch.path);
+  return await readFile(join(scratch.path, file));
+}

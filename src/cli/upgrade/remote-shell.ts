@@ -1,0 +1,99 @@
+import { execFile } from "node:child_process";
+import type { NodeView } from "../../api/index.ts";
+import type { LoadedPiece } from "../../deliveries/io/parcel.ts";
+import { type Question, type Standing, shellWord, standingSchema } from "../../upgrade/index.ts";
+import { CliError } from "../cli-error.ts";
+import type { Session } from "../session.ts";
+
+export type Ask = (
+  question: Question,
+  options: { readonly signal: AbortSignal; readonly pieces?: readonly LoadedPiece[] },
+) => Promise<Standing>;
+
+/** The status with which ssh says that the failure is its own. */
+const sshFailed = 255;
+
+/**
+ * Prints the daemon's process, its Node, its package, and a stand-in if there is one. Only processes
+ * of the one who enters count, and none in a container: what they name is going to be run.
+ */
+const find = `
+for file in $(grep -lsa main.mjs /proc/[0-9]*/cmdline); do
+  at=\${file%/*}
+  [ -O "$at" ] && [ "$at/ns/pid" -ef /proc/self/ns/pid ] || continue
+  grep -qs "^Uid:[[:space:]]*$(id -u)[[:space:]]" "$at/status" || continue
+  main=$(tr '\\0' '\\n' <"$file" | grep -x -B1 -m1 daemon | grep '^/.*/main.mjs$') || continue
+  set -- "$@" "\${at#/proc/}" "$(readlink "$at/exe")" "\${main%/*/*}"
+done
+[ $# = 3 ] || { echo "$(id -un) runs $(($# / 3)) daemons there, not one. Enter as the user of the daemon." >&2; exit 1; }
+[ -x "$2" ] || { echo "Its package was replaced since the daemon started. Restart that first." >&2; exit 1; }
+printf '%s\\t' "$@"
+ls -t "$3/dist/stand-in.mjs" "$3"/upgrade-*/dist/stand-in.mjs 2>/dev/null | head -n 1`;
+
+const unpack = `
+set -e
+[ -d "$1" ] && exec cat >/dev/null
+umask 022
+mkdir "$1.$$"
+trap 'rm -rf "$1.$$"' EXIT
+tar -xz --no-same-owner --no-same-permissions --strip-components=1 -C "$1.$$"
+sync -f "$1.$$"
+mv "$1.$$" "$1"`;
+
+/**
+ * Asks a machine through a remote shell. A daemon that is older than upgrades gets the stand-in of
+ * `tarball`; without that, this changes nothing, and resolves with undefined where there is none.
+ */
+export async function enter(
+  session: Session,
+  {
+    node,
+    rsh,
+    tarball,
+  }: { readonly node: NodeView; readonly rsh: string; readonly tarball: LoadedPiece | undefined },
+): Promise<Ask | undefined> {
+  const run = remote(rsh, node, session.environment);
+  const { signal } = session;
+  const [pid = "", runtime = "", root = "", found = ""] = (
+    await run(["sh", "-c", find], { signal })
+  ).split("\t");
+  let standIn = found;
+  if (tarball !== undefined && found !== `${root}/dist/stand-in.mjs`) {
+    const directory = `${root}/upgrade-${tarball.digest.slice(-8)}`;
+    await run(["sh", "-c", unpack, "sh", directory], { signal, pieces: [tarball] });
+    standIn = `${directory}/dist/stand-in.mjs`;
+  }
+  if (standIn === "") return undefined;
+  const data = await run([runtime, standIn, "locate", pid], { signal });
+  return async (question, options) => {
+    const said = await run(
+      [runtime, standIn, "answer", root, pid, data, JSON.stringify(question)],
+      options,
+    );
+    return standingSchema.parse(JSON.parse(said));
+  };
+}
+
+/** As with ssh, the command is one word for a shell over there. Gives the last line that it prints. */
+function remote(rsh: string, { name, address }: NodeView, env: NodeJS.ProcessEnv) {
+  const host = address.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
+  // A member says its own address, which must not be read as an option or as a command.
+  if (!/^[\w:][\w.:%-]*$/.test(host))
+    throw new CliError("failed", `"${host}" is no host to enter.`);
+  const pattern = /\{(host|name)\}/.test(rsh) ? rsh : `${rsh} {host}`;
+  const shell = pattern.replaceAll("{host}", host).replaceAll("{name}", name);
+  return (argv: readonly string[], { signal, pieces = [] }: Parameters<Ask>[1]) => {
+    const { promise, resolve, reject } = Promise.withResolvers<string>();
+    const args = ["-c", `exec ${shell} "$1"`, "sh", argv.map(shellWord).join(" ")];
+    const child = execFile("/bin/sh", args, { env, signal }, (error, stdout, stderr) => {
+      if (error === null) return resolve(stdout.trimEnd().split("\n").at(-1) ?? "");
+      const why = stderr.trim() || `\`${shell}\` has failed without a word.`;
+      reject(
+        new CliError(error.code === sshFailed || signal.aborted ? "unreachable" : "conflict", why),
+      );
+    });
+    // One that ends before it has read all says why by its status.
+    child.stdin?.on("error", () => undefined).end(Buffer.concat(pieces.map(({ bytes }) => bytes)));
+    return promise;
+  };
+}

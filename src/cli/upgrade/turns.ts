@@ -1,0 +1,110 @@
+import type { NodeView } from "../../api/index.ts";
+import { codeOf, messageOf } from "../../kernel/index.ts";
+import { systemClock as clock } from "../../kernel/io/system.ts";
+import {
+  type Move,
+  type Question,
+  type Standing,
+  startWithinMs,
+  trialMs,
+  whyUnwell,
+} from "../../upgrade/index.ts";
+import { CliError } from "../cli-error.ts";
+import type { Session } from "../session.ts";
+import type { Reached } from "./fleet.ts";
+
+const pollMs = { cluster: 250, ssh: 2_000 };
+const answerTimeoutMs = 15_000;
+
+type Wanted = { readonly signal: AbortSignal };
+
+/** Tries until it succeeds: daemons restart, also the one that is asked. */
+async function patiently<T>(
+  session: Session,
+  { withinMs, everyMs = pollMs.cluster }: { readonly withinMs: number; readonly everyMs?: number },
+  attempt: (wanted: Wanted) => Promise<T>,
+): Promise<T> {
+  const giveUpAtMs = clock.monotonic() + withinMs;
+  for (;;) {
+    try {
+      return await attempt({
+        signal: AbortSignal.any([session.signal, AbortSignal.timeout(answerTimeoutMs)]),
+      });
+    } catch (error) {
+      const isFinal = ["unauthorized", "forbidden", "usage"].includes(codeOf(error) ?? "");
+      if (isFinal || clock.monotonic() >= giveUpAtMs) throw error;
+    }
+    await clock.sleep(everyMs, session);
+  }
+}
+
+/** The members, once all are ready and one leads: only then can one be missed. */
+export function whenWell(session: Session, withinMs: number): Promise<readonly NodeView[]> {
+  return patiently(session, { withinMs }, async (wanted) => {
+    const nodes = await session.client.call("listNodes", wanted);
+    const why = whyUnwell(nodes);
+    if (why === undefined) return nodes;
+    throw new CliError(
+      "conflict",
+      `No daemon is stopped while ${why}. Bring machines back, or remove those that are gone for good. See: skein node ls`,
+    );
+  });
+}
+
+/** Waits for the verdict on a machine, and until the cluster sees it run the version that it chose. */
+export async function afterTrial(
+  session: Session,
+  machine: Reached,
+  watchMs: number,
+): Promise<Standing> {
+  const patience = { withinMs: trialMs(watchMs) + startWithinMs, everyMs: pollMs[machine.via] };
+  const standing = await patiently(session, patience, async (wanted) => {
+    const now = await machine.ask({ kind: "look" }, wanted);
+    if (now.onTrial !== undefined) throw new Error("Its trial has not ended.");
+    return now;
+  }).catch(notBack(machine));
+  await untilSeen(session, machine, standing.current.name);
+  return standing;
+}
+
+function untilSeen(session: Session, machine: Reached, version: string): Promise<void> {
+  return patiently(session, { withinMs: startWithinMs }, async (wanted) => {
+    const nodes = await session.client.call("listNodes", wanted);
+    const node = nodes.find(({ name }) => name === machine.name);
+    if (node?.status !== "ready" || node.version !== version)
+      throw new Error(`It is not seen to run ${version}.`);
+  }).catch(notBack(machine));
+}
+
+function notBack({ name }: Reached) {
+  return (cause: unknown): never => {
+    throw new CliError(
+      "timed_out",
+      `${name} has not come back; the log of its daemon may say why. ${messageOf(cause)}`,
+      { cause },
+    );
+  };
+}
+
+/** One machine's turn. It goes to its end without this command, whichever end that is. */
+export async function takeTurn(
+  session: Session,
+  { machine, to }: Move<Reached>,
+  question: Extract<Question, { watchMs: number }>,
+): Promise<void> {
+  await machine.ask(question, session).catch((error: unknown) => {
+    // It may have begun, and stopped before its answer was out.
+    if (codeOf(error) !== "unreachable") throw error;
+  });
+  if (to.isMute) return await untilSeen(session, machine, to.name);
+  const { current, failure = "it was not reached" } = await afterTrial(
+    session,
+    machine,
+    question.watchMs,
+  );
+  if (current.name === to.name) return;
+  throw new CliError(
+    "failed",
+    `${to.name} has failed on ${machine.name}: ${failure}. ${machine.name} is back on ${current.name}.`,
+  );
+}

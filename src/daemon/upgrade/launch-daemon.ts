@@ -1,0 +1,54 @@
+import { realpathSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { parseArgs } from "node:util";
+import { codeOf, messageOf } from "../../kernel/index.ts";
+import { systemClock as clock } from "../../kernel/io/system.ts";
+import { UpgradeError } from "../../upgrade/index.ts";
+import { become, chooseVersion } from "../../upgrade/io/launch.ts";
+import { ownProgramIn } from "../../upgrade/io/older-package.ts";
+import { ownTrial, type Trial } from "../../upgrade/io/trial.ts";
+import { Versions } from "../../upgrade/io/versions.ts";
+import { defaultDataDirectory } from "../settings.ts";
+
+/**
+ * What `skein daemon` does before it reads its flags, which may be those of a later version.
+ * Resolves only where the package in `root` is the one to run; with its trial, if it is on one.
+ */
+export async function launchDaemon(
+  root: string,
+  args: readonly string[],
+): Promise<Trial | undefined> {
+  const trial = ownTrial();
+  if (trial !== undefined) return trial;
+  const note = (text: string) => process.stderr.write(`skein: ${text}\n`);
+  try {
+    const versions = new Versions(dataDirectoryOf(args, process.env), root);
+    if (versions.stored() === undefined) return undefined;
+    if (![0, process.getuid?.()].includes(statSync(dirname(versions.directory)).uid)) {
+      throw new UpgradeError(
+        "invalid",
+        `${dirname(versions.directory)} is another user's, who could have put any program there. Start the daemon as that user.`,
+      );
+    }
+    const chosen = await chooseVersion(versions, { args, clock, note });
+    if (chosen === undefined) process.exit(0);
+    return realpathSync(chosen) === root ? undefined : become(ownProgramIn(chosen), args);
+  } catch (error) {
+    note(messageOf(error));
+    // With 2, systemd does not try again.
+    return process.exit(codeOf(error) === "invalid" ? 2 : 1);
+  }
+}
+
+export function dataDirectoryOf(args: readonly string[], environment: NodeJS.ProcessEnv): string {
+  const options = { "data-dir": { type: "string" } } as const;
+  const given = parseArgs({ args: [...args], options, strict: false }).values["data-dir"];
+  return typeof given === "string"
+    ? given
+    : (environment["SKEIN_DATA_DIR"] ?? defaultDataDirectory(environment));
+}
+
+/** Of the package that has this entry. */
+export function rootOf(mainPath: string): string {
+  return dirname(dirname(mainPath));
+}

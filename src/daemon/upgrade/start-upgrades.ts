@@ -1,0 +1,114 @@
+import type { UpgradeHandlers } from "../../api/server.ts";
+import { rulesOf } from "../../cluster/index.ts";
+import type { Content } from "../../content/index.ts";
+import { Cell, messageOf, type NodeId, type ReadableCell, whenCell } from "../../kernel/index.ts";
+import { systemClock as clock } from "../../kernel/io/system.ts";
+import { NetworkError, PeerCodec, type PeerNetwork } from "../../network/index.ts";
+import {
+  type Question,
+  questionSchema,
+  type Standing,
+  standingSchema,
+  UpgradeError,
+} from "../../upgrade/index.ts";
+import { Desk } from "../../upgrade/io/desk.ts";
+import { Versions } from "../../upgrade/io/versions.ts";
+import type { Base } from "../base.ts";
+import type { UpgradeNews } from "../report/report-loop.ts";
+import { rootOf } from "./launch-daemon.ts";
+import { proveWell, spreadMs, type Vitals } from "./prove-well.ts";
+import { renewProxy } from "./renew-proxy.ts";
+
+const protocol = "/skein/upgrade/1";
+const codec = new PeerCodec();
+/** A request may take 30 s, a package longer: after this the answer is that it is not staged yet. */
+const turnMs = 20_000;
+
+export type Upgrades = {
+  readonly handlers: UpgradeHandlers;
+  readonly news: ReadableCell<UpgradeNews>;
+  /** To be called once the whole daemon has started. */
+  readonly settleIn: () => void;
+};
+
+/** Answers what an upgrade asks of this machine, and passes on what it asks of others. */
+export function startUpgrades(
+  given: Base,
+  parts: Vitals & {
+    readonly network: PeerNetwork;
+    readonly content: Content;
+    readonly starting: AsyncDisposableStack;
+  },
+): Upgrades {
+  const { network, content, proxy, starting } = parts;
+  const { signal } = starting.adopt(new AbortController(), (ending) => ending.abort());
+  const base = { ...given, signal };
+  const { trial, store, logger } = base;
+  const news = new Cell<UpgradeNews>({
+    proxyPid: proxy.pid.get(),
+    ...(trial && { isUpgrading: true }),
+  });
+  starting.defer(proxy.pid.subscribe(() => news.set({ ...news.get(), proxyPid: proxy.pid.get() })));
+  const versions = new Versions(base.paths.data, rootOf(base.mainPath));
+  let asker = base.self;
+  const desk = new Desk({
+    versions,
+    rulesInForce: () => rulesOf(store.state.get()),
+    read: async function* (piece) {
+      await content.fetch(piece, { from: [asker], signal });
+      yield* content.read(piece.digest);
+    },
+    restart: async () => {
+      news.set({ ...news.get(), isUpgrading: true });
+      clock.sleep(spreadMs, { signal }).then(base.relaunch, () => undefined);
+    },
+  });
+
+  async function answer(from: NodeId, question: Question): Promise<Standing> {
+    if (question.kind !== "stage") return await desk.answer(question);
+    asker = from;
+    await Promise.race([desk.answer(question), clock.sleep(turnMs, { signal })]);
+    return desk.standing();
+  }
+
+  network.handle(protocol, async (from, body) =>
+    codec.pack(await answer(from, questionSchema.parse(codec.unpack(body)))),
+  );
+
+  const askUpgrade: UpgradeHandlers["askUpgrade"] = async ({ params, body, signal }) => {
+    const node = store.state
+      .get()
+      .nodes.values()
+      .find(({ name }) => name === params.node);
+    if (node === undefined) throw new UpgradeError("invalid", `There is no node "${params.node}".`);
+    if (node.id === base.self) return await answer(node.id, body);
+    const reply = await network
+      .request(node.id, protocol, codec.pack(body), { signal })
+      .catch(inWords);
+    return standingSchema.parse(codec.unpack(reply));
+  };
+
+  async function settleIn(): Promise<void> {
+    if (trial !== undefined) return await proveWell(base, { ...parts, trial, news });
+    versions.tidy();
+    if (proxy.hasStarted) return;
+    await whenCell(parts.routesIndex, (index) => index > 0, { signal });
+    await renewProxy(base, proxy);
+  }
+
+  const onError = (error: unknown) => {
+    if (signal.aborted) return;
+    logger.warn({ error: messageOf(error) }, "this version has not taken over");
+    trial?.say({ kind: "unwell", reason: messageOf(error) });
+  };
+  return { handlers: { askUpgrade }, news, settleIn: () => void settleIn().catch(onError) };
+}
+
+function inWords(cause: unknown): never {
+  if (!(cause instanceof NetworkError)) throw cause;
+  if (cause.code !== "refused")
+    throw new UpgradeError("unreachable", "Its daemon does not answer.", { cause });
+  if (cause.remoteCode !== "not_served")
+    throw new UpgradeError("conflict", cause.message, { cause });
+  throw new UpgradeError("not_found", "Its daemon is starting, or older than upgrades.", { cause });
+}

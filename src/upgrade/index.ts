@@ -1,0 +1,21 @@
+/**
+ * Changing the version that a cluster runs: what a machine is asked, and which one is next.
+ * `io/`: packages, and the versions on a machine's disk.
+ */
+export { UpgradeError } from "./errors.ts";
+export { inTurn, type Machine, type Move, planRollback, planUpgrade, whyUnwell } from "./plan.ts";
+export {
+  claimMs,
+  type Parcel,
+  type Question,
+  questionSchema,
+  type Standing,
+  standingSchema,
+  startWithinMs,
+  trialMs,
+  type Version,
+  versionSchema,
+  watchMaxMs,
+} from "./questions.ts";
+export { refuseOlderRules } from "./rules.ts";
+export { shellWord } from "./shell-word.ts";

@@ -1,0 +1,45 @@
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+
+const manifestSchema = z.looseObject({
+  name: z.literal("skein"),
+  version: z.string().regex(/^\d[\w.-]{0,43}(\+[\w.-]+)?$/),
+  /** Absent in a package that is older than upgrades. */
+  skein: z.looseObject({ rules: z.int() }).optional(),
+  optionalDependencies: z.record(z.string(), z.string()).default({}),
+});
+
+export type Manifest = z.infer<typeof manifestSchema>;
+
+export function parseManifest(text: string): Manifest {
+  const manifest = manifestSchema.safeParse(JSON.parse(text));
+  if (!manifest.success) throw new Error("its package.json is not that of Skein");
+  return manifest.data;
+}
+
+export function manifestIn(root: string): Manifest {
+  return parseManifest(readFileSync(join(root, "package.json"), "utf8"));
+}
+
+export function nodePackage(arch: string): string {
+  return `node-linux-${arch}`;
+}
+
+export function pinnedNode({ optionalDependencies }: Manifest, arch: string): string {
+  return optionalDependencies[nodePackage(arch)] ?? "";
+}
+
+export function programIn(root: string): string {
+  return join(root, "bin", "skein");
+}
+
+/** Tells one build from another: the entry of a bundle names its other files by their hashes. */
+export function stampOf(root: string): string {
+  const hash = createHash("sha256");
+  for (const path of [join(root, "package.json"), join(root, "dist", "main.mjs")]) {
+    if (existsSync(path)) hash.update(readFileSync(path));
+  }
+  return hash.digest("hex");
+}

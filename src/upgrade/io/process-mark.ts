@@ -1,0 +1,20 @@
+import { readFileSync } from "node:fs";
+
+/** Names a process for good, which its id does not; undefined when it has ended. */
+export function markOf(pid: number | undefined): string | undefined {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    const boot = readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
+    return fields[0] === "Z" ? undefined : `${pid} ${fields[19]} ${boot}`;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The id of the process that has this mark, while it runs. */
+export function pidOf(mark: string | undefined): number | undefined {
+  if (mark === undefined) return undefined;
+  const pid = Number.parseInt(mark, 10);
+  return markOf(pid) === mark ? pid : undefined;
+}

@@ -1,0 +1,54 @@
+import { execFileSync, spawn } from "node:child_process";
+import { openSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { UpgradeError } from "../index.ts";
+import { markOf, pidOf } from "./process-mark.ts";
+
+const pollMs = 25;
+const stopWithinMs = 10_000;
+/** For a supervisor other than systemd to start the daemon again. */
+const supervisorMs = 1_500;
+
+/** How a daemon was started. */
+export function startOf(pid: number) {
+  const words = (file: string) =>
+    readFileSync(`/proc/${pid}/${file}`, "utf8").split("\0").slice(0, -1);
+  const argv = words("cmdline");
+  if (!argv.includes("daemon"))
+    throw new UpgradeError("conflict", `Process ${pid} is the daemon no more. Try again.`);
+  const env: NodeJS.ProcessEnv = Object.fromEntries(
+    words("environ").map((pair) => pair.split(/=(.*)/s)),
+  );
+  return { args: argv.slice(argv.indexOf("daemon")), env, cwd: readlinkSync(`/proc/${pid}/cwd`) };
+}
+
+/** Restarts a daemon from outside: by its unit, else as it was started, unless somebody else does. */
+export async function restartDaemon(
+  pid: number,
+  how: { readonly program: string; readonly logPath: string; readonly isLaunched: () => boolean },
+): Promise<void> {
+  const { args, env, cwd } = startOf(pid);
+  const group = readFileSync(`/proc/${pid}/cgroup`, "utf8");
+  const unit = /:\/(?:.*\/)?system\.slice\/(?:.*\/)?([^/\n]+\.service)$/m.exec(group)?.[1];
+  if (unit !== undefined && env["SYSTEMD_EXEC_PID"] === String(pid)) {
+    execFileSync("systemctl", ["restart", unit]);
+    return;
+  }
+  const outputs = [1, 2].map((fd) => {
+    // A terminal or a pipe may end with the process.
+    const isFile = statSync(`/proc/${pid}/fd/${fd}`).isFile();
+    return isFile ? openSync(`/proc/${pid}/fd/${fd}`, "a") : openSync(how.logPath, "a", 0o600);
+  });
+  const mark = markOf(pid);
+  process.kill(pid, "SIGTERM");
+  if (!(await comesTrue(() => pidOf(mark) === undefined, stopWithinMs)))
+    process.kill(pid, "SIGKILL");
+  if (await comesTrue(how.isLaunched, supervisorMs)) return;
+  spawn(how.program, args, { env, cwd, detached: true, stdio: ["ignore", ...outputs] }).unref();
+}
+
+async function comesTrue(test: () => boolean, withinMs: number): Promise<boolean> {
+  const giveUpAtMs = performance.now() + withinMs;
+  while (!test() && performance.now() < giveUpAtMs) await sleep(pollMs);
+  return test();
+}

@@ -1,0 +1,148 @@
+import { spawn } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Test } from "tap";
+import { skein } from "../../../scripts/run.ts";
+import { shortDirectory } from "../directory.ts";
+import { collect, Machines } from "../machines.ts";
+import { Watch } from "../watch.ts";
+import { install } from "./packages.ts";
+
+export const numbers = [1, 2, 3, 4, 5] as const;
+const requestsPerSecond = 300;
+
+/** It keeps connections open, as most servers do, and so the tunnels between machines are kept. */
+const server =
+  'require("http").createServer((q, a) => q.resume().on("end", () => a.end("ok"))).listen(80)';
+const manifest = {
+  name: "shop",
+  services: {
+    web: {
+      image: "skein-test/web:1",
+      command: ["/node", "-e", server],
+      volumes: [
+        `${process.execPath}:/node:ro`,
+        ...["/lib", "/lib64"].map((path) => `${path}:${path}:ro`),
+      ],
+      ports: ["8080:80"],
+      deploy: { replicas: numbers.length },
+    },
+  },
+};
+
+/** Five machines, each with a copy of its own of one build, and a service on all of them. */
+export class Fleet {
+  readonly machines: Machines;
+  readonly watch: Watch;
+  readonly #directory: string;
+
+  private constructor(t: Test, machines: Machines) {
+    this.machines = machines;
+    this.watch = new Watch(t, machines, numbers);
+    this.#directory = shortDirectory(t);
+  }
+
+  static async start(t: Test, built: string): Promise<Fleet> {
+    const machines = await Machines.start(numbers.length, {
+      skein: "/var/lib/skein/installed/bin/skein",
+    });
+    t.teardown(() => machines[Symbol.asyncDispose]());
+    const fleet = new Fleet(t, machines);
+    for (const number of numbers) install(built, join(machines.dataPath(number), "installed"));
+    machines.startDaemon(1);
+    await fleet.watch.until(
+      "the first daemon answers",
+      60_000,
+      async () => (await fleet.watch.nodes(1)).length === 1,
+    );
+    const token = (await machines.skein(1, "token", "create")).stdout.trim();
+    for (const number of numbers.slice(1)) {
+      machines.startDaemon(number, "--join", `${machines.address(1)}:7946`, "--token", token);
+    }
+    await fleet.untilWhole();
+    const file = join(fleet.#directory, "shop.yaml");
+    writeFileSync(file, JSON.stringify(manifest));
+    const { status, stderr } = await machines.skein(1, "up", "-f", file);
+    if (status !== 0) throw new Error(stderr);
+    return fleet;
+  }
+
+  async untilWhole(): Promise<void> {
+    const { watch } = this;
+    await watch.until(
+      "all machines are ready, and vote",
+      90_000,
+      async () => (await watch.seesAllReady(1)) && (await watch.voters(1)) === numbers.length,
+    );
+  }
+
+  /** Runs `skein upgrade` of this state on this host, which asks the first machine. */
+  upgrade(...args: readonly string[]) {
+    const env = {
+      ...process.env,
+      HOME: this.#directory,
+      SKEIN_HOST: this.machines.pathOf(1, "/run/skein/skein.sock"),
+    };
+    const child = spawn(skein, ["upgrade", "--watch=4s", ...args], { env });
+    return Object.assign(collect(child), { child });
+  }
+
+  /** What takes the place of ssh. */
+  remoteShell(): string {
+    const cases = numbers.map((number) => {
+      const [, , pid] = this.machines.pathOf(number, "").split("/");
+      return `${this.machines.address(number)}) exec nsenter -t ${pid} -m -u -n -p sh -c "$2" ;;`;
+    });
+    const path = join(this.#directory, "enter");
+    writeFileSync(path, `#!/bin/sh\ncase $1 in\n${cases.join("\n")}\nesac\n`, { mode: 0o755 });
+    return path;
+  }
+
+  /** Without their digests. */
+  async versions(): Promise<readonly string[]> {
+    return (await this.watch.nodes(1)).map(({ version }) => version.replace(/\+\w+/, ""));
+  }
+
+  /** The files with which the processes of Skein on a machine began, and what they are. */
+  async processes(number: number): Promise<readonly string[]> {
+    const { stdout } = await this.machines.execAsync(number, ["ps", "-eww", "-o", "args"]);
+    const found = stdout.replaceAll(/\+\w+/g, "").matchAll(/([^/]+)\/dist\/\S+ (\w+)/g);
+    return [...found].map(([, version, role]) => `${role} ${version}`).sort();
+  }
+
+  /** Does something under load: half of it POST, half on new connections, none of it repeated. */
+  async unnoticed<T>(t: Test, work: () => Promise<T>): Promise<T> {
+    const before = await this.#containers();
+    const load = this.machines.startLoad({
+      targets: numbers.map((number) => ({ host: this.machines.address(number), port: 8080 })),
+      intervalMs: 1_000 / requestsPerSecond,
+      keepAlive: true,
+      isMixed: true,
+      timeoutMs: 15_000,
+    });
+    await load.started;
+    try {
+      return await work();
+    } finally {
+      const samples = await load.stop();
+      const times = samples.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
+      t.comment(
+        `${samples.length} requests in ${samples.at(-1)?.atMs} ms, p99 ${times[Math.floor(times.length * 0.99)]} ms, at most ${times.at(-1)} ms`,
+      );
+      t.strictSame(
+        samples.filter(({ status }) => status !== 200).slice(0, 10),
+        [],
+        "no request fails",
+      );
+      t.strictSame(await this.#containers(), before, "no container is touched");
+    }
+  }
+
+  #containers() {
+    const list =
+      "docker inspect -f '{{.Id}} {{.State.StartedAt}} {{.State.Status}}' $(docker ps -aq)";
+    return Promise.all(
+      numbers.map((number) => this.machines.execAsync(number, ["sh", "-c", list])),
+    );
+  }
+}

@@ -1,0 +1,58 @@
+import { execFileSync } from "node:child_process";
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { bundle } from "../../../scripts/bundle.ts";
+import { programs } from "../../../scripts/package.ts";
+import { root } from "../../../scripts/run.ts";
+import { checkOut } from "../../released/release.ts";
+
+/** The first state that was published after release 0.1. It knows nothing of upgrades. */
+export const olderCommit = "d70e4b4";
+
+/** Code with which a bad package begins. Each says its version as it should. */
+export const faults = {
+  crashes: 'if (process.argv[2] === "daemon") throw new Error("planted");',
+  hangs:
+    'if (process.argv[2] === "daemon") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);',
+  hasNoProxy: 'if (process.argv[2] === "proxy") process.exit(3);',
+};
+
+/** Builds this state into a new directory. */
+export function build(directory: string): Promise<string> {
+  return buildFrom(root, programs, directory);
+}
+
+/** The same of {@link olderCommit}; undefined in a shallow clone. */
+export async function buildOlder(directory: string): Promise<string | undefined> {
+  const program = checkOut(dirname(directory), olderCommit);
+  if (program === undefined) return undefined;
+  const sources = dirname(dirname(program));
+  return await buildFrom(sources, { main: join(sources, "src", "main.mjs") }, directory);
+}
+
+async function buildFrom(sources: string, entries: Record<string, string>, directory: string) {
+  await bundle({ programs: entries, directory: join(directory, "dist") });
+  for (const part of ["bin", "package.json", "deploy/skein.service"]) {
+    cpSync(join(sources, part), join(directory, part), { recursive: true });
+  }
+  return directory;
+}
+
+/** A copy of a build with its Node, as npm leaves it. */
+export function install(built: string, directory: string): void {
+  cpSync(built, directory, { recursive: true });
+  symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
+}
+
+/** The tarball of a build under another version. */
+export function pack(built: string, version: string, { fault = "", manifest = {} } = {}): string {
+  const directory = `${built}-${version}`;
+  mkdirSync(directory);
+  cpSync(built, join(directory, "package"), { recursive: true });
+  const change = (file: string, how: (text: string) => string) =>
+    writeFileSync(join(directory, "package", file), how(readFileSync(join(built, file), "utf8")));
+  change("dist/main.mjs", (text) => `${fault}\n${text}`);
+  change("package.json", (text) => JSON.stringify({ ...JSON.parse(text), version, ...manifest }));
+  execFileSync("tar", ["-C", directory, "-I", "gzip -1", "-cf", `${directory}.tgz`, "package"]);
+  return `${directory}.tgz`;
+}
