@@ -1,16 +1,13 @@
 import { dirname } from "node:path";
-import type { Launched } from "./run-daemon.ts";
 import type { Command } from "commander";
 import { addOptions, local } from "../cli/client-command.ts";
 import { yes } from "../cli/groups/arguments.ts";
 import type { Package } from "./install/install.ts";
+import type { Launched } from "./run-daemon.ts";
 import type { DaemonFlags } from "./settings.ts";
 
 /** Adds `skein daemon`, `install` and `uninstall`. The code of each is loaded only when it runs. */
-export function addDaemonCommand(
-  program: Command,
-  skein: Launched,
-): void {
+export function addDaemonCommand(program: Command, skein: Launched): void {
   const daemon = program
     .command("daemon")
     .description("run this machine's daemon; without --join it starts a new cluster")

@@ -206,6 +206,8 @@ t.test("a report reads back with all that a node can say", async (t) => {
   } as const;
   const full: Required<NodeReport> = {
     ...report,
+    isUpgrading: true,
+    proxyPid: 4711,
     httpsPort: 443,
     issuer: "local",
     volumes: [{ name: "files", isThere: true }],

@@ -7,6 +7,7 @@ import { notLong } from "../long.ts";
 import { matchWhole } from "../match-whole.ts";
 import { type DebianMachine, DebianMachines } from "./debian-machine.ts";
 import { shortDirectory } from "./directory.ts";
+import { build, faults, pack } from "./upgrade/packages.ts";
 
 /** `skein install` and `uninstall` with the real systemd, typed as the README has them. */
 
@@ -21,8 +22,8 @@ const packages = shortDirectory(t);
 let tarball: string | undefined;
 
 function cleanMachines(t: Test): (name: string) => Promise<DebianMachine> {
-  const pack = ["pack", "--silent", "--pack-destination", packages];
-  tarball ??= execFileSync("npm", pack, { cwd: root, encoding: "utf8" }).trim().split("\n").at(-1);
+  const args = ["pack", "--silent", "--pack-destination", packages];
+  tarball ??= execFileSync("npm", args, { cwd: root, encoding: "utf8" }).trim().split("\n").at(-1);
   const machines = new DebianMachines();
   t.teardown(() => machines[Symbol.asyncDispose]());
   return async (name) => {
@@ -222,3 +223,26 @@ t.test("what pages and messages say of the service works as typed", { ...options
   await a.eventually("skein ls");
   t.match(await a.must("sudo journalctl -u skein", "ann"), "cluster entered");
 });
+
+t.test(
+  "the service is upgraded, falls back by itself, and boots what it was upgraded to",
+  { ...options },
+  async (t) => {
+    const machine = await cleanMachines(t)("a");
+    const built = await build(join(shortDirectory(t), "new"));
+    await machine.copy(pack(built, "0.3.0"), "/home/ann/good.tgz");
+    await machine.copy(pack(built, "0.3.1", { fault: faults.crashes }), "/home/ann/bad.tgz");
+    await machine.must(`${npx} install`, "ann");
+    const before = await machine.must(daemonId);
+    await machine.must("skein upgrade ./good.tgz --watch 1s", "ann");
+    await t.rejects(machine.must("skein upgrade ./bad.tgz", "ann"), /is back on 0\.3\.0/);
+    t.equal(await machine.must(daemonId), before, "systemd has seen no end");
+    await machine.reboot();
+    await machine.must("timeout 60 sh -c 'until skein node ls | grep -F 0.3.0+; do sleep 1; done'");
+    for (const user of ["ann", undefined])
+      t.match(await machine.must("skein -V", user), /^0\.3\.0\+/);
+    await machine.must("skein upgrade --rollback --watch 1s", "ann");
+    for (const user of ["ann", undefined])
+      t.match(await machine.must("skein -V", user), /^0\.2\.0/);
+  },
+);

@@ -26,7 +26,7 @@ async function untilOnly(fleet: Fleet, version: string): Promise<void> {
   }
 }
 
-t.test("five machines under load are upgraded, and taken back", options, async (t) => {
+t.test("five machines under load are upgraded, and taken back", { ...options }, async (t) => {
   const built = await build(join(shortDirectory(t), "new"));
   const fleet = await Fleet.start(t, built);
   const good = pack(built, "0.3.0");
@@ -61,81 +61,89 @@ t.test("five machines under load are upgraded, and taken back", options, async (
   t.equal((await fleet.machines.skein(3, "--version")).stdout, "0.2.0\n");
 });
 
-t.test("a bad package reaches one machine, which comes back by itself", options, async (t) => {
-  const built = await build(join(shortDirectory(t), "new"));
-  const fleet = await Fleet.start(t, built);
-  const { machines, watch } = fleet;
-  const hanging = pack(built, "0.3.3", { fault: faults.hangs });
-  /** Resolves with the machine on which it hangs. */
-  async function leaveHanging(signal: NodeJS.Signals): Promise<number> {
-    const run = fleet.upgrade(hanging);
-    let found = 0;
-    await watch.until("it is tried", 120_000, async () => {
-      found = 1 + (await watch.nodes(1)).findIndex(({ status }) => status === "left");
-      return found > 0 && (await fleet.processes(found)).includes("daemon 0.3.3");
-    });
-    run.child.kill(signal);
-    await run;
-    return found;
-  }
+t.test(
+  "a bad package reaches one machine, which comes back by itself",
+  { ...options },
+  async (t) => {
+    const built = await build(join(shortDirectory(t), "new"));
+    const fleet = await Fleet.start(t, built);
+    const { machines, watch } = fleet;
+    const hanging = pack(built, "0.3.3", { fault: faults.hangs });
+    /** Resolves with the machine on which it hangs. */
+    async function leaveHanging(signal: NodeJS.Signals): Promise<number> {
+      const run = fleet.upgrade(hanging);
+      let found = 0;
+      await watch.until("it is tried", 120_000, async () => {
+        found = 1 + (await watch.nodes(1)).findIndex(({ status }) => status === "left");
+        return found > 0 && (await fleet.processes(found)).includes("daemon 0.3.3");
+      });
+      run.child.kill(signal);
+      await run;
+      return found;
+    }
 
-  await fleet.unnoticed(t, async () => {
-    const crash = await fleet.upgrade(pack(built, "0.3.1", { fault: faults.crashes }));
-    t.match(crash, { status: 1, stderr: crashed });
-    t.equal(tried(crash.stderr).length, 1);
-    t.match(await fleet.upgrade(pack(built, "0.3.2", { fault: faults.hasNoProxy })), {
-      status: 1,
-      stderr: /its proxy did not take over: it ended with status 3/,
+    await fleet.unnoticed(t, async () => {
+      const crash = await fleet.upgrade(pack(built, "0.3.1", { fault: faults.crashes }));
+      t.match(crash, { status: 1, stderr: crashed });
+      t.equal(tried(crash.stderr).length, 1);
+      t.match(await fleet.upgrade(pack(built, "0.3.2", { fault: faults.hasNoProxy })), {
+        status: 1,
+        stderr: /its proxy did not take over: it ended with status 3/,
+      });
+      await leaveHanging("SIGINT");
+      await fleet.untilWhole();
+      await untilOnly(fleet, "installed");
     });
-    await leaveHanging("SIGINT");
+
+    const victim = await leaveHanging("SIGKILL");
+    await machines.kill(victim);
+    await machines.start(victim);
+    machines.startDaemon(victim);
     await fleet.untilWhole();
-    await untilOnly(fleet, "installed");
-  });
+    t.strictSame(await fleet.versions(), all("0.2.0"), "also after a power loss");
+    t.match(machines.daemonLog(victim), /went down during the trial/);
+  },
+);
 
-  const victim = await leaveHanging("SIGKILL");
-  await machines.kill(victim);
-  await machines.start(victim);
-  machines.startDaemon(victim);
-  await fleet.untilWhole();
-  t.strictSame(await fleet.versions(), all("0.2.0"), "also after a power loss");
-  t.match(machines.daemonLog(victim), /went down during the trial/);
-});
+t.test(
+  `daemons of ${olderCommit} are upgraded through a remote shell`,
+  { ...options },
+  async (t) => {
+    const directory = shortDirectory(t);
+    const older = await buildOlder(join(directory, "old"));
+    if (older === undefined) {
+      t.pass("skipped", { skip: `git has no ${olderCommit} here: the clone is shallow` });
+      return;
+    }
+    const built = await build(join(directory, "new"));
+    const fleet = await Fleet.start(t, older);
+    const good = pack(built, "0.3.0");
+    const rsh = `--rsh=${fleet.remoteShell()}`;
+    t.match(await fleet.upgrade(good), { status: 7, stderr: /m1, m2, m3, m4, m5: .* Add --ssh/ });
 
-t.test(`daemons of ${olderCommit} are upgraded through a remote shell`, options, async (t) => {
-  const directory = shortDirectory(t);
-  const older = await buildOlder(join(directory, "old"));
-  if (older === undefined) {
-    t.pass("skipped", { skip: `git has no ${olderCommit} here: the clone is shallow` });
-    return;
-  }
-  const built = await build(join(directory, "new"));
-  const fleet = await Fleet.start(t, older);
-  const good = pack(built, "0.3.0");
-  const rsh = `--rsh=${fleet.remoteShell()}`;
-  t.match(await fleet.upgrade(good), { status: 7, stderr: /m1, m2, m3, m4, m5: .* Add --ssh/ });
+    await fleet.unnoticed(t, async () => {
+      const crash = await fleet.upgrade(pack(built, "0.3.1", { fault: faults.crashes }), rsh);
+      t.match(crash, { status: 1, stderr: crashed });
+      t.equal(tried(crash.stderr).length, 1);
+      const { status, stderr } = await fleet.upgrade(good, rsh);
+      t.equal(status, 0, stderr);
+      t.strictSame(await fleet.versions(), all("0.3.0"));
+      await untilOnly(fleet, "0.3.0");
+    });
+    await fleet.watch.until("the new rules are in force", 30_000, async () =>
+      (await fleet.machines.skein(1, "ls")).stdout.includes("198.18."),
+    );
+    t.match(await fleet.upgrade("--rollback"), {
+      status: 7,
+      stderr: /no way back to 0\.2\.0: it knows rules up to 2/,
+    });
 
-  await fleet.unnoticed(t, async () => {
-    const crash = await fleet.upgrade(pack(built, "0.3.1", { fault: faults.crashes }), rsh);
-    t.match(crash, { status: 1, stderr: crashed });
-    t.equal(tried(crash.stderr).length, 1);
-    const { status, stderr } = await fleet.upgrade(good, rsh);
-    t.equal(status, 0, stderr);
-    t.strictSame(await fleet.versions(), all("0.3.0"));
-    await untilOnly(fleet, "0.3.0");
-  });
-  await fleet.watch.until("the new rules are in force", 30_000, async () =>
-    (await fleet.machines.skein(1, "ls")).stdout.includes("198.18."),
-  );
-  t.match(await fleet.upgrade("--rollback"), {
-    status: 7,
-    stderr: /no way back to 0\.2\.0: it knows rules up to 2/,
-  });
-
-  await fleet.machines.kill(2);
-  await fleet.machines.start(2);
-  fleet.machines.startDaemon(2);
-  await t.resolves(untilOnly(fleet, "0.3.0"), "the installed command starts the new version");
-});
+    await fleet.machines.kill(2);
+    await fleet.machines.start(2);
+    fleet.machines.startDaemon(2);
+    await t.resolves(untilOnly(fleet, "0.3.0"), "the installed command starts the new version");
+  },
+);
 
 t.test(
   "names and calls between services go on",

@@ -19,7 +19,8 @@ export async function* filesOf(tarball: Bytes): AsyncIterable<PackedFile> {
     size += entry.header.size ?? 0;
     if (size > unpackedMaxBytes) throw new Error("it holds more than 1 GiB");
     if (parts.includes("..")) throw new Error(`${entry.header.name} leads out of it`);
-    if (entry.header.type === "file") yield { path: parts.join("/"), bytes: entry };
+    if (entry.header.type === "file")
+      yield { path: parts.join("/"), bytes: entry as PackedFile["bytes"] };
     entry.resume();
   }
 }
