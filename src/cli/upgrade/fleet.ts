@@ -4,10 +4,11 @@ import type { NodeView } from "../../api/index.ts";
 import type { LoadedPiece } from "../../deliveries/io/parcel.ts";
 import { CodedError, codeOf, messageOf } from "../../kernel/index.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
-import { claimMs, type Machine } from "../../upgrade/index.ts";
+import { claimMs, type Machine, startWithinMs } from "../../upgrade/index.ts";
 import { CliError } from "../cli-error.ts";
 import { upload } from "../deliveries/upload.ts";
 import type { Session } from "../session.ts";
+import { patiently } from "./patiently.ts";
 import { type Ask, enter } from "./remote-shell.ts";
 
 const releaseTimeoutMs = 10_000;
@@ -33,7 +34,9 @@ export async function reach(
       );
     }
     let ask = named(name, overCluster(session, name));
-    let standing = await ask({ kind: "look" }, session).catch(unlessOlder);
+    let standing = await patiently(session, { withinMs: startWithinMs }, (wanted) =>
+      ask({ kind: "look" }, wanted).catch(unlessOlder),
+    );
     const via = standing === undefined ? "ssh" : "cluster";
     const entered =
       via === "ssh" &&

@@ -1,6 +1,5 @@
 import type { NodeView } from "../../api/index.ts";
 import { codeOf, messageOf } from "../../kernel/index.ts";
-import { systemClock as clock } from "../../kernel/io/system.ts";
 import {
   type Move,
   type Question,
@@ -12,31 +11,7 @@ import {
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 import type { Reached } from "./fleet.ts";
-
-const pollMs = { cluster: 250, ssh: 2_000 };
-const answerTimeoutMs = 15_000;
-
-type Wanted = { readonly signal: AbortSignal };
-
-/** Tries until it succeeds: daemons restart, also the one that is asked. */
-async function patiently<T>(
-  session: Session,
-  { withinMs, everyMs = pollMs.cluster }: { readonly withinMs: number; readonly everyMs?: number },
-  attempt: (wanted: Wanted) => Promise<T>,
-): Promise<T> {
-  const giveUpAtMs = clock.monotonic() + withinMs;
-  for (;;) {
-    try {
-      return await attempt({
-        signal: AbortSignal.any([session.signal, AbortSignal.timeout(answerTimeoutMs)]),
-      });
-    } catch (error) {
-      const isFinal = ["unauthorized", "forbidden", "usage"].includes(codeOf(error) ?? "");
-      if (isFinal || clock.monotonic() >= giveUpAtMs) throw error;
-    }
-    await clock.sleep(everyMs, session);
-  }
-}
+import { patiently, pollMs } from "./patiently.ts";
 
 /** The members, once all are ready and one leads: only then can one be missed. */
 export function whenWell(session: Session, withinMs: number): Promise<readonly NodeView[]> {

@@ -82,6 +82,11 @@ export function startUpgrades(
       .find(({ name }) => name === params.node);
     if (node === undefined) throw new UpgradeError("invalid", `There is no node "${params.node}".`);
     if (node.id === base.self) return await answer(node.id, body);
+    // Since there are upgrades, reports name the proxy.
+    const report = parts.observations.get().reports.get(node.id);
+    if (report !== undefined && report.proxyPid === undefined) {
+      throw new UpgradeError("not_found", "Its daemon is older than upgrades.");
+    }
     const reply = await network
       .request(node.id, protocol, codec.pack(body), { signal })
       .catch(inWords);
@@ -110,5 +115,5 @@ function inWords(cause: unknown): never {
     throw new UpgradeError("unreachable", "Its daemon does not answer.", { cause });
   if (cause.remoteCode !== "not_served")
     throw new UpgradeError("conflict", cause.message, { cause });
-  throw new UpgradeError("not_found", "Its daemon is starting, or older than upgrades.", { cause });
+  throw new UpgradeError("unreachable", "Its daemon is starting.", { cause });
 }

@@ -1,0 +1,28 @@
+import { codeOf } from "../../kernel/index.ts";
+import { systemClock as clock } from "../../kernel/io/system.ts";
+import type { Session } from "../session.ts";
+
+export const pollMs = { cluster: 250, ssh: 2_000 };
+const answerTimeoutMs = 15_000;
+
+type Wanted = { readonly signal: AbortSignal };
+
+/** Tries until it succeeds: daemons restart, also the one that is asked. */
+export async function patiently<T>(
+  session: Session,
+  { withinMs, everyMs = pollMs.cluster }: { readonly withinMs: number; readonly everyMs?: number },
+  attempt: (wanted: Wanted) => Promise<T>,
+): Promise<T> {
+  const giveUpAtMs = clock.monotonic() + withinMs;
+  for (;;) {
+    try {
+      return await attempt({
+        signal: AbortSignal.any([session.signal, AbortSignal.timeout(answerTimeoutMs)]),
+      });
+    } catch (error) {
+      const isFinal = ["unauthorized", "forbidden", "usage"].includes(codeOf(error) ?? "");
+      if (isFinal || clock.monotonic() >= giveUpAtMs) throw error;
+    }
+    await clock.sleep(everyMs, session);
+  }
+}
