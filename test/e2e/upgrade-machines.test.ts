@@ -74,7 +74,7 @@ t.test(
       const run = fleet.upgrade(hanging);
       let found = 0;
       await watch.until("it is tried", 120_000, async () => {
-        found = 1 + (await watch.nodes(1)).findIndex(({ status }) => status === "left");
+        found = 1 + (await watch.nodes(1)).findIndex(({ status }) => status === "failed");
         return found > 0 && (await fleet.processes(found)).includes("daemon 0.3.3");
       });
       run.child.kill(signal);
