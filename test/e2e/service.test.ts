@@ -234,6 +234,7 @@ t.test(
     await machine.copy(pack(built, "0.3.1", { fault: faults.crashes }), "/home/ann/bad.tgz");
     await machine.must(`${npx} install`, "ann");
     const before = await machine.must(daemonId);
+    t.match(await machine.must("skein upgrade ./good.tgz --dry-run", "ann"), /a +0\.2\.0 +0\.3/);
     await machine.must("skein upgrade ./good.tgz --watch 1s", "ann");
     await t.rejects(machine.must("skein upgrade ./bad.tgz", "ann"), /is back on 0\.3\.0/);
     t.equal(await machine.must(daemonId), before, "systemd has seen no end");

@@ -43,6 +43,7 @@ export const exceptions: readonly Exception[] = [
   runBy(/^npx -y \S+ uninstall\b/, service, "{npx} uninstall"),
   runBy(/^skein install\b/, service, "sudo skein install"),
   runBy(/^skein uninstall\b/, service, "sudo skein uninstall"),
+  runBy(/^skein upgrade\b/, service, "skein upgrade"),
   ...typedBy(service, [
     "usermod -aG skein bob",
     "journalctl -u skein",

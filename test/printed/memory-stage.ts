@@ -101,6 +101,7 @@ export class MemoryStage implements Stage {
       logger: silentLogger,
       // As when it was removed; whoever did that stops it.
       onFatal: () => undefined,
+      relaunch: () => undefined,
       print: () => undefined,
       isTerminal: false,
       signal: new AbortController().signal,

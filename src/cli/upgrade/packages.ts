@@ -41,7 +41,7 @@ export async function loadPackage(
   if (missing !== undefined)
     throw new CliError(
       "usage",
-      `${source} has no ${missing}. Make it with: npm pack --ignore-scripts=false`,
+      `${source} has no ${missing}: it was packed without being built. Let npm run scripts.`,
     );
   const name = `${manifest.version.split("+")[0]}+${piece.digest.slice("sha256:".length).slice(0, 8)}`;
   const nodes = new Map<string, Promise<LoadedPiece>>();
