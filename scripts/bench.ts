@@ -1,5 +1,7 @@
 import { parseArgs } from "node:util";
+import { edgeBench } from "./bench/edge.ts";
 import { UnableToRun } from "./bench/errors.ts";
+import { floodsBench } from "./bench/floods.ts";
 import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
 import { imagesBench } from "./bench/images.ts";
@@ -16,6 +18,8 @@ import { asText, type Bench, type BenchOptions } from "./bench/report.ts";
  * missed, 2 when nothing could be measured. What it says on the way goes to standard error.
  */
 const benches: readonly Bench[] = [
+  edgeBench,
+  floodsBench,
   gossipBench,
   idleBench,
   imagesBench,

@@ -62,6 +62,8 @@ const configurationSchema = z.object({
   apiSocketPath: text,
   /** The unix socket on which the daemon carries connections to nodes that cannot be dialled. */
   detourSocketPath: text.optional(),
+  /** How long a machine that requests wait for may be without a sign of life. */
+  machinePatienceMs: z.number().positive().optional(),
   /** The best way to names that may be tried, and the file that keeps the resolver's address. */
   names: z.object({ way: z.enum(nameWays), seatPath: text }).optional(),
 });

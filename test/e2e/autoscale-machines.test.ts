@@ -6,8 +6,8 @@ import t, { type Test } from "tap";
 import { ApiClient, type ServiceView } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
 import { notLong } from "../long.ts";
-import type { Tally } from "./autoscale/clients.ts";
-import { collect, neighbour } from "./machines.ts";
+import { startClients, stepsOf } from "./autoscale/load.ts";
+import { neighbour } from "./machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "./names/cluster.ts";
 import { compilers, failures, probing } from "./names/probe.ts";
 import { defaultSocket } from "./watch.ts";
@@ -27,14 +27,6 @@ const app = (port: number, autoscale: object) => ({
 
 const patient = { PROBE_IS_PATIENT: "1" };
 Object.assign(process.env, patient);
-
-/** From `docker run` until the program listens. */
-async function bareStartMs(cluster: Cluster, on: number): Promise<number> {
-  const fromMs = Date.now();
-  const id = await cluster.run(on, "docker", "run", "-d", image, "/app");
-  await cluster.run(on, "docker", "stop", id);
-  return Number(await cluster.run(on, "docker", "logs", id)) - fromMs;
-}
 
 async function start(t: Test) {
   const cluster = await Cluster.start(t);
@@ -59,31 +51,11 @@ async function start(t: Test) {
           (each) => each.name === name && holds(each),
         ),
       ),
-    steps: async (name: string) => {
-      const { events } = await api.call("listEvents", {
-        query: { object: "", reason: "", limit: 1_000 },
-        signal: AbortSignal.timeout(timeout),
-      });
-      return events.flatMap(({ object, message, time }) => {
-        const [, from, to] = /^(\d+) -> (\d+) replica/.exec(message) ?? [];
-        return to && object.endsWith(`/${name}`)
-          ? { from: Number(from), to: Number(to), atMs: Date.parse(time) }
-          : [];
-      });
-    },
+    steps: (name: string) => stepsOf(api, name, AbortSignal.timeout(timeout)),
     clients: (count: number, place: string, on: readonly number[] = numbers) => {
-      const urls = on.map((number) => `http://${machines.address(number)}:${place}`);
-      const child = machines.open(neighbour.number, [
-        process.execPath,
-        join(sources, "clients.ts"),
-        String(count),
-        ...urls,
-      ]);
-      t.teardown(() => void child.kill());
-      return {
-        input: child.stdin,
-        tally: collect(child).then(({ stdout }): Tally => JSON.parse(stdout)),
-      };
+      const clients = startClients(machines, count, place, on);
+      t.teardown(() => void clients.input.destroy());
+      return clients;
     },
   };
 }
@@ -175,14 +147,8 @@ t.test("[I2] to zero and back on three machines", { skip, timeout }, async (t) =
       [500, 2],
     ] as const) {
       await untilAsleep("web");
-      const { answered, first } = await clients(count, "8001/", [on]).tally;
+      const { answered } = await clients(count, "8001/", [on]).tally;
       t.equal(answered, count);
-      const { askedAtMs = 0, listensAtMs = 0, answeredAtMs = 0 } = first ?? {};
-      t.comment(
-        `${count} on m${on}: listens after ${listensAtMs - askedAtMs} ms, first answer after ${answeredAtMs - askedAtMs} ms`,
-      );
-      await untilAsleep("web");
-      t.comment(`by the engine alone: ${await bareStartMs(cluster, on)} ms`);
     }
   });
 

@@ -1,37 +1,23 @@
-import { once } from "node:events";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import t from "tap";
 import { notLong } from "../long.ts";
-import { collect, neighbour } from "./machines.ts";
+import { echoService, failureKinds, loadDuring } from "./edge/load.ts";
+import { neighbour } from "./machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "./names/cluster.ts";
 import { probeImage } from "./names/probe.ts";
 
 const hasClients = ["/usr/bin/chromium", "/usr/bin/h2load", "/usr/bin/curl"].every(existsSync);
 const skip = notLong ?? clusterUnavailable() ?? (!hasClients && "needs chromium, h2load and curl");
 const timeout = 1_200_000;
-const programs = join(import.meta.dirname, "edge");
-const shared = ["/lib", "/lib64", process.execPath, join(import.meta.dirname, "../..")];
 const updates = 20;
-
-const web = (version: number) => ({
-  image: probeImage,
-  command: [process.execPath, join(programs, "app.mjs")],
-  volumes: shared.filter(existsSync).map((path) => `${path}:${path}:ro`),
-  environment: { VERSION: version },
-  "x-ingress": ["web.test:80", { host: "h2c.test", port: 81, "x-app-protocol": "h2c" }],
-  "x-healthcheck": { tcp: ":80", interval: "1s", timeout: "10s", start_period: "1m" },
-  deploy: { replicas: 3, update_config: { monitor: "0s", parallelism: 3 } },
-});
-
-type Failure = { name: string; method: string; answer: string; atMs: number; tookMs: number };
-type Seen = { count: number; versions: number; certificates: number; failures: Failure[] };
 
 t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
   const cluster = await Cluster.start(t, { firstDaemon: [] });
   const { machines, watch } = cluster;
-  const up = (version: number) => cluster.up("shop", { services: { web: web(version) } });
+  const up = (version: number) =>
+    cluster.up("shop", { services: { web: echoService(probeImage, version) } });
   await up(0);
   const caFile = join(cluster.directory, "ca.pem");
   const ca = await cluster.skein("ca", "--pem");
@@ -44,26 +30,10 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
     });
   await Promise.all(numbers.flatMap((number) => [serves(number), serves(number, "h2c.test")]));
 
-  async function during(through: readonly number[], what: () => Promise<unknown>): Promise<Seen> {
-    const job = {
-      addresses: through.map((number) => machines.address(number)),
-      ca,
-      perSecond: 500,
-    };
-    const clients = machines.open(neighbour.number, [
-      process.execPath,
-      join(programs, "clients.mjs"),
-      JSON.stringify(job),
-    ]);
-    const result = collect(clients);
-    await Promise.race([once(clients.stdout, "data"), result]);
-    await what().finally(() => clients.stdin.end());
-    const { status, stdout, stderr } = await result;
-    if (status !== 0) throw new Error(stderr);
-    const seen: Seen = JSON.parse(stdout);
+  async function during(through: readonly number[], what: () => Promise<unknown>) {
+    const seen = await loadDuring(machines, { through, ca }, what);
     t.comment(`${seen.count} requests, ${seen.failures.length} failed`);
-    const kinds = Map.groupBy(seen.failures, ({ name, answer }) => `${name}: ${answer.trim()}`);
-    for (const [kind, { length }] of kinds) t.comment(`${length} of ${kind}`);
+    for (const kind of failureKinds(seen)) t.comment(kind);
     return seen;
   }
 
@@ -160,11 +130,6 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
           (await cluster.tasks("shop/web")).filter(({ node }) => node !== "m3").length === 3,
       );
     });
-    const times = failures.map(({ atMs }) => atMs).sort((a, b) => a - b);
-    const longestMs = Math.max(0, ...failures.map(({ tookMs }) => tookMs));
-    t.comment(
-      `sent within ${(times.at(-1) ?? 0) - (times[0] ?? 0)} ms, told after up to ${longestMs} ms`,
-    );
     t.strictSame(
       failures.filter(({ method }) => method === "GET"),
       [],

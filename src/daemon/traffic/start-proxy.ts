@@ -1,4 +1,5 @@
 import { availableParallelism } from "node:os";
+import { gossipTimings } from "../../gossip/index.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
 import type { Credentials } from "../../network/io/credentials.ts";
 import type { Libp2pNetwork } from "../../network/io/libp2p-network.ts";
@@ -56,6 +57,7 @@ export function proxyConfiguration(
     libp2p: { host: "127.0.0.1", port: network.listenPort },
     apiSocketPath: paths.remoteApiSocket,
     detourSocketPath: paths.detourSocket,
+    machinePatienceMs: gossipTimings[settings.timing].pingTimeoutMs,
     names: { way: settings.names, seatPath: paths.resolver },
   };
 }

@@ -4,6 +4,8 @@ export interface EndpointUse {
   place: number;
   /** The endpoint's node is silent: give up, if it is lost; or if trying elsewhere does no harm. */
   nodeIsSilent(options: { readonly isLost: boolean }): void;
+  /** Its machine gives no sign of life. Requests give up; a relay waits, for that may pass. */
+  machineIsMute?(): void;
 }
 
 /** One request on its way, as the upstream side sees it: the client's side implements it. */
@@ -33,7 +35,7 @@ export interface Exchange extends EndpointUse {
 }
 
 export type UpstreamFailure = {
-  readonly kind: "closed" | "malformed";
+  readonly kind: "closed" | "malformed" | "mute";
   /** What is malformed about the answer. */
   readonly fault?: string | undefined;
   readonly hasAnswered: boolean;
@@ -94,6 +96,7 @@ export function describeFailure(
   { kind, fault, hasAnswered }: UpstreamFailure,
 ): string {
   const replica = `A replica of ${service}`;
+  if (kind === "mute") return `The machine of a replica of ${service} has stopped answering.`;
   if (kind === "malformed") {
     return `${replica} answered with something that is not valid HTTP${fault ? `: ${fault}` : ""}.`;
   }

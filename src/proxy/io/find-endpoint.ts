@@ -79,6 +79,7 @@ async function search(
       endpoint.dials -= 1;
       if (socket !== undefined) {
         endpoint.health.succeeded(nowMs());
+        endpoint.vigil?.heard();
         if (!endpoint.isRetired) return { endpoint, socket };
         // It left the table meanwhile, and its container may be about to stop.
         socket.destroy();

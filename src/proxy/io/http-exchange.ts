@@ -97,10 +97,12 @@ export class HttpExchange implements Exchange, ClientExchange {
 
   /** Sends more of the body. `false`: wait for `upstreamDrained`. */
   write(data: string | Buffer): boolean {
+    this.#endpoint?.vigil?.asked(this.#endpoint);
     return this.#upstream?.write(data) ?? true;
   }
 
   writeLent(lent: Buffer): boolean {
+    this.#endpoint?.vigil?.asked(this.#endpoint);
     return this.#upstream === undefined || sendLent(this.#upstream, lent);
   }
 
@@ -149,10 +151,12 @@ export class HttpExchange implements Exchange, ClientExchange {
   }
 
   respond(data: string | Buffer): boolean {
+    this.#endpoint?.vigil?.heard();
     return this.#client.respond(data);
   }
 
   respondLent(before: string, lent: Buffer, after: string): boolean {
+    this.#endpoint?.vigil?.heard();
     return lendTo(this.#client, before, lent, after);
   }
 
@@ -184,7 +188,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#upstream = undefined;
     if (this.#isOver || endpoint === undefined) return;
     if (!wasReused && !hasAnswered) endpoint.health.failed(this.#context.nowMs());
-    if (kind === "closed" && !hasAnswered && this.#isRepeatable && this.#resends < resendsMax) {
+    if (kind !== "malformed" && !hasAnswered && this.#isRepeatable && this.#resends < resendsMax) {
       void this.#resend(endpoint, wasReused);
       return;
     }
@@ -200,6 +204,14 @@ export class HttpExchange implements Exchange, ClientExchange {
     const { hasAnswered, endsAtClose } = upstream;
     upstream.destroy();
     this.upstreamFailed({ kind: "closed", hasAnswered, endsAtClose, wasReused: true });
+  }
+
+  machineIsMute(): void {
+    const upstream = this.#upstream;
+    if (upstream === undefined) return;
+    const { hasAnswered, endsAtClose } = upstream;
+    upstream.destroy();
+    this.upstreamFailed({ kind: "mute", hasAnswered, endsAtClose, wasReused: false });
   }
 
   /** Once is free, and so is each time that a replica has died: the budget is against storms. */
@@ -249,6 +261,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   #send(endpoint: UpstreamEndpoint, upstream: UpstreamConnection | H2cUpstream): void {
     this.#endpoint = endpoint;
     this.#upstream = upstream;
+    endpoint.vigil?.asked(endpoint);
     upstream.begin(this, this.#text);
     this.#client.upstreamReady();
   }

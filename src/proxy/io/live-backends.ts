@@ -1,11 +1,12 @@
 import { type Random, randomBelow } from "../../kernel/index.ts";
 import { Balancer } from "../balancer.ts";
 import type { Preamble } from "../preamble.ts";
-import { type Backend, type RouteTable, standIns } from "../route-table.ts";
+import { type Backend, type Endpoint, type RouteTable, standIns } from "../route-table.ts";
 import type { ProxyContext } from "./context.ts";
 import type { Demands } from "./demands.ts";
 import type { Entrances } from "./entrances.ts";
 import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
+import { knockAt, NodeVigil } from "./node-vigil.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
 
 /** Divided by the number of endpoints when it is used. */
@@ -13,6 +14,8 @@ const cursorRange = 1 << 20;
 
 /** The backends and endpoints of the present table, which live on from table to table. */
 export class LiveBackends implements Disposable {
+  /** Holds from the next table on. Without it no machine is watched. */
+  machinePatienceMs: number | undefined;
   readonly #context: ProxyContext;
   readonly #demands: Demands;
   readonly #random: Random;
@@ -20,6 +23,7 @@ export class LiveBackends implements Disposable {
   /** Those that left the table while something was still using them. */
   readonly #retired = new Set<UpstreamEndpoint>();
   #backends = new Map<string, LiveBackend>();
+  readonly #vigils = new Map<string, NodeVigil>();
 
   constructor(context: ProxyContext, demands: Demands, random: Random) {
     this.#context = context;
@@ -37,6 +41,8 @@ export class LiveBackends implements Disposable {
       this.#keepBackend(key, backend, { before, backendsBefore }),
     );
     this.#retireMissing(table, before);
+    const needed = new Set(this.#endpoints.values().map(({ vigil }) => vigil));
+    for (const [key, vigil] of this.#vigils) if (!needed.has(vigil)) this.#vigils.delete(key);
   }
 
   sweep(nowMs: number): void {
@@ -67,6 +73,7 @@ export class LiveBackends implements Disposable {
       const known = this.#endpoints.get(name) ?? before.get(name);
       const kept = known ?? new UpstreamEndpoint(endpoint, this.#context.usage, nowMs);
       kept.countInto(demand);
+      kept.vigil = this.#vigilOf(endpoint);
       this.#endpoints.set(name, kept);
       return kept;
     });
@@ -86,6 +93,17 @@ export class LiveBackends implements Disposable {
     };
     this.#backends.set(key, live);
     return live;
+  }
+
+  #vigilOf({ via }: Endpoint): NodeVigil | undefined {
+    const patienceMs = this.machinePatienceMs;
+    if (via.kind === "local" || via.isDetour || patienceMs === undefined) return undefined;
+    const { host, port } = via;
+    const key = `${host} ${port} ${patienceMs}`;
+    const knock = () => knockAt({ host, port, timeoutMs: patienceMs });
+    const vigil = this.#vigils.get(key) ?? new NodeVigil({ patienceMs, knock });
+    this.#vigils.set(key, vigil);
+    return vigil;
   }
 
   /** It is asked for as itself, so that no third node looks for another one. */

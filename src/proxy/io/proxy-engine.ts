@@ -123,6 +123,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#dialer.configure(tlsIdentity(configuration.tls), configuration.detourSocketPath);
     this.#configuration = configuration;
     this.#context.gate.configure(configuration);
+    this.#backends.machinePatienceMs = configuration.machinePatienceMs;
     if (this.#edge === undefined) {
       this.#edge = new Edge(configuration, {
         targets: {

@@ -5,6 +5,7 @@ import type { EndpointUse } from "./exchange.ts";
 import { H2cSessions } from "./http2/h2c-sessions.ts";
 import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "./limits.ts";
 import type { LocalUsage } from "./local-usage.ts";
+import type { NodeVigil } from "./node-vigil.ts";
 import type { ServiceDemand } from "./service-demand.ts";
 import type { ConnectionOwner, UpstreamConnection } from "./upstream-connection.ts";
 
@@ -26,6 +27,8 @@ export class UpstreamEndpoint implements ConnectionOwner {
   readonly isLocal: boolean;
   /** Connections that are being made to it. */
   dials = 0;
+  /** Over its machine, where that is another one and can be connected to. */
+  vigil: NodeVigil | undefined;
   readonly #usage: LocalUsage;
   readonly #idle: UpstreamConnection[] = [];
   readonly #uses = new Roster<EndpointUse>();
@@ -93,7 +96,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   /** An idle connection, if there is one; `mustBeFresh` when the request cannot be repeated. */
   takeIdle({ mustBeFresh, nowMs }: { readonly mustBeFresh: boolean; readonly nowMs: number }) {
     const connection = this.#idle.at(-1);
-    if (connection === undefined) return undefined;
+    if (connection === undefined || this.vigil?.isInDoubt) return undefined;
     if (mustBeFresh && nowMs - connection.idleSinceMs > freshIdleMs) return undefined;
     this.#idle.pop();
     return connection;
@@ -124,6 +127,11 @@ export class UpstreamEndpoint implements ConnectionOwner {
     this.#h2c?.retire();
     for (const connection of this.#idle.splice(0)) connection.destroy();
     for (const listener of [...this.#retiredListeners]) listener();
+  }
+
+  machineIsMute(): void {
+    for (const connection of this.#idle.splice(0)) connection.destroy();
+    for (const use of this.#uses.all()) use.machineIsMute?.();
   }
 
   nodeIsSilent(options: { readonly isLost: boolean }): void {

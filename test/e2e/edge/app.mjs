@@ -23,7 +23,7 @@ function answer(request, response) {
 
 createH2cServer(answer).listen(81);
 const server = createServer(answer).listen(80);
-new WebSocketServer({ server }).on("connection", (socket, { rawHeaders }) => {
+const sockets = new WebSocketServer({ server }).on("connection", (socket, { rawHeaders }) => {
   // Names are in lower case only where they came by HTTP/2.
   const how = rawHeaders.includes("sec-websocket-version") ? "stream" : "upgrade";
   socket.on("error", () => undefined);
@@ -31,4 +31,8 @@ new WebSocketServer({ server }).on("connection", (socket, { rawHeaders }) => {
     socket.send(`${data}` === "how" ? how : `${process.env.VERSION} ${data}`),
   );
 });
-process.on("SIGTERM", () => process.exit());
+// A close frame would lose the messages that cross it: the clients are asked to send theirs first.
+process.on("SIGTERM", () => {
+  for (const socket of sockets.clients) socket.send("leave");
+  sockets.close(() => process.exit());
+});

@@ -6,11 +6,10 @@ import { text } from "node:stream/consumers";
 import { createSecureContext } from "node:tls";
 import { WebSocket } from "ws";
 
-const { addresses, ca, perSecond } = JSON.parse(process.argv[2]);
+const { addresses, ca, perSecond, socketLifeMs } = JSON.parse(process.argv[2]);
 const secureContext = createSecureContext({ ca });
 const timeoutMs = 30_000;
-/** Well within the time for which an old replica is waited for. */
-const socketLifeMs = 1_000;
+const closings = [];
 const certificates = new Set();
 
 function overHttp1(host, agent) {
@@ -41,11 +40,20 @@ function openSocket(host) {
   const waiting = [];
   let last;
   socket.on("error", () => undefined);
-  socket.on("message", (data) => waiting.shift()(`${data}`));
+  let isSentAway = false;
+  socket.on("message", (data) => {
+    if (`${data}` === "leave") isSentAway = true;
+    else waiting.shift()(`${data}`);
+  });
+  socket.on("close", (code) => closings.push(code));
+  const sinceMs = performance.now();
   const closed = new Promise((resolve) => socket.on("close", (code) => resolve(`closed:${code}`)));
   return {
-    sinceMs: performance.now(),
-    close: () => Promise.allSettled([last]).then(() => socket.close()),
+    isSpent: () =>
+      isSentAway ||
+      socket.readyState > WebSocket.OPEN ||
+      performance.now() - sinceMs > socketLifeMs,
+    close: () => Promise.allSettled([last]).then(() => socket.close(1000)),
     ask: (body) => {
       last = opened.then(() => {
         socket.send(body);
@@ -59,7 +67,7 @@ function openSocket(host) {
 function overSockets(host) {
   let socket;
   return (_method, body) => {
-    if (socket === undefined || performance.now() - socket.sinceMs > socketLifeMs) {
+    if (socket === undefined || socket.isSpent()) {
       socket?.close();
       socket = openSocket(host);
     }
@@ -87,6 +95,7 @@ const ways = addresses.flatMap((host) => {
 const versions = new Set();
 const failures = [];
 const asked = [];
+let longestMs = 0;
 
 async function askOnce(number) {
   const { name, method, ask } = ways[number % ways.length];
@@ -96,6 +105,7 @@ async function askOnce(number) {
   const timer = setTimeout(late.resolve, timeoutMs, "timeout");
   const answer = await Promise.race([ask(method, body), late.promise]).catch(String);
   clearTimeout(timer);
+  longestMs = Math.max(longestMs, Date.now() - atMs);
   const [version, echo] = answer.split(" ");
   if (echo === (body ?? "")) versions.add(version);
   else failures.push({ name, method, atMs, tookMs: Date.now() - atMs, answer });
@@ -116,6 +126,8 @@ const result = {
   count: asked.length,
   versions: versions.size,
   certificates: certificates.size,
+  longestMs,
+  closings,
   failures,
 };
 process.stdout.write(JSON.stringify(result), () => process.exit());

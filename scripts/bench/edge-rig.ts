@@ -1,0 +1,56 @@
+import { execFileSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { ApiClient, type ServiceView } from "../../src/api/index.ts";
+import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { defaultSocket } from "../../test/e2e/watch.ts";
+import { root } from "../run.ts";
+import { type NamesRig, runOn } from "./names-rig.ts";
+import { untilWorks } from "./orchestrate-sides.ts";
+
+export const numbers = [1, 2, 3] as const;
+
+/** A web server that starts at once. Static, and alone in its directory: that is a whole image. */
+export function buildApp(directory: string): string {
+  mkdirSync(join(directory, "image"));
+  const program = join(directory, "image", "app");
+  const source = join(root, "test/e2e/autoscale/app.c");
+  execFileSync("musl-gcc", ["-static", "-pthread", "-o", program, source]);
+  return program;
+}
+
+export function apiOf({ machines }: NamesRig): ApiClient {
+  return new ApiClient(socketTransport(machines.pathOf(1, defaultSocket)));
+}
+
+/** A project with one service, both of that name. */
+export async function up(rig: NamesRig, name: string, service: object): Promise<void> {
+  const file = join(rig.directory, "compose.yaml");
+  writeFileSync(file, JSON.stringify({ name, services: { [name]: service } }));
+  await runOn(rig, 1, rig.skein, "up", "-f", file);
+}
+
+export async function down(rig: NamesRig, name: string): Promise<void> {
+  await runOn(rig, 1, rig.skein, "down", "-n", name);
+}
+
+export async function untilService(
+  rig: NamesRig,
+  name: string,
+  holds: (service: ServiceView) => unknown,
+): Promise<void> {
+  const look = async () => {
+    const all = await apiOf(rig).call("listServices", { query: {}, signal: rig.signal });
+    if (!all.some((each) => each.name === name && holds(each))) throw new Error(`${holds}`);
+  };
+  await untilWorks(`Still not true of ${name}`, look, rig);
+}
+
+export async function untilWhole(rig: NamesRig): Promise<void> {
+  const look = async () => {
+    const nodes = await apiOf(rig).call("listNodes", { signal: rig.signal });
+    const { length } = nodes.filter(({ role }) => role === "leader" || role === "voter");
+    if (length < numbers.length) throw new Error(`${length} vote`);
+  };
+  await untilWorks("The cluster is not whole", look, rig);
+}

@@ -1,0 +1,98 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { startClients, stepsOf } from "../../test/e2e/autoscale/load.ts";
+import { apiOf, down, numbers, untilService, up } from "./edge-rig.ts";
+import { UnableToRun } from "./errors.ts";
+import { limitCase, neverCase } from "./limit-case.ts";
+import { image, type NamesRig, runOn } from "./names-rig.ts";
+import { type Case, median } from "./report.ts";
+
+const windowMs = 5_000;
+const cooldownMs = 10_000;
+const wakeMarginMs = 200;
+const crowd = 500;
+
+/** `most` is the least that 200 clients may be left with. */
+const targets = [
+  { name: "concurrency", rule: { min: 1, max: 12, concurrency: 20 }, most: 9 },
+  { name: "cpu", rule: { min: 2, max: 5, cpu: "50%" }, most: 5 },
+] as const;
+
+const app = (autoscale: object) => ({
+  image,
+  command: "/app",
+  ports: ["8001:80"],
+  "x-autoscale": autoscale,
+  deploy: { update_config: { monitor: "0s" }, resources: { reservations: { cpus: "0.1" } } },
+});
+
+/** From 2 clients to 200 and back, once for each kind of target. */
+export async function measureFollowing(rig: NamesRig): Promise<readonly Case[]> {
+  const cases: Case[] = [];
+  for (const target of targets) cases.push(...(await follow(rig, target)));
+  return cases;
+}
+
+async function follow(rig: NamesRig, { name, rule, most }: (typeof targets)[number]) {
+  const { machines, signal } = rig;
+  await up(rig, name, app({ ...rule, window: `${windowMs}ms`, cooldown: `${cooldownMs}ms` }));
+  const { input, tally } = startClients(machines, 0, "8001/work", numbers);
+  input.write("2\n");
+  await sleep(windowMs, undefined, { signal });
+  const roseAtMs = Date.now();
+  input.write("200\n");
+  await untilService(rig, name, ({ running, desired }) => running >= most && running === desired);
+  const upMs = Date.now() - roseAtMs;
+  await sleep(cooldownMs, undefined, { signal });
+  const fellAtMs = Date.now();
+  input.write("2\n");
+  await untilService(rig, name, ({ desired }) => desired === rule.min);
+  const downMs = Date.now() - fellAtMs;
+  input.end();
+  const { failures } = await tally;
+  const steps = await stepsOf(apiOf(rig), name, signal);
+  rig.say(`${name}: ${steps.map(({ to, atMs }) => `${to} at ${atMs - roseAtMs} ms`).join(", ")}`);
+  await down(rig, name);
+  const wrong = steps.filter(({ from, to, atMs }) => (atMs < fellAtMs ? to < from : to > from));
+  return [
+    limitCase(`${name}: until all serve`, [upMs], { unit: "ms", limit: 2 * windowMs }),
+    limitCase(`${name}: until all are let go`, [downMs], {
+      unit: "ms",
+      limit: cooldownMs + windowMs,
+    }),
+    neverCase(`${name}: steps against the load`, wrong.length),
+    neverCase(`${name}: failed requests`, failures.length),
+  ];
+}
+
+/** In each round, a request to each machine, and a start by each engine alone. */
+export async function measureWaking(rig: NamesRig): Promise<readonly Case[]> {
+  const name = "sleeper";
+  await up(rig, name, app({ min: 0, max: 1, idle: "1s", window: "1s" }));
+  const untilAsleep = () => untilService(rig, name, (each) => each.isAsleep && each.stopping === 0);
+  const [woken, bare]: [number[], number[]] = [[], []];
+  for (const on of Array.from({ length: rig.rounds }, () => numbers).flat()) {
+    await untilAsleep();
+    bare.push(await bareStartMs(rig, on));
+    const { first, failures } = await startClients(rig.machines, 1, "8001/", [on]).tally;
+    if (first === undefined) throw new UnableToRun(`It does not wake: ${failures}`);
+    woken.push(first.answeredAtMs - first.askedAtMs);
+    rig.say(
+      `m${on}: listens after ${first.listensAtMs - first.askedAtMs} ms, answers after ${woken.at(-1)} ms; by docker run it listens after ${bare.at(-1)} ms`,
+    );
+  }
+  await untilAsleep();
+  const { answered } = await startClients(rig.machines, crowd, "8001/", [2]).tally;
+  await down(rig, name);
+  return [
+    limitCase("wake: first answer", woken, { unit: "ms", limit: median(bare) + wakeMarginMs }),
+    neverCase(`wake: unanswered of ${crowd}`, crowd - answered),
+  ];
+}
+
+/** From `docker run` until the program listens. */
+async function bareStartMs(rig: NamesRig, on: number): Promise<number> {
+  const fromMs = Date.now();
+  const id = await runOn(rig, on, "docker", "run", "-d", image, "/app");
+  await runOn(rig, on, "docker", "stop", id);
+  return Number(await runOn(rig, on, "docker", "logs", id)) - fromMs;
+}

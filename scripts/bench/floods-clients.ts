@@ -1,0 +1,102 @@
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { flags, frame, head, preface, setting, uint32 } from "../../test/proxy/fixtures/frames.ts";
+import { UnableToRun } from "./errors.ts";
+
+/** Clients that misbehave towards the benchmark's own proxy, on the loopback address. */
+
+export const host = "a.test";
+const openHead = `GET / HTTP/1.1\r\nHost: ${host}\r\n`;
+export const request = `${openHead}\r\n`;
+const returnMs = 100;
+
+/** Resolves once it is in full swing, and goes on until it is disposed. */
+export type Flood = (port: number) => Promise<AsyncDisposable>;
+
+const repeated = (count: number, make: (stream: number) => readonly Buffer[]) =>
+  Buffer.concat(Array.from({ length: count }, (_, i) => make(2 * i + 1)).flat());
+
+const upload = (frameBytes: number) => [
+  preface,
+  head(1, { ":method": "POST" }, flags.endHeaders),
+  repeated(Math.floor(60_000 / frameBytes), () => [frame("data", 1, Buffer.alloc(frameBytes))]),
+];
+
+export const floods: Readonly<Record<string, Flood>> = {
+  malformed: returning(20, () => [Buffer.from(`${openHead}Content-Length: -1\r\n\r\n`)]),
+  heads: returning(5, () => [Buffer.from(openHead + "X-More: and more\r\n".repeat(10_000))]),
+  resets: returning(1, () => [
+    preface,
+    repeated(20_000, (stream) => [head(stream), frame("reset", stream, uint32(8))]),
+  ]),
+  settings: returning(1, () => [preface, repeated(100_000, () => [setting(4, 100)])]),
+  pings: returning(1, () => [
+    preface,
+    repeated(100_000, () => [frame("ping", 0, Buffer.alloc(8))]),
+  ]),
+  "data-1": returning(1, () => upload(1)),
+  "data-16": returning(1, () => upload(16)),
+  slow: staying(2_000, (socket) => {
+    socket.write(`${openHead}X-Slow: `);
+    const drip = setInterval(() => socket.write("x"), 500 + Math.random() * 1_000);
+    return once(
+      socket.on("close", () => clearInterval(drip)),
+      "connect",
+    );
+  }),
+  idle: staying(15_000, (socket) => {
+    socket.write(request);
+    return once(socket, "data");
+  }),
+};
+
+function open(port: number): Socket {
+  return connect(port, "127.0.0.1")
+    .on("error", () => undefined)
+    .resume();
+}
+
+/** So many clients send all of it at once, each on ten new connections a second. */
+function returning(count: number, make: () => readonly Buffer[]): Flood {
+  return async (port) => {
+    const bytes = Buffer.concat(make());
+    let isOver = false;
+    const clients = Array.from({ length: count }, async (_, place) => {
+      await sleep((returnMs * place) / count);
+      while (!isOver) {
+        const socket = open(port);
+        socket.write(bytes);
+        await sleep(returnMs);
+        socket.destroy();
+      }
+    });
+    return {
+      [Symbol.asyncDispose]: async () => {
+        isOver = true;
+        await Promise.all(clients);
+      },
+    };
+  };
+}
+
+function staying(count: number, begin: (socket: Socket) => Promise<unknown>): Flood {
+  return async (port) => {
+    const sockets: Socket[] = [];
+    const openSome = async () => {
+      while (sockets.length < count) {
+        const socket = open(port);
+        sockets.push(socket);
+        await begin(socket);
+      }
+    };
+    await Promise.all(Array.from({ length: 32 }, openSome));
+    if (sockets.some(({ destroyed }) => destroyed))
+      throw new UnableToRun(`${count} connections do not stay open. Raise ulimit -Hn to 20000.`);
+    return {
+      [Symbol.asyncDispose]: async () => {
+        for (const socket of sockets) socket.destroy();
+      },
+    };
+  };
+}

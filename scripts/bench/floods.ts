@@ -1,0 +1,105 @@
+import { execFile } from "node:child_process";
+import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { DemoNode } from "../demo/cluster.ts";
+import { root } from "../run.ts";
+import { UnableToRun } from "./errors.ts";
+import { floods, host, request } from "./floods-clients.ts";
+import { limitCase } from "./limit-case.ts";
+import { untilWorks } from "./orchestrate-sides.ts";
+import { findPrograms, freePorts } from "./processes.ts";
+import { buildPace } from "./proxy-latency.ts";
+import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
+
+const perSecond = 1_000;
+const bound = { unit: "ms", limit: 20 };
+const answer = "ok";
+const app = `http.createServer((q, a) => q.resume().on("end", () => a.end("${answer}"))).listen(process.env.PORT)`;
+
+export const floodsBench: Bench = {
+  name: "floods",
+  summary: "what other clients, and the daemon's loop, notice of clients that misbehave",
+  loads: ["none", ...Object.keys(floods)],
+  defaults: { rounds: 3, seconds: 2 },
+  run,
+};
+
+async function run(options: BenchOptions): Promise<readonly Case[]> {
+  const { seconds, signal } = options;
+  findPrograms([{ program: "musl-gcc", package: "musl-tools" }]);
+  options.say(describeLoad());
+  await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
+  await using started = new AsyncDisposableStack();
+  const pace = buildPace(temporary.path);
+  const { node, port } = await startNode(temporary.path, started);
+  const othersP99 = async () => {
+    const args = [port, request, answer.length, perSecond, seconds].map(String);
+    return Number((await promisify(execFile)(pace, args, { signal })).stdout.split(" ")[1]);
+  };
+  await othersP99();
+  const cases: Case[] = [];
+  for (const name of options.loads) {
+    await using _flood = await floods[name]?.(port);
+    await takeLoopDelay(node, signal);
+    const others: number[] = [];
+    while (others.length < options.rounds) others.push(await othersP99());
+    options.say(`${name}: ${others.map((ms) => ms.toFixed(1)).join(", ")} ms`);
+    cases.push(
+      limitCase(`${name}: p99 of others`, others, bound),
+      limitCase(`${name}: p99 of the daemon's loop`, [await takeLoopDelay(node, signal)], bound),
+    );
+  }
+  return cases;
+}
+
+async function startNode(directory: string, started: AsyncDisposableStack) {
+  const [port = 0, httpsPort, edgePort] = await freePorts(3);
+  const probe = join(import.meta.dirname, "floods-probe.mjs");
+  const node = new DemoNode({
+    name: "n1",
+    address: "127.0.0.1",
+    directory,
+    runtime: "process",
+    flags: [
+      `--listen=127.0.0.1:${edgePort}`,
+      `--http-port=${port}`,
+      `--https-port=${httpsPort}`,
+      "--names=off",
+      "--proxy-workers=1",
+    ],
+    program: [process.execPath, `--import=${probe}`, join(root, "src", "main.mjs")],
+  });
+  started.defer(() => node.remove());
+  await node.start(undefined);
+  const file = join(directory, "compose.yaml");
+  const web = {
+    image: directory,
+    command: [process.execPath, "-e", app],
+    "x-ingress": [`${host}:80`],
+    deploy: { update_config: { monitor: "0s" } },
+  };
+  await writeFile(file, JSON.stringify({ name: "floods", services: { web } }));
+  started.defer(async () => void (await node.skein("down", "-f", file)));
+  const { status, stderr } = await node.skein("up", "-f", file);
+  if (status !== 0) throw new UnableToRun(`The service does not start: ${stderr.trim()}`);
+  return { node, port };
+}
+
+/** Since it was last taken. */
+async function takeLoopDelay(
+  { pid, dataDirectory }: DemoNode,
+  signal: AbortSignal,
+): Promise<number> {
+  if (pid === undefined) throw new UnableToRun("The daemon has ended.");
+  const told = async () =>
+    (await readFile(`${dataDirectory}.log`, "utf8")).match(/(?<=^loop delay ).*/gm) ?? [];
+  const { length } = await told();
+  process.kill(pid, "SIGUSR2");
+  const look = async () => {
+    if ((await told()).length === length) throw new Error("its log has no new figure");
+  };
+  await untilWorks("The daemon does not tell its delay", look, { signal });
+  return Number((await told()).at(-1));
+}

@@ -1,0 +1,63 @@
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { collect, type Machines, neighbour } from "../machines.ts";
+
+const here = import.meta.dirname;
+const shared = ["/lib", "/lib64", process.execPath, join(here, "../../..")];
+
+/** Three replicas of `app.mjs`, in any image: they run this host's Node. */
+export const echoService = (image: string, version: number) => ({
+  image,
+  command: [process.execPath, join(here, "app.mjs")],
+  volumes: shared.filter(existsSync).map((path) => `${path}:${path}:ro`),
+  environment: { VERSION: version },
+  "x-ingress": ["web.test:80", { host: "h2c.test", port: 81, "x-app-protocol": "h2c" }],
+  "x-healthcheck": { tcp: ":80", interval: "1s", timeout: "10s", start_period: "1m" },
+  deploy: { replicas: 3, update_config: { monitor: "0s", parallelism: 3 } },
+});
+
+type Failure = { name: string; method: string; answer: string; atMs: number; tookMs: number };
+
+type Seen = {
+  count: number;
+  versions: number;
+  certificates: number;
+  longestMs: number;
+  /** The codes with which WebSockets ended. */
+  closings: number[];
+  failures: Failure[];
+};
+
+type Job = {
+  readonly through: readonly number[];
+  readonly ca: string;
+  /** By default well within the time for which an old replica is waited for. */
+  readonly socketLifeMs?: number;
+};
+
+/** What `clients.mjs` sees at 500 requests a second while something happens. */
+export async function loadDuring(
+  machines: Machines,
+  { through, ca, socketLifeMs = 1_000 }: Job,
+  what: () => Promise<unknown>,
+): Promise<Seen> {
+  const addresses = through.map((number) => machines.address(number));
+  const job = JSON.stringify({ addresses, ca, socketLifeMs, perSecond: 500 });
+  const clients = machines.open(neighbour.number, [
+    process.execPath,
+    join(here, "clients.mjs"),
+    job,
+  ]);
+  const result = collect(clients);
+  await Promise.race([once(clients.stdout, "data"), result]);
+  await what().finally(() => clients.stdin.end());
+  const { status, stdout, stderr } = await result;
+  if (status !== 0) throw new Error(stderr);
+  return JSON.parse(stdout);
+}
+
+export function failureKinds({ failures }: Seen): readonly string[] {
+  const kinds = Map.groupBy(failures, ({ name, answer }) => `${name}: ${answer.trim()}`);
+  return [...kinds].map(([kind, { length }]) => `${length} of ${kind}`);
+}
