@@ -57,16 +57,19 @@ function open(port: number): Socket {
     .resume();
 }
 
-/** So many clients send all of it at once, each on ten new connections a second. */
+/** So many clients send it on ten new connections a second each; every other time after a greeting. */
 function returning(count: number, make: () => readonly Buffer[]): Flood {
   return async (port) => {
-    const bytes = Buffer.concat(make());
+    const parts = make();
+    const bytes = Buffer.concat(parts);
     let isOver = false;
     const clients = Array.from({ length: count }, async (_, place) => {
       await sleep((returnMs * place) / count);
-      while (!isOver) {
+      for (let turn = 0; !isOver; turn += 1) {
         const socket = open(port);
-        socket.write(bytes);
+        const waits = parts[0] === preface && turn % 2 === 0;
+        socket.write(waits ? preface : bytes);
+        if (waits) socket.once("data", () => socket.write(bytes.subarray(preface.length)));
         await sleep(returnMs);
         socket.destroy();
       }

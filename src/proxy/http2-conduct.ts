@@ -3,10 +3,18 @@ export const vainBurst = 1_000;
 export const vainPerSecond = 200;
 /** In streams that end unanswered: new settings touch every stream, and nobody needs many. */
 const settingsCost = 10;
+/** A DATA frame with less holds no message of gRPC or WebSocket: it counts as a stream in vain. */
+const crumbBytes = 5;
+/** Streams in one turn of the loop. Twice what may be open: half were reset as they were sent. */
+const streamsAtOnceMax = 256;
+/** With the preface, before the server has said anything: four for each stream that may be open. */
+const firstFramesMax = 512;
+const prefaceBytes = 24;
 /** Between two looks: frames that neither carry a message nor answer one. */
 const idleBytesMax = 131_072;
 /** What each piece of a message excuses: its frame's head, updates of windows, a ping. */
 const framingBytes = 128;
+const frameHeadBytes = 9;
 
 /**
  * Tells a busy client of HTTP/2 from one that floods. Streams count however they were ended: a client
@@ -26,8 +34,25 @@ export class Conduct {
     return this.#allowance < 0;
   }
 
+  began(first: Buffer): void {
+    let frames = 0;
+    for (let at = prefaceBytes; at + frameHeadBytes <= first.length; frames += 1)
+      at += frameHeadBytes + first.readUIntBE(at, 3);
+    if (frames > firstFramesMax) this.#allowance = -1;
+  }
+
   streamWasVain(): void {
     this.#allowance -= 1;
+  }
+
+  streamsCameAtOnce(count: number): void {
+    if (count > streamsAtOnceMax) this.#allowance = -1;
+  }
+
+  /** One of many in its stream. It is passed on with others, so its head is excused here. */
+  smallFrameCame(bytes: number): void {
+    this.#excusedBytes += frameHeadBytes;
+    if (bytes < crumbBytes) this.#allowance -= 1;
   }
 
   settingsChanged(): void {
@@ -45,7 +70,7 @@ export class Conduct {
     { readBytes, heldBytes }: { readonly readBytes: number; readonly heldBytes: number },
   ): void {
     const unexcusedBytes = readBytes - this.#readBytes - this.#excusedBytes;
-    const forgiven = ((nowMs - this.#lookedAtMs) / 1000) * vainPerSecond;
+    const forgiven = (Math.max(0, nowMs - this.#lookedAtMs) / 1000) * vainPerSecond;
     const isFlooding = this.isFlooding || unexcusedBytes - heldBytes > idleBytesMax;
     this.#allowance = isFlooding ? -1 : Math.min(vainBurst, this.#allowance + forgiven);
     this.#lookedAtMs = nowMs;

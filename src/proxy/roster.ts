@@ -36,6 +36,14 @@ export class Roster<Member> {
     return this.size === 0 ? [] : this.#places.filter((member) => member !== undefined);
   }
 
+  /** All, `count` places at a time. Who leaves before its turn is left out. */
+  *inParts(count: number): Generator<readonly Member[]> {
+    for (let from = 0; from < this.#places.length; from += count) {
+      const part = this.#places.slice(from, from + count).filter((member) => member !== undefined);
+      if (part.length > 0) yield part;
+    }
+  }
+
   /** Up to `count` with their places; each call goes on where the last one has stopped. */
   inTurn(count: number): readonly (readonly [Member, number])[] {
     const found: [Member, number][] = [];

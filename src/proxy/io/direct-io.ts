@@ -11,7 +11,11 @@ import { headerBytes, payloadMaxBytes } from "../call-frames.ts";
  * same. `direct-io.test.ts` tells whether the pinned Node is.
  */
 type Innards = Socket & {
-  _handle?: { readonly fd?: number; useUserBuffer?(buffer: Uint8Array): void } | null;
+  _handle?: {
+    readonly fd?: number;
+    readStop?(): void;
+    useUserBuffer?(buffer: Uint8Array): void;
+  } | null;
   _events?: Partial<Record<"data" | "drain" | "end" | "close", unknown>>;
   _parent?: Socket | null;
   [field: symbol]: unknown;
@@ -93,6 +97,11 @@ export function wasReset(socket: Socket): boolean {
   } catch {
     return true;
   }
+}
+
+/** Also where a session of HTTP/2 does the reading, which takes up to 2 MB in one turn of the loop. */
+export function stopReading(socket: Socket): void {
+  (socket as Innards)._handle?.readStop?.();
 }
 
 /** Closes so that the other side cannot take it for a proper end, also beneath TLS. */

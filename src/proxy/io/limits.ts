@@ -125,6 +125,8 @@ export const refusalMs = 1_000;
  * tried again.
  */
 export const sweepIntervalMs = 1_000;
+/** Connections that are checked in one turn of the loop. */
+export const sweptAtOnce = 256;
 
 /** Calls at a time on one link, the connection that a node's calls to another share. */
 export const streamsPerLinkMax = 10_000;

@@ -1,11 +1,12 @@
 import { createServer, type Server, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { Roster } from "../roster.ts";
 import { bind, hostOf, type Sharing, takeOver } from "./bind.ts";
 import { absorbErrors } from "./connect-tcp.ts";
 import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
 import { letGo } from "./direct-io.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
-import { drainTimeoutMs, retiredIdleMs } from "./limits.ts";
+import { drainTimeoutMs, retiredIdleMs, sweptAtOnce } from "./limits.ts";
 
 /** A connection that a listener has accepted, as long as it is open. */
 export interface ServedConnection extends CountedConnection {
@@ -32,6 +33,7 @@ export class TcpListener {
   readonly #server: Server;
   readonly #connections = new Roster<ServedConnection>();
   #drainTimer: NodeJS.Timeout | undefined;
+  #isChecking = false;
 
   /** Rejects when the port cannot be bound. */
   static async open(options: ListenerOptions): Promise<TcpListener> {
@@ -74,7 +76,17 @@ export class TcpListener {
   }
 
   checkDeadlines(nowMs: number): void {
-    for (const connection of this.#connections.all()) connection.checkDeadline(nowMs);
+    if (!(this.isEmpty || this.#isChecking)) void this.#checkInParts(nowMs);
+  }
+
+  /** Thousands at once would hold up every request for milliseconds. */
+  async #checkInParts(nowMs: number): Promise<void> {
+    this.#isChecking = true;
+    for (const part of this.#connections.inParts(sweptAtOnce)) {
+      for (const connection of part) connection.checkDeadline(nowMs);
+      if (this.#connections.size > sweptAtOnce) await nextTurn();
+    }
+    this.#isChecking = false;
   }
 
   /** Lets end what a silence ends. */

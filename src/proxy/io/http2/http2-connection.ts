@@ -5,6 +5,7 @@ import { Conduct, vainBurst, vainPerSecond } from "../../http2-conduct.ts";
 import type { FieldList } from "../../http2-fields.ts";
 import { Roster } from "../../roster.ts";
 import { absorbErrors } from "../connect-tcp.ts";
+import { stopReading } from "../direct-io.ts";
 import {
   clientIdleTimeoutMs,
   fairStreams,
@@ -18,6 +19,7 @@ import type { ServedConnection } from "../tcp-listener.ts";
 import { ClientStream, type Http2Arrival } from "./client-stream.ts";
 import { refuse } from "./resets.ts";
 import { http2, sessionOptions, setUp } from "./sessions.ts";
+import { gatherSmallFrames } from "./small-frames.ts";
 
 const options = {
   ...sessionOptions,
@@ -53,6 +55,7 @@ export class Http2Connection implements ServedConnection {
     this.#arrival = arrival;
     this.#conduct = new Conduct(nowMs);
     this.#restsSinceMs = nowMs;
+    this.#judgeFirstRead();
     const session = http2().performServerHandshake(socket, options);
     this.#session = session;
     setUp(session, socket);
@@ -62,6 +65,16 @@ export class Http2Connection implements ServedConnection {
       this.#conduct.settingsChanged();
       this.#endFlood();
     });
+    this.#endFlood();
+  }
+
+  /** Node goes through all that was read before the session, and tells of its streams only then. */
+  #judgeFirstRead(): void {
+    const socket = this.#socket;
+    if (socket.readableLength === 0) return;
+    const first: Buffer = socket.read(socket.readableLength);
+    this.#conduct.began(first);
+    if (!this.#conduct.isFlooding) socket.unshift(first);
   }
 
   get idleSinceMs(): number | undefined {
@@ -132,6 +145,7 @@ export class Http2Connection implements ServedConnection {
       return;
     }
     const request = new ClientStream(stream, { named, fields }, this.#nextArrival(), this.#conduct);
+    if (!stream.endAfterHeaders) gatherSmallFrames(stream, this.#admitSmallFrame);
     const place = this.#streams.add(request);
     stream.on("close", () => {
       if (isExtra) limit.leave();
@@ -141,7 +155,19 @@ export class Http2Connection implements ServedConnection {
     });
     // After all that came with it: a short body travels with its head, and a reset reaches no replica.
     if (this.#unstarted.push(request) === 1) setImmediate(this.#startAll);
+    this.#conduct.streamsCameAtOnce(this.#unstarted.length);
+    this.#endFlood();
+    // Only this makes Node stop within a read, which may hold thousands of streams more. It is safe
+    // while no stream can be waiting for its trailers.
+    if (this.#isSentAway && !this.#streams.all().some(({ hasAnswered }) => hasAnswered))
+      this.#session.destroy(undefined, http2().constants.NGHTTP2_ENHANCE_YOUR_CALM);
   }
+
+  readonly #admitSmallFrame = (bytes: number): boolean => {
+    this.#conduct.smallFrameCame(bytes);
+    this.#endFlood();
+    return !this.#isSentAway;
+  };
 
   readonly #startAll = (): void => {
     for (const request of this.#unstarted.splice(0)) request.start();
@@ -163,9 +189,10 @@ export class Http2Connection implements ServedConnection {
   #endFlood(): void {
     if (!this.#conduct.isFlooding || this.#isSentAway) return;
     this.#isSentAway = true;
+    stopReading(this.#socket);
     this.#arrival.context.counters.refusals += 1;
     const code = http2().constants.NGHTTP2_ENHANCE_YOUR_CALM;
-    // With this nghttp2 skips the streams that still come; the rest is done a turn later, as resets are.
+    // The rest is done a turn later, as resets are.
     if (!this.#session.destroyed) this.#session.goaway(code);
     setImmediate(() => {
       this.#session.destroy(undefined, code);
