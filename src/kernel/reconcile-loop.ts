@@ -7,7 +7,7 @@ export type ReconcileLoopOptions = {
   readonly onError: (error: unknown, retryInMs: number) => void;
   readonly clock: Clock;
   /** The longest time between two passes when nothing wakes the loop. */
-  readonly resyncMs: number;
+  readonly resyncMs: number | (() => number);
   readonly retryMaxMs: number;
 };
 
@@ -30,7 +30,8 @@ export async function runReconcileLoop(
     try {
       await reconcile({ signal });
       failures = 0;
-      await wakeup.wait(clock, { atMostMs: resyncMs, slackMs: resyncMs / 10, signal });
+      const atMostMs = typeof resyncMs === "number" ? resyncMs : resyncMs();
+      await wakeup.wait(clock, { atMostMs, slackMs: atMostMs / 10, signal });
     } catch (error) {
       if (signal.aborted) return;
       const retryInMs = Math.min(100 * 2 ** failures, retryMaxMs);

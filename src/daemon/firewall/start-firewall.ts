@@ -16,6 +16,8 @@ import { MachineNeeds } from "./machine-needs.ts";
 
 /** For what tells nobody when it changes: the port of SSH, a flushed table. */
 const lookAgainMs = 20_000;
+/** With neither a table nor a hook there is nothing to look at. */
+const unusedMs = 86_400_000;
 
 export type Firewall = {
   readonly handlers: FirewallHandlers;
@@ -42,16 +44,18 @@ export function startFirewall(base: Base, parts: Parts): Firewall {
     needs: async () => ({ ports: await needs.ports(), bridges: needs.bridges() }),
   });
   const hook = settings.firewallHook && new FirewallHook(settings.firewallHook, paths.hookedPorts);
+  const resyncMs = () => (firewall.isKept || hook ? lookAgainMs : unusedMs);
+  const shared = { logger: base.logger, starting, resyncMs };
   // Each by itself: a cloud that is slow holds up no rule of the machine.
   const loops = [
-    startLoop(base, starting, async () => {
+    startLoop(shared, async () => {
       needs.forgetSsh();
       await firewall.mend();
     }),
-    startLoop(base, starting, async () => {
+    startLoop(shared, async () => {
       if (isReady.get()) await firewall.follow();
     }),
-    startLoop(base, starting, async (signal) => {
+    startLoop(shared, async (signal) => {
       if (!(hook && isReady.get())) return;
       const ports = [...(await needs.ports()), ...(firewall.confirmed?.allowed ?? [])];
       await hook.tell({ node: name(), nodes: nodesOf(store.state.get()), ports }, signal);
@@ -72,12 +76,20 @@ export function startFirewall(base: Base, parts: Parts): Firewall {
     }),
   );
   const warnings = () => [...new Set(loops.flatMap(({ failure }) => failure() ?? []))];
-  return { warnings, handlers: firewallHandlers({ firewall, needs, name, warnings, wake, clock }) };
+  const wakeAll = () => {
+    for (const loop of loops) loop.wake();
+  };
+  return {
+    warnings,
+    handlers: firewallHandlers({ firewall, needs, name, warnings, wake: wakeAll, clock }),
+  };
 }
 
+type LoopParts = Pick<Base, "logger"> &
+  Pick<Parts, "starting"> & { readonly resyncMs: () => number };
+
 function startLoop(
-  { logger }: Base,
-  starting: AsyncDisposableStack,
+  { logger, starting, resyncMs }: LoopParts,
   pass: (signal: AbortSignal) => Promise<void>,
 ) {
   const wakeup = new Wakeup();
@@ -91,7 +103,7 @@ function startLoop(
     failure = messageOf(error);
     logger.warn({ part: "firewall", retryInMs }, failure);
   };
-  const options = { reconcile, onError, clock, resyncMs: lookAgainMs, retryMaxMs: 60_000 };
+  const options = { reconcile, onError, clock, resyncMs, retryMaxMs: 60_000 };
   const ended = runReconcileLoop(wakeup, options, ending.signal);
   starting.defer(async () => {
     ending.abort();
