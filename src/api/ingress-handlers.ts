@@ -86,7 +86,7 @@ export function explainUrl(facts: Facts, url: URL): UrlView {
     .filter(({ host, path }) => host === match.value.host && path === match.value.path)
     .map((route) => ({
       view: route.value,
-      ...(atTheDoor(route.value, scheme, refusal) ?? outcomeOf(route, target)),
+      ...(atTheDoor(route.value, scheme, refusal) ?? outcomeOf(route, target, url)),
     }));
   return {
     url: url.href,
@@ -129,9 +129,15 @@ function atTheDoor(
     : served("is redirected to HTTPS, unless a trusted proxy says that it came so");
 }
 
-function outcomeOf({ path, options = {}, backend, value }: Listed, target: string): Outcome {
+function outcomeOf(
+  { path, options = {}, backend, value }: Listed,
+  target: string,
+  url: URL,
+): Outcome {
   if (options.isInMaintenance) return refused("gets 503: `maintenance` is set");
   const rules = new RouteRules(path, options);
+  const loop = rules.loopAt(target, { host: url.host, isTls: url.protocol === "https:" });
+  if (loop !== undefined) return refused(`gets 404: ${loop}`);
   const location = rules.locationFor(target);
   const guard = options.users === undefined ? "" : ", with a password";
   if (location !== undefined) return served(`is redirected to ${location}${guard}`);

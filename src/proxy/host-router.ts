@@ -3,6 +3,7 @@ import { isGuarded, movesPath } from "./rules/kinds.ts";
 import { hostName, wildcardOf } from "./server-name.ts";
 import {
   isPlain,
+  isPrefix,
   loosely,
   looseReadings,
   meaningOf,
@@ -102,9 +103,4 @@ function matchWithCare<T>(rules: readonly Rule<T>[], target: string): Match<T> |
   const spelled = [...prefix, ...path.split("/").slice(prefix.length)].join("/");
   if (spelled === written) return rule;
   return { value, reading: { target: spelled + target.slice(written.length) } };
-}
-
-function isPrefix(prefix: string, path: string): boolean {
-  if (!path.startsWith(prefix)) return false;
-  return prefix.endsWith("/") || path.length === prefix.length || path[prefix.length] === "/";
 }

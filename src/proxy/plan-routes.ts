@@ -34,6 +34,7 @@ import {
   portsOf,
   type RoutePlan,
 } from "./route-table.ts";
+import { withSharedPasswords } from "./shared-passwords.ts";
 
 export type RoutingFacts = {
   readonly state: ClusterState;
@@ -98,7 +99,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
     stateIndex: facts.state.index,
     publishedPorts: sorted.filter(({ address }) => address === undefined),
     ...(narrowPorts.length > 0 && { narrowPorts }),
-    hostRoutes: [...hostRoutes.values()].sort(
+    hostRoutes: withSharedPasswords([...hostRoutes.values()]).toSorted(
       (a, b) => compareText(a.host, b.host) || compareText(a.path, b.path),
     ),
     ...(holder && { httpsPortHolder: holder }),

@@ -14,8 +14,11 @@ export type OwnAnswer = {
 type Asked = { readonly keepsAlive: boolean; readonly isHttp10: boolean; readonly isHead: boolean };
 
 /** An answer in plain text with which the connection ends. */
-export function answerText(status: number, message?: string): string {
-  return ownAnswerText({ status, message }, { keepsAlive: false, isHttp10: false, isHead: false });
+export function answerText(status: number, message?: string, fields?: string): string {
+  return ownAnswerText(
+    { status, message, fields },
+    { keepsAlive: false, isHttp10: false, isHead: false },
+  );
 }
 
 /** Head and body, a character for each octet. */

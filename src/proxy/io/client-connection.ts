@@ -121,12 +121,18 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     } else this.#awaitRequest();
   }
 
-  exchangeFailed({ hasAnswered, endsAtClose, message, status = 502 }: ExchangeFailure): void {
+  exchangeFailed({
+    hasAnswered,
+    endsAtClose,
+    message,
+    status = 502,
+    fields,
+  }: ExchangeFailure): void {
     this.#exchange = undefined;
     // Half an answer must not look like a whole one.
     if (endsAtClose) reset(this.#socket);
     else if (hasAnswered) this.#close();
-    else this.#refuse(status, message);
+    else this.#refuse(status, message, fields);
   }
 
   onData(lent: Buffer): void {
@@ -235,12 +241,12 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   /** Answers in the place of a replica, or cuts the answer that has begun. The connection ends. */
-  #refuse(status: number, message?: string): void {
+  #refuse(status: number, message?: string, fields?: string): void {
     this.#arrival.context.counters.refusals += 1;
     this.#exchange?.abort();
     this.#exchange = undefined;
     if (this.#wire.hasAnswered) reset(this.#socket);
-    else if (this.#socket.writable) this.respond(answerText(status, message));
+    else if (this.#socket.writable) this.respond(answerText(status, message, fields));
     this.#close();
   }
 

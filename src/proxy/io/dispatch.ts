@@ -81,7 +81,7 @@ function dispatchByRules(
   }
   const request = forwardRequest(head, bytes, ruled.origin, ruled.forwardedHead);
   const send = (sent: ForwardedRequest, from: ExchangeClient) =>
-    toReplica(sent, found, arrival, from);
+    toReplica({ ...sent, ownFields: () => ruled.answerHead("") }, found, arrival, from);
   const { options } = ruled.rules;
   const mayOversleep = found.backend.demand?.holdMs !== undefined;
   return isWatched(options) || (mayOversleep && options.maintenancePage !== undefined)

@@ -88,6 +88,8 @@ export type ExchangeFailure = {
   readonly message: string;
   /** Absent: 502. */
   readonly status?: number;
+  /** What the route adds to the head of each answer. */
+  readonly fields?: string | undefined;
 };
 
 /** What the client, and the log, are told. */

@@ -31,6 +31,8 @@ export type ForwardedRequest = {
   readonly asksUpgrade: boolean;
   readonly keepsAlive: boolean;
   readonly onAnswer?: AnswerHook | undefined;
+  /** Lines for the head of the answer that tells of a failure. */
+  readonly ownFields?: (() => string) | undefined;
 };
 
 /**
@@ -48,6 +50,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   /** Of the cookie by which it asks for a replica. */
   readonly #token: string | undefined;
   readonly #onAnswer: AnswerHook | undefined;
+  readonly #ownFields: ForwardedRequest["ownFields"];
   readonly #isRepeatable: boolean;
   readonly #isH2c: boolean;
   readonly #backend: LiveBackend;
@@ -74,6 +77,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#origin = request.origin;
     this.#token = backend.balancer.cookie?.tokenIn(request.text);
     this.#onAnswer = request.onAnswer;
+    this.#ownFields = request.ownFields;
     this.#isSent = request.isWhole;
     this.#isRepeatable = request.isWhole && request.isIdempotent;
     // Few servers take WebSockets by HTTP/2, and most that speak it speak HTTP/1 as well.
@@ -272,6 +276,6 @@ export class HttpExchange implements Exchange, ClientExchange {
     // That is how every tunnel ends.
     const isTunnel = this.asksUpgrade && failure.hasAnswered;
     if (!isTunnel) failures.note(failure.message, nowMs(), this.#endpoint?.endpoint.taskId);
-    this.#client.exchangeFailed(failure);
+    this.#client.exchangeFailed({ ...failure, fields: this.#ownFields?.() });
   }
 }

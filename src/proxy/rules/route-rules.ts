@@ -1,6 +1,6 @@
 import { AddressRanges } from "../../spec/index.ts";
 import type { RouteOptions } from "../../spec/ingress-spec.ts";
-import { pathOf, rebased, withoutLastSlash } from "../url-path.ts";
+import { isPrefix, pathOf, rebased, withoutLastSlash } from "../url-path.ts";
 import { fieldWriter } from "./field-lines.ts";
 import { type Caller, forwardingLines } from "./forwarded.ts";
 import { RateLimiter } from "./rate-limiter.ts";
@@ -38,6 +38,17 @@ export class RouteRules {
     if (redirect === undefined) return undefined;
     const { to, dropsPath } = redirect;
     return dropsPath || /[?#]/.test(to) ? to : rebased(target, this.#path, to);
+  }
+
+  /** Why a request is not redirected: it is where the redirect leads, and would come back for ever. */
+  loopAt(target: string, { host, isTls }: Pick<Caller, "host" | "isTls">): string | undefined {
+    const { redirect } = this.options;
+    const here = redirect && URL.parse(`${isTls ? "https" : "http"}://${host}`);
+    const to = here && URL.parse(redirect.to, here.href);
+    if (!to || to.origin !== here.origin) return undefined;
+    if (!(isPrefix(this.#path, to.pathname) && isPrefix(to.pathname, pathOf(target))))
+      return undefined;
+    return `The route of ${this.#path} redirects to ${to.pathname}, which needs a route without a redirect.`;
   }
 
   requestLines(kept: string, caller: Caller): string {

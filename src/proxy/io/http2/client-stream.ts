@@ -134,10 +134,10 @@ export class ClientStream implements ExchangeClient {
     this.#discardInput();
   }
 
-  exchangeFailed({ message, status = 502 }: ExchangeFailure): void {
+  exchangeFailed({ message, status = 502, fields }: ExchangeFailure): void {
     // That is how each tunnel ends.
     if (this.#kind === "websocket" && this.#isReading) this.exchangeEnded();
-    else this.#refuse(status, message);
+    else this.#refuse(status, message, fields);
   }
 
   #dispatch(head: RequestHead, headBytes: Buffer): void {
@@ -207,9 +207,9 @@ export class ClientStream implements ExchangeClient {
     return isUploading && stream.readableFlowing ? bodyStallTimeoutMs : undefined;
   }
 
-  #refuse(status: number, message?: string): void {
+  #refuse(status: number, message?: string, fields?: string): void {
     if (!this.hasAnswered) this.#arrival.context.counters.refusals += 1;
-    this.#answer.fail(status, message);
+    this.#answer.fail(status, message, fields);
     this.#discardInput();
   }
 

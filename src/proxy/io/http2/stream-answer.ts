@@ -38,7 +38,7 @@ export class StreamAnswer {
   }
 
   /** In the place of the answer, or of its rest. */
-  fail(status: number, message = ""): void {
+  fail(status: number, message = "", fields?: string): void {
     const stream = this.#stream;
     if (stream.closed) return;
     if (this.#kind === "grpc" && status >= 500 && this.#body?.mayTrail !== false) {
@@ -50,7 +50,7 @@ export class StreamAnswer {
           isChunked: false,
         });
     } else if (this.#body === undefined) {
-      this.write(answerText(status, message || undefined));
+      this.write(answerText(status, message || undefined, fields));
       this.end();
     } else {
       breakOff(stream);

@@ -101,6 +101,8 @@ export class RuledRequest {
   #judgeAfter(verdict: Verdict): OwnAnswer | undefined {
     if (verdict !== "right") return notAdmitted[verdict];
     const { redirect, maxBodyBytes = Number.POSITIVE_INFINITY } = this.rules.options;
+    const loop = this.rules.loopAt(this.#target, this.#caller);
+    if (loop !== undefined) return { status: 404, message: loop };
     const location = this.rules.locationFor(this.#target);
     if (location !== undefined) return this.#redirect(location, redirect?.isPermanent === true);
     return this.head.contentLength > maxBodyBytes ? tooLarge(maxBodyBytes) : undefined;

@@ -1,0 +1,14 @@
+import type { HostRoute } from "./route-table.ts";
+
+/** Where services share a route, one that names no users gets those of the first that does. */
+export function withSharedPasswords(routes: readonly HostRoute[]): readonly HostRoute[] {
+  const guards = Map.groupBy(
+    routes.filter(({ options }) => options?.users !== undefined),
+    ({ host, path }) => host + path,
+  );
+  return routes.map((route) => {
+    const users = guards.get(route.host + route.path)?.[0]?.options?.users;
+    if (users === undefined || route.options?.users !== undefined) return route;
+    return { ...route, options: { ...route.options, users } };
+  });
+}
