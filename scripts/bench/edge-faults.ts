@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { echoService, failureKinds, loadDuring } from "../../test/e2e/edge/load.ts";
+import { echoService, failureKinds, loadDuring, unrepeated } from "../../test/e2e/edge/load.ts";
 import { neighbour } from "../../test/e2e/machines.ts";
 import { numbers, untilService, up } from "./edge-rig.ts";
 import { UnableToRun } from "./errors.ts";
@@ -51,7 +51,7 @@ export async function measurePowerLoss(rig: NamesRig): Promise<readonly Case[]> 
   return [
     limitCase("power-loss: until the last error", [lastMs], bound),
     limitCase("power-loss: slowest answer", [longestMs], { ...bound, isBar: false }),
-    neverCase("power-loss: failed GETs", failures.filter(({ method }) => method === "GET").length),
+    neverCase("power-loss: GETs not sent again", unrepeated(seen).length),
   ];
 }
 

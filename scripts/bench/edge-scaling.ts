@@ -4,6 +4,7 @@ import { apiOf, down, numbers, untilService, up } from "./edge-rig.ts";
 import { UnableToRun } from "./errors.ts";
 import { limitCase, neverCase } from "./limit-case.ts";
 import { image, type NamesRig, runOn } from "./names-rig.ts";
+import { callEngine } from "./orchestrate-engines.ts";
 import { type Case, median } from "./report.ts";
 
 const windowMs = 5_000;
@@ -77,7 +78,7 @@ export async function measureWaking(rig: NamesRig): Promise<readonly Case[]> {
     if (first === undefined) throw new UnableToRun(`It does not wake: ${failures}`);
     woken.push(first.answeredAtMs - first.askedAtMs);
     rig.say(
-      `m${on}: listens after ${first.listensAtMs - first.askedAtMs} ms, answers after ${woken.at(-1)} ms; by docker run it listens after ${bare.at(-1)} ms`,
+      `m${on}: listens after ${first.listensAtMs - first.askedAtMs} ms, answers after ${woken.at(-1)} ms; by the engine alone it listens after ${bare.at(-1)} ms`,
     );
   }
   await untilAsleep();
@@ -89,10 +90,17 @@ export async function measureWaking(rig: NamesRig): Promise<readonly Case[]> {
   ];
 }
 
-/** From `docker run` until the program listens. */
+/** From the first word to the engine until the program listens. */
 async function bareStartMs(rig: NamesRig, on: number): Promise<number> {
+  const post = <T>(path: string, body?: object) =>
+    callEngine<T>(rig.machines.engineSocket(on), {
+      method: "POST",
+      path: `/containers/${path}`,
+      body,
+    });
   const fromMs = Date.now();
-  const id = await runOn(rig, on, "docker", "run", "-d", image, "/app");
-  await runOn(rig, on, "docker", "stop", id);
-  return Number(await runOn(rig, on, "docker", "logs", id)) - fromMs;
+  const { Id } = await post<{ Id: string }>("create", { Image: image, Cmd: ["/app"] });
+  await post(`${Id}/start`);
+  await runOn(rig, on, "docker", "stop", Id);
+  return Number(await runOn(rig, on, "docker", "logs", Id)) - fromMs;
 }

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import t from "tap";
 import { notLong } from "../long.ts";
-import { echoService, failureKinds, loadDuring } from "./edge/load.ts";
+import { echoService, failureKinds, loadDuring, unrepeated } from "./edge/load.ts";
 import { neighbour } from "./machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "./names/cluster.ts";
 import { probeImage } from "./names/probe.ts";
@@ -121,7 +121,7 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
 
   await t.test("a loss of power fails only what cannot be sent twice", { timeout }, async (t) => {
     await cluster.task("shop/web", 3);
-    const { failures } = await during([1, 2], async () => {
+    const seen = await during([1, 2], async () => {
       await machines.kill(3);
       await watch.until(
         "its replicas are replaced",
@@ -130,9 +130,6 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
           (await cluster.tasks("shop/web")).filter(({ node }) => node !== "m3").length === 3,
       );
     });
-    t.strictSame(
-      failures.filter(({ method }) => method === "GET"),
-      [],
-    );
+    t.strictSame(unrepeated(seen), []);
   });
 });

@@ -50,6 +50,10 @@ t.test(
     );
     const why = await node.skein("why", "https://site.localhost:8443/admin/x");
     t.match(
+      (await node.skein("why", "site.localhost/admin")).stdout,
+      /^https:\S+:8443\/admin goes to/,
+    );
+    t.match(
       why.stdout,
       /goes to kinds\/web:80 as \/admin\/x, with a password\n.*web\.1 on n1.*ann:<hidden/s,
     );

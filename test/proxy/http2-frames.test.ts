@@ -1,11 +1,14 @@
 import { once } from "node:events";
 import { connect } from "node:net";
+import { PassThrough } from "node:stream";
+import { connect as connectTls } from "node:tls";
 import t from "tap";
 import { Conduct } from "../../src/proxy/http2-conduct.ts";
+import { gatherSmallFrames } from "../../src/proxy/io/http2/small-frames.ts";
 import { flags, frame, head, preface, setting, uint32, verdict } from "./fixtures/frames.ts";
-import { askOver, hurry, openSession } from "./fixtures/http2.ts";
+import { askOver, hurry, openSession, resultOf } from "./fixtures/http2.ts";
 import { local, startBackend, until } from "./fixtures/rig.ts";
-import { hostRoute, startSecureRig } from "./fixtures/secure-rig.ts";
+import { hostRoute, startSecureRig, trusting } from "./fixtures/secure-rig.ts";
 
 const replica = await startBackend(t, "a", (request, response) => {
   request.resume().on("end", () => response.end(`ok${request.headers["evil"] ?? ""}`));
@@ -84,13 +87,52 @@ t.test("who floods is sent away, and another client stays", async (t) => {
     settings: times(500, () => [setting(4, 100)]),
     pings: times(30_000, () => [frame("ping", 0, Buffer.alloc(8))]),
     unknown: times(50, () => [frame("unknown", 0, Buffer.alloc(16_000))]),
+    crumbs: [open(1), ...times(2_000, () => [frame("data", 1, x)])],
     endless: [head(1, {}, 0), ...times(100, () => [frame("continuation", 1)])],
   };
   const before = rig.engine.stats().requests;
-  const sockets = Object.values(floods).map((frames) => send(frames).resume());
+  const sockets = Object.values(floods).flatMap((frames) => {
+    const greeted = connectTls({
+      ...trusting,
+      host: "127.0.0.1",
+      port: rig.port,
+      ALPNProtocols: ["h2"],
+    });
+    greeted.on("error", () => undefined).write(preface);
+    greeted.once("data", () => greeted.write(Buffer.concat(frames)));
+    return [send(frames).resume(), greeted];
+  });
   await until(() => sockets.every((socket) => socket.destroyed), "all are closed");
   t.ok(rig.engine.stats().requests - before < 100, "replicas are spared");
   t.has(await askOver(other), { body: "ok" });
+});
+
+t.test("small frames are gathered, in their order", async (t) => {
+  const stream = new PassThrough();
+  const pieces: string[] = [];
+  gatherSmallFrames(
+    stream.on("data", (piece) => pieces.push(`${piece}`)),
+    () => true,
+  );
+  await once(stream, "resume");
+  const sent = Array.from({ length: 100 }, (_, i) => `${i},`.repeat(i === 50 ? 1_000 : 1));
+  for (const text of sent) stream.push(Buffer.from(text));
+  stream.push(null);
+  await once(stream, "end");
+  t.equal(pieces.join(""), sent.join(""));
+  t.equal(pieces.length, 11);
+});
+
+t.test("a body of small frames that exceeds every window arrives", async (t) => {
+  const stream = (await openSession(t, rig.port)).request({
+    ":method": "POST",
+    ":authority": "a.test",
+  });
+  const result = resultOf(stream);
+  for (let i = 0; i < 1_200; i += 1)
+    await new Promise((sent) => stream.write("x".repeat(1_000), sent));
+  stream.end();
+  t.has(await result, { body: "ok" });
 });
 
 t.test("a client that cancels and uploads much is no flood", async (t) => {

@@ -522,6 +522,30 @@ t.test("no removal is told to a node that is suspect, unknown or has no address"
   t.equal(planRoutes({ ...given, state }).unattendedNodes, undefined);
 });
 
+t.test("a share of a route that names no users is guarded by those of another", async (t) => {
+  const [ann, bob] = ["ann", "bob"].map((name) => [{ name, hash: "x" }]);
+  const shares = [
+    ["/", undefined],
+    ["/", ann],
+    ["/", bob],
+    ["/open", undefined],
+  ] as const;
+  const services = shares.flatMap(([path, users], i) => {
+    const ingress = [{ host: "a.test", path, port: 80, options: { weight: 1, users } }];
+    const { state } = facts([], { spec: serviceSpec({ ingress }) });
+    return [...state.services.values()].map((each) => [serviceKey("shop", `s${i}`), each] as const);
+  });
+  const given = facts([]);
+  const { hostRoutes } = planRoutes({
+    ...given,
+    state: { ...given.state, services: new Map(services) },
+  });
+  t.strictSame(
+    hostRoutes.map(({ options }) => options?.users),
+    [ann, ann, bob, undefined],
+  );
+});
+
 t.test("a canary has the share of its tasks, or its weight", async (t) => {
   const replicas = [1, 0, 0, 0].map((revision, i) => ({ id: `t${i}`, node: "n1", revision }));
   const balancingWith = (weightPercent: number | undefined, running = replicas) => {

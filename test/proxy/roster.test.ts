@@ -22,3 +22,12 @@ t.test("a roster holds what a set would, in no more places than it ever needed",
   }
   t.ok(Math.max(...places.values()) < 20);
 });
+
+t.test("it is gone through in parts, without those who have left meanwhile", async (t) => {
+  const roster = new Roster<string>();
+  for (const name of "abcde") roster.add(name);
+  const parts = roster.inParts(2);
+  t.strictSame(parts.next().value, ["a", "b"]);
+  roster.remove("c", 2);
+  t.strictSame([...parts], [["d"], ["e"]]);
+});

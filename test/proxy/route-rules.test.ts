@@ -8,6 +8,7 @@ import t from "tap";
 import { Passwords, waitingPerClientMax } from "../../src/proxy/io/rules/passwords.ts";
 import { planFor } from "../../src/proxy/older-proxy.ts";
 import { RateLimiter, rememberedClients } from "../../src/proxy/rules/rate-limiter.ts";
+import { askOver, openSession } from "./fixtures/http2.ts";
 import {
   type Answer,
   backend,
@@ -163,6 +164,23 @@ t.test("only who knows a password gets in, with any usual hash", async (t) => {
   }
   await change([{ basic_auth: [`other:${hashes.sha}`] }]);
   t.has(await get("/", as("sha:sé:cret")), { status: 401 }, "who is taken out stays out");
+});
+
+t.test("a redirect to below itself ends there", async (t) => {
+  const { get } = await startRuled(t, [{ redirect: "/app" }, { path: "/a/old", redirect: "/a" }]);
+  t.equal(sentOn(await get("/apple")), "302 /app/apple");
+  t.match(`${(await get("/app/apple")).body}`, /^404.*redirects to \/app, which needs a route/s);
+  t.equal(sentOn(await get("/a/old/x")), "302 /a/x");
+});
+
+t.test("the answer for a replica that fails has the route's headers", async (t) => {
+  const rule = { response_headers: { "X-Own": "1" } };
+  const { get, port } = await startRuled(t, [rule, { ...rule, path: "/timed", timeout: "1m" }], {
+    handler: ({ socket }) => socket.end("nonsense\r\n\r\n"),
+  });
+  for (const path of ["/", "/timed"])
+    t.has(await get(path), { status: 502, headers: { "x-own": "1" } });
+  t.has(await askOver(await openSession(t, port)), { headers: { ":status": 502, "x-own": "1" } });
 });
 
 t.test("who guesses waits in a short queue, and who was right does not", async (t) => {

@@ -29,6 +29,29 @@ export async function listRoutes(session: Session): Promise<void> {
   await warnWithoutQuorum(session);
 }
 
+/** Of `HOST[:PORT][/PATH]`, by HTTPS where that is served. A service of that name comes first. */
+export async function urlMeantBy(
+  { client, signal }: Session,
+  text: string,
+): Promise<string | undefined> {
+  const url = /^[\w.-]+\.[a-z][\w-]*(?:[:/]|$)/i.test(text) && URL.parse(`http://${text}`);
+  if (!url) return undefined;
+  const [first = ""] = text.split("/");
+  const services = await client.call("listServices", { query: {}, signal });
+  if (services.some(({ name }) => name === first)) return undefined;
+  // An older daemon knows of no routes.
+  const routes = await client.call("listRoutes", { query: {}, signal }).catch(() => []);
+  const names = [url.hostname, url.hostname.replace(/^[^.]+/, "*")];
+  const own = routes.filter(({ host }) => names.includes(host));
+  const mayBeTask = services.some(({ name }) => first.startsWith(`${name}.`));
+  if (own.length === 0) return mayBeTask || routes.length === 0 ? undefined : url.href;
+  const served = own.flatMap(({ urls }) => urls.flatMap((each) => URL.parse(each) ?? []));
+  const fitting = served.filter(({ port }) => url.port === "" || (port || "443") === url.port);
+  const { protocol, port } =
+    fitting.find((each) => each.protocol === "https:") ?? fitting[0] ?? url;
+  return Object.assign(url, { protocol, port }).href;
+}
+
 /** `skein why URL`: ends with 1 when nobody would answer it. */
 export async function whyUrl(
   session: Session,

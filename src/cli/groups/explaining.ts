@@ -35,9 +35,12 @@ export function addExplaining(program: Command): void {
       if (String(name).includes("://"))
         return (await load.route()).whyUrl(session, String(name), { at, to });
       if (to !== undefined) return (await load.reach()).whyTo(session, String(name), String(to));
-      return at === undefined
+      if (at !== undefined) return (await load.past()).whyThen(session, String(name), String(at));
+      const routes = await load.route();
+      const url = await routes.urlMeantBy(session, String(name));
+      return url === undefined
         ? (await load.planning()).why(session, String(name))
-        : (await load.past()).whyThen(session, String(name), String(at));
+        : routes.whyUrl(session, url, {});
     },
   );
   client(

@@ -1,4 +1,5 @@
 import { codeOf } from "../../kernel/index.ts";
+import { longestTimerMs } from "../../kernel/io/system.ts";
 import { connectTcp } from "./connect-tcp.ts";
 
 /** Looks in a row without a sign of life. They are counted, so that a stall here blames nobody. */
@@ -41,7 +42,10 @@ export class NodeVigil {
   asked(endpoint: Watched): void {
     this.#watched.add(endpoint);
     this.#looksLeft = watchedLooks;
-    this.#timer ??= setInterval(this.#look, this.#options.patienceMs / muteLooks).unref();
+    this.#timer ??= setInterval(
+      this.#look,
+      Math.min(this.#options.patienceMs / muteLooks, longestTimerMs),
+    ).unref();
   }
 
   heard(): void {

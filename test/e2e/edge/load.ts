@@ -61,3 +61,10 @@ export function failureKinds({ failures }: Seen): readonly string[] {
   const kinds = Map.groupBy(failures, ({ name, answer }) => `${name}: ${answer.trim()}`);
   return [...kinds].map(([kind, { length }]) => `${length} of ${kind}`);
 }
+
+/** Failures of what could have gone to another replica, which an answer that has begun cannot. */
+export function unrepeated({ failures }: Seen): readonly Failure[] {
+  return failures.filter(
+    ({ method, answer }) => method === "GET" && !/INTERNAL_ERROR|aborted/.test(answer),
+  );
+}
