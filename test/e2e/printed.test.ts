@@ -48,7 +48,11 @@ for (const [stage, some] of byStage) {
     const needsManyDaemons = stage === "nodes" || stage === "quorum";
     const skip = (needsManyDaemons && notLong) || whyNoStage();
     t.test(name, { skip, timeout }, async (t) => {
-      for (const result of await performIsolated(some)) judge(t, result);
+      // A change is mostly waited for, so several clusters share them.
+      const clusters = stage === "changes" ? 3 : 1;
+      const shares = Map.groupBy(some, (_, index) => index % clusters);
+      const results = await Promise.all(shares.values().map(performIsolated));
+      for (const result of results.flat()) judge(t, result);
     });
   }
 }

@@ -213,8 +213,6 @@ t.test("what pages and messages say of the service works as typed", { ...options
   t.match(await a.eventually("skein node inspect a | grep zone=a"), "disk=ssd");
   await a.must('sudo skein install --label ""', "ann");
   await a.eventually("skein node inspect a >/tmp/node && ! grep zone=a /tmp/node");
-  await a.must("sudo skein install --operator bob", "ann");
-  await a.must("skein ls", "bob");
   await a.must(`printf '[Service]\\nNice=3\\n' >/tmp/edited
     SYSTEMD_EDITOR='cp /tmp/edited' script -qec 'systemctl edit skein' /dev/null`);
   await a.must("sudo systemctl restart skein", "ann");
@@ -222,6 +220,14 @@ t.test("what pages and messages say of the service works as typed", { ...options
   await a.must("sudo systemctl stop skein; sudo systemctl start skein", "ann");
   await a.eventually("skein ls");
   t.match(await a.must("sudo journalctl -u skein", "ann"), "cluster entered");
+  await a.must(
+    `${upShop}; skein ca --pem > skein-ca.crt
+    sudo cp skein-ca.crt /usr/local/share/ca-certificates/ && sudo update-ca-certificates`,
+    "ann",
+  );
+  t.equal(await a.eventually("curl -fs -m 2 https://shop.localhost"), "hello");
+  await a.must("sudo skein install --operator bob", "ann");
+  await a.must("skein ls", "bob");
 });
 
 t.test(

@@ -47,6 +47,7 @@ export const exceptions: readonly Exception[] = [
   ...typedBy(service, [
     "usermod -aG skein bob",
     "journalctl -u skein",
+    "cp skein-ca.crt /usr/local/share/ca-certificates/ && sudo update-ca-certificates",
     "systemctl edit skein",
     "systemctl restart skein",
     "systemctl start skein",
@@ -64,12 +65,9 @@ export const exceptions: readonly Exception[] = [
     /^npm (?:test|ci|run (?:bench|mutants|sim|build|check|e2e))\b/,
     "the tools of contributors",
   ),
+  notRun(/^(?:apt-get|dnf|pacman|modprobe|ln -s) /, "changes the host's files or kernel"),
   notRun(
-    /^(?:apt-get|dnf|pacman|modprobe|ln -s|cp skein-ca\.crt) /,
-    "changes the host's files or kernel",
-  ),
-  notRun(
-    /^(?:trust|security|certutil|ufw|firewall-cmd) /,
+    /^(?:trust|security|certutil|firewall-cmd) /,
     "of systems and firewalls that the stages do not have",
   ),
   notRun(/^node app\.js$|^docker login /, "needs the reader's own program or registry"),

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { ServiceView } from "../../src/api/index.ts";
 import { messageOf } from "../../src/kernel/index.ts";
 import type { Trial } from "./plan.ts";
-import { furnish, hurried, read } from "./project.ts";
+import { furnish, hurried, read, shop } from "./project.ts";
 import { type Situation, situations } from "./situations.ts";
 import { Operator, type Stage } from "./stage.ts";
 import { settle } from "./steps.ts";
@@ -39,7 +39,7 @@ export async function* perform(stage: Stage, trials: readonly Trial[]): AsyncGen
 }
 
 async function deployTwins(operator: Operator, trials: readonly Trial[]): Promise<void> {
-  const manifests = new Set(trials.map(({ manifest }) => manifest));
+  const manifests = new Set([shop, ...trials.map(({ manifest }) => manifest)]);
   const twins = [...manifests]
     .flatMap((manifest) => Object.keys(read(manifest).services))
     .map((name) => [

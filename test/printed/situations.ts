@@ -59,6 +59,7 @@ const ofEngines: readonly Situation[] = (
       fits: /^skein backup - \| gpg /,
       before: ["gpg --batch --passphrase '' --quick-gen-key ops future-default"],
     },
+    { fits: /^ufw allow /, before: ["cp -a /etc/ufw /run/ufw && mount --bind /run/ufw /etc/ufw"] },
     { fits: /^htpasswd -nB \w+$/ },
     { fits: /^docker (?:ps|volume ls|(?:image|builder) prune)\b/ },
     {
