@@ -1,0 +1,51 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { type Command, Help, type Option } from "commander";
+import t from "tap";
+import { makeProgram } from "../../src/cli/program.ts";
+import { addDaemonCommand } from "../../src/daemon/command.ts";
+
+const page = new URL("../../docs/reference/commands.md", import.meta.url);
+const help = new Help();
+const program = makeProgram("0.0.0");
+addDaemonCommand(program, { version: "0.0.0", mainPath: "" });
+
+function tableOf(options: readonly Option[]): readonly string[] {
+  const rows = options
+    .filter(({ hidden }) => !hidden)
+    .map((option) => [`\`${option.flags}\``, help.optionDescription(option)])
+    .map((cells) => `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`);
+  return rows.length === 0 ? [] : [["| Flag | |", "|---|---|", ...rows].join("\n")];
+}
+
+function sectionsBelow(parent: Command, path: readonly string[]): readonly string[] {
+  const commands = help.visibleCommands(parent).filter((each) => each.name() !== "help");
+  return commands
+    .toSorted((a, b) => a.name().localeCompare(b.name(), "en"))
+    .flatMap((command) => {
+      const words = [...path, command.name()];
+      const usage = [...words, command.usage().replace(/\[options\] ?/, "")].join(" ").trim();
+      return [
+        `#${"#".repeat(words.length)} ${words.join(" ")}`,
+        `\`${usage}\`: ${command.description()}`,
+        ...command.registeredArguments
+          .filter(({ description }) => description !== "")
+          .map((each) => `- \`${each.name()}\`: ${help.argumentDescription(each)}`),
+        ...tableOf(command.options.filter((option) => !program.options.includes(option))),
+        ...sectionsBelow(command, words),
+      ];
+    });
+}
+
+const text = `${[
+  "# Commands",
+  "Generated from what `--help` prints. See also [exit statuses](exit-statuses.md). These flags may stand before a command's name, and most of them after it:",
+  ...tableOf(program.options),
+  ...sectionsBelow(program, []),
+].join("\n\n")}\n`;
+
+if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, text);
+
+t.test("The reference page of commands is the one that the command line makes", async (t) => {
+  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/commands.test.ts` to write it anew.";
+  t.equal(readFileSync(page, "utf8"), text, hint);
+});
