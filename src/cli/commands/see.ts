@@ -15,9 +15,6 @@ export async function status(session: Session): Promise<void> {
   show(session, view, (shown) => statusText(shown, transfers, session.now()));
 }
 
-/** An end of the certificate that is nearer than this is told of. */
-const certificateWarningMs = 3 * 86_400_000;
-
 function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs: number): string {
   const rows: Facts = [
     ["cluster", view.clusterId],
@@ -74,13 +71,12 @@ function unsettledRows({
   ];
 }
 
-function certificateRows({ certificateExpiresAt, node }: StatusView, nowMs: number): Facts {
+/** The daemon renews it, and warns where that fails. */
+function certificateRows({ certificateExpiresAt }: StatusView, nowMs: number): Facts {
   if (certificateExpiresAt === null) return [];
   const leftMs = Date.parse(certificateExpiresAt) - nowMs;
   const days = counted(Math.floor(leftMs / 86_400_000), "day");
-  const text = leftMs <= 0 ? "has ended" : `ends in ${days}`;
-  if (leftMs > certificateWarningMs) return [["certificate", text]];
-  return [["warning", `The certificate of ${node.name} ${text}; restart its daemon to renew it.`]];
+  return [["certificate", leftMs <= 0 ? "has ended" : `ends in ${days}`]];
 }
 
 /** `skein node ls` */
