@@ -26,6 +26,7 @@ const longPackages: readonly Package[] = [
   { name: "apache2-utils", file: "/usr/bin/htpasswd" },
   { name: "bind9-dnsutils", file: "/usr/bin/dig" },
   { name: "chromium", file: "/usr/bin/chromium" },
+  { name: "fish", file: "/usr/bin/fish" },
   { name: "git", file: "/usr/bin/git" },
   { name: "gnupg", file: "/usr/bin/gpg-agent" },
   { name: "golang-go", file: "/usr/bin/go" },
@@ -37,6 +38,7 @@ const longPackages: readonly Package[] = [
   { name: "openssh-client", file: "/usr/bin/ssh" },
   { name: "postgresql-client", file: "/usr/bin/psql" },
   { name: "ufw", file: "/usr/sbin/ufw" },
+  { name: "zsh", file: "/usr/bin/zsh" },
 ];
 
 /** Why the long tests cannot run here; undefined when they can. */

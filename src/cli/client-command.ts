@@ -17,6 +17,7 @@ export function client(command: Command, action: Action): void {
   addOptions(command, clientOptions);
   // There, people's -p is a port and a password.
   if (!["run", "login"].includes(command.name())) addProjectName(command);
+  if (["ls", "ps", "logs"].includes(command.name())) command.addOption(allNamespaces);
   withSession(command, action);
 }
 
@@ -60,25 +61,25 @@ function withSession(command: Command, action: Action): void {
   });
 }
 
-/** To a command that reads no manifest itself, as in `skein -f FILE ps`, the file is as good as `-n`. */
+/** To a command that reads no manifest itself, as in `skein -f FILE ps`, the file or `--here` is as good as `-n`. */
 async function withProjectOfFile(
   command: Command,
   options: Shared,
   session: Session,
 ): Promise<Shared> {
-  if (options.file === undefined || command.options.some(({ long }) => long === "--file"))
-    return options;
+  const isAsked = options.file !== undefined || options.here === true;
+  if (!isAsked || command.options.some(({ long }) => long === "--file")) return options;
   const namespace = await session.project?.();
   if (namespace !== undefined) return { ...options, namespace };
   throw new CliError(
     "usage",
-    `No project can be read from ${options.file.join(", ")}. Name it with -n`,
+    `No project can be read from ${options.file?.join(", ") ?? "this folder"}. Name it with -n`,
   );
 }
 
 // Made once for all commands, as every start makes all of these.
 export const outputOptions = [
-  new Option("-o, --output <FORM>", "table (unless said otherwise) or json"),
+  new Option("-o, --output <FORM>", "table, wide (a table that is not cut) or json"),
   new Option("--json", "the same as -o json: one document, or with -f one a line"),
 ];
 
@@ -89,6 +90,10 @@ export const clientOptions = [
   new Option("-n, --namespace <NAME>", "the namespace; the Compose project's name"),
 ];
 
+const allNamespaces = new Option(
+  "-A, --all-namespaces",
+  "of all namespaces, whatever SKEIN_NAMESPACE says",
+);
 const projectName = new Option("-p, --project-name <NAME>", "the same as -n");
 
 export function addProjectName(command: Command): void {

@@ -1,6 +1,7 @@
 import type { ServiceView, TaskView } from "../api/index.ts";
 import { namespaceProblem } from "../cluster/names.ts";
 import { CliError } from "./cli-error.ts";
+import { withKind } from "./kinds.ts";
 import { findService, type Session } from "./session.ts";
 
 /**
@@ -57,9 +58,21 @@ export async function splitTaskName(
   if (second === undefined) return withSlot(first, names);
   // `a/b` is a service of a namespace where there is such a one.
   const inNamespace = withSlot(second, names);
-  return names.has(inNamespace.service)
-    ? { ...inNamespace, service: `${first}/${inNamespace.service}` }
+  if (names.has(inNamespace.service))
+    return { ...inNamespace, service: `${first}/${inNamespace.service}` };
+  return (await beginsWithKind(session, text))
+    ? await splitTaskName(session, second)
     : { service: first, task: second };
+}
+
+/** As `deploy/web` does, unless a service is called `deploy`. */
+async function beginsWithKind(
+  { client, namespace, signal }: Session,
+  text: string,
+): Promise<boolean> {
+  if (!withKind.test(text)) return false;
+  const services = await client.call("listServices", { query: { namespace }, signal });
+  return !services.some(({ name }) => text.startsWith(`${name}/`));
 }
 
 /** `web.3`; but a service may have dots in its own name. */

@@ -5,7 +5,7 @@ const groups: Readonly<Record<string, string>> = {
   "Every day:": "up down ls ps logs exec run inspect status",
   "Change what runs:": "restart stop start scale rm rollback rollout promote job cron",
   "Find out why:": "why events history plan doctor",
-  "Compose files and images:": "config lint convert export build image registry",
+  "Compose files and images:": "config lint convert export build pull image registry",
   "Data and traffic:": "volume secret config-file ns route certificate ca",
   "Machines:": "install upgrade uninstall daemon node token firewall",
   "The cluster's state:": "backup restore voters queue recover",
@@ -25,7 +25,8 @@ export const groupedHelp: HelpConfiguration = {
       `${helper.boxWrap(command.description(), helper.helpWidth ?? 80)}\n`,
       ...commandLists(command, helper),
       ...optionList(command, helper),
-      "A command tells its own options with --help.\n",
+      "A command tells its own options with --help. What you know from docker, Compose,",
+      "kubectl or nomad either works or tells you what to type here.\n",
     ].join("\n");
   },
 };

@@ -37,6 +37,15 @@ export function readManifest(
   // Also where the file is refused: a variable that is not set may be the cause.
   showNotices(session, parsed.notices);
   if (parsed.kind === "invalid") {
+    const foreign = options.files.find(
+      ({ text }) => /^apiVersion:/m.test(text) && !/^services:/m.test(text),
+    );
+    if (foreign !== undefined) {
+      throw new CliError(
+        "usage",
+        `${foreign.name} is written for Kubernetes, and Skein reads Compose files: write \`services:\`, and under it a name and an \`image\`.`,
+      );
+    }
     throw new CliError("usage", parsed.problems.map(formatProblem).join("\n"));
   }
   // What `COMPOSE_PROFILES` names may be meant for other files.

@@ -12,6 +12,8 @@ export type Shared = ManifestFlags & {
   readonly output?: string;
   readonly json?: boolean;
   readonly namespace?: string;
+  readonly here?: boolean;
+  readonly allNamespaces?: boolean;
 };
 
 export function makeSession(
@@ -19,7 +21,8 @@ export function makeSession(
   connect: () => Session["client"],
   signal: AbortSignal,
 ): Session {
-  const namespace = options.namespace ?? (process.env["SKEIN_NAMESPACE"] || undefined);
+  const usual = options.allNamespaces ? undefined : process.env["SKEIN_NAMESPACE"] || undefined;
+  const namespace = options.namespace ?? usual;
   const output = outputOf(options);
   const shown = (text: string) => visible(output === "json" ? text : typedHere(text, options));
   let client: Session["client"] | undefined;
@@ -82,6 +85,7 @@ function workingDirectory(): string {
 
 export function outputOf({ json, output = "table" }: Shared): Session["output"] {
   if (json === true) return "json";
+  if (output === "wide") return "table";
   if (output === "table" || output === "json") return output;
-  throw new CliError("usage", `"${output}" is no output form. Forms are: table, json`);
+  throw new CliError("usage", `"${output}" is no output form. Forms are: table, wide, json`);
 }

@@ -12,6 +12,7 @@ import { exitCode, exitCodeOf } from "./exit-code.ts";
 import { projectFiles } from "./groups/arguments.ts";
 import { addCertificates } from "./groups/certificates.ts";
 import { addChanging, addQueue } from "./groups/changing.ts";
+import { addCompletion } from "./groups/completion.ts";
 import { addExplaining } from "./groups/explaining.ts";
 import { addFirewall } from "./groups/firewall.ts";
 import { addImages } from "./groups/images.ts";
@@ -29,6 +30,7 @@ import { addUpgrade } from "./groups/upgrade.ts";
 import { addValues } from "./groups/values.ts";
 import { addVolumes } from "./groups/volumes.ts";
 import { groupedHelp } from "./help.ts";
+import { hasPrinted, parseAndRun } from "./parse.ts";
 import { outputOf, type Shared } from "./process-session.ts";
 import { type Asked, typedHere } from "./typed-here.ts";
 import { visible } from "./visible.ts";
@@ -43,6 +45,8 @@ export function makeProgram(version: string): Command {
     .version(version, "-V, --version")
     .exitOverride()
     .configureHelp(groupedHelp)
+    // What it refuses may yet be understood as a habit; else `runProgram` says why.
+    .configureOutput({ outputError: () => undefined })
     .showSuggestionAfterError(true);
   // They stand before the command's name or behind it, as people know it from docker and kubectl.
   addOptions(program, clientOptions);
@@ -68,6 +72,7 @@ export function makeProgram(version: string): Command {
   addPromotion(program);
   addJobs(program);
   addKeeping(program);
+  addCompletion(program);
   addVersion(program, version);
   return program;
 }
@@ -93,10 +98,11 @@ export async function runProgram(program: Command, argv: readonly string[]): Pro
     asked = { ...givenBefore(command), ...command.opts<Shared>() };
   });
   try {
-    await program.parseAsync(argv, { from: "user" });
+    await parseAndRun(program, argv);
     return Number(process.exitCode ?? exitCode.done);
   } catch (error) {
     if (error instanceof CommanderError) {
+      if (!hasPrinted(error)) process.stderr.write(visible(`${error.message}\n`));
       return error.exitCode === 0 ? exitCode.done : exitCode.usage;
     }
     process.stderr.write(visible(`skein: ${typedHere(messageOf(error), asked)}\n`));

@@ -1,4 +1,4 @@
-import type { Manifest, ParseManifestOptions } from "../spec/index.ts";
+import type { Manifest, ParseManifestOptions, ServiceSpec } from "../spec/index.ts";
 import type { Session } from "./session.ts";
 
 export type SubmissionOptions = {
@@ -12,6 +12,8 @@ export type SubmissionOptions = {
   readonly pull?: string | undefined;
   /** False: the logins that Docker has here stay here. */
   readonly registryAuth?: boolean | undefined;
+  /** Those of the manifest that are submitted; absent: all. */
+  readonly only?: readonly ServiceSpec[] | undefined;
   /** What the manifest was read from: its directory, its variables. */
   readonly files: ParseManifestOptions;
 };

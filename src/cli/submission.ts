@@ -1,4 +1,5 @@
 import type { Manifest, ServiceSpec } from "../spec/index.ts";
+import { buildsFor } from "./chosen-services.ts";
 import { deliverFiles } from "./deliveries/step.ts";
 import { fittedToDaemon } from "./first-daemons.ts";
 import { handOverLogins } from "./registries/hand-over.ts";
@@ -9,7 +10,8 @@ import type { SubmissionOptions, SubmissionStep } from "./submission-step.ts";
 const buildImages: SubmissionStep = async (session, manifest, options) => {
   if (manifest.builds === undefined) return manifest;
   const { withBuiltImages } = await import("./images/built-images.ts");
-  return await withBuiltImages(session, manifest, options);
+  const builds = options.only ? buildsFor(manifest.builds, options.only) : manifest.builds;
+  return await withBuiltImages(session, { ...manifest, builds }, options);
 };
 
 const bringLogins: SubmissionStep = async (
@@ -21,7 +23,21 @@ const bringLogins: SubmissionStep = async (
   return manifest;
 };
 
-const steps: readonly SubmissionStep[] = [buildImages, deliverFiles, storeValues, bringLogins];
+/** Not before the files are delivered: what becomes of a folder depends on all that mount it. */
+const leaveOthersOut: SubmissionStep = async (_session, manifest, { only }) => ({
+  ...manifest,
+  services: manifest.services.filter(
+    ({ name }) => only?.some((each) => each.name === name) ?? true,
+  ),
+});
+
+const steps: readonly SubmissionStep[] = [
+  buildImages,
+  deliverFiles,
+  leaveOthersOut,
+  storeValues,
+  bringLogins,
+];
 
 /** Hands the cluster what only this machine has, and gives the services that name it. */
 export async function servicesToSubmit(

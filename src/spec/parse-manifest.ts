@@ -38,6 +38,8 @@ export type ParseManifestOptions = {
   readonly allowIgnored?: boolean;
   /** Services with other profiles only are left out; `*` stands for all. */
   readonly profiles?: readonly string[];
+  /** Services that are asked for by name, and with them their profiles. */
+  readonly services?: readonly string[];
   /** The directory that the files are in, as it is called where the command runs. */
   readonly projectPath?: string;
   /** For `env_file` and the like. The path is seen from where the command runs. */
@@ -91,7 +93,7 @@ export function compileManifest(
   const namespace = chooseNamespace(top, options);
   const volumes = compileVolumes(top, namespace);
   const declaredFiles = compileFiles(top, namespace, loaded.environments);
-  const profiles = new Set(options.profiles);
+  const profiles = askedProfiles(top, options);
   const leftOut = new Diagnostics({ allowIgnored: true, isLeftOut: true });
   const diagnosticsFor = (service: Tree) => (isWanted(service, profiles) ? diagnostics : leftOut);
   const named = top.named("services", (name) => `in service \`${name}\``, diagnosticsFor);
@@ -161,15 +163,28 @@ export function compileManifest(
   };
 }
 
+function askedProfiles(
+  top: Section,
+  { profiles = [], services = [] }: ParseManifestOptions,
+): ReadonlySet<string> {
+  const all = top.tree("services");
+  const named = services.flatMap(
+    (name) => (all?.kind === "map" && all.entries.get(name)?.value) || [],
+  );
+  return new Set([...profiles, ...named.flatMap(profilesOf)]);
+}
+
 /** Whether a service has no profile, or one that is asked for. */
 function isWanted(service: Tree, wanted: ReadonlySet<string>): boolean {
+  const names = profilesOf(service);
+  return names.length === 0 || wanted.has("*") || names.some((name) => wanted.has(name));
+}
+
+function profilesOf(service: Tree): readonly string[] {
   const given = service.kind === "map" ? service.entries.get("profiles")?.value : undefined;
-  if (given === undefined || wanted.has("*")) return true;
+  if (given === undefined) return [];
   const items = given.kind === "list" ? given.items : [given];
-  const names = items.flatMap((item) =>
-    item.kind === "scalar" && item.text !== "" ? [item.text] : [],
-  );
-  return names.length === 0 || names.some((name) => wanted.has(name));
+  return items.flatMap((item) => (item.kind === "scalar" && item.text !== "" ? [item.text] : []));
 }
 
 function readProfiles(service: Section): readonly string[] {

@@ -92,7 +92,7 @@ async function printed(of: Facts): Promise<string> {
     note: () => undefined,
     signal: new AbortController().signal,
   };
-  await listTasks(session as unknown as Session, undefined);
+  await listTasks(session as unknown as Session, []);
   return text;
 }
 

@@ -1,7 +1,7 @@
 import t from "tap";
 import { down } from "../../src/cli/commands/down.ts";
 import type { Session } from "../../src/cli/session.ts";
-import { quietSession, serviceView } from "./views.ts";
+import { quietSession, serviceView, statusWith } from "./views.ts";
 
 const file = `name: shop
 services:
@@ -19,7 +19,7 @@ async function removedBy(names: readonly string[]): Promise<readonly string[]> {
   const groups: string[] = [];
   const call = async (route: string, { body }: { readonly body?: { services: Named[] } }) => {
     if (route === "listServices") return names.map((name) => serviceView({ name }));
-    if (route === "status") return { quorum: { hasQuorum: true } };
+    if (route === "status") return statusWith({ hasQuorum: true });
     if (route === "listTasks") return [];
     const removed = body?.services.map(({ name }) => name) ?? [];
     groups.push(removed.join(" "));

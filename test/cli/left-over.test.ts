@@ -2,7 +2,7 @@ import t, { type Test } from "tap";
 import { ApiClient } from "../../src/api/index.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
 import { up } from "../../src/cli/commands/up.ts";
-import { quietSession } from "./views.ts";
+import { quietSession, statusWith } from "./views.ts";
 
 const file = `name: shop
 services:
@@ -16,7 +16,10 @@ async function notesOf(t: Test, others: readonly string[], text = file) {
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {
-        const answer = { index: 1, changes: [], others };
+        const answer =
+          path === "/v1/status"
+            ? statusWith({ hasQuorum: true })
+            : { index: 1, changes: [], others };
         yield JSON.stringify(
           path === "/v1/plan" ? { ...answer, services: [], pending: [], isComplete: true } : answer,
         );
@@ -25,7 +28,10 @@ async function notesOf(t: Test, others: readonly string[], text = file) {
   });
   const notes: string[] = [];
   const workingDirectory = t.testdir({ "compose.yaml": text });
-  const session = quietSession(client, { workingDirectory, note: (line) => notes.push(line) });
+  const session = quietSession(client, {
+    workingDirectory,
+    note: (line) => line.includes(" in cluster ") || notes.push(line),
+  });
   await up(session, { detach: true });
   const ofUp = notes.splice(0);
   await up(session, { dryRun: true });

@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import t from "tap";
 import { CliError } from "../../src/cli/cli-error.ts";
 import { remove, removeNodes } from "../../src/cli/commands/change.ts";
+import { down } from "../../src/cli/commands/down.ts";
 import { pruneImages } from "../../src/cli/commands/image.ts";
 import { removeNamespace } from "../../src/cli/commands/namespace.ts";
 import { up } from "../../src/cli/commands/up.ts";
@@ -66,6 +67,7 @@ const harms: Record<
   [string, (session: Session, flags: { yes?: boolean }) => Promise<void>]
 > = {
   rm: ["shop/web", (session, flags) => remove(session, ["web"], flags)],
+  down: ["shop/web, with 2 running tasks", (session, flags) => down(session, flags)],
   "ns rm": ["shop/web", (session, flags) => removeNamespace(session, "shop", flags)],
   "node rm": ["machine n1", (session, flags) => removeNodes(session, ["n1"], flags)],
   "volume rm": [

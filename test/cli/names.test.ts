@@ -143,7 +143,7 @@ t.test("what is no name and port, or no task, is refused", async (t) => {
 
 t.test("ls and ps show addresses", async (t) => {
   t.match((await run({}, listServices)).text, /^shop +db .* 198\.18\.1\.2 /m);
-  t.match((await run({}, (session) => listTasks(session, "db"))).text, /n2 +198\.18\.1\.3 /);
+  t.match((await run({}, (session) => listTasks(session, ["db"]))).text, /n2 +198\.18\.1\.3 /);
 });
 
 t.test("inspect shows the names that lead to a service, its callers and its places", async (t) => {
@@ -176,7 +176,7 @@ t.test("ps tells apart the tasks of services that have one name", async (t) => {
     const call = (route: keyof typeof answers, request: never) =>
       answers[route] ?? session.client.call(route, request);
     const client = { call } as unknown as Session["client"];
-    return listTasks({ ...session, client, print: (text) => printed.push(text) }, undefined);
+    return listTasks({ ...session, client, print: (text) => printed.push(text) }, []);
   });
   t.strictSame(printed.join("").match(/^\S+/gm), ["TASK", "shop/web.1", "blog/web.1", "db.1"]);
 });

@@ -32,6 +32,8 @@ export const exceptions: readonly Exception[] = [
   noCommand(/^(?:ip |skein -j )/, "what the daemon tells the kernel", /^src\/(?:daemon\/)?names\//),
   noCommand(/^docker «args/, "what has failed", /docker-command\.ts/),
   noCommand(/^skein run$/, "the name of a file that nobody wrote", /one-off\.ts/),
+  noCommand(/^skein /, "a script for a shell", /completion\/scripts\.ts/),
+  noCommand(/^(?:docker|rm) /, "what is typed with another tool", /habits\/table|other-tools/),
 
   onlyNamed(
     /^docker (?:build|load|save|pull|rmi|run|run -p|stop|volume inspect|plugin install|compose watch|service create -d|save \| ssh \| docker load)$/,
@@ -44,6 +46,11 @@ export const exceptions: readonly Exception[] = [
   runBy(/^skein install\b/, service, "sudo skein install"),
   runBy(/^skein uninstall\b/, service, "sudo skein uninstall"),
   runBy(/^skein upgrade\b/, service, "skein upgrade"),
+  ...typedBy("test/cli/completion.test.ts", [
+    "source <(skein completion bash)",
+    "source <(skein completion zsh)",
+    "skein completion fish | source",
+  ]),
   ...typedBy(service, [
     "usermod -aG skein bob",
     "journalctl -u skein",

@@ -5,6 +5,7 @@ import type { YesFlag } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
 import { findService, type Session, show } from "../session.ts";
+import { servicesToSteer } from "../whole-project.ts";
 import { showRemoved } from "./namespace.ts";
 import { eachEvenIfQueued, type QueueFlags, queueQuery } from "./queue.ts";
 import { waitUntilGone, waitUntilStopped } from "./wait-until-gone.ts";
@@ -46,9 +47,14 @@ export async function steer(
   session: Session,
   action: "restart" | "stop" | "start",
   names: readonly string[],
-  { detach, ...flags }: QueueFlags & { readonly detach?: boolean },
+  { detach, ...flags }: QueueFlags & YesFlag & { readonly detach?: boolean },
 ): Promise<void> {
-  const found = await Promise.all(names.map((name) => findService(session, name)));
+  const found =
+    names.length === 0
+      ? await servicesToSteer(session, action)
+      : await Promise.all(names.map((name) => findService(session, name)));
+  if (action === "stop" && names.length === 0)
+    await confirmHarm(session, flags, "stops", () => found.map(serviceLoss));
   const waits: (() => Promise<unknown>)[] = [];
   await eachEvenIfQueued(found, async ({ namespace, name }) => {
     const applied = await session.client.call("steerService", {

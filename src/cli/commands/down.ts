@@ -1,28 +1,112 @@
-import type { Removed } from "../../api/index.ts";
-import type { Manifest, ServiceSpec } from "../../spec/index.ts";
+import type { Removed, ServiceView, VolumeView } from "../../api/index.ts";
+import type { ServiceSpec } from "../../spec/index.ts";
+import { namedServices } from "../chosen-services.ts";
 import { CliError } from "../cli-error.ts";
+import type { YesFlag } from "../confirm.ts";
+import { confirmHarm, serviceLoss } from "../harm.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
+import { orphansAmong } from "../orphans.ts";
 import type { Session } from "../session.ts";
-import { removeNamespace, showRemoved } from "./namespace.ts";
+import { tellWhereabouts } from "../whereabouts.ts";
+import { emptyNamespace, removeNamespace, showRemoved } from "./namespace.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 import { waitUntilGone } from "./wait-until-gone.ts";
 
+type DownOptions = QueueFlags &
+  ManifestFlags &
+  YesFlag & {
+    readonly namespace?: string;
+    readonly volumes?: boolean;
+    readonly removeOrphans?: boolean;
+  };
+
+type Going = {
+  /** As far as it is known, also what is gone already: its volumes may still be there. */
+  readonly specs: readonly ServiceSpec[];
+  readonly present: readonly ServiceView[];
+  /** They go too, but the file says nothing of their volumes. */
+  readonly orphans?: readonly ServiceView[];
+};
+
 /**
  * `skein down`: the services of the file, whichever profile they have, and nothing else. With
- * `-n` and no file it is the whole namespace.
+ * `-n` and neither a file nor names it is the whole namespace.
  */
 export async function down(
   session: Session,
-  options: QueueFlags & ManifestFlags & { readonly namespace?: string },
+  options: DownOptions,
+  names: readonly string[] = [],
 ): Promise<void> {
   // Not by SKEIN_NAMESPACE: nobody sees it when typing.
-  if (options.namespace !== undefined && options.file === undefined) {
-    await removeNamespace(session, options.namespace, options);
-    return;
+  const whole = options.file === undefined && names.length === 0 ? options.namespace : undefined;
+  if (whole !== undefined && !options.volumes)
+    return await removeNamespace(session, whole, options);
+  const {
+    specs,
+    present,
+    orphans = [],
+  } = whole === undefined
+    ? await ofFile(session, options, names)
+    : await ofNamespace(session, whole);
+  const volumes = options.volumes
+    ? await (await import("../project-volumes.ts")).volumesGoingWith(session, specs, orphans)
+    : [];
+  if (present.length === 0 && volumes.length === 0) {
+    const sought = specs.map(({ namespace, name }) => `${namespace}/${name}`).join(", ");
+    throw new CliError("not_found", `None of these services is there: ${sought}`);
   }
+  await confirmHarm(session, options, "removes", () => [
+    ...present.map(serviceLoss),
+    ...volumes.map(({ name, node }) => `the data of volume ${name} on ${node}, for good`),
+  ]);
+  // Nobody would be there to delete the volumes when a quorum is back.
+  const flags = options.volumes ? { queue: false } : options;
+  const there = [...specs, ...orphans.map(({ spec }) => spec)].filter(({ name }) =>
+    present.some((each) => each.name === name),
+  );
+  const answers =
+    whole === undefined
+      ? await removeInOrder(session, there, flags)
+      : [await emptyNamespace(session, whole, flags)];
+  await deleteVolumes(session, volumes);
+  showRemoved(
+    session,
+    answers.map((answer) => without(volumes, answer)),
+  );
+}
+
+async function ofFile(
+  session: Session,
+  options: DownOptions,
+  names: readonly string[],
+): Promise<Going> {
   const flags = { profile: ["*"], ...options };
-  const manifest = readManifest(session, flags, await manifestOptions(session, flags));
-  const services = await presentOf(session, manifest);
+  const files = { ...(await manifestOptions(session, flags)), services: names };
+  const manifest = readManifest(session, flags, files);
+  const specs = namedServices(manifest, names);
+  await tellWhereabouts(session, files, manifest);
+  const query = { namespace: manifest.namespace };
+  const all = await session.client.call("listServices", { query, signal: session.signal });
+  const orphans = options.removeOrphans ? orphansAmong(all, files) : [];
+  const described = all.filter(({ name }) => specs.some((each) => each.name === name));
+  return { specs, present: [...described, ...orphans], orphans };
+}
+
+async function ofNamespace({ client, signal }: Session, namespace: string): Promise<Going> {
+  const present = await client.call("listServices", { query: { namespace }, signal });
+  if (present.length > 0) return { specs: present.map(({ spec }) => spec), present };
+  throw new CliError(
+    "not_found",
+    `Namespace "${namespace}" has no services. For volumes that they have left: skein volume prune -n ${namespace}`,
+  );
+}
+
+async function removeInOrder(
+  session: Session,
+  services: readonly ServiceSpec[],
+  options: QueueFlags,
+): Promise<readonly Removed[]> {
+  if (services.length === 0) return [];
   const { quorum } = await session.client.call("status", { signal: session.signal });
   // Without a quorum nothing can be awaited: the whole file is one change, kept for later.
   const groups = quorum.hasQuorum ? dependentsFirst(services) : [services];
@@ -40,23 +124,29 @@ export async function down(
       await waitUntilGone(session, { namespace, service: name });
     }
   }
-  showRemoved(session, answers);
+  return answers;
 }
 
-/**
- * Those that are there: of an earlier removal that was interrupted, some may be left.
- * @throws CliError `not_found`
- */
-async function presentOf(
-  { client, signal }: Session,
-  { namespace, services }: Manifest,
-): Promise<readonly ServiceSpec[]> {
-  const views = await client.call("listServices", { query: { namespace }, signal });
-  const present = new Set(views.map(({ name }) => name));
-  const found = services.filter(({ name }) => present.has(name));
-  if (found.length > 0) return found;
-  const names = services.map(({ name }) => `${namespace}/${name}`).join(", ");
-  throw new CliError("not_found", `None of these services is there: ${names}`);
+async function deleteVolumes(
+  { client, signal, note }: Session,
+  volumes: readonly VolumeView[],
+): Promise<void> {
+  for (const { name, node } of volumes) {
+    await client.call("removeVolume", { params: { volume: name }, query: { node }, signal });
+    note(`deleted volume ${name} on ${node}\n`);
+  }
+}
+
+/** The daemon has answered that it keeps them. */
+function without(deleted: readonly VolumeView[], answer: Removed): Removed {
+  const unnamed = deleted.filter(({ labels }) => "skein.service" in labels);
+  return {
+    ...answer,
+    volumes: answer.volumes.filter(({ volume }) => !deleted.some(({ name }) => name === volume)),
+    unnamedVolumesOn: answer.unnamedVolumesOn.filter(
+      (on) => !unnamed.some(({ node }) => node === on),
+    ),
+  };
 }
 
 /** Groups to stop one after the other: what depends on others before those. */

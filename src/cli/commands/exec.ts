@@ -1,3 +1,4 @@
+import { isatty } from "node:tty";
 import { taskId } from "../../kernel/index.ts";
 import { noteUnreadInput, passExitCode, requireTerminal, runConsole } from "../console.ts";
 import { findTask } from "../find-task.ts";
@@ -12,13 +13,17 @@ export async function exec(
   options: {
     readonly interactive?: boolean;
     readonly tty?: boolean;
+    readonly terminal?: boolean;
     readonly env?: readonly string[];
     readonly workdir?: string;
     readonly user?: string;
     readonly container?: string;
   },
 ): Promise<void> {
-  const { tty = false, interactive: stdin = false, workdir, user, container } = options;
+  const { terminal = true, interactive = false, workdir, user, container } = options;
+  const isAtTerminal = [0, 1, 2].every(isatty);
+  const tty = terminal && (options.tty ?? isAtTerminal);
+  const stdin = interactive || !terminal || (isAtTerminal && options.tty === undefined);
   const environment = variablesOf(options.env ?? [], session);
   if (tty && stdin) requireTerminal(process);
   if (!stdin) noteUnreadInput(session);

@@ -3,10 +3,16 @@ import { CliError } from "../cli-error.ts";
 import { parseSinceMs } from "../clock-text.ts";
 import { exitCode } from "../exit-code.ts";
 import { findNamed } from "../find-task.ts";
+import { refuseMixUp } from "../logs-mix-up.ts";
 import type { Session } from "../session.ts";
+import { projectAtTerminal } from "../whole-project.ts";
 
 type LogsOptions = {
   readonly follow?: boolean;
+  readonly timestamps?: boolean;
+  readonly logPrefix?: boolean;
+  readonly allNamespaces?: boolean;
+  readonly projectName?: string;
   readonly since?: string;
   readonly tail?: string;
   readonly container?: string;
@@ -27,14 +33,17 @@ export async function logs(
   texts: readonly string[],
   options: LogsOptions,
 ): Promise<void> {
-  const { client, namespace, signal } = session;
+  const { client, signal } = session;
   const { follow = false, since, container } = options;
   const tail = tailOf(options);
   if (container !== undefined && texts.length !== 1) {
     throw new CliError("usage", "-c names a container of one service: say of which");
   }
   const sinceMs = since === undefined ? undefined : parseSinceMs(since, session.now());
-  const { object, names } = await askedFor(session, texts);
+  await refuseMixUp(session, texts, options);
+  const isOpen = texts.length === 0 && !options.allNamespaces;
+  const namespace = session.namespace ?? (isOpen ? await projectAtTerminal(session) : undefined);
+  const { object, names } = await askedFor(session, texts, namespace);
   const query = {
     follow: follow ? "true" : "false",
     object,
@@ -49,7 +58,7 @@ export async function logs(
     else {
       for await (const entry of entries) {
         if (session.output === "json") session.print(`${JSON.stringify(entry)}\n`);
-        else session.print(lineOf(entry, names), { asItStands: true });
+        else session.print(lineOf(entry, names, options), { asItStands: true });
       }
     }
   } catch (error) {
@@ -101,9 +110,13 @@ function tailOf({ tail }: LogsOptions): number | undefined {
   );
 }
 
-async function askedFor(session: Session, texts: readonly string[]): Promise<Asked> {
+async function askedFor(
+  session: Session,
+  texts: readonly string[],
+  within: string | undefined,
+): Promise<Asked> {
   if (texts.length === 0) {
-    return { object: "", names: session.namespace === undefined ? "namespace" : "task" };
+    return { object: "", names: within === undefined ? "namespace" : "task" };
   }
   const found = [];
   for (const text of texts) found.push(await findNamed(session, text));
@@ -117,8 +130,14 @@ async function askedFor(session: Session, texts: readonly string[]): Promise<Ask
   return { object: objects.join(","), names };
 }
 
-function lineOf({ namespace, task, node, text }: LogEntry, names: Asked["names"]): string {
-  if (names === "none") return `${text}\n`;
+function lineOf(
+  entry: LogEntry,
+  names: Asked["names"],
+  { timestamps, logPrefix = true }: LogsOptions,
+): string {
+  const { namespace, task, node } = entry;
+  const text = timestamps ? `${entry.time} ${entry.text}` : entry.text;
+  if (names === "none" || !logPrefix) return `${text}\n`;
   const name = names === "namespace" ? `${namespace}/${task}` : task;
   return `${name} (${node}) | ${text}\n`;
 }

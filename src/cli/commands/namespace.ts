@@ -114,13 +114,21 @@ export async function removeNamespace(
     });
     return services.map(serviceLoss);
   });
+  showRemoved(session, [await emptyNamespace(session, namespace, flags)]);
+}
+
+export async function emptyNamespace(
+  session: Session,
+  namespace: string,
+  flags: QueueFlags,
+): Promise<Removed> {
   const done = await session.client.call("removeNamespace", {
     params: { namespace },
     query: queueQuery(flags),
     signal: session.signal,
   });
   await waitUntilGone(session, { namespace });
-  showRemoved(session, [done]);
+  return done;
 }
 
 /** What is gone, and what data was left where it is. */

@@ -10,6 +10,7 @@ import { oneOffSpec, type RunOptions } from "../one-off.ts";
 import { handOverLogins } from "../registries/hand-over.ts";
 import type { Session } from "../session.ts";
 import { visible } from "../visible.ts";
+import { noteServiceAsImage } from "../whole-project.ts";
 
 const defaultNamespace = "default";
 const pollMs = 100;
@@ -38,6 +39,7 @@ export async function run(
   const name = options.name ?? `${nameOf(image)}-${randomBytes(3).toString("hex")}`;
   const spec = await oneOffSpec(session, { image, command, name, namespace }, options);
   const submit = async () => {
+    await noteServiceAsImage(session, image);
     if (options.registryAuth !== false)
       await handOverLogins(session, { namespace, services: [spec] });
     const body = { services: [spec], dryRun: false, onlyNew: true };

@@ -1,4 +1,10 @@
-import type { ImageTransfer, NodeView, ServiceView, StatusView } from "../../api/index.ts";
+import type {
+  ImageTransfer,
+  NodeView,
+  ServiceView,
+  StatusView,
+  TaskView,
+} from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import { shortEndpoints } from "../addresses-text.ts";
 import { transfersNow, transferText } from "../images/transfer-watch.ts";
@@ -126,10 +132,18 @@ function memoryText({ memory }: NodeView): string {
   return `${used}${bytes(memory.capacityBytes)} (req ${bytes(memory.reservedBytes)})`;
 }
 
+type Quiet = { readonly quiet?: boolean };
+
+function showNames(session: Session, views: readonly (ServiceView | TaskView)[]): void {
+  const names = [...new Set(views.map(({ namespace, name }) => `${namespace}/${name}`))];
+  show(session, names, () => names.map((name) => `${name}\n`).join(""));
+}
+
 /** `skein ls` */
-export async function listServices(session: Session): Promise<void> {
+export async function listServices(session: Session, { quiet }: Quiet = {}): Promise<void> {
   const query = { namespace: session.namespace };
   const services = await session.client.call("listServices", { query, signal: session.signal });
+  if (quiet) return showNames(session, services);
   show(session, services, (views) => serviceTable(views, session.now()));
   if (services.length === 0) await noteEmpty(session);
   await showQueued(session);
@@ -178,24 +192,29 @@ export function replicasText(service: ServiceView): string {
   return `${now} (${run.succeeded}/${of} completed)`;
 }
 
-/** `skein ps [SERVICE]` */
-export async function listTasks(session: Session, service: string | undefined): Promise<void> {
-  const found = service === undefined ? undefined : await findService(session, service);
-  const query =
-    found === undefined
-      ? { namespace: session.namespace }
-      : { namespace: found.namespace, service: found.name };
-  const { client, signal } = session;
-  const tasks = await client.call("listTasks", { query, signal });
-  const inNamespace = { namespace: query.namespace };
-  const services =
-    session.output === "json"
-      ? []
-      : await client.call("listServices", { query: inNamespace, signal });
-  const asked = services.filter((each) => found === undefined || each.name === found.name);
+/** `skein ps [SERVICE…]` */
+export async function listTasks(
+  session: Session,
+  names: readonly string[],
+  { quiet }: Quiet = {},
+): Promise<void> {
+  const { client, namespace, signal } = session;
+  const found = await Promise.all([...new Set(names)].map((name) => findService(session, name)));
+  const queries =
+    found.length === 0
+      ? [{ namespace }]
+      : found.map((each) => ({ namespace: each.namespace, service: each.name }));
+  const tasks = (
+    await Promise.all(queries.map((query) => client.call("listTasks", { query, signal })))
+  ).flat();
+  if (quiet) return showNames(session, tasks);
+  const asked =
+    session.output === "json" || found.length > 0
+      ? found
+      : await client.call("listServices", { query: { namespace }, signal });
   const transfers = await transfersFor(session, tasks, asked);
   show(session, tasks, (views) => taskTable(views, asked, transfers, session.now()));
-  if (services.length === 0) await noteEmpty(session);
+  if (asked.length === 0) await noteEmpty(session);
   await warnWithoutQuorum(session);
 }
 

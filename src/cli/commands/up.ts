@@ -1,15 +1,19 @@
 import { codeOf } from "../../kernel/index.ts";
+import type { ParseManifestOptions, ServiceSpec } from "../../spec/index.ts";
 import { describeAddresses, portWarnings } from "../addresses-text.ts";
 import { withAwaitedUrls } from "../awaited-urls.ts";
 import { describeChanges } from "../changes-text.ts";
+import { namedServices, withDependencies } from "../chosen-services.ts";
 import { confirm, type YesFlag } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
+import { orphansAmong, removeOrphans } from "../orphans.ts";
 import { refusedStarts } from "../refused-starts.ts";
 import type { Session } from "../session.ts";
 import { servicesToSubmit } from "../submission.ts";
 import type { SubmissionOptions } from "../submission-step.ts";
+import { within, withRestarts, withScales } from "../up-flags.ts";
 import { tellWhereabouts } from "../whereabouts.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 
@@ -18,15 +22,28 @@ type UpOptions = ManifestFlags &
   YesFlag &
   QueueFlags & {
     readonly detach?: boolean;
+    readonly wait?: boolean;
+    readonly waitTimeout?: number;
+    readonly deps?: boolean;
+    readonly scale?: readonly string[];
+    readonly forceRecreate?: boolean;
+    readonly removeOrphans?: boolean;
     readonly dryRun?: boolean;
     readonly build?: boolean;
     readonly pull?: "always" | "missing" | "never";
   };
 
 /** `skein up`: reads the file, submits it, shows the change and follows it to its end. */
-export async function up(session: Session, options: UpOptions): Promise<void> {
-  const files = await manifestOptions(session, options);
-  const manifest = readManifest(session, options, files);
+export async function up(
+  session: Session,
+  options: UpOptions,
+  names: readonly string[] = [],
+): Promise<void> {
+  const files = { ...(await manifestOptions(session, options)), services: names };
+  const manifest = withScales(readManifest(session, options, files), options.scale ?? []);
+  const { namespace } = manifest;
+  const named = namedServices(manifest, names);
+  const chosen = options.deps === false ? named : withDependencies(manifest, named);
   const { isInDoubt, remember } = await tellWhereabouts(session, files, manifest);
   if (isInDoubt && !options.dryRun)
     await confirm(session, { yes: options.yes, question: "Deploy it all the same?" });
@@ -37,29 +54,27 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
     files,
     build: options.build,
     pull: options.pull,
+    only: names.length === 0 ? undefined : chosen,
   });
   const since = new Date(session.now());
-  const applied = await session.client.call("applyServices", {
-    query: queueQuery(options),
-    body: { services: specs, dryRun: options.dryRun ?? false, pull: options.pull },
-    signal: session.signal,
-  });
+  const applied = await submit(session, { namespace, specs, named, files }, options);
   if (!options.dryRun) remember();
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
-  noteLeftOver(session, files, applied.others);
+  if (!options.removeOrphans) noteLeftOver(session, files, applied.others);
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
-  if (options.dryRun || options.detach) {
+  if (options.dryRun || (options.detach && !options.wait)) {
     if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
-    if (!options.dryRun) await noteNameless(session, manifest.namespace);
+    if (!options.dryRun) await noteNameless(session, namespace);
     return;
   }
-  const { namespace, services: submitted } = manifest;
-  const running = await followRollout(session, new Set(submitted.map(({ name }) => name)), {
-    namespace,
-    isUpdate: true,
-    changes: applied.changes,
-  }).catch(async (error: unknown) => {
+  const running = await within(session, options.waitTimeout ?? 0, (limited) =>
+    followRollout(limited, new Set(chosen.map(({ name }) => name)), {
+      namespace,
+      isUpdate: true,
+      changes: applied.changes,
+    }),
+  ).catch(async (error: unknown) => {
     // It may be why they fail.
     if (["failed", "timed_out"].includes(codeOf(error) ?? ""))
       await noteNameless(session, namespace);
@@ -75,6 +90,41 @@ export async function up(session: Session, options: UpOptions): Promise<void> {
     session.note(`warning: ${node} could not start ${service}, others run it: ${message}\n`);
   }
   await noteNameless(session, namespace);
+}
+
+type Submission = {
+  readonly namespace: string;
+  readonly specs: ServiceSpec[];
+  /** Without those that only come along as dependencies. */
+  readonly named: readonly ServiceSpec[];
+  readonly files: ParseManifestOptions;
+};
+
+async function submit(
+  session: Session,
+  { namespace, specs, named, files }: Submission,
+  options: UpOptions,
+) {
+  const { client, signal } = session;
+  const { dryRun = false, pull, forceRecreate } = options;
+  const hasSteps = forceRecreate || options.removeOrphans;
+  const present = hasSteps
+    ? await client.call("listServices", { query: { namespace }, signal })
+    : [];
+  // First, for a service that was renamed has the ports of its successor.
+  if (options.removeOrphans) await removeOrphans(session, orphansAmong(present, files), options);
+  const applied = await client.call("applyServices", {
+    // Nobody would be there to restart them when a quorum is back.
+    query: queueQuery(forceRecreate ? { queue: false } : options),
+    body: { services: specs, dryRun, pull },
+    signal,
+  });
+  if (!forceRecreate) return applied;
+  const before = present.filter(({ name }) => named.some((each) => each.name === name));
+  return {
+    ...applied,
+    changes: await withRestarts(session, applied.changes, { before, isDryRun: dryRun }),
+  };
 }
 
 async function noteNameless({ client, signal, note }: Session, namespace: string): Promise<void> {

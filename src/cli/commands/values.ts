@@ -17,6 +17,8 @@ type SetOptions = {
   readonly file: string | undefined;
   readonly label?: readonly string[];
   readonly templateDriver?: string;
+  /** `create`: a script that makes a password anew each time relies on the refusal. */
+  readonly onlyNew?: boolean;
   readonly dryRun?: boolean;
   readonly detach?: boolean;
 };
@@ -43,7 +45,14 @@ export async function setValue(
     throw new CliError("usage", `Nothing came in for the ${it}. To empty it, name /dev/null.`);
   }
   const { client, signal } = session;
-  const value = { kind, name: await nameToFill(session, name, await valuesOf(session, kind)) };
+  const known = await valuesOf(session, kind);
+  if (options.onlyNew && known.some((each) => each.name === name)) {
+    throw new CliError(
+      "conflict",
+      `The ${it} exists already. To change it, type set in place of create.`,
+    );
+  }
+  const value = { kind, name: options.onlyNew ? name : await nameToFill(session, name, known) };
   const body = { data, ...settings, dryRun };
   const stored = await client.call("putValue", { params: value, body, signal });
   show(session, stored, ({ version, isNew, changes }) =>

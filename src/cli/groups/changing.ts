@@ -1,6 +1,6 @@
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { client } from "../client-command.ts";
-import { files, noQueue, noRegistryAuth, onConflict, texts, yes } from "./arguments.ts";
+import { collect, files, noQueue, noRegistryAuth, onConflict, texts, yes } from "./arguments.ts";
 
 const load = {
   change: () => import("../commands/change.ts"),
@@ -9,10 +9,27 @@ const load = {
   up: () => import("../commands/up.ts"),
 };
 
-export function addChanging(program: Command): void {
+const removeOrphans = [
+  "--remove-orphans",
+  "remove also the namespace's services that are not in the file",
+] as const;
+
+function seconds(text: string): number {
+  if (/^\d{1,6}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError("Write a whole number of seconds, such as 60.");
+}
+
+function addUp(program: Command): void {
   client(
     files(program.command("up").description("run what a Compose file describes"))
+      .argument("[SERVICE...]", "only these, and what they depend on")
       .option("-d, --detach", "return when it is accepted")
+      .option("--wait", "return when all runs, also with -d")
+      .option("--wait-timeout <SECONDS>", "give up waiting after so long", seconds)
+      .option("--no-deps", "leave out what the named services depend on")
+      .option("--scale <SERVICE=N>", "so many replicas, whatever the file says", collect)
+      .option("--force-recreate", "replace containers also where nothing has changed")
+      .option(...removeOrphans)
       .option("--with-registry-auth", "as in Swarm, and the default here")
       .option(...noRegistryAuth)
       .option("--dry-run", "only show what would change")
@@ -28,17 +45,25 @@ export function addChanging(program: Command): void {
         ]),
       )
       .option(...noQueue),
-    async (session, _, options) => (await load.up()).up(session, options),
+    async (session, [names], options) => (await load.up()).up(session, options, texts(names)),
   );
+}
+
+export function addChanging(program: Command): void {
+  addUp(program);
   client(
     files(
       program
         .command("down")
+        .summary("remove what a Compose file describes")
         .description("remove the services of the Compose file; with -n alone, a whole namespace"),
     )
-      .option(...noQueue)
-      .option(...yes),
-    async (session, _, options) => (await load.down()).down(session, options),
+      .argument("[SERVICE...]", "only these")
+      .option("-v, --volumes", "delete their volumes too, except external ones")
+      .option(...removeOrphans)
+      .option(...yes)
+      .option(...noQueue),
+    async (session, [names], options) => (await load.down()).down(session, options, texts(names)),
   );
   client(
     program
@@ -75,7 +100,8 @@ function addSteering(program: Command): void {
       program
         .command(action)
         .description(description)
-        .argument("<SERVICE...>")
+        .argument("[SERVICE...]", "default: all of the project")
+        .option(...yes)
         .option("-d, --detach", "return when it is accepted")
         .option(...noQueue),
       async (session, [names], options) =>

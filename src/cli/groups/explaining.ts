@@ -20,6 +20,7 @@ export function addExplaining(program: Command): void {
   client(
     program
       .command("why")
+      .summary("why a task is where it is, or a call or a URL fails")
       .description(
         "why tasks are where they are, or wait; whether they reach a service; where a URL leads",
       )

@@ -5,6 +5,7 @@ import { collect, files, texts, yes } from "./arguments.ts";
 const load = {
   build: () => import("../commands/build.ts"),
   image: () => import("../commands/image.ts"),
+  pull: () => import("../commands/pull.ts"),
 };
 
 /** What makes images, and moves them between machines. */
@@ -19,6 +20,14 @@ export function addImages(program: Command): void {
       .option("--pull", "pull base images although they are there")
       .option("-q, --quiet", "show the steps only of a build that fails"),
     async (session, [names], options) => (await load.build()).build(session, texts(names), options),
+  );
+  client(
+    files(
+      program
+        .command("pull")
+        .description("ask registries for newer images; exits with 10 if there are any"),
+    ).argument("[SERVICE...]"),
+    async (session, [names], options) => (await load.pull()).pull(session, texts(names), options),
   );
   const image = program
     .command("image")

@@ -44,6 +44,7 @@ export function addKeeping(program: Command): void {
   client(
     program
       .command("recover")
+      .summary("go on after most of the voters were lost for good")
       .description("go on with the survivors after a majority of the voters was lost for good")
       .option(...yes),
     async (session, _, options) => (await load.recover()).recover(session, options),

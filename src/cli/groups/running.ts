@@ -19,11 +19,13 @@ export function addRunning(program: Command): void {
       .argument("<SERVICE[/TASK]>", "its first task that runs, or web.3, web/3, web/ID")
       .argument("<COMMAND...>")
       .option("-i, --interactive", "pass on what is typed or piped in here")
-      .option("-t, --tty", "give it a terminal")
+      .option("-t, --tty", "give it a terminal; at a terminal, -it is the default")
+      .option("-T, --no-terminal", "give it none, and pass on what is piped in")
       .option("-e, --env <NAME[=VALUE]>", "set a variable; may be given several times", collect)
       .option("-w, --workdir <DIR>", "the folder to run it in")
       .option("-u, --user <USER[:GROUP]>", "the user to run it as")
-      .option("-c, --container <NAME>", "which container of the task"),
+      .option("-c, --container <NAME>", "which container of the task")
+      .hook("preAction", takeFlagsBehindService),
     async (session, [name, command], options) =>
       (await load.exec()).exec(session, String(name), texts(command), options),
   );
@@ -59,4 +61,12 @@ export function addRunning(program: Command): void {
     async (session, [image, command], options) =>
       (await load.run()).run(session, String(image), texts(command), options),
   );
+}
+
+/** As in `exec web -it -- sh`: no program's name begins with a dash. */
+function takeFlagsBehindService(exec: Command): void {
+  const { operands, unknown } = exec.parseOptions([...texts(exec.processedArgs[1])]);
+  if (unknown.length > 0) exec.error(`error: unknown option '${unknown[0]}'`);
+  if (operands.length === 0) exec.error("error: missing required argument 'COMMAND'");
+  exec.processedArgs[1] = operands;
 }

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { collect, text, texts } from "./arguments.ts";
+import { collect, texts } from "./arguments.ts";
 
 const load = {
   doctor: () => import("../commands/doctor.ts"),
@@ -10,6 +10,9 @@ const load = {
   see: () => import("../commands/see.ts"),
 };
 
+const here = ["--here", "only of the project in this folder"] as const;
+const quiet = ["-q, --quiet", "only their names, as other commands take them"] as const;
+
 export function addSeeing(program: Command): void {
   client(program.command("status").description("how the cluster is"), async (session) =>
     (await load.see()).status(session),
@@ -18,12 +21,22 @@ export function addSeeing(program: Command): void {
     program.command("doctor").description("test the machines and the links between them"),
     async (session) => (await load.doctor()).doctor(session),
   );
-  client(program.command("ls").description("list services"), async (session) =>
-    (await load.see()).listServices(session),
+  client(
+    program
+      .command("ls")
+      .description("list services")
+      .option(...quiet),
+    async (session, _, options) => (await load.see()).listServices(session, options),
   );
   client(
-    program.command("ps").description("list tasks").argument("[SERVICE]"),
-    async (session, [service]) => (await load.see()).listTasks(session, text(service)),
+    program
+      .command("ps")
+      .description("list tasks")
+      .option(...here)
+      .argument("[SERVICE...]")
+      .option(...quiet),
+    async (session, [names], options) =>
+      (await load.see()).listTasks(session, texts(names), options),
   );
   client(
     program
@@ -36,9 +49,15 @@ export function addSeeing(program: Command): void {
   client(
     program
       .command("logs")
-      .description("show what tasks print: of these services, or of all")
+      .summary("show what tasks print")
+      .description(
+        "show what tasks print: of these services, or of all; at a terminal in the folder of a project that runs, of that project",
+      )
       .argument("[SERVICE[/TASK]...]", "a service, or one task of it such as web.2")
       .option("-f, --follow", "go on as more is printed")
+      .option(...here)
+      .option("-t, --timestamps", "put its time before each line")
+      .option("--no-log-prefix", "leave out the names of task and node")
       .option("--since <TIME>", "not older than this: 10m, 14:05, or RFC 3339")
       .option("--tail <N>", "only the last N lines of each task")
       .option("-c, --container <NAME>", "of a pod: this container, not its main one"),

@@ -12,27 +12,11 @@ export function addValues(program: Command): void {
 
 function addKind(group: Command, kind: "config" | "secret"): void {
   group.exitOverride();
-  client(
-    group
-      .command("set")
-      .description(`make or change a ${kind}, and roll the services that use it`)
-      .argument("<NAME>")
-      .argument("[FILE]", "holds the value, byte for byte (default: standard input)")
-      .option(
-        "-l, --label <KEY=VALUE>",
-        "instead of its labels; may be given several times",
-        collect,
-      )
-      .option("--template-driver <NAME>", "golang or none (default: as before)")
-      .option("--dry-run", "show what would change")
-      .option("-d, --detach", "return when it is accepted"),
-    async (session, [name, file], options) =>
-      (await load()).setValue(
-        session,
-        { kind, name: String(name) },
-        { ...options, file: text(file) },
-      ),
+  addWriting(
+    group.command("set").description(`make or change a ${kind}, and roll the services that use it`),
+    kind,
   );
+  addWriting(group.command("create").description(`make a ${kind}, unless it exists`), kind);
   client(group.command("ls").description(`list the ${kind}s and their users`), async (session) =>
     (await load()).listValues(session, kind),
   );
@@ -53,5 +37,27 @@ function addKind(group: Command, kind: "config" | "secret"): void {
       .option(...yes),
     async (session, [names], options) =>
       (await load()).removeValues(session, kind, texts(names), options),
+  );
+}
+
+function addWriting(command: Command, kind: "config" | "secret"): void {
+  client(
+    command
+      .argument("<NAME>")
+      .argument("[FILE]", "holds the value, byte for byte (default: standard input)")
+      .option(
+        "-l, --label <KEY=VALUE>",
+        "instead of its labels; may be given several times",
+        collect,
+      )
+      .option("--template-driver <NAME>", "golang or none (default: as before)")
+      .option("--dry-run", "show what would change")
+      .option("-d, --detach", "return when it is accepted"),
+    async (session, [name, file], options) =>
+      (await load()).setValue(
+        session,
+        { kind, name: String(name) },
+        { ...options, file: text(file), onlyNew: command.name() === "create" },
+      ),
   );
 }

@@ -1,0 +1,76 @@
+import { namedServices } from "../chosen-services.ts";
+import { CliError } from "../cli-error.ts";
+import { exitCode } from "../exit-code.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
+import { type Session, show } from "../session.ts";
+import { servicesToSubmit } from "../submission.ts";
+import { quoted } from "../typed-here.ts";
+
+/**
+ * `skein pull [SERVICE…]`: which tags have moved. A service keeps its digest until it is told
+ * otherwise, so that `pull && up` would update nothing: where there is news, the status is not 0.
+ */
+export async function pull(
+  session: Session,
+  names: readonly string[],
+  flags: ManifestFlags,
+): Promise<void> {
+  const { client, signal } = session;
+  const image = names.find((name) => /[:@]/.test(name));
+  if (image !== undefined) {
+    throw new CliError(
+      "usage",
+      `${image} need not be pulled: each machine pulls what its tasks need. Here pull takes services of the Compose file.`,
+    );
+  }
+  const files = { ...(await manifestOptions(session, flags)), services: names };
+  const manifest = readManifest(session, flags, files);
+  const only = namedServices(manifest, names);
+  const services = await servicesToSubmit(session, manifest, {
+    isDryRun: true,
+    build: false,
+    files,
+    only,
+  });
+  const query = { queue: "false" } as const;
+  const body = { services, dryRun: true };
+  const plain = await client.call("applyServices", { query, body, signal });
+  const fresh = await client.call("applyServices", {
+    query,
+    body: { ...body, pull: "always" },
+    signal,
+  });
+  for (const notice of fresh.notices) session.note(`warning: ${notice}\n`);
+  const moved = fresh.changes.flatMap(({ namespace, name, action, details }, at) => {
+    const news = details.filter((line) => !plain.changes[at]?.details.includes(line));
+    return action === "update" && news.length > 0 ? [{ namespace, name, details: news }] : [];
+  });
+  const lines = moved.map(
+    ({ namespace, name, details }) => `${namespace}/${name}  ${details.join(", ")}\n`,
+  );
+  show(
+    session,
+    moved,
+    () =>
+      lines.join("") ||
+      "no newer image is known; machines pull what they lack when a task starts\n",
+  );
+  if (moved.length === 0) return;
+  const sameFiles = [...projectWords(session, flags), ...names].map(quoted);
+  const update = ["skein up --pull always", ...sameFiles].join(" ");
+  session.note(`Services keep the images that they run. To update them: ${update}\n`);
+  session.setExitCode(exitCode.changes);
+}
+
+function projectWords(
+  { namespace }: Session,
+  { file = [], envFile = [], profile = [], allowIgnored }: ManifestFlags,
+): readonly string[] {
+  return [
+    ...(namespace === undefined ? [] : ["-n", namespace]),
+    ...file.flatMap((each) => ["-f", each]),
+    ...envFile.flatMap((each) => ["--env-file", each]),
+    ...profile.flatMap((each) => ["--profile", each]),
+    ...(allowIgnored ? ["--allow-ignored"] : []),
+  ];
+}

@@ -1,0 +1,85 @@
+import { type Argument, type Command, Option } from "commander";
+import { optionOf } from "../command-tree.ts";
+import type { Shared } from "../process-session.ts";
+import type { Session } from "../session.ts";
+import { liveNames } from "./live-names.ts";
+import { type Place, placeAfter } from "./place.ts";
+
+type SessionOf = (options: Shared) => Session;
+
+/** A shell puts it on the command line as it is. */
+const plainWord = /^[\w./=-]+$/;
+
+/** What the last of the words may become, in lines for the scripts. What cannot be found out is left out. */
+export async function complete(
+  program: Command,
+  words: readonly string[],
+  sessionOf: SessionOf,
+): Promise<readonly string[]> {
+  const [, flag, typed = ""] = /^(?:(--[^=]+)=)?(.*)/s.exec(words.at(-1) ?? "") ?? [];
+  const place = placeAfter(program, [...words.slice(0, -1), ...(flag === undefined ? [] : [flag])]);
+  const { command, slot, operands } = place;
+  const placeholder = slot === undefined ? "" : placeholderOf(slot);
+  if (placeholder === "COMMAND") return [];
+  const help = command.createHelp();
+  const begun = (lines: readonly string[]) => lines.filter((line) => line.startsWith(typed));
+  if (typed.startsWith("-") && !(slot instanceof Option)) {
+    return begun(
+      help.visibleOptions(command).map((each) => `${each.long ?? each.short}\t${each.description}`),
+    );
+  }
+  if (slot === undefined) {
+    const commands = operands.length === 0 ? help.visibleCommands(command) : [];
+    return begun(commands.map((each) => `${each.name()}\t${help.subcommandDescription(each)}`));
+  }
+  if (["FILE", "DIR", "PACKAGE", "PROGRAM"].includes(placeholder)) return [":files"];
+  const names =
+    slot.argChoices ?? (await namesFor(slot, { ...place, typed }, sessionOf).catch(() => []));
+  const start = flag === undefined ? "" : `${flag}=`;
+  const end = placeholder.includes("=") ? "=" : "";
+  return begun([...new Set(names)])
+    .filter((name) => plainWord.test(name) && (slot instanceof Option || !operands.includes(name)))
+    .map((name) => start + name + end);
+}
+
+/** `SERVICE=N`, as help has it. */
+function placeholderOf(slot: Argument | Option): string {
+  return slot instanceof Option ? (/<(.*)>/.exec(slot.flags)?.[1] ?? "") : slot.name();
+}
+
+async function namesFor(
+  slot: Argument | Option,
+  { command, given, typed }: Place & { readonly typed: string },
+  sessionOf: SessionOf,
+): Promise<readonly string[]> {
+  const owner = slot instanceof Option ? slot.long : command.parent?.name();
+  if (owner === "--output") return ["table", "wide", "json"];
+  const kinds = placeholderOf(slot)
+    .split("|")
+    .map((each) => /^[A-Z]*/.exec(each)?.[0]);
+  const options = optionsOf(given);
+  const session = { ...sessionOf(options), note: () => undefined };
+  if (kinds.includes("SERVICE") && optionOf(command, "--file") !== undefined) {
+    const { manifestOptions, readManifest } = await import("../manifest-files.ts");
+    const flags = { ...options, profile: ["*"], allowIgnored: true };
+    const { services } = readManifest(session, flags, await manifestOptions(session, flags));
+    return services.map(({ name }) => name);
+  }
+  const sources = kinds.flatMap((kind) => liveNames[(kind === "NAME" ? owner : kind) ?? ""] ?? []);
+  return (await Promise.all(sources.map((names) => names(session, typed)))).flat();
+}
+
+function optionsOf(given: Place["given"]): Shared {
+  const host = given.get("--host")?.at(-1);
+  const tokenFile = given.get("--token-file")?.at(-1);
+  const namespace = (given.get("--namespace") ?? given.get("--project-name"))?.at(-1);
+  const file = given.get("--file");
+  const envFile = given.get("--env-file");
+  return {
+    ...(host && { host }),
+    ...(tokenFile && { tokenFile }),
+    ...(namespace && { namespace }),
+    ...(file && { file }),
+    ...(envFile && { envFile }),
+  };
+}

@@ -1,0 +1,46 @@
+import type { Session } from "../session.ts";
+
+type Names = (session: Session, typed: string) => Promise<readonly string[]>;
+
+const namesOf = (views: readonly { readonly name: string }[]) => views.map(({ name }) => name);
+
+/** By its bare name where that finds it; with its namespace where not, or where that is being typed. */
+const services: Names = async (session, typed) => {
+  const { client, namespace, signal } = session;
+  const all = await client.call("listServices", { query: { namespace }, signal });
+  const namesakes = Map.groupBy(all, ({ name }) => name);
+  const project = namesakes.size < all.length ? await session.project?.() : undefined;
+  const keyOf = (service: (typeof all)[number]) => `${service.namespace}/${service.name}`;
+  const shortest = all.map((service) =>
+    namesakes.get(service.name)?.length === 1 || service.namespace === project
+      ? service.name
+      : keyOf(service),
+  );
+  const isBare = (name: string) => !name.includes("/") && name.startsWith(typed);
+  return shortest.some(isBare) ? shortest : all.map(keyOf);
+};
+
+const namespaces: Names = async ({ client, signal }) =>
+  (await client.call("listNamespaces", { signal })).map(({ namespace }) => namespace);
+
+const values =
+  (kind: "config" | "secret"): Names =>
+  async ({ client, signal }) =>
+    namesOf(await client.call("listValues", { query: { kind }, signal }));
+
+/** By the word that stands for them in help; a mere `NAME` goes by its flag or its command. */
+export const liveNames: Readonly<Record<string, Names>> = {
+  SERVICE: services,
+  OBJECT: services,
+  NODE: async ({ client, signal }) => namesOf(await client.call("listNodes", { signal })),
+  VOLUME: async ({ client, signal }) =>
+    namesOf((await client.call("listVolumes", { signal })).volumes),
+  NAMESPACE: namespaces,
+  NS: namespaces,
+  "--namespace": namespaces,
+  "--project-name": namespaces,
+  secret: values("secret"),
+  "config-file": values("config"),
+  job: services,
+  cron: services,
+};

@@ -1,0 +1,34 @@
+import { Argument, type Command } from "commander";
+import { makeSession } from "../process-session.ts";
+
+/** Somebody has pressed Tab and can type nothing meanwhile. */
+const patienceMs = 1_000;
+
+export function addCompletion(program: Command): void {
+  program
+    .command("completion")
+    .description("print the script with which a shell completes on Tab")
+    .addArgument(new Argument("<SHELL>", "which shell").choices(["bash", "zsh", "fish"]))
+    .addHelpText(
+      "after",
+      `
+In ~/.bashrc                    source <(skein completion bash)
+In ~/.zshrc, after compinit     source <(skein completion zsh)
+In ~/.config/fish/config.fish   skein completion fish | source`,
+    )
+    .action(async (shell: "bash" | "zsh" | "fish") => {
+      const { scripts } = await import("../completion/scripts.ts");
+      process.stdout.write(scripts[shell]);
+    });
+  program
+    .command("__complete", { hidden: true })
+    .argument("[WORD...]")
+    .action(async (words: readonly string[]) => {
+      const { complete } = await import("../completion/complete.ts");
+      const { connect } = await import("../connection.ts");
+      const lines = await complete(program, words, (options) =>
+        makeSession(options, () => connect(options, process.env), AbortSignal.timeout(patienceMs)),
+      );
+      process.stdout.write(lines.map((line) => `${line}\n`).join(""));
+    });
+}

@@ -1,0 +1,55 @@
+import { near } from "../habit.ts";
+
+// What is to be said to the users of several tools.
+
+export const byFile = "A service is what its Compose file says: change that, and submit it.";
+export const byHost =
+  "Another cluster is named by --host or SKEIN_HOST, with its token in SKEIN_TOKEN.";
+export const byToken = "A machine joins with a token, which comes with the line to run there.";
+export const noCordon = "A machine that gets no work also hands over what it has.";
+export const noFigures = "Use of CPU and memory is shown for machines, not yet for tasks.";
+export const wholeService = "Single tasks are not steered by hand, only all of a service.";
+
+const noCopy =
+  "There is no cp yet. One file goes through exec, and a folder with tar in the same way.";
+
+export const copying = [
+  near("cp SERVICE:DIR/NAME .", "exec SERVICE cat DIR/NAME > NAME", noCopy),
+  near("cp SERVICE:DIR/NAME TO/", "exec SERVICE cat DIR/NAME > TO/NAME", noCopy),
+  near("cp SERVICE:PATH FILE", "exec SERVICE cat PATH > FILE", noCopy),
+  near("cp FROM/NAME SERVICE:DIR/", "exec -i SERVICE dd of=DIR/NAME < FROM/NAME", noCopy),
+  near("cp FILE SERVICE:DIR/", "exec -i SERVICE dd of=DIR/FILE < FILE", noCopy),
+  near("cp FILE SERVICE:PATH", "exec -i SERVICE dd of=PATH < FILE", noCopy),
+];
+
+export const attaching = near(
+  "attach SERVICE",
+  "logs -f SERVICE",
+  "Nobody attaches to the process of a service.",
+);
+
+/** Docker says these of containers, Compose of services. */
+export const ofContainers = [
+  near(
+    "top SERVICE",
+    "exec SERVICE ps",
+    "There is no top yet. Most images can list their own processes.",
+  ),
+  near("stats [SERVICE...]", "node ls", noFigures),
+  near("port SERVICE [PORT]", "inspect SERVICE", "A published port answers on every machine."),
+  near(
+    "kill -s|--signal=SIGNAL SERVICE",
+    "exec SERVICE kill -s SIGNAL 1",
+    "A signal is sent from inside, to one task.",
+  ),
+  near("kill [SERVICE...]", "stop [SERVICE...]", "What is killed would be started again."),
+  near("pause [SERVICE...]", "stop [SERVICE...]", "Services are stopped, not frozen."),
+  near("unpause [SERVICE...]", "start [SERVICE...]", "Services are stopped, not frozen."),
+  near(
+    "wait SERVICE",
+    "ps SERVICE",
+    "What starts or changes a service waits for it, unless -d is given.",
+  ),
+  attaching,
+  ...copying,
+];

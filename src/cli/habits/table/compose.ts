@@ -1,0 +1,56 @@
+import { near, same, type Tool } from "../habit.ts";
+import { noFigures, ofContainers } from "./alike.ts";
+
+const runsImages = "Here run takes an image, not a service of the file.";
+const removesRunning =
+  "Stopped containers go by themselves. Here rm takes the names of services, and removes also those that run.";
+
+export const compose: Tool = {
+  title: "Docker Compose",
+  names: ["docker compose", "docker-compose", "compose"],
+  habits: [
+    same("up [SERVICE...]"),
+    same("down [SERVICE...]"),
+    same("ps --services", "config --services"),
+    same("ps [SERVICE...]", "ps --here [SERVICE...]"),
+    same("logs --index=N SERVICE", "logs SERVICE.N"),
+    same("logs [SERVICE...]", "logs --here [SERVICE...]"),
+    same("exec --index=N SERVICE COMMAND...", "exec -i SERVICE.N COMMAND..."),
+    same("exec SERVICE COMMAND...", "exec -i SERVICE COMMAND..."),
+    same("restart [SERVICE...]"),
+    same("stop [SERVICE...]"),
+    same("start [SERVICE...]"),
+    same("scale SERVICE=N"),
+    same("build [SERVICE...]"),
+    same("pull [SERVICE...]"),
+    same("config|convert", "config"),
+    same("events [SERVICE...]", "events -f [SERVICE...]"),
+    same("images", "image ls"),
+    near("images SERVICE...", "image ls", "Images are listed with the services that use them."),
+    same("volumes", "volume ls"),
+    same("ls", "ns ls"),
+    same("version"),
+    near("run SERVICE COMMAND...", "exec SERVICE COMMAND...", runsImages),
+    near("run SERVICE", "up SERVICE", runsImages),
+    near("rm SERVICE...", "rm SERVICE...", removesRunning),
+    near("rm -f|--force", "ls", removesRunning),
+    near("rm", "ls", removesRunning),
+    near(
+      "create [SERVICE...]",
+      "up --dry-run [SERVICE...]",
+      "Containers are made when they start.",
+    ),
+    near(
+      "push [SERVICE...]",
+      "up --build [SERVICE...]",
+      "What is built reaches the machines without a registry.",
+    ),
+    near(
+      "watch [SERVICE...]",
+      "up --build [SERVICE...]",
+      "Files are not watched: submit them after a change.",
+    ),
+    near("top", "node ls", noFigures),
+    ...ofContainers,
+  ],
+};

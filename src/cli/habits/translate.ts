@@ -1,0 +1,150 @@
+import type { Command } from "commander";
+import { commandAt, pathOf } from "../command-tree.ts";
+import { quoted } from "../typed-here.ts";
+import { type Fit, fitOf, ownHabit } from "./fit.ts";
+import { type OurFlag, ourFlag, readWords } from "./given-flags.ts";
+import type { Habit } from "./habit.ts";
+import { filled, filledForShell, isSpeltOut, matchWord, patternOf } from "./pattern.ts";
+import { tools } from "./table/tools.ts";
+
+export type Translation =
+  | { readonly kind: "run"; readonly argv: readonly string[] }
+  | { readonly kind: "hint"; readonly text: string };
+
+/** A command line, taken apart up to the name of the command. */
+type Line = {
+  /** `docker compose`; empty where no tool is named. */
+  readonly tool: string;
+  readonly before: readonly OurFlag[];
+  readonly words: readonly string[];
+};
+
+/** A flag or a kind of file in a row, by which it goes before our command of the same name. */
+const telltale = / -|\.[a-z]/;
+
+/** What a command line of another tool is here. Undefined where the table does not know it. */
+export function translate(program: Command, argv: readonly string[]): Translation | undefined {
+  const line = lineOf(program, { tool: "", before: [], words: argv });
+  const { tool, before, words } = line;
+  if (words.length === 0) return withoutCommand(line);
+  const habits = tools.flatMap(({ names, habits }) =>
+    tool === "" || names.includes(tool) ? habits : [],
+  );
+  const fits = habits
+    .flatMap((habit) => fitOf(program, habit, words) ?? [])
+    .sort((left, right) => right.weight - left.weight);
+  const command = commandAt(program, words);
+  const isOurs = command.commands.length === 0;
+  const own = isOurs ? fitOf(program, ownHabit(command), words) : undefined;
+  const isUnderstood = (fit: Fit) => fit.flags.every(({ kind }) => kind !== "unknown");
+  if (isOurs && tool === "") {
+    // A slip in one of our commands is not to be taken for the habit of another tool.
+    const marked = fits.filter(({ habit }) => telltale.test(habit.typed));
+    const fit = [...marked, ...(own ? [own] : fits)].find(isUnderstood);
+    const likely = fit ?? marked[0];
+    return likely && translationOf(likely, before);
+  }
+  const fit =
+    fits.find((each) => each.habit.kind !== "same" || isUnderstood(each)) ?? fits[0] ?? own;
+  if (fit !== undefined) return translationOf(fit, before);
+  const forms = formsOf(habits, words, pathOf(command).length);
+  if (forms !== undefined || tool === "") return forms;
+  // Our own parser says best what is wrong with the rest.
+  return objection(before) ?? { kind: "run", argv: [...wordsOf(before), ...words] };
+}
+
+function lineOf(program: Command, { tool, before, words }: Line): Line {
+  const { operands, flags } = readWords(words, { command: program, flagsUntil: 1 });
+  const all = [...before, ...flags.map((flag) => ourFlag(program, flag))];
+  const longer = `${tool} ${operands[0]}`.trim();
+  return tools.some(({ names }) => names.includes(longer))
+    ? lineOf(program, { tool: longer, before: all, words: operands.slice(1) })
+    : { tool, before: all, words: operands };
+}
+
+function withoutCommand({ tool, before }: Line): Translation | undefined {
+  if (before.some(({ name }) => name === "-v")) return { kind: "run", argv: ["version"] };
+  return tool === "" ? undefined : { kind: "run", argv: wordsOf(before) };
+}
+
+function translationOf(
+  { habit, command, captured, flags }: Fit,
+  before: readonly OurFlag[],
+): Translation {
+  if (habit.kind === "none") return hint([habit.note]);
+  const path = pathOf(command);
+  const kept = habit.kind === "near" ? flags.filter((flag) => carriesOver(flag, habit)) : flags;
+  const refusal = objection(before) ?? objection(kept, path);
+  if (refusal !== undefined) return refusal;
+  const start = [...wordsOf(before), ...path, ...wordsOf(kept)];
+  const rest = habit.ours.split(" ").slice(path.length);
+  const notes = [...(habit.kind === "near" ? [habit.note] : []), ...notesOf([...before, ...kept])];
+  if (notes.length === 0) return { kind: "run", argv: [...start, ...filled(rest, captured)] };
+  const offered = ["skein", ...start.map(quoted), ...filledForShell(rest, captured)];
+  return hint([...notes, `The nearest here: ${offered.join(" ")}`]);
+}
+
+/** To another command than was meant most flags mean nothing, or something else. */
+function carriesOver({ kind, name, words }: OurFlag, { typed, ours = "" }: Habit): boolean {
+  if (kind === "unknown" || words.includes("--yes")) return false;
+  const dropsArguments = typed.includes("ARGS") && !ours.includes("ARGS");
+  return (
+    !dropsArguments || /^(?:-n|-H|--(?:namespace|host|token-file|context|kubeconfig))$/.test(name)
+  );
+}
+
+/** Without such a flag a command might hit what it was to spare, so none is offered. */
+function objection(
+  flags: readonly OurFlag[],
+  path: readonly string[] = [],
+): Translation | undefined {
+  const refused = flags.filter(({ kind }) => kind === "none");
+  if (refused.length > 0) return hint(notesOf(refused));
+  const unknown = flags.find(({ kind }) => kind === "unknown");
+  const ours = ["skein", ...path].join(" ");
+  return (
+    unknown && hint([`\`${ours}\` does not take ${unknown.name} like this. See: ${ours} --help`])
+  );
+}
+
+/** The habits that begin as the words do, if further than our own commands. */
+function formsOf(
+  habits: readonly Habit[],
+  words: readonly string[],
+  ownDepth: number,
+): Translation | undefined {
+  const depthOf = ({ typed }: Habit) =>
+    [...patternOf(typed).words, ""].findIndex(
+      (word, at) => !isSpeltOut(word) || !matchWord(word, words[at] ?? ""),
+    );
+  const depth = Math.max(...habits.map(depthOf));
+  if (depth <= ownDepth) return undefined;
+  const begun = words.slice(0, depth);
+  const forms = habits
+    .filter((habit) => depthOf(habit) === depth)
+    .map(({ typed }) =>
+      [
+        ...begun,
+        ...typed
+          .replace(/\|[\w-]+/g, "")
+          .split(" ")
+          .slice(depth),
+      ].join(" "),
+    );
+  return hint([
+    `"${begun.join(" ")}" is known in these forms:`,
+    ...new Set(forms.map((form) => `  ${form}`)),
+  ]);
+}
+
+function wordsOf(flags: readonly OurFlag[]): readonly string[] {
+  return flags.flatMap(({ words }) => words);
+}
+
+function notesOf(flags: readonly OurFlag[]): readonly string[] {
+  return flags.flatMap(({ name, note }) => (note === undefined ? [] : `${name}: ${note}`));
+}
+
+function hint(lines: readonly string[]): Translation {
+  return { kind: "hint", text: lines.join("\n") };
+}

@@ -1,0 +1,85 @@
+import type { AppliedChanges, ServiceView } from "../api/index.ts";
+import { timeoutSignal } from "../kernel/io/system.ts";
+import { isJobMode, type Manifest, type ServiceSpec } from "../spec/index.ts";
+import { namedServices } from "./chosen-services.ts";
+import { CliError } from "./cli-error.ts";
+import { parsePair } from "./commands/change.ts";
+import type { Session } from "./session.ts";
+
+type Changes = AppliedChanges["changes"];
+
+/** `--scale web=3`: as if the file said so. */
+export function withScales(manifest: Manifest, pairs: readonly string[]): Manifest {
+  const scaled = new Map<ServiceSpec, ServiceSpec>();
+  for (const { name, replicas } of pairs.map(parsePair)) {
+    for (const spec of namedServices(manifest, [name])) {
+      if (spec.mode.kind !== "replicated" || spec.autoscale !== undefined) {
+        throw new CliError(
+          "usage",
+          `"${name}" has no fixed number of replicas: leave its --scale out.`,
+        );
+      }
+      scaled.set(spec, { ...spec, mode: { ...spec.mode, replicas } });
+    }
+  }
+  return { ...manifest, services: manifest.services.map((spec) => scaled.get(spec) ?? spec) };
+}
+
+/**
+ * `--force-recreate`: restarts those of the services that were there `before` and that the changes
+ * give no new containers anyway. A job is not run again.
+ */
+export async function withRestarts(
+  { client, signal }: Session,
+  changes: Changes,
+  { before, isDryRun }: { readonly before: readonly ServiceView[]; readonly isDryRun: boolean },
+): Promise<Changes> {
+  const all: Changes = [];
+  for (const change of changes) {
+    const { namespace, name } = change;
+    const old = before.find((each) => each.name === name);
+    if (
+      old === undefined ||
+      old.spec.isStopped ||
+      isJobMode(old.spec.mode) ||
+      (change.revision ?? 0) > old.revision
+    ) {
+      all.push(change);
+      continue;
+    }
+    const request = {
+      params: { namespace, name },
+      query: { queue: "false" },
+      body: { action: "restart" },
+      signal,
+    } as const;
+    const restart = isDryRun ? undefined : await client.call("steerService", request);
+    all.push({
+      ...change,
+      ...restart?.changes[0],
+      action: "update",
+      details: [...change.details, "new containers"],
+    });
+  }
+  return all;
+}
+
+/** `--wait-timeout`: 0 is no limit, as in Compose. */
+export async function within<Result>(
+  session: Session,
+  seconds: number,
+  wait: (session: Session) => Promise<Result>,
+): Promise<Result> {
+  if (seconds === 0) return await wait(session);
+  const limit = timeoutSignal(seconds * 1_000);
+  try {
+    return await wait({ ...session, signal: AbortSignal.any([session.signal, limit]) });
+  } catch (error) {
+    if (!limit.aborted) throw error;
+    throw new CliError(
+      "timed_out",
+      `Not all runs after ${seconds} s. What was accepted goes on. See: skein ls`,
+      { cause: error },
+    );
+  }
+}

@@ -1,0 +1,59 @@
+import type { ServiceView } from "../api/index.ts";
+import { CliError } from "./cli-error.ts";
+import type { Session } from "./session.ts";
+
+/** What `restart`, `stop` and `start` mean without a name: the project, never the cluster. */
+export async function servicesToSteer(
+  session: Session,
+  action: "restart" | "stop" | "start",
+): Promise<readonly ServiceView[]> {
+  const namespace = await session.project?.();
+  if (namespace === undefined) {
+    throw new CliError(
+      "usage",
+      `There is no Compose file here. Name the services to ${action}, or their namespace with -n. See: skein ls`,
+    );
+  }
+  const all = await session.client.call("listServices", {
+    query: { namespace },
+    signal: session.signal,
+  });
+  const chosen: ServiceView[] = [];
+  for (const service of all) {
+    const key = `${namespace}/${service.name}`;
+    if (action === "stop" && service.spec.schedule !== undefined) {
+      session.note(
+        `notice: the schedule of ${key} is left as it is. To halt it: skein cron suspend ${key}\n`,
+      );
+    } else if (action === "restart" && service.spec.isStopped) {
+      session.note(`notice: ${key} stays stopped. To run it: skein start ${key}\n`);
+    } else if (service.job === null) chosen.push(service);
+  }
+  if (chosen.length > 0) return chosen;
+  throw new CliError(
+    "not_found",
+    `Namespace "${namespace}" has nothing to ${action}. See: skein ls`,
+  );
+}
+
+/** The project of this folder, if it runs. Not for a script, which gets the same wherever it stands. */
+export async function projectAtTerminal(session: Session): Promise<string | undefined> {
+  const { client, signal, ask, output } = session;
+  const namespace = ask === undefined || output === "json" ? undefined : await session.project?.();
+  if (namespace === undefined) return undefined;
+  const services = await client.call("listServices", { query: { namespace }, signal });
+  return services.length === 0 ? undefined : namespace;
+}
+
+/** Compose's `run` takes a service. Many are called as their image is, so this is no error. */
+export async function noteServiceAsImage(session: Session, image: string): Promise<void> {
+  if (/[:/@]/.test(image)) return;
+  const query = { namespace: session.namespace };
+  const services = await session.client.call("listServices", { query, signal: session.signal });
+  const namesakes = services.filter(({ name }) => name === image);
+  const project = namesakes.length === 0 ? undefined : await session.project?.();
+  if (!namesakes.some(({ namespace }) => namespace === project)) return;
+  session.note(
+    `notice: "${image}" is taken for an image. For a shell in the service: skein exec ${project}/${image} sh\n`,
+  );
+}

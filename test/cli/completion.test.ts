@@ -1,0 +1,117 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import t from "tap";
+import { complete } from "../../src/cli/completion/complete.ts";
+import { makeProgram } from "../../src/cli/program.ts";
+import type { Session } from "../../src/cli/session.ts";
+import { notLong } from "../long.ts";
+import { quietSession } from "./views.ts";
+
+const directory = t.testdir({
+  "compose.yaml": "name: shop\nservices: {web: {image: a}, debug: {image: a, profiles: [x]}}",
+});
+const program = makeProgram("0");
+const services = ["shop/web", "shop/db", "blog/web"].map((key) => {
+  const [namespace, name] = key.split("/");
+  return { namespace, name };
+});
+
+async function offered(line: string): Promise<string> {
+  const call = async (route: string, { query }: { readonly query?: { namespace?: string } }) => {
+    if (route === "listNodes") return [{ name: "n1" }, { name: "n2" }, { name: "n 3" }];
+    if (route === "listVolumes") throw new Error("no answer");
+    return services.filter(({ namespace }) => namespace === (query?.namespace ?? namespace));
+  };
+  const lines = await complete(program, line.split(" "), ({ namespace }) =>
+    quietSession({ call } as unknown as Session["client"], {
+      namespace,
+      workingDirectory: directory,
+      project: async () => "shop",
+    }),
+  );
+  return lines.map((each) => each.split("\t")[0]).join(" ");
+}
+
+t.test("What is offered depends on the place of the word", async (t) => {
+  const cases = {
+    rol: "rollback rollout",
+    _: "",
+    "-n shop node dr": "drain",
+    "up --force": "--force-recreate",
+    "up --pull=a": "--pull=always",
+    "up -f ": ":files",
+    "up -d ": "debug web",
+    "logs -f ": "web db blog/web",
+    "logs sh": "shop/web shop/db",
+    "-p blog logs ": "web",
+    "scale d": "db=",
+    "ps -n ": "shop blog",
+    "node rm n1 ": "n2",
+    "exec web -": "",
+    "volume rm ": "",
+  };
+  for (const [line, words] of Object.entries(cases)) t.equal(await offered(line), words, line);
+});
+
+const bin = new URL("../../bin", import.meta.url).pathname;
+const env = {
+  PATH: `${bin}:${process.env["PATH"]}`,
+  HOME: directory,
+  TERM: "xterm",
+  SKEIN_HOST: "/nonexistent/skein.sock",
+};
+
+const shells = {
+  bash: ["bash --norc", "source <(skein completion bash)"],
+  zsh: ["zsh -f", "autoload compinit; compinit -Du; source <(skein completion zsh)"],
+  fish: ["fish --no-config", "skein completion fish | source"],
+};
+
+for (const [name, [start = "", setUp]] of Object.entries(shells)) {
+  const skip = notLong ?? (!existsSync(`/usr/bin/${name}`) && `needs Debian's ${name}`);
+  t.test(`Tab completes in ${name}, on a terminal`, { skip }, async (t) => {
+    const shell = spawn("script", ["-qc", start, "/dev/null"], { cwd: directory, env });
+    t.teardown(() => shell.kill());
+    const screen = shell.stdout.setEncoding("utf8")[Symbol.asyncIterator]();
+    /** The line as it is after these keys: Ctrl-A goes to its start, to have it printed. */
+    const after = async (keys: string) => {
+      shell.stdin.write(`${keys} E''ND\x01echo BE''GIN \n`);
+      for (let seen = ""; ; ) {
+        const { value, done } = await screen.next();
+        seen += value;
+        const line = /BEGIN (.*) END/.exec(seen)?.[1];
+        if (line !== undefined || done) return line;
+      }
+    };
+    shell.stdin.write(`${setUp}\n`);
+    t.equal(await after("skein nod\tdr\t"), "skein node drain");
+    t.equal(
+      await after("skein up -f comp\t--pull=al\t--sca\tw\t3 deb\t"),
+      "skein up -f compose.yaml --pull=always --scale web=3 debug",
+    );
+    t.equal(await after("skein logs c\t"), "skein logs c", "no daemon, and no files instead");
+  });
+}
+
+t.test(
+  "A daemon that never answers is given up, silently",
+  { skip: notLong ?? false },
+  async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "skein-mute-"));
+    t.teardown(() => rmSync(folder, { recursive: true }));
+    const path = join(folder, "skein.sock");
+    await using server = createServer((socket) => socket.resume()).listen(path);
+    await once(server, "listening");
+    const said = await promisify(execFile)(
+      "skein",
+      ["__complete", "--", "--host", path, "ps", ""],
+      { env },
+    );
+    t.same(said, { stdout: "", stderr: "" });
+  },
+);

@@ -1,0 +1,212 @@
+import { execFileSync } from "node:child_process";
+import { type Command, CommanderError } from "commander";
+import t from "tap";
+import { commandAt, pathOf } from "../../src/cli/command-tree.ts";
+import { flagPatternOf } from "../../src/cli/habits/pattern.ts";
+import { flagHabits } from "../../src/cli/habits/table/flags.ts";
+import { tools } from "../../src/cli/habits/table/tools.ts";
+import { translate } from "../../src/cli/habits/translate.ts";
+import { parseAndRun } from "../../src/cli/parse.ts";
+import { makeProgram } from "../../src/cli/program.ts";
+import { addDaemonCommand } from "../../src/daemon/command.ts";
+
+const allOf = (command: Command): readonly Command[] => [
+  command,
+  ...command.commands.flatMap(allOf),
+];
+
+/** The program as it is, whose commands only tell that they were called. */
+function programThat(tell: (command: Command) => void): Command {
+  const program = makeProgram("0");
+  addDaemonCommand(program, { version: "0", mainPath: "" });
+  for (const command of allOf(program)) {
+    command.configureOutput({ writeOut: () => undefined, getOutHelpWidth: () => 80 });
+    if (command.commands.length === 0) command.action(() => tell(command));
+  }
+  return program;
+}
+
+const program = programThat(() => undefined);
+
+/** Why our own parser does not take it. */
+function problemsWith(argv: readonly string[]): readonly string[] {
+  try {
+    if (commandAt(program, argv) === program) return [`${argv[0]} is no command`];
+    program.parse(argv, { from: "user" });
+    return [];
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    return error.exitCode === 0 ? [] : [`${argv.join(" ")}: ${error.message}`];
+  }
+}
+
+/** A line that fits a side of a row. */
+function example(side: string): readonly string[] {
+  return side
+    .replace(/ [<>] .*|\|[\w.-]+|[[\]]|\.\.\./g, "")
+    .replace(/(?<!-)\b[A-Z]+\b/g, (name) => `my${name.toLowerCase()}`)
+    .split(" ")
+    .filter(Boolean);
+}
+
+/** The command that is run with its arguments and options, or what is said instead. */
+async function outcome(line: string) {
+  let called: unknown;
+  const fresh = programThat((command) => {
+    const { projectName: _, ...options } = command.optsWithGlobals();
+    called = { words: [...pathOf(command), ...command.processedArgs.flat()], options };
+  });
+  return await parseAndRun(fresh, line.split(" ")).then(
+    () => called,
+    (error: Error) => error.message,
+  );
+}
+
+t.test(
+  "Each row of commands is reached by its left side, and its right side is accepted",
+  async (t) => {
+    for (const { title, names, habits } of tools) {
+      const problems = habits.flatMap((habit) => {
+        const ours = example(habit.ours ?? "");
+        const meant = translate(program, example(`${names[0]} ${habit.typed}`));
+        const said = meant?.kind === "run" ? meant.argv.join(" ") : (meant?.text ?? "");
+        const isReached =
+          habit.kind === "same"
+            ? said === ours.join(" ")
+            : said.includes(habit.note) && said.includes(ours.join(" "));
+        return [
+          ...(isReached ? [] : [`${habit.typed} gives ${said}`]),
+          ...(habit.kind === "none" ? [] : problemsWith(ours)),
+        ];
+      });
+      t.strictSame(problems, [], title);
+    }
+  },
+);
+
+t.test("So it is with each flag, in each spelling and on each of its commands", async (t) => {
+  const problems = flagHabits.flatMap(({ commands = ["status"], habits }) =>
+    commands.flatMap((name) => {
+      const path = name.split(" ");
+      const operands = commandAt(program, path).registeredArguments.map(() => "x");
+      const lineWith = (flags: readonly string[]) => [...path, ...flags, ...operands];
+      return habits.flatMap(({ typed, ours = "" }) => {
+        const { names, value } = flagPatternOf(typed);
+        const lines = names.map((flag) =>
+          lineWith([value ? `${flag}=${value.split("|")[0]}` : flag]),
+        );
+        const unknown = lines.filter((line) => translate(program, line) === undefined);
+        return [...unknown.map((line) => line.join(" ")), ...problemsWith(lineWith(example(ours)))];
+      });
+    }),
+  );
+  t.strictSame(problems, []);
+});
+
+t.test("A guess with one meaning does what our own words do", async (t) => {
+  const cases = {
+    "ps -aq": "ps -q",
+    "-p shop ps --format json": "ps -n shop --json",
+    "get -n shop po -A -owide": "ps -n shop -A -o wide",
+    "docker compose -f a.yml -p shop logs -ft --no-color web":
+      "-f a.yml -n shop logs -f -t --here web",
+    "stack deploy -c a.yml -c b.yml --prune --detach=false shop":
+      "up -f a.yml -f b.yml --remove-orphans -n shop",
+    "apply -f a.yml --dry-run=client": "up -f a.yml --dry-run",
+    "scale --replicas 3 deployment.apps/web": "scale web=3",
+    "rollout undo deploy/web --to-revision=2": "rollback web --to 2",
+    "rollout restart shop/web": "restart shop/web",
+    "service rm jobs/mail": "rm jobs/mail",
+    "describe pod web.1": "inspect web.1",
+    "node update --label-add a=1 --label-add b=2 n1": "node label n1 a=1 b=2",
+    "alloc logs -tail -n 5 -f web.1": "logs --tail 5 -f web.1",
+    "rm -f web": "rm --yes web",
+    "stop -purge -namespace=shop web": "rm -n shop web",
+    "status web": "inspect web",
+    "compose exec -T db psql -c --format": "exec -i -T db psql -c --format",
+    "docker run --net host -p 80:80 nginx -p --net":
+      "run --network host --publish 80:80 nginx -p --net",
+    "docker volume inspect data": "volume inspect data",
+  };
+  for (const [typed, ours] of Object.entries(cases)) {
+    t.strictSame(
+      [await outcome(typed), typeof (await outcome(ours))],
+      [await outcome(ours), "object"],
+      typed,
+    );
+  }
+});
+
+t.test("Flags of exec may follow the service; those of its command are left alone", async (t) => {
+  t.strictSame(await outcome("exec web -c side -- ls -t -- -purge"), {
+    words: ["exec", "web", "ls", "-t", "--", "-purge"],
+    options: { terminal: true, container: "side" },
+  });
+  t.match(await outcome("exec web --"), "missing required argument");
+});
+
+t.test("What is only near is offered with one's own arguments, and not run", async (t) => {
+  const cases = {
+    "--host n2 top web -n shop": "--host n2 exec -n shop web ps",
+    "cp web:/etc/a.conf .": "exec web cat /etc/a.conf > a.conf",
+    "port-forward svc/db 5432:5432": "inspect db",
+    "compose run --rm -e A=1 web rake -T": "exec -e A=1 web rake -T",
+    "service create -n shop -p 80:80 nginx": "up -n shop",
+    "compose rm -f web": "rm web",
+    "delete pod/web.2": "restart web",
+    "stop -t 5 web": "stop web",
+    "volume prune -f": "volume prune --yes",
+    "ls -o yaml": "ls --json",
+    "service update --force --image web:2 web": "up",
+    "job run web.nomad.hcl": "up",
+    "login -u me -p hush registry.test": "registry login -u me --password-stdin registry.test",
+  };
+  for (const [typed, ours] of Object.entries(cases)) {
+    t.equal(String(await outcome(typed)).split("The nearest here: skein ")[1], ours, typed);
+  }
+});
+
+t.test("A shell reads an offer as the words that were typed", async (t) => {
+  const words = ["it's", "$HOME; NAME", ">", ""];
+  const meant = translate(program, ["compose", "run", "web", ...words]);
+  const offer = meant?.kind === "hint" ? meant.text.split("here: skein ")[1] : "";
+  const read = execFileSync("sh", ["-c", `printf '%s\\n' ${offer}`], {
+    encoding: "utf8",
+    cwd: t.testdir(),
+  });
+  t.strictSame(read.split("\n").slice(0, -1), ["exec", "web", ...words]);
+});
+
+t.test("A flag that spares something is never dropped", async (t) => {
+  for (const line of [
+    "--context prod delete deploy web",
+    "delete deploy web --dry-run=client",
+    "delete pvc data --dry-run=client",
+    "delete deploy web -l a=b",
+    "delete deploy web --cascade=orphan",
+    "rm --force=false web",
+  ]) {
+    const said = await outcome(line);
+    t.ok(typeof said === "string" && !said.includes("nearest"), line);
+  }
+});
+
+t.test("A slip stays a slip, and half a habit gets its forms", async (t) => {
+  t.match(await outcome("statsu"), /Did you mean status/);
+  t.match(await outcome("up --biuld"), /Did you mean --build/);
+  t.match(await outcome("node lss"), /Did you mean ls/);
+  t.match(await outcome("stack deploy"), /forms:\n {2}stack deploy STACK$/);
+});
+
+t.test(
+  "Help fits 80 columns, begins with the everyday commands, and has a group for each",
+  async (t) => {
+    const lines = allOf(program).flatMap((command) => command.helpInformation().split("\n"));
+    t.strictSame(
+      lines.filter((line) => line.length > 80),
+      [],
+    );
+    t.match(program.helpInformation(), /\.\n\nEvery day:\n {2}up /);
+    t.notMatch(program.helpInformation(), "Others:");
+  },
+);

@@ -1,0 +1,59 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import t from "tap";
+import type { Habit } from "../../src/cli/habits/habit.ts";
+import { flagHabits } from "../../src/cli/habits/table/flags.ts";
+import { tools } from "../../src/cli/habits/table/tools.ts";
+
+const page = new URL("../../docs/reference/other-tools.md", import.meta.url);
+const marker = "<!-- From here on generated from src/cli/habits/table/. -->\n";
+
+const code = (text: string) => `\`${text.replaceAll("|", "\\|")}\``;
+const noteOf = (habit: Habit) => (habit.kind === "same" ? "works" : habit.note);
+
+function section(title: string, headings: readonly string[], rows: readonly string[][]): string {
+  const lines = [headings, headings.map(() => "---"), ...rows].map(
+    (row) => `| ${row.join(" | ")} |\n`,
+  );
+  return `\n## ${title}\n\n${lines.join("")}`;
+}
+
+/** Of the many names that kubectl has for a kind, the first. */
+function shortened(typed: string): string {
+  return typed.replace(/([ [][a-z]+)(?:\|[a-z]+){2,}/g, "$1");
+}
+
+const commands = tools.map(({ title, habits }) =>
+  section(
+    title,
+    ["There", "Here", "Note"],
+    habits.map((habit) => [
+      code(title === "kubectl" ? shortened(habit.typed) : habit.typed),
+      habit.ours === undefined ? "" : code(habit.ours),
+      noteOf(habit),
+    ]),
+  ),
+);
+
+const flags = flagHabits.flatMap(({ commands, habits }) =>
+  habits.map((habit) => [
+    commands?.map(code).join(", ") ?? "all",
+    code(habit.typed),
+    habit.ours === "" ? "left out" : ((habit.ours && code(habit.ours)) ?? ""),
+    noteOf(habit),
+  ]),
+);
+
+const [introduction] = readFileSync(page, "utf8").split(marker);
+const wanted = [
+  introduction,
+  marker,
+  ...commands,
+  section("Flags", ["Of", "There", "Here", "Note"], flags),
+].join("");
+
+if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, wanted);
+
+t.test("The page on other tools is the one that the table of habits makes", async (t) => {
+  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/habits.test.ts` to write it anew.";
+  t.equal(readFileSync(page, "utf8"), wanted, hint);
+});

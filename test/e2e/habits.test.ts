@@ -1,0 +1,68 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import t from "tap";
+import { capture, skein } from "../../scripts/demo/cluster.ts";
+import { notLong } from "../long.ts";
+import { testImage } from "../runtime/docker-fixture.ts";
+import { brief, OneNode, shell, whyNoNode } from "./one-node.ts";
+
+const skip = notLong ?? (await whyNoNode());
+t.setTimeout(240_000);
+
+t.test(
+  "A project is run by the habits of other tools, and by their hints",
+  { skip, timeout: 240_000 },
+  async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), "skein-habits-"));
+    t.teardown(() => rmSync(directory, { recursive: true }));
+    await using one = await OneNode.start(directory, "127.0.196.1");
+    const service = {
+      image: testImage,
+      pull_policy: "never",
+      ...brief,
+      ...shell("echo hello; sleep 999"),
+    };
+    const services = {
+      web: { ...service, depends_on: ["db"] },
+      db: { ...service, volumes: ["habits:/data"] },
+      sick: { ...service, healthcheck: { test: "false", start_period: "1h" } },
+    };
+    writeFileSync(
+      join(directory, "compose.yaml"),
+      JSON.stringify({ name: "kinds", services, volumes: { habits: {} } }),
+    );
+    const env = {
+      SKEIN_HOST: one.node.socketPath,
+      HOME: directory,
+      PATH: `${dirname(skein)}:${process.env["PATH"]}`,
+    };
+    const typed = (line: string) => capture("sh", ["-c", `cd && ${line}`], { env });
+    const printed = async (line: string) => {
+      const { status, stdout, stderr } = await typed(line);
+      t.equal(status, 0, line, { stderr });
+      return stdout;
+    };
+    const byHint = async (line: string) =>
+      printed((await typed(line)).stderr.split("The nearest here: ")[1] ?? "false");
+
+    await printed("skein compose up -d --wait --scale web=2 web");
+    t.equal(await printed("skein ps -aq web db"), "kinds/web.1\nkinds/web.2\nkinds/db.1\n");
+    t.match(await printed("skein logs -t --no-log-prefix deploy/db"), /^\d{4}-\S+Z hello\n$/);
+    t.match(await printed("script -qec 'skein exec db busybox tty' /dev/null"), "/dev/pts/");
+    t.match(await byHint("skein top db"), "sleep 999");
+
+    await byHint("skein cp compose.yaml db:/data/");
+    await printed("echo x | skein exec -T db -- sh -c 'grep x > /mark'");
+    await printed("skein up --force-recreate db && skein exec db sh -c '! test -e /mark'");
+    await byHint("skein cp db:/data/compose.yaml 'a copy'");
+    await printed("cmp compose.yaml 'a copy'");
+
+    await printed("echo a | skein secret create key -");
+    t.match(await typed("echo b | skein secret create key -"), { status: 7 });
+    t.match(await typed("skein up --wait-timeout 1 sick"), { status: 4 });
+
+    await printed("skein -p kinds down -v");
+    t.equal(await printed("skein get pvc -o json"), "[]\n");
+  },
+);
