@@ -98,6 +98,8 @@ export const routes = {
       dryRun: z.boolean(),
       /** Refuse where one of them exists already. */
       onlyNew: z.boolean().optional(),
+      /** These go, and leave them their ports, host names and quota; but not if they are refused. */
+      remove: z.array(serviceParams).max(1_000).optional(),
       /** For this once, in place of their pull policies. */
       pull: z.enum(["always", "missing", "never"]).optional(),
     }),

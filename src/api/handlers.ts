@@ -1,5 +1,6 @@
 import {
   apply,
+  type ClusterState,
   type Command,
   keyOf,
   neededVolumesOn,
@@ -34,6 +35,7 @@ import type { WhatIfView, WhyView } from "./planning-views.ts";
 import { ApiError, rejectionError } from "./problem.ts";
 import { promotedSpec } from "./promotion.ts";
 import { removableNode } from "./removable-node.ts";
+import { goingOf, stepsToReplace, takeSteps } from "./replacing.ts";
 import { statusView } from "./status-view.ts";
 import { timeText } from "./time-text.ts";
 import { tokenView } from "./token-view.ts";
@@ -112,18 +114,28 @@ export function makeHandlers(
     return indexOf(await backend.change(command, { author, mayQueue, signal }));
   }
 
-  /** What would come of a command by what is agreed now; nobody hears of it. */
-  function tried(command: Command): Outcome {
+  /** What is agreed now, and the values that only a dry run has not stored for this command. */
+  function supposing(command: Command): ClusterState {
     let { state } = backend.facts();
     const values = command.kind === "put_services" ? supposedValues(state, command.specs) : [];
     for (const value of values) ({ state } = apply(state, state.index + 1, value));
+    return state;
+  }
+
+  /** What would come of a command by what is agreed now; nobody hears of it. */
+  function tried(command: Command): Outcome {
+    const state = supposing(command);
     return apply(state, state.index + 1, command).outcome;
   }
 
   /** With what was left open: hidden values, free ports, the digests of images. */
-  async function pinned(wanted: readonly ServiceSpec[], how: Pinning) {
+  async function pinned(
+    wanted: readonly ServiceSpec[],
+    how: Pinning,
+    going: readonly ServiceSpec[] = [],
+  ) {
     const whole = withSecretsRestored(wanted, backend.facts().state);
-    const specs = await withSettledPorts(whole, backend.facts(), backend.isPortTaken);
+    const specs = await withSettledPorts(whole, backend.facts(), backend.isPortTaken, going);
     const { pinImage: pin } = backend;
     const withImages = await withPinnedImages(specs, backend.facts().state, { pin, ...how });
     return withImages.map((spec) => withValueVersions(backend.facts().state, spec));
@@ -175,14 +187,20 @@ export function makeHandlers(
       watch(backend, () => serviceViews(backend.facts(), query.namespace), signal),
     applyServices: async (request) => {
       const { body, signal } = request;
+      if (body.remove !== undefined && !body.dryRun) await backend.catchUp({ signal });
       const fitted = fittedToRules(body.services, backend.facts());
+      const going = goingOf(body, backend.facts().state);
       const unrefreshed = new Set<string>();
-      const specs = await pinned(fitted.specs, {
-        policy: body.pull,
-        isDryRun: body.dryRun,
-        signal,
-        warn: (notice) => unrefreshed.add(notice),
-      });
+      const specs = await pinned(
+        fitted.specs,
+        {
+          policy: body.pull,
+          isDryRun: body.dryRun,
+          signal,
+          warn: (notice) => unrefreshed.add(notice),
+        },
+        going,
+      );
       const moved = await noticeMovedImages(fitted.specs, specs, {
         ...{ facts: backend.facts(), pin: backend.pinImage },
         ...{ isMadeOf: backend.isMadeOf, signal },
@@ -202,6 +220,14 @@ export function makeHandlers(
       const { onlyNew = false } = body;
       const isNew = onlyNew ? { onlyNew } : {};
       const command: Command = { kind: "put_services", specs, ...isNew, nowMs: backend.now() };
+      if (going.length > 0) {
+        const { state } = backend.facts();
+        const steps = stepsToReplace(body.dryRun ? supposing(command) : state, command, going);
+        const others = othersThan([...specs, ...going], state.services);
+        if (body.dryRun) return { index: state.index, changes, others, notices };
+        const index = await takeSteps(steps, backend, request);
+        return { index, changes: madeAt(index, ...changes), others, notices };
+      }
       if (body.dryRun) indexOf(tried(command));
       if (body.dryRun || (isDone && !onlyNew)) {
         const { state } = backend.facts();

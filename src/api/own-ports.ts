@@ -18,17 +18,23 @@ export async function withSettledPorts(
   wanted: readonly ServiceSpec[],
   facts: Facts,
   isTaken: IsPortTaken,
+  /** Services that are about to be removed, whose ports are to be had. */
+  going: readonly ServiceSpec[] = [],
 ): Promise<readonly ServiceSpec[]> {
   const own = ownPorts(facts);
   for (const spec of wanted) checkPorts(spec, own);
   const avoided = new Set(own.map(({ number }) => number));
-  const present = wanted.flatMap((spec) => facts.state.services.get(keyOf(spec))?.spec.ports ?? []);
+  const present = [...wanted, ...going].flatMap(
+    (spec) => facts.state.services.get(keyOf(spec))?.spec.ports ?? [],
+  );
+  const services = new Map(facts.state.services);
+  for (const spec of going) services.delete(keyOf(spec));
   const isNew = ({ among, published }: PortSpec) =>
     among !== undefined &&
     published !== undefined &&
     !present.some((port) => covers(port, published));
   for (let round = 0; ; round += 1) {
-    const specs = withChosenPorts(wanted, facts.state, avoided);
+    const specs = withChosenPorts(wanted, { services }, avoided);
     const before = avoided.size;
     for (const port of specs.flatMap(({ ports }) => ports).filter(isNew)) {
       if (await isTaken(port)) avoided.add(port.published ?? 0);

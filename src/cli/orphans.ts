@@ -1,9 +1,6 @@
 import type { ServiceView } from "../api/index.ts";
 import { isJobMode, type ParseManifestOptions, parseManifest } from "../spec/index.ts";
 import { CliError } from "./cli-error.ts";
-import type { YesFlag } from "./confirm.ts";
-import { confirmHarm, serviceLoss } from "./harm.ts";
-import type { Session } from "./session.ts";
 
 /**
  * What `--remove-orphans` takes of a namespace's services: those that no profile of the files has.
@@ -24,21 +21,4 @@ export function orphansAmong(
   return present.filter(
     ({ name, spec }) => !known.has(name) && (spec.schedule !== undefined || !isJobMode(spec.mode)),
   );
-}
-
-export async function removeOrphans(
-  session: Session,
-  orphans: readonly ServiceView[],
-  flags: YesFlag & { readonly dryRun?: boolean },
-): Promise<void> {
-  if (orphans.length === 0) return;
-  const { client, signal } = session;
-  const services = orphans.map(({ namespace, name }) => ({ namespace, name }));
-  if (!flags.dryRun) {
-    await confirmHarm(session, flags, "removes", () => orphans.map(serviceLoss));
-    await client.call("removeServices", { query: { queue: "false" }, body: { services }, signal });
-  }
-  const verb = flags.dryRun ? "would remove" : "removed";
-  for (const { namespace, name } of services)
-    session.note(`${verb} ${namespace}/${name}, which is not in the file\n`);
 }

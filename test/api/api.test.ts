@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,10 +10,12 @@ import { socketTransport } from "../../src/api/io/http-transport.ts";
 import { startApiServer } from "../../src/api/io/server.ts";
 import { type ApiBackend, type Facts, makeHandlers } from "../../src/api/server.ts";
 import { removeNodes } from "../../src/cli/commands/change.ts";
+import { up } from "../../src/cli/commands/up.ts";
 import type { Session } from "../../src/cli/session.ts";
 import {
   apply,
   type ClusterState,
+  knownRules,
   type LogStatus,
   type NodeReport,
   noObservations,
@@ -28,7 +30,7 @@ import {
   splitServiceKey,
   taskId,
 } from "../../src/kernel/index.ts";
-import { clusterOf, serviceSpec, task, template } from "../builders.ts";
+import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
 import { quietSession } from "../cli/views.ts";
 import { matchWhole } from "../match-whole.ts";
 
@@ -385,6 +387,79 @@ t.test("a port that a node needs for itself is refused, with the way out", async
     code: "port_taken",
     message: /8080\/tcp.*shop\/web/,
   });
+});
+
+/** `web` has a port and a host name in `shop`, and port 9090 is of another namespace. */
+async function shopToRename(t: Test) {
+  const { client, state } = await startApi(t);
+  state.set({ ...state.get(), rules: knownRules });
+  const workingDirectory = t.testdir();
+  const deploy = (name: string, services: object, flags: object = {}) => {
+    writeFileSync(join(workingDirectory, "compose.yaml"), JSON.stringify({ name, services }));
+    const options = { detach: true, removeOrphans: true, registryAuth: false, ...flags };
+    return up(quietSession(client, { workingDirectory }), options);
+  };
+  const web = { image: "web:1", ports: ["8080:80"], "x-ingress": ["shop.test:80"] };
+  await deploy("blog", { web: { image: "web:1", ports: ["9090:80"] } });
+  await deploy("shop", { web });
+  return {
+    client,
+    state,
+    rename: (more: object = {}, flags: object = {}) =>
+      deploy("shop", { site: { ...web, ...more } }, flags),
+    limit: (body: object) =>
+      client.call("setQuota", { params: { namespace: "shop" }, body, signal }),
+    keys: () => [...state.get().services.keys()].sort(),
+  };
+}
+
+t.test("up --remove-orphans removes nothing for a file that is refused", async (t) => {
+  const { state, rename, limit } = await shopToRename(t);
+  await limit({ tasks: 1 });
+  const before = state.get();
+  await t.rejects(rename({ ports: ["8080:80", "9090:80"] }), /9090.*blog\/web/);
+  await t.rejects(rename({ deploy: { replicas: 2 } }), { code: "quota_exceeded" });
+  await t.resolves(rename({}, { dryRun: true }), "a dry run knows that the orphan's port is free");
+  t.equal(state.get(), before);
+});
+
+t.test("a renamed service gets the port, host name and quota of its orphan", async (t) => {
+  for (const quota of [{}, { tasks: 1 }, { services: 1 }]) {
+    const { rename, limit, keys } = await shopToRename(t);
+    await limit(quota);
+    await rename();
+    t.strictSame(keys(), ["blog/web", "shop/site"], JSON.stringify(quota));
+  }
+});
+
+t.test("also where it takes any port of a range", async (t) => {
+  const { state, rename } = await shopToRename(t);
+  await rename({ ports: ["8080-8081:80"] });
+  t.equal(state.get().services.get(serviceKey("shop", "site"))?.spec.ports[0]?.published, 8080);
+});
+
+t.test("and its secret, which would go with its last user", async (t) => {
+  const { client, state, limit, keys } = await shopToRename(t);
+  const value = { kind: "secret", name: "shop_key" } as const;
+  const body = { kind: "sealed", key: "", box: "" } as const;
+  const stored = { value, version: 1, body, isStaged: true, goesWithUsers: true } as const;
+  state.set(applyAll([{ kind: "put_value", ...stored, nowMs: 0 }], state.get()));
+  const { spec } = await client.call("getService", {
+    params: { namespace: "shop", name: "web" },
+    signal,
+  });
+  const values = [{ ...value, version: 1, target: "/run/secrets/key", mode: 0o444 }];
+  const replace = (old: string, name: string) => {
+    const services = [{ ...spec, name, template: { ...spec.template, values } }];
+    const remove = [{ namespace: "shop", name: old }];
+    return client.call("applyServices", { body: { services, remove, dryRun: false }, signal });
+  };
+  await replace("web", "site");
+  await replace("site", "front");
+  t.strictSame(keys(), ["blog/web", "shop/front"]);
+  await limit({ services: 1 });
+  await t.rejects(replace("front", "web"), { code: "quota_exceeded" });
+  t.strictSame(keys(), ["blog/web", "shop/front"]);
 });
 
 t.test("tokens are listed without their secrets, and revoked", async (t) => {

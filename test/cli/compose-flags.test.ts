@@ -24,6 +24,7 @@ type Request = {
   readonly params: { readonly name: string; readonly volume: string };
   readonly body: {
     readonly services: ServiceSpec[];
+    readonly remove?: ServiceSpec[];
     readonly action: string;
     readonly pull?: string;
   };
@@ -54,7 +55,8 @@ function cluster(overrides: Partial<Session> = {}, unanswered: readonly object[]
         serviceView({ name, spec: { ...serviceView({}).spec, name } }),
       ),
     applyServices: (request) => {
-      done.push(`apply ${names(request)}`);
+      const going = request.body.remove?.map(({ name }) => ` for ${name}`) ?? [];
+      done.push(`apply ${names(request)}${going.join("")}`);
       const change = request.body.pull
         ? { action: "update", details: ["image"] }
         : { action: "none", details: [] };
@@ -103,8 +105,8 @@ t.test("A manifest of Kubernetes is called that", async (t) => {
 
 t.test("Only what is named is recreated, and only what no profile has is an orphan", async (t) => {
   const both = { forceRecreate: true, removeOrphans: true };
-  t.equal(await upWith(both, "web"), "remove old; apply api db web; restart web");
-  t.equal(await upWith({ ...both, dryRun: true }, "db"), "apply db");
+  t.equal(await upWith(both, "web"), "apply api db web for old; restart web");
+  t.equal(await upWith({ ...both, dryRun: true }, "db"), "apply db for old");
 });
 
 t.test("down -v deletes what was made for the services and is theirs alone", async (t) => {

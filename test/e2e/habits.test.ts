@@ -62,6 +62,18 @@ t.test(
     t.match(await typed("echo b | skein secret create key -"), { status: 7 });
     t.match(await typed("skein up --wait-timeout 1 sick"), { status: 4 });
 
+    const callIt = (name: string) => {
+      const server = { ...service, ...shell("exec busybox httpd -f -p 80") };
+      const services = { [name]: { ...server, ports: ["18196:80"], secrets: ["pin"] } };
+      const file = { name: "renamed", services, secrets: { pin: { environment: "HOME" } } };
+      return printed(`echo '${JSON.stringify(file)}' | skein up -f - --remove-orphans`);
+    };
+    await callIt("old");
+    await callIt("new");
+    t.equal(await printed("skein exec renamed/new busybox cat /run/secrets/pin"), directory);
+    t.match(await typed("skein inspect renamed/old"), { status: 6 });
+    await printed("skein ns rm renamed");
+
     await printed("skein -p kinds down -v");
     t.equal(await printed("skein get pvc -o json"), "[]\n");
   },

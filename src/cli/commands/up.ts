@@ -6,9 +6,10 @@ import { describeChanges } from "../changes-text.ts";
 import { namedServices, withDependencies } from "../chosen-services.ts";
 import { confirm, type YesFlag } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
+import { confirmHarm, serviceLoss } from "../harm.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
-import { orphansAmong, removeOrphans } from "../orphans.ts";
+import { orphansAmong } from "../orphans.ts";
 import { refusedStarts } from "../refused-starts.ts";
 import type { Session } from "../session.ts";
 import { servicesToSubmit } from "../submission.ts";
@@ -111,14 +112,18 @@ async function submit(
   const present = hasSteps
     ? await client.call("listServices", { query: { namespace }, signal })
     : [];
-  // First, for a service that was renamed has the ports of its successor.
-  if (options.removeOrphans) await removeOrphans(session, orphansAmong(present, files), options);
+  const orphans = options.removeOrphans ? orphansAmong(present, files) : [];
+  const remove = orphans.map(({ name }) => ({ namespace, name }));
+  if (!dryRun) await confirmHarm(session, options, "removes", () => orphans.map(serviceLoss));
   const applied = await client.call("applyServices", {
     // Nobody would be there to restart them when a quorum is back.
     query: queueQuery(forceRecreate ? { queue: false } : options),
-    body: { services: specs, dryRun, pull },
+    body: { services: specs, dryRun, pull, ...(remove.length > 0 && { remove }) },
     signal,
   });
+  const verb = dryRun ? "would remove" : "removed";
+  for (const { name } of remove)
+    session.note(`${verb} ${namespace}/${name}, which is not in the file\n`);
   if (!forceRecreate) return applied;
   const before = present.filter(({ name }) => named.some((each) => each.name === name));
   return {
