@@ -1,4 +1,5 @@
 import { isatty } from "node:tty";
+import type { TaskView } from "../../api/index.ts";
 import { taskId } from "../../kernel/index.ts";
 import { noteUnreadInput, passExitCode, requireTerminal, runConsole } from "../console.ts";
 import { findTask } from "../find-task.ts";
@@ -22,13 +23,13 @@ export async function exec(
 ): Promise<void> {
   const { terminal = true, interactive = false, workdir, user, container } = options;
   const isAtTerminal = [0, 1, 2].every(isatty);
-  const tty = terminal && (options.tty ?? isAtTerminal);
   const stdin = interactive || !terminal || (isAtTerminal && options.tty === undefined);
   const environment = variablesOf(options.env ?? [], session);
-  if (tty && stdin) requireTerminal(process);
+  if (terminal && options.tty && stdin) requireTerminal(process);
   if (!stdin) noteUnreadInput(session);
   await passExitCode(session, async () => {
     const task = await findTask(session, name);
+    const tty = terminal && (options.tty ?? (isAtTerminal && (await hasTerminals(session, task))));
     return await runConsole(
       session.client,
       {
@@ -47,4 +48,10 @@ export async function exec(
       { terminal: process, tty, signal: session.signal },
     );
   });
+}
+
+/** A plain process cannot be given one, which is an error only for who has asked for it. */
+async function hasTerminals({ client, signal }: Session, { nodeId }: TaskView): Promise<boolean> {
+  const { runtime } = await client.call("getNode", { params: { node: nodeId }, signal });
+  return runtime.split(" ")[0] !== "process";
 }
