@@ -37,7 +37,7 @@ function voteRefusal(
   { id, name }: ClusterNode,
 ): string | undefined {
   if (state.nodes.size === 1) {
-    return `${name} is the only machine of the cluster. To end the cluster, stop its daemon and delete its data directory.`;
+    return `${name} is the only machine of the cluster. To end the cluster and delete its data, run there: sudo skein uninstall --purge`;
   }
   const { voters } = log;
   if (!voters.includes(id)) return undefined;

@@ -86,7 +86,6 @@ export const eventReasons = {
   NodeRemoved: normal("A machine is no member any more."),
   NodeSuspect: warning("A machine does not answer; it gets no traffic."),
   NodeFailed: warning("A machine was given up; its tasks are started elsewhere."),
-  NodeLeft: normal("The daemon of a machine was stopped."),
   NodeAlive: normal("A machine answers again."),
   NodeIsolated: warning("No other machine answers this one."),
   NodeConnected: normal("Other machines answer this one again."),

@@ -151,7 +151,7 @@ const cases: readonly Case[] = [
     nodes: ["n1"],
     voters: ["n1"],
     isForced: true,
-    refusal: /only machine/,
+    refusal: /only machine.*: sudo skein uninstall --purge$/,
   },
 ];
 

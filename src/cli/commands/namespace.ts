@@ -138,7 +138,7 @@ export function showRemoved(session: Session, answers: readonly Removed[]): void
   const unnamedOn = new Set(answers.flatMap((each) => each.unnamedVolumesOn));
   if (unnamedOn.size > 0) {
     session.note(
-      `volumes without a name stay on ${[...unnamedOn].join(", ")}. See there: docker volume ls --filter label=skein.service\n`,
+      `volumes without a name stay on ${[...unnamedOn].join(", ")}. See: skein volume ls\n`,
     );
   }
   if (session.output === "json") {
