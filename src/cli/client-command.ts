@@ -46,11 +46,16 @@ function withSession(command: Command, action: Action): void {
         makeSession(given, () => connect(given, process.env), interrupted.signal);
       const session = sessionOf(await withProjectOfFile(command, options, sessionOf(options)));
       await fitTables(options);
-      await action(session, args, options).catch(async (error: unknown) => {
-        if (codeOf(error) !== "not_found") throw error;
+      const explain = async (error: unknown) => {
+        if (codeOf(error) !== "not_found") return error;
         const { withNearNames } = await import("./near-names.ts");
-        throw await withNearNames(session, command, error);
-      });
+        return await withNearNames(session, command, error);
+      };
+      await action(Object.assign(session, { explain }), args, options).catch(
+        async (error: unknown) => {
+          throw await explain(error);
+        },
+      );
     } catch (error) {
       // Whatever broke because of it: the person asked for it. Some commands say what goes on.
       const isSaid = codeOf(error) === "interrupted";

@@ -186,9 +186,10 @@ export async function passExitCode(
   session: Session,
   work: () => Promise<ConsoleEnd>,
 ): Promise<void> {
-  const end = await work().catch((error: unknown): ConsoleEnd => {
+  const end = await work().catch(async (error: unknown): Promise<ConsoleEnd> => {
     if (session.signal.aborted || codeOf(error) === "usage") throw error;
-    return { kind: "error", code: "internal", message: messageOf(error) };
+    const message = messageOf((await session.explain?.(error)) ?? error);
+    return { kind: "error", code: "internal", message };
   });
   switch (end.kind) {
     case "exited":

@@ -19,6 +19,8 @@ export type Session = {
   readonly note: (text: string) => void;
   /** Shows a prompt and reads a line. Undefined where nobody sits at a terminal. */
   readonly ask?: ((prompt: string) => Promise<string>) | undefined;
+  /** Adds the names that are near to a mistyped one, for a command that tells its errors itself. */
+  readonly explain?: (error: unknown) => Promise<unknown>;
   readonly setExitCode: (code: number) => void;
   readonly now: () => number;
   /** Aborted by Ctrl-C. */

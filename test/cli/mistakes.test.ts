@@ -1,7 +1,5 @@
 import { join } from "node:path";
-import type { Command } from "commander";
 import t from "tap";
-import { CliError } from "../../src/cli/cli-error.ts";
 import { remove, removeNodes } from "../../src/cli/commands/change.ts";
 import { down } from "../../src/cli/commands/down.ts";
 import { pruneImages } from "../../src/cli/commands/image.ts";
@@ -11,8 +9,6 @@ import { removeValues } from "../../src/cli/commands/values.ts";
 import { pruneVolumes, removeVolumes } from "../../src/cli/commands/volume.ts";
 import { copyVolume, importVolume } from "../../src/cli/commands/volume-files.ts";
 import { confirm } from "../../src/cli/confirm.ts";
-import { withNearNames } from "../../src/cli/near-names.ts";
-import { makeProgram } from "../../src/cli/program.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { messageOf } from "../../src/kernel/index.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";
@@ -35,7 +31,6 @@ const readings = {
   getNode: nodeDetail(),
   listNamespaces: [{ namespace: "shop" }],
   listValues: [{ name: "shop_password" }],
-  listCertificates: [{ host: "shop.example" }],
   listVolumes: {
     volumes: [{ name: "shop_data", node: "n1", status: "unused", isOwn: true }],
     unanswered: [],
@@ -139,42 +134,4 @@ t.test("up names where it acts, and asks about another folder, project or cluste
   t.match(await from("a", "two", no), /another cluster: cluster one.*\nNothing was changed/);
   t.match(await from("a", "two", undefined), /more\)\ndone/);
   t.match(await from("a", "two", no), /more\)\ndone/);
-});
-
-/** The command that a line comes to, with its arguments. */
-function commandOf(line: string): Command {
-  const program = makeProgram("0");
-  let found = program;
-  const idle = (command: Command): void => {
-    if (command.commands.length === 0)
-      command.action(() => {
-        found = command;
-      });
-    command.commands.forEach(idle);
-  };
-  idle(program);
-  program.parse(line.split(" "), { from: "user" });
-  return found;
-}
-
-t.test("a typo in any kind of name lists the near ones", async (t) => {
-  const typos = [
-    ["logs wbe", "wbe", "shop/web"],
-    ["scale web=1 shpo/web=2", "shpo", "shop/web"],
-    ["exec web.7 sh", "web.7", "shop/web.1"],
-    ["job run wbe", "wbe", "shop/web"],
-    ["describe alpha3", "alpha3", "alpha, alpha2"],
-    ["volume copy shop_data --to alhpa", "alhpa", "alpha"],
-    ["volume rm dta", "dta", "shop_data"],
-    ["secret inspect pasword", "pasword", "shop_password"],
-    ["ns rm shpo", "shpo", "shop"],
-    ["certificate renew shop.exmaple", "shop.exmaple", "shop.example"],
-    ["logs postgres", "postgres", undefined],
-    ["logs web", "web", undefined],
-  ] as const;
-  for (const [line, blamed, near] of typos) {
-    const error = new CliError("not_found", `There is no ${blamed}.`);
-    const told = messageOf(await withNearNames(sessionWith({}), commandOf(line), error));
-    t.equal(told.split("\n")[1], near && `Did you mean ${near}?`, line);
-  }
 });

@@ -17,9 +17,36 @@ const pages = [
   ],
 ] as const;
 
+/** With the names that are offered for them. `staging` has the services of `shop`, too. */
+const typos = [
+  ["logs wbe", "shop/web, staging/web"],
+  ["scale shop/db=2 shpo/web=2", "shop/web, staging/web"],
+  ["exec shop/db.7 sh", "shop/db.1, shop/db.2"],
+  ["job run shop/bakup", "shop/backup, staging/backup"],
+  ["describe shop/wbe", "shop/web, staging/web"],
+  ["node inspect nn2", "n2"],
+  ["volume copy shop_data --to nn2", "n2"],
+  ["volume rm dta", "shop_data"],
+  ["secret inspect tsl", "tls"],
+  ["ns rm shpo", "shop"],
+  ["certificate renew shop.locahlost", "shop.localhost"],
+  ["logs postgres", undefined],
+] as const;
+
+function typed([line, near]: (typeof typos)[number], index: number): [Printed, RegExp] {
+  const file = `planted-typo-${index}.ts`;
+  const offer = near === undefined ? "" : RegExp.escape(`Did you mean ${near}?\n`);
+  return [
+    { text: `skein ${line}`, file, line: 1, isInSentence: false, manifests: [] },
+    // `exec` keeps the usual statuses for its command.
+    new RegExp(`ends with ${line.startsWith("exec") ? 125 : 6}:\\nskein: .*\\n${offer}$`),
+  ];
+}
+
 /** Mistakes that go the way of all that is printed, and how each has to fail. */
-export const planted: ReadonlyMap<Printed, RegExp> = new Map(
-  [...hints, ...pages].map(([text, failure], index) => {
+export const planted: ReadonlyMap<Printed, RegExp> = new Map([
+  ...typos.map(typed),
+  ...[...hints, ...pages].map(([text, failure], index): [Printed, RegExp] => {
     const [printed] =
       index < hints.length
         ? inSource(`planted-${index}.ts`, `\`${text.replaceAll("{", "${")}\``)
@@ -27,4 +54,4 @@ export const planted: ReadonlyMap<Printed, RegExp> = new Map(
     if (printed === undefined) throw new Error(`no command is found in: ${text}`);
     return [printed, failure];
   }),
-);
+]);

@@ -61,7 +61,7 @@ const ofEngines: readonly Situation[] = (
     },
     { fits: /^ufw allow /, before: ["cp -a /etc/ufw /run/ufw && mount --bind /run/ufw /etc/ufw"] },
     { fits: /^htpasswd -nB \w+$/ },
-    { fits: /^docker (?:ps|volume ls|(?:image|builder) prune)\b/ },
+    { fits: /^docker (?:ps|(?:image|builder) prune)\b/ },
     {
       fits: /^docker unpause /,
       before: ["docker run -d --name paused example/web:1", "docker pause paused"],
@@ -148,7 +148,7 @@ const ofServices: readonly Situation[] = [
   { fits: /^skein (?:secret|config-file) create /, after: [steps.dropFresh] },
   { fits: /^skein registry logout$/, before: [login.replace(" registry.example.com", "")] },
   { fits: /^skein (?:logs|events) (?:.* )?(?:-f|--follow)\b/, isEndless: true },
-  { fits: /^skein why .*--at /, before: [steps.withTime] },
+  { fits: /^skein why .*--at /, before: [steps.aDayLater], shows: /at [\d -]*14:05:00 .*Placed/s },
   {
     fits: /^skein (?:help|completion|version|--version|--help|status|ls|ps|top|inspect|describe|logs|events|why|history|exec|export|ca|backup)\b/,
   },
@@ -228,6 +228,7 @@ const ofChanges: readonly Situation[] = (
 /** Nothing is typed that fits none of these: the stages share this host's files. */
 export const situations: readonly Situation[] = [
   { fits: /^skein [a-z -]*--help$/ },
+  { fits: /^skein /, printedIn: /^planted-typo/, manifest: shop },
   ...ofEngines,
   ...ofQuorum,
   ...ofNodes,

@@ -1,3 +1,4 @@
+import { writeFile } from "node:fs/promises";
 import type { ServiceView, StatusView, TaskView } from "../../src/api/index.ts";
 import type { Operator } from "./stage.ts";
 
@@ -31,8 +32,11 @@ export async function dropFresh(operator: Operator): Promise<void> {
   for (const kind of ["secret", "config-file"]) await operator.try(`skein ${kind} rm fresh`);
 }
 
-export async function withTime(_: Operator, line: string): Promise<string> {
-  return line.replace("14:05", new Date().toISOString());
+/** Typed by a clock that is a day ahead, any time of day is one at which the services ran. */
+export async function aDayLater({ stage }: Operator, line: string): Promise<string> {
+  const clock = `${stage.directory}/a-day-later.cjs`;
+  await writeFile(clock, "const { now } = Date; Date.now = () => now() + 86_400_000;");
+  return `NODE_OPTIONS='--require ${clock}' ${line}`;
 }
 
 const nodeIn = (line: string) => /\bn[23]\b/.exec(line)?.[0] ?? "n3";
