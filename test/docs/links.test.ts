@@ -47,3 +47,23 @@ t.test("every page is at most two links away from the README", async (t) => {
   const lost = pages.filter((page) => !reached.includes(page));
   t.strictSame(lost, [], "List a new page in docs/README.md or docs/decisions/README.md.");
 });
+
+t.test("the first hour has its pages, and no how-to is for contributors", async (t) => {
+  const listed = linksOf("docs/README.md").map(({ target }) => target);
+  const textOf = (page: string) => readFileSync(join(root, page), "utf8");
+  for (const [name, shown] of Object.entries({
+    install: /^sudo .* install$/m,
+    uninstall: /^sudo skein uninstall$/m,
+    upgrade: /^skein upgrade /m,
+    "connect-services": /^ {2}web:$.*^ {2}db:$/ms,
+  })) {
+    const page = `docs/how-to/${name}.md`;
+    t.ok(listed.includes(page), `the index lists ${page}`);
+    t.match(textOf(page), shown);
+  }
+  const ofContributors = /\bnpm (?:test|run (?:sim|mutants|bench|check|e2e))\b|--seeds?\b/;
+  t.strictSame(
+    pages.filter((page) => page.startsWith("docs/how-to/") && ofContributors.test(textOf(page))),
+    [],
+  );
+});

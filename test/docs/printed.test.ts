@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
+import { commandsIn, hasFlagsOf } from "../printed/elsewhere.ts";
 import { exceptions } from "../printed/exceptions.ts";
 import { findPrinted, inMessage, inPage, inSource } from "../printed/find.ts";
 import { plan } from "../printed/plan.ts";
@@ -34,9 +35,9 @@ t.test("each exception is needed, and none leaves a command of Skein unrun", asy
     );
     if (exception.kind === "run elsewhere") {
       const code = readFileSync(new URL(`../../${exception.test}`, import.meta.url), "utf8");
-      const flags = texts.flatMap((text) => text.match(/(?<= )--?[a-z][\w-]*/g) ?? []);
-      const missing = [exception.code, ...flags].filter((each) => !code.includes(each));
-      t.strictSame(missing, [], "and that test has it, with all its flags");
+      const commands = commandsIn(code).filter((command) => exception.as.test(command));
+      const missing = texts.filter((text) => !commands.some((each) => hasFlagsOf(each, text)));
+      t.strictSame(missing, [], "and that test has each of them, with all its flags");
     } else if (exception.kind !== "no command") {
       t.strictSame(
         texts.filter((text) => /^(?:sudo )?skein /.test(text)),
@@ -44,6 +45,20 @@ t.test("each exception is needed, and none leaves a command of Skein unrun", asy
       );
     }
   }
+});
+
+t.test("another test runs a command only where one line of it has all the flags", async (t) => {
+  const code = `const tool = "sudo skein";
+    // skein install --in-a-comment
+    t.test("skein install --in-a-name", async () => {
+      t.match(await a.must(\`\${tool} install --dry-run; skein ls --all\`), "skein install --said");
+      run(root, "skein", "install", "--label", label, "--yes");
+    });`;
+  const commands = commandsIn(code).filter((command) => /^skein install\b/.test(command));
+  const isRun = (flags: string) => commands.some((each) => hasFlagsOf(each, `skein ${flags}`));
+  const run = ["--dry-run", "--yes --label a=b"];
+  const others = ["--dry", "--all", "--dry-run --yes", "--in-a-comment", "--in-a-name", "--said"];
+  t.strictSame([...run, ...others].filter(isRun), run);
 });
 
 t.test("a command is told from the words around it", async (t) => {

@@ -13,6 +13,8 @@ import { shortDirectory } from "./directory.ts";
 import { OneNode, shell, whyNoNode } from "./one-node.ts";
 import { startSlowRegistry } from "./slow-registry.ts";
 
+const patienceMs = 180_000;
+
 const reasons = [
   /slow:1\S* from its registry to n1: [\d.]+[BKM] of 8M/,
   /gone:1 is not on this machine and cannot be pulled/,
@@ -23,7 +25,7 @@ const reasons = [
 
 t.test(
   "[M5] up, status, ps and inspect tell what each service waits for",
-  { skip: await whyNoNode() },
+  { skip: await whyNoNode(), timeout: 3 * patienceMs },
   async (t) => {
     using registry = await startSlowRegistry();
     const directory = shortDirectory(t);
@@ -49,7 +51,7 @@ t.test(
         text += more;
         if (reasons.every((reason) => reason.test(text))) enough.abort();
       };
-      const { signal } = enough;
+      const signal = AbortSignal.any([enough.signal, AbortSignal.timeout(patienceMs)]);
       await command(
         quietSession(connect({ host }, {}), { print, note: print, now: Date.now, signal }),
       ).catch((error: unknown) => {
@@ -65,11 +67,18 @@ t.test(
       return (await capture("python3", [...person, skein, "--host", host, ...args])).stdout;
     };
 
-    const followed = await said((session) => up(session, { file: [file], registryAuth: false }));
+    // Its clock stands still: it gives nothing up, however slow this machine is, and a reason that
+    // it would tell only when its patience is over never comes.
+    const startedAt = Date.now();
+    const followed = await said((session) =>
+      up({ ...session, now: () => startedAt }, { file: [file], registryAuth: false }),
+    );
     for (const reason of reasons) {
       t.match(followed, reason);
       // A task that has just taken the place of a failed one has nothing to tell yet.
-      await one.until(`status says ${reason}`, 60_000, async () => reason.test(await said(status)));
+      await one.until(`status says ${reason}`, patienceMs, async () =>
+        reason.test(await said(status)),
+      );
     }
 
     t.match(
@@ -81,7 +90,7 @@ t.test(
     t.match(await said((session) => inspect(session, "n1")), /^role +leader$.*^TIME +EVENT/ms);
 
     let list = "";
-    await one.until("ps shows the pull", 60_000, async () => {
+    await one.until("ps shows the pull", patienceMs, async () => {
       list = await inTerminal("-f", file, "ps");
       return /slow\.1 +pulling .* progress +:18200/.test(list);
     });

@@ -5,8 +5,8 @@ export type Exception = {
   readonly printedIn?: RegExp;
 } & (
   | { readonly kind: "no command" | "only named" | "not run"; readonly why: string }
-  /** That test has to hold `code`, and each flag of the command. */
-  | { readonly kind: "run elsewhere"; readonly test: string; readonly code: string }
+  /** That test has to run one command that fits `as`, and has all flags of the printed one. */
+  | { readonly kind: "run elsewhere"; readonly test: string; readonly as: RegExp }
 );
 
 const because =
@@ -16,12 +16,12 @@ const noCommand = because("no command");
 const onlyNamed = because("only named");
 const notRun = because("not run");
 
-function runBy(fits: RegExp, test: string, code: string): Exception {
-  return { kind: "run elsewhere", fits, test, code };
+function runBy(fits: RegExp, test: string, as = fits): Exception {
+  return { kind: "run elsewhere", fits, test, as };
 }
 
 function typedBy(test: string, lines: readonly string[]): readonly Exception[] {
-  return lines.map((line) => runBy(new RegExp(`^${RegExp.escape(line)}$`), test, line));
+  return lines.map((line) => runBy(new RegExp(`^${RegExp.escape(line)}$`), test));
 }
 
 const service = "test/e2e/service.test.ts";
@@ -40,12 +40,12 @@ export const exceptions: readonly Exception[] = [
     "a sentence speaks of it",
   ),
 
-  runBy(/^npm run demo\b/, "test/e2e/demo.test.ts", '"scripts", "demo.ts"'),
-  runBy(/^npx -y \S+ install\b/, service, "{npx} install"),
-  runBy(/^npx -y \S+ uninstall\b/, service, "{npx} uninstall"),
-  runBy(/^skein install\b/, service, "sudo skein install"),
-  runBy(/^skein uninstall\b/, service, "sudo skein uninstall"),
-  runBy(/^skein upgrade\b/, service, "skein upgrade"),
+  runBy(/^npm run demo\b/, "test/e2e/demo.test.ts", /^runDemo /),
+  runBy(/^npx -y \S+ install\b/, service),
+  runBy(/^npx -y \S+ uninstall\b/, service),
+  runBy(/^skein install\b/, service),
+  runBy(/^skein uninstall\b/, service),
+  runBy(/^skein upgrade\b/, service),
   ...typedBy("test/cli/completion.test.ts", [
     "source <(skein completion bash)",
     "source <(skein completion zsh)",
@@ -61,16 +61,14 @@ export const exceptions: readonly Exception[] = [
     "systemctl start docker",
     "systemctl enable --now docker",
   ]),
-  runBy(/^npm pack$/, "test/e2e/install.test.ts", '"npm", "pack"'),
-  runBy(
-    /^npm install -g \S+\.tgz$/,
-    "test/e2e/install.test.ts",
-    '"-g", "--prefix", directory, tarball',
-  ),
+  runBy(/^npm pack$/, "test/e2e/install.test.ts", /^npm pack /),
+  runBy(/^npm install -g \S+\.tgz$/, "test/e2e/install.test.ts", /^npm install /),
+  runBy(/^npm (?:ci --prefix \S+|run build)$/, "test/e2e/printed-remedies.test.ts"),
 
   notRun(
     /^npm (?:test|ci|run (?:bench|mutants|sim|build|check|e2e))\b/,
     "the tools of contributors",
+    /^README|^docs\/(?:contributing|decisions|reference\/benchmarks)/,
   ),
   notRun(/^(?:apt-get|dnf|pacman|modprobe|ln -s) /, "changes the host's files or kernel"),
   notRun(

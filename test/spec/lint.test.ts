@@ -111,14 +111,17 @@ services:
 });
 
 t.test("Nor do four of five of the corpus's stacks", async (t) => {
-  const counts = globSync(
-    `${import.meta.dirname}/corpus/{web,home,monitoring,queue}-*.yaml`,
-  ).flatMap((name) => {
-    const files = [{ name, text: readFileSync(name, "utf8") }];
-    const linted = lintManifest({ files, environment: {}, readFile: () => "" });
-    return linted.kind === "valid"
-      ? linted.warnings.filter(({ message }) => !/is not set/.test(message)).length
-      : [];
+  const stacks = globSync(`${import.meta.dirname}/corpus/{web,home,monitoring,queue}-*.yaml`)
+    .map((name) => ({ name, text: readFileSync(name, "utf8") }))
+    .filter(({ text }) => text.startsWith("# verdict: accepted"));
+  t.ok(stacks.length >= 45, `${stacks.length} stacks`);
+  const counts = stacks.map((file) => {
+    // Whoever deploys a stack has set its variables.
+    const bare = [...file.text.matchAll(/\$\{?(\w+)\b(?!:?[-+])/g)];
+    const environment = Object.fromEntries(bare.map(([, name]) => [name, "1"]));
+    const linted = lintManifest({ files: [file], environment, readFile: () => "" });
+    if (linted.kind === "valid") return linted.warnings.length;
+    throw new Error(linted.problems.map(formatProblem).join("\n"));
   });
   t.ok(counts.filter((count) => count === 0).length > 0.8 * counts.length, counts.join());
 });

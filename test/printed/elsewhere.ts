@@ -1,0 +1,41 @@
+import ts from "typescript";
+
+/**
+ * The commands in the code of a test, without `sudo`: those of its lines of shell, and those that a
+ * call has word by word. What is given to `t` itself is a name or an expectation, and none.
+ */
+export function commandsIn(code: string): readonly string[] {
+  const source = ts.createSourceFile("test.ts", code, ts.ScriptTarget.Latest, true);
+  const constants = new Map<string, string>();
+  const textOf = (node: ts.Node): string | undefined => {
+    if (ts.isStringLiteralLike(node)) return node.text;
+    if (!ts.isTemplateExpression(node)) return undefined;
+    const rest = node.templateSpans.map(
+      ({ expression, literal }) => (constants.get(expression.getText()) ?? "_") + literal.text,
+    );
+    return node.head.text + rest.join("");
+  };
+  const isOfTap = (node: ts.Node) =>
+    ts.isCallExpression(node) && /^t\.\w+$/.test(node.expression.getText());
+  const lines: string[] = [];
+  const visit = (node: ts.Node): void => {
+    const text = textOf(node);
+    if (text !== undefined && !isOfTap(node.parent)) {
+      if (ts.isVariableDeclaration(node.parent)) constants.set(node.parent.name.getText(), text);
+      // What is quoted may be a command for another one to run.
+      lines.push(...text.split(/[;\n]/), ...text.split("'").filter((_, index) => index % 2 === 1));
+    } else if (ts.isCallExpression(node) && ts.isIdentifier(node.expression)) {
+      const words = node.arguments.map((each) => textOf(each) ?? "_").join(" ");
+      if (node.arguments.length > 1)
+        lines.push(`${node.expression.text} ${words}`, words.replace(/^(?:_ )+/, ""));
+    }
+    ts.forEachChild(node, visit);
+  };
+  visit(source);
+  return lines.map((line) => line.trim().replace(/^sudo /, ""));
+}
+
+export function hasFlagsOf(command: string, printed: string): boolean {
+  const flagsOf = (line: string) => new Set(line.match(/(?<= )--?[a-z][\w-]*/g));
+  return flagsOf(printed).isSubsetOf(flagsOf(command));
+}
