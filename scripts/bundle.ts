@@ -21,7 +21,9 @@ export async function bundle(options: {
     cwd: root,
     platform: "node",
     external: native,
-    plugins: [withoutProcesses, withPlainBuiltins],
+    // Else a daemon, which takes a few things from its index, would hold all that reads manifests.
+    treeshake: { moduleSideEffects: [{ test: /\/src\/spec\/.*\.ts$/, sideEffects: false }] },
+    plugins: [withoutUnused, withPlainBuiltins],
     // CommonJS packages name their directory when they load, also where they need nothing there.
     transform: { define: { __dirname: "import.meta.dirname", __filename: "import.meta.filename" } },
     logLevel: "warn",
@@ -40,11 +42,20 @@ export async function bundle(options: {
   return { packages: [...new Set(modules.flatMap(packageOf))].sort() };
 }
 
-/** For commands that are programs of their own: Skein has none, and every command would load it. */
-const withoutProcesses: Plugin = {
-  name: "without-processes",
-  resolveId: (source, importer) =>
-    source === "node:child_process" && importer?.includes("/node_modules/commander/") === true
+/** By package, what it asks for and Skein never uses. A process holds the text of all that it loads. */
+const unused: Readonly<Record<string, readonly string[]>> = {
+  // For commands that are programs of their own.
+  commander: ["node:child_process"],
+  // For routes with JSON schemas, and for requests without a socket.
+  fastify: ["@fastify/ajv-compiler", "@fastify/fast-json-stringify-compiler", "light-my-request"],
+};
+
+const withoutUnused: Plugin = {
+  name: "without-unused",
+  resolveId: (source, importer = "") =>
+    Object.entries(unused).some(
+      ([name, modules]) => modules.includes(source) && importer.includes(`/node_modules/${name}/`),
+    )
       ? "\0unused"
       : null,
   load: (id) => (id === "\0unused" ? "module.exports = {};" : null),

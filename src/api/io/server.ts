@@ -37,7 +37,13 @@ type ServerOptions = {
 /** Serves the API on a unix socket. Disposing it ends open streams. */
 export async function startApiServer(options: ServerOptions): Promise<AsyncDisposable> {
   const { handlers, socketPath, access, consoles, logger } = options;
-  const app = fastify({ bodyLimit: maxRequestBytes });
+  const app = fastify({
+    bodyLimit: maxRequestBytes,
+    // Without compilers of the caller's it loads its own, which every daemon would hold for nothing.
+    schemaController: {
+      compilersFactory: { buildValidator: refuseSchemas, buildSerializer: refuseSchemas },
+    },
+  });
   const closing = new AbortController();
   const { signal } = closing;
   const ending = options.ending === undefined ? signal : AbortSignal.any([signal, options.ending]);
@@ -140,6 +146,10 @@ async function orEnded<Result>(work: () => Promise<Result>, signal: AbortSignal)
   } catch (error) {
     throw signal.reason instanceof ApiError ? signal.reason : error;
   }
+}
+
+function refuseSchemas(): never {
+  throw new Error("Routes are checked by the contract's schemas, not by those of the server.");
 }
 
 function bodyOf(schema: z.ZodType | undefined, request: FastifyRequest): unknown {

@@ -18,7 +18,12 @@ export async function spawnProxy(
   const log = openSync(logPath, "a", 0o600);
   try {
     if (fstatSync(log).size > logMaxBytes) ftruncateSync(log);
-    const child = spawn(program, args, { detached: true, stdio: ["ignore", log, log, "ipc"] });
+    const child = spawn(program, args, {
+      detached: true,
+      stdio: ["ignore", log, log, "ipc"],
+      // Its workers would wait for each other at the daemon's one arena.
+      env: { ...process.env, MALLOC_ARENA_MAX: undefined },
+    });
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     child.once("spawn", resolve);
     child.once("error", reject);
