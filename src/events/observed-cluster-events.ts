@@ -10,19 +10,18 @@ import { clusterObject, type EventDraft, nodeObject } from "./event.ts";
 /** As gossip shows them. */
 export type MemberBelief = { readonly status: MemberStatus; readonly incarnation: number };
 
-/** No daemon announces its leaving: one that is stopped just does not answer. */
-type ToldStatus = Exclude<MemberStatus, "left">;
-
 const memberReasons = {
   alive: "NodeAlive",
   suspect: "NodeSuspect",
   failed: "NodeFailed",
-} as const satisfies Readonly<Record<ToldStatus, EventDraft["reason"]>>;
+  left: "NodeLeft",
+} as const satisfies Readonly<Record<MemberStatus, EventDraft["reason"]>>;
 
-const memberTexts: Readonly<Record<ToldStatus, string>> = {
+const memberTexts: Readonly<Record<MemberStatus, string>> = {
   alive: "answers again.",
   suspect: "does not answer; it gets no traffic.",
   failed: "does not answer for too long: it was given up, its tasks start elsewhere.",
+  left: "has left: its daemon was stopped.",
 };
 
 /**
@@ -63,7 +62,6 @@ export class MemberWatch {
       if (belief.status === "alive") this.#heard.add(node);
       // A new machine is told of when it is admitted.
       if (isNew || told === undefined || told.status === belief.status) continue;
-      if (belief.status === "left") continue;
       const name = nodeName(state, node);
       const message = `${name} ${memberTexts[belief.status]}`;
       const reason = memberReasons[belief.status];

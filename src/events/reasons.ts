@@ -86,6 +86,9 @@ export const eventReasons = {
   NodeRemoved: normal("A machine is no member any more."),
   NodeSuspect: warning("A machine does not answer; it gets no traffic."),
   NodeFailed: warning("A machine was given up; its tasks are started elsewhere."),
+  NodeLeft: normal(
+    "A machine has said that it leaves. A daemon that is only stopped says nothing.",
+  ),
   NodeAlive: normal("A machine answers again."),
   NodeIsolated: warning("No other machine answers this one."),
   NodeConnected: normal("Other machines answer this one again."),

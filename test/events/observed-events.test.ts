@@ -179,13 +179,6 @@ t.test("a machine that was only admitted is not missed before it was heard of", 
   t.strictSame(reasons, [[], [], [], ["NodeSuspect"]]);
 });
 
-t.test("no event, and so no page, tells of a leaving that no daemon announces", async (t) => {
-  const having = (status: "alive" | "left") =>
-    new Map([[nodeId("n2"), { status, incarnation: 1 }]]);
-  const watch = new MemberWatch(nodeId("n1"), having("alive"));
-  t.strictSame(watch.changes(having("left"), clusterOf("n1", "n2")), []);
-});
-
 t.test("leaders and voters are told by voters, alike; the quorum by each for itself", async (t) => {
   const state = clusterOf("n1", "n2", "n3");
   const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
