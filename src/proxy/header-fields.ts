@@ -43,7 +43,9 @@ export class HeaderFields {
   asksClose = false;
   asksKeepAlive = false;
   expectsContinue = false;
-  host: string | undefined;
+  /** Of the value of Host; both 0 without one. */
+  hostStart = 0;
+  hostEnd = 0;
   dropped: number[] = [];
   #asksUpgrade = false;
   #upgrade: string | undefined;
@@ -155,11 +157,10 @@ export class HeaderFields {
   }
 
   #noteHost(start: number, end: number): Malformed | undefined {
-    if (this.host !== undefined || start === end) return malformed(400);
-    for (let i = start; i < end; i += 1) {
-      if (isHostText[this.#bytes[i] ?? 0] === 0) return malformed(400);
-    }
-    this.host = this.#bytes.toString("latin1", start, end);
+    if (this.hostEnd > 0 || start === end) return malformed(400);
+    if (endOfRun(isHostText, this.#bytes, start, end) < end) return malformed(400);
+    this.hostStart = start;
+    this.hostEnd = end;
     return undefined;
   }
 

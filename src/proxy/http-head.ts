@@ -5,7 +5,7 @@ import {
   type Malformed,
   malformed,
 } from "./header-fields.ts";
-import { bytesOf, isFieldText, isTargetText, isToken } from "./octets.ts";
+import { bytesOf, isFieldText, isTargetText, isToken, standsAt } from "./octets.ts";
 
 /** Largest request head, request line included. */
 export const requestHeadMaxBytes = 16_384;
@@ -17,6 +17,8 @@ export type MethodKind = "get" | "head" | "idempotent" | "other";
 
 /** What both directions share: framing, connection options, and the fields to leave out. */
 export type MessageHead = {
+  /** The octets up to `end`, a character for each. Made once: a slice of it costs no call into Node. */
+  readonly text: string;
   readonly isHttp10: boolean;
   /** Where the first field begins, behind the start line. */
   readonly fieldsStart: number;
@@ -64,17 +66,21 @@ export function parseRequestHead(
     return isTooLong ? malformed(431) : headEnd;
   }
   if (headEnd - start > requestHeadMaxBytes) return malformed(431);
-  if (fields.host === undefined && !line.isHttp10) return malformed(400);
-  const host = fields.host ?? "";
-  const target = originForm(line.target, host, line.methodText);
+  const text = bytes.toString("latin1", 0, headEnd);
+  const host = text.slice(fields.hostStart, fields.hostEnd);
+  if (host === "" && !line.isHttp10) return malformed(400);
+  const method = text.slice(start, line.methodEnd);
+  const written = text.slice(line.methodEnd + 1, line.targetEnd);
+  const target = originForm(written, host, method);
   if (target === undefined) return malformed(400);
   const startLine =
-    target === line.target
-      ? line.text
-      : `${line.methodText} ${target} HTTP/1.${line.isHttp10 ? 0 : 1}\r\n`;
+    target === written
+      ? text.slice(start, line.end)
+      : `${method} ${target} HTTP/1.${line.isHttp10 ? 0 : 1}\r\n`;
   return {
     kind: "request",
-    method: methodKind(line.methodText),
+    text,
+    method: methodKind(method),
     startLine,
     target,
     host,
@@ -109,6 +115,7 @@ export function parseResponseHead(
   if (headEnd - start > responseHeadMaxBytes) return malformed(502);
   return {
     kind: "response",
+    text: bytes.toString("latin1", 0, headEnd),
     status: line.status,
     isHttp10: line.isHttp10,
     fieldsStart: line.end,
@@ -128,25 +135,22 @@ export function isKeptAlive(head: MessageHead): boolean {
 }
 
 /** The field lines that travel on, without the blank line. */
-export function keptFields(bytes: Buffer, head: MessageHead, start = head.fieldsStart): string {
+export function keptFields(head: MessageHead, start = head.fieldsStart): string {
   const end = head.end - 2;
-  const { dropped } = head;
-  if (dropped.length === 0) return bytes.toString("latin1", start, end);
-  let text = "";
+  const { text, dropped } = head;
+  let kept = "";
   let position = start;
   for (let i = 0; i < dropped.length; i += 2) {
-    const dropStart = dropped[i] ?? end;
-    if (dropStart > position) text += bytes.toString("latin1", position, dropStart);
+    kept += text.slice(position, dropped[i]);
     position = dropped[i + 1] ?? end;
   }
-  return position < end ? text + bytes.toString("latin1", position, end) : text;
+  return kept + text.slice(position, end);
 }
 
 type RequestLine = {
   readonly kind: "line";
-  readonly text: string;
-  readonly methodText: string;
-  readonly target: string;
+  readonly methodEnd: number;
+  readonly targetEnd: number;
   readonly isHttp10: boolean;
   readonly end: number;
 };
@@ -156,6 +160,7 @@ const carriageReturn = 13;
 const space = 32;
 const zero = 48;
 const versionBytes = bytesOf(" HTTP/");
+const connectBytes = bytesOf("CONNECT ");
 const methodMaxBytes = 20;
 
 function readRequestLine(
@@ -177,21 +182,22 @@ function readRequestLine(
   if (bytes[position] !== space || position === targetStart) return malformed(400);
   // What follows is ` HTTP/1.1` and CRLF: 11 octets, all of which are fixed but one.
   if (end - position < 11) return incomplete;
-  for (let i = 0; i < versionBytes.length; i += 1) {
-    if (bytes[position + i] !== versionBytes[i]) return malformed(400);
-  }
+  if (!standsAt(bytes, position, versionBytes)) return malformed(400);
   const minor = (bytes[position + 8] ?? 0) - zero;
   const isVersion1 = bytes[position + 6] === 49 && bytes[position + 7] === 46;
   if (!isVersion1 || (minor !== 0 && minor !== 1)) return malformed(505);
   if (bytes[position + 9] !== carriageReturn || bytes[position + 10] !== lineFeed) {
     return malformed(400);
   }
-  const text = bytes.toString("latin1", start, position + 11);
-  const methodText = text.slice(0, methodEnd - start);
   // A tunnel to wherever the client likes is not what this proxy is for.
-  if (methodText === "CONNECT") return malformed(405);
-  const target = text.slice(targetStart - start, position - start);
-  return { kind: "line", text, methodText, target, isHttp10: minor === 0, end: position + 11 };
+  if (standsAt(bytes, start, connectBytes)) return malformed(405);
+  return {
+    kind: "line",
+    methodEnd,
+    targetEnd: position,
+    isHttp10: minor === 0,
+    end: position + 11,
+  };
 }
 
 /** The target as an origin server takes it; undefined when it is in no form that is accepted. */
@@ -236,9 +242,7 @@ function readStatusLine(
   end: number,
 ): StatusLine | Incomplete | Malformed {
   if (end - start < 14) return incomplete;
-  for (let i = 0; i < statusLineStart.length; i += 1) {
-    if (bytes[start + i] !== statusLineStart[i]) return malformed(502);
-  }
+  if (!standsAt(bytes, start, statusLineStart)) return malformed(502);
   const minor = (bytes[start + 7] ?? 0) - zero;
   if ((minor !== 0 && minor !== 1) || bytes[start + 8] !== space) return malformed(502);
   let status = 0;

@@ -38,6 +38,11 @@ export function bytesOf(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }
 
+export function standsAt(bytes: Uint8Array, start: number, expected: Uint8Array): boolean {
+  for (let i = 0; i < expected.length; i += 1) if (bytes[start + i] !== expected[i]) return false;
+  return true;
+}
+
 /** Whether `expected` (lower-case) stands at `start`. Only for octets that passed a table. */
 export function equalsIgnoringCase(
   bytes: Uint8Array,

@@ -7,7 +7,7 @@ function read(side: "request" | "answer", lines: readonly string[]) {
   const bytes = Buffer.from([first, ...lines, "", "body"].join("\r\n"));
   const head = (side === "request" ? parseRequestHead : parseResponseHead)(bytes, 0, bytes.length);
   if (!("end" in head)) throw new Error(`The head is ${head.kind}.`);
-  return { ...head, kept: keptFields(bytes, head).split("\r\n").slice(0, -1) };
+  return { ...head, kept: keptFields(head).split("\r\n").slice(0, -1) };
 }
 
 t.test("the length of a body is read without the blanks round it", async (t) => {

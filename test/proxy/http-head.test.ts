@@ -174,7 +174,7 @@ t.test("hop-by-hop, forwarding and named fields do not travel on", async (t) => 
     "Upgrade: websocket\r\nHTTP2-Settings: z\r\nC: 5\r\n\r\n";
   const head = parse(text);
   if (head.kind !== "request") throw new Error("The head was not read.");
-  t.equal(keptFields(Buffer.from(text), head), `${host}A: 1\r\nB: 4\r\nC: 5\r\n`);
+  t.equal(keptFields(head), `${host}A: 1\r\nB: 4\r\nC: 5\r\n`);
   t.equal(head.asksClose, true);
   t.equal(head.upgrade, undefined, "an Upgrade that Connection does not name is none");
 });
@@ -227,6 +227,7 @@ function within<Head>(
 function plainHead(line: string, fields: string) {
   const fieldsStart = earlier.length + line.length;
   return {
+    text: `${earlier}${line}${fields}\r\n`,
     isHttp10: line.includes("HTTP/1.0"),
     fieldsStart,
     end: fieldsStart + fields.length + 2,

@@ -47,7 +47,7 @@ export function dispatch(
     return new OwnExchange({ status: 200, page }, { head, bytes, context, client });
   }
   const first = route(head.host, head.target);
-  const share = first?.split?.choose(bytes.toString("latin1", 0, head.end), context.nowMs());
+  const share = first?.split?.choose(head.text, context.nowMs());
   const found = share === undefined ? first : { ...share, reading: first?.reading };
   if (found === undefined) {
     const place = head.host === "" ? "a request without a host" : head.host;
@@ -72,7 +72,7 @@ function dispatchByRules(
   { head, bytes, arrival, client }: Asked,
 ): ClientExchange {
   const { context } = arrival;
-  const ruled = new RuledRequest(head, bytes, found, arrival);
+  const ruled = new RuledRequest(head, found, arrival);
   const judged = ruled.judge();
   const orAbsence = (answer: OwnAnswer | undefined) => answer ?? absenceAt(found);
   const refusal = judged instanceof Promise ? judged.then(orAbsence) : orAbsence(judged);

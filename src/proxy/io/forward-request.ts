@@ -12,7 +12,7 @@ export function forwardRequest(
   head: RequestHead,
   bytes: Buffer,
   origin: Origin,
-  lines = plainHead(head, bytes, origin),
+  lines = plainHead(head, origin),
 ): ForwardedRequest {
   const hasBody = head.isChunked || head.contentLength > 0;
   const bodyEnd = head.end + Math.max(0, head.contentLength);
@@ -33,8 +33,8 @@ export function forwardRequest(
 }
 
 /** Start line and fields of a request that no rule changes. */
-function plainHead(head: RequestHead, bytes: Buffer, origin: Origin): string {
-  return head.startLine + keptFields(bytes, head) + forwardingLines(origin, head.host);
+function plainHead(head: RequestHead, origin: Origin): string {
+  return head.startLine + keptFields(head) + forwardingLines(origin, head.host);
 }
 
 function lastLines(head: RequestHead, asksUpgrade: boolean): string {

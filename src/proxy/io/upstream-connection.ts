@@ -136,7 +136,7 @@ export class UpstreamConnection {
       this.#fail(`more than ${interimAnswersMax} interim answers came before it`);
       return;
     }
-    if (!exchange.isHttp10) exchange.respond(`${headText(bytes, head)}\r\n`);
+    if (!exchange.isHttp10) exchange.respond(`${headText(head)}\r\n`);
     if (head.end < bytes.length) this.onData(bytes.subarray(head.end));
   }
 
@@ -148,7 +148,7 @@ export class UpstreamConnection {
     this.#phase = "tunnel";
     this.#body.begin(Number.POSITIVE_INFINITY);
     // As it came: Connection and Upgrade are what the client waits for.
-    exchange.respond(`${exchange.answerHead(101, bytes.toString("latin1", 0, head.end - 2))}\r\n`);
+    exchange.respond(`${exchange.answerHead(101, head.text.slice(0, -2))}\r\n`);
     if (head.end < bytes.length) this.#pass(exchange, "", bytes.subarray(head.end));
     exchange.upgraded();
   }
@@ -167,7 +167,7 @@ export class UpstreamConnection {
     this.#isReusable = isKeptAlive(head) && !exchange.isHttp10 && !this.#endsAtClose && !mayGoOn;
     // What the client still sends of its request has nowhere to go after the answer.
     if (!exchange.isSent || this.#endsAtClose) exchange.keepsAlive = false;
-    let text = headText(bytes, head);
+    let text = headText(head);
     if (isUnchunked) text = text.replace(/^transfer-encoding:.*\r\n/im, "");
     this.#pass(
       exchange,
@@ -236,8 +236,8 @@ export class UpstreamConnection {
 }
 
 /** Status line and kept fields; what the client gets is always HTTP/1.1. */
-function headText(bytes: Buffer, head: ResponseHead): string {
-  return head.isHttp10 ? `HTTP/1.1${keptFields(bytes, head, 8)}` : keptFields(bytes, head, 0);
+function headText(head: ResponseHead): string {
+  return head.isHttp10 ? `HTTP/1.1${keptFields(head, 8)}` : keptFields(head, 0);
 }
 
 function lengthOf({ isChunked, contentLength }: ResponseHead): number | "chunked" {

@@ -40,19 +40,19 @@ export class RuledRequest {
   readonly #target: string;
   readonly #lines: string;
 
-  constructor(head: RequestHead, bytes: Buffer, demands: Demands, { origin, context }: Source) {
+  constructor(head: RequestHead, demands: Demands, { origin, context }: Source) {
     const { rules = noRules, reading } = demands;
     this.head = head;
     this.rules = rules;
     this.#demands = demands;
     this.#context = context;
     this.#target = reading?.target ?? head.target;
-    this.#lines = keptFields(bytes, head);
+    this.#lines = keptFields(head);
     const isTrusted = (address: string) =>
       context.gate.trusts(address) || rules.trustedProxies?.has(address) === true;
     const peer = { address: origin.address, isTls: origin.isTls, host: head.host };
     this.#caller = isTrusted(peer.address)
-      ? callerBehind(peer, bytes.toString("latin1", head.fieldsStart, head.end), isTrusted)
+      ? callerBehind(peer, head.text.slice(head.fieldsStart), isTrusted)
       : peer;
     const { address, isTls } = this.#caller;
     this.origin = this.#caller === peer ? origin : { ...origin, address, isTls, stays: undefined };
