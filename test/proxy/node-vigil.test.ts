@@ -1,3 +1,4 @@
+import { Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { knockAt, NodeVigil } from "../../src/proxy/io/node-vigil.ts";
@@ -77,6 +78,11 @@ t.test("nobody knocks while answers come, or nothing waits", async (t) => {
 t.test("a machine is there whether it accepts or refuses", async (t) => {
   for (const port of [await startTcpServer(t, () => undefined), await freePort()])
     t.ok(await knockAt({ host: "127.0.0.1", port, timeoutMs: 60_000 }));
+});
+
+t.test("a machine is not there when a knock gets no answer in time", async (t) => {
+  t.capture(Socket.prototype, "connect");
+  t.notOk(await knockAt({ host: "127.0.0.1", port: await freePort(), timeoutMs: 1 }));
 });
 
 t.test("of what waits for a mute machine, a GET moves and a POST is told", async (t) => {
