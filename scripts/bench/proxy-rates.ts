@@ -9,8 +9,8 @@ import { type Contender, host, loadCore } from "./proxy-rig.ts";
 import { type BenchOptions, type Case, toCase } from "./report.ts";
 import { measureLoad } from "./wrk.ts";
 
-/** Long enough for compilers to have seen the code. */
-const warmUpSeconds = 2;
+/** Until Node's compiler is done: it works on the proxy's one core, and its time would count. */
+const warmUpSeconds = 5;
 const handshakesPerSecond = 2_000;
 const streamsPerConnection = 8;
 
