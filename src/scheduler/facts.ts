@@ -37,8 +37,8 @@ export const defaultSchedulerSettings: SchedulerSettings = {
   replaceEngineSilentAfterMs: 10_000,
 };
 
-/** More for a daemon that has ended for an upgrade: a version that hangs is given up within this. */
-const upgradeGraceMs = 50_000;
+/** For a daemon that ends or falls silent in an upgrade: its machine has fallen back within this. */
+const upgradeGraceMs = 60_000;
 
 export type FactsInput = {
   readonly state: ClusterState;
@@ -119,9 +119,10 @@ export class Facts {
     if (failover?.afterMs === undefined) return node.lostAtMs;
     const afterMs = failover.isFenced === true ? fenceNoticeMs : failover.afterMs;
     // Nobody has seen an unknown node go: gossip may still be converging.
-    return node.sinceMs === undefined
-      ? Math.max(node.lostAtMs, this.#leaderSinceMs + afterMs)
-      : node.sinceMs + afterMs;
+    if (node.sinceMs === undefined) return Math.max(node.lostAtMs, this.#leaderSinceMs + afterMs);
+    // Safe with a fence too: its lease is counted from the stop, however late that is agreed.
+    const isUpgrading = node.status !== "alive" && node.report?.isUpgrading === true;
+    return Math.max(node.sinceMs + afterMs, isUpgrading ? node.lostAtMs : -Infinity);
   }
 
   /** Of a lost task: what it was lost with, to be told to people. */
@@ -237,10 +238,8 @@ function lostAtMsOf(
   { settings, silentForMs, now, observations }: FactsInput,
 ): number | undefined {
   if (status !== "failed" && status !== "left") return undefined;
-  if (status === "left" || isGone) {
-    const graceMs = observations.reports.get(id)?.isUpgrading ? upgradeGraceMs : 0;
-    return sinceMs + settings.replaceEndedAfterMs + graceMs;
-  }
+  if (observations.reports.get(id)?.isUpgrading) return sinceMs + upgradeGraceMs;
+  if (status === "left" || isGone) return sinceMs + settings.replaceEndedAfterMs;
   const givenUpMs = sinceMs + settings.replaceAfterMs;
   const forMs = silentForMs?.get(id);
   if (forMs === undefined) return givenUpMs;

@@ -55,9 +55,6 @@ t.test("when a task is lost depends on how its node went", async (t) => {
   t.equal(seen({}, { ...since, status: "left" }).lostAtMs, now + 10_000);
   t.equal(seen({}, engine, {}, silent).lostAtMs, now + 8_000);
   t.equal(seen({}, engine).lostAtMs, undefined);
-  const upgrading = { ...since, report: { isUpgrading: true } };
-  t.equal(seen({}, { ...upgrading, status: "left" }).lostAtMs, now + 60_000);
-  t.equal(seen({}, upgrading).lostAtMs, now + 5_000);
   for (const node of [{}, suspect, { report: null }])
     t.equal(seen({}, node, {}, silent).lostAtMs, undefined);
   t.equal(seen({ on: "removed" }).lostAtMs, undefined);
@@ -66,6 +63,18 @@ t.test("when a task is lost depends on how its node went", async (t) => {
     [4_999, 5_000].map((ms) => seen({}, { ...lost, sinceMs: now - ms }).isLost),
     [false, true],
   );
+});
+
+t.test("a daemon in an upgrade has 60 s, however it went and whatever the service", async (t) => {
+  const hung = { ...lost, sinceMs: now, report: { isUpgrading: true } };
+  const silent = { silentForMs: new Map([[n1, 2_000]]) };
+  for (const node of [hung, { ...hung, isGone: true }, { ...hung, status: "left" } as const]) {
+    for (const service of [{}, fenced, { failover: { afterMs: 1_000 } }])
+      t.equal(seen({}, node, service, silent).lostAtMs, now + 60_000);
+  }
+  t.equal(seen({}, hung, { failover: { afterMs: 90_000 } }).lostAtMs, now + 90_000);
+  const engine = { report: { isUpgrading: true, isEngineSilent: true } };
+  t.equal(seen({}, engine, {}, silent).lostAtMs, now + 8_000);
 });
 
 t.test("a node that was never heard of has 15 s, or the longer time of the service", async (t) => {

@@ -9,19 +9,23 @@ import { lastWords } from "./last-words.ts";
 const variable = "SKEIN_TRIAL_1";
 const stopTimeoutMs = 6_000;
 const lastWordsMs = 500;
+const pulseMs = 1_000;
+/** With the stop and the next start, well within the time for which the leader waits. */
+const silenceMs = 20_000;
 
 /** `rules`: the newest that the version knows to which the machine would fall back. */
 const termsSchema = z.object({ watchMs: z.number(), rules: z.int() });
 
 const wordSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("started") }),
+  z.object({ kind: z.literal("alive") }),
   z.object({ kind: z.literal("well"), rulesInForce: z.int() }),
   z.object({ kind: z.literal("unwell"), reason: z.string() }),
 ]);
 
 type Terms = z.infer<typeof termsSchema>;
 type Word = z.infer<typeof wordSchema>;
-export type Verdict = Exclude<Word, { kind: "started" }> | { readonly kind: "stopped" };
+export type Verdict = Exclude<Word, { kind: "started" | "alive" }> | { readonly kind: "stopped" };
 export type Trial = Terms & { readonly say: (word: Word) => void };
 
 /** Runs a daemon as a child until there is a verdict on it. It has ended when this resolves. */
@@ -62,9 +66,16 @@ export async function tryDaemon(options: {
     (error: unknown) => fail(messageOf(error)),
   );
   let hasStarted = false;
+  let pulses = 0;
+  const hearPulse = () => {
+    pulses += 1;
+    const last = pulses;
+    void after(silenceMs, () => hasStarted && pulses === last && fail("it stopped answering"));
+  };
   child.on("message", (message) => {
     const word = wordSchema.safeParse(message).data;
     if (word?.kind === "started") hasStarted = true;
+    else if (word?.kind === "alive") hearPulse();
     else if (word !== undefined) resolve(word);
   });
   void after(
@@ -101,5 +112,7 @@ export function ownTrial(): Trial | undefined {
   // Who has killed the watcher meant the daemon.
   process.once("disconnect", () => process.exit(1));
   process.channel?.unref();
-  return { ...termsSchema.parse(JSON.parse(terms)), say: (word) => process.send?.(word) };
+  const say = (word: Word) => void process.send?.(word);
+  setInterval(() => say({ kind: "alive" }), pulseMs).unref();
+  return { ...termsSchema.parse(JSON.parse(terms)), say };
 }
