@@ -1,13 +1,13 @@
-import { realpathSync, statSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { codeOf, messageOf } from "../../kernel/index.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
-import { UpgradeError } from "../../upgrade/index.ts";
 import { become, chooseVersion } from "../../upgrade/io/launch.ts";
 import { ownProgramIn } from "../../upgrade/io/older-package.ts";
 import { ownTrial, type Trial } from "../../upgrade/io/trial.ts";
 import { Versions } from "../../upgrade/io/versions.ts";
+import { ownDirectory } from "../identity/own-directory.ts";
 import { defaultDataDirectory } from "../settings.ts";
 
 /**
@@ -22,14 +22,15 @@ export async function launchDaemon(
   if (trial !== undefined) return trial;
   const note = (text: string) => process.stderr.write(`skein: ${text}\n`);
   try {
-    const versions = new Versions(dataDirectoryOf(args, process.env), root);
-    if (versions.stored() === undefined) return undefined;
-    if (![0, process.getuid?.()].includes(statSync(dirname(versions.directory)).uid)) {
-      throw new UpgradeError(
-        "invalid",
-        `${dirname(versions.directory)} is another user's, who could have put any program there. Start the daemon as that user.`,
-      );
-    }
+    const data = dataDirectoryOf(args, process.env);
+    const versions = new Versions(data, root);
+    const state = versions.stored();
+    if (state === undefined) return undefined;
+    const isOwnTurn = state.current.isInstalled && state.installed.root === root;
+    if (isOwnTurn && state.trial === undefined) return undefined;
+    // It closes one that was only left open, as the daemon would.
+    ownDirectory(data);
+    versions.refuseOpen();
     const chosen = await chooseVersion(versions, { args, clock, note });
     if (chosen === undefined) process.exit(0);
     return realpathSync(chosen) === root ? undefined : become(ownProgramIn(chosen), args);

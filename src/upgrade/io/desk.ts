@@ -33,6 +33,8 @@ export class Desk {
   }
 
   async answer(question: Question): Promise<Standing> {
+    // Now, while the daemon runs: its launcher would refuse the same after it has stopped.
+    if (question.kind !== "look") this.#versions.refuseOpen();
     switch (question.kind) {
       case "look":
         break;

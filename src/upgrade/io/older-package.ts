@@ -26,7 +26,10 @@ export function putLauncherBefore(
 # Written by an upgrade: runs the version that it has brought. The former script is beside this one.
 [ "\${1-}" = daemon ] && exec ${launcher.map(shellWord).join(" ")} "$@"
 versions=${shellWord(directory)}
-if [ -O "\${versions%/*}" ] && [ -O "$versions/command" ] && read -r name _ <"$versions/command"; then
+if [ -O "\${versions%/*}" ] && [ -O "$versions" ] && [ -O "$versions/command" ] &&
+  read -r name _ <"$versions/command" && [ -O "$versions/$name" ] &&
+  skein_open=$(find -H "\${versions%/*}" "$versions" "$versions/command" "$versions/$name" \\
+    -prune \\( -perm -020 -o -perm -002 \\) 2>/dev/null) && [ -z "$skein_open" ]; then
   export SKEIN_INSTALLED=${shellWord(root)}
   exec "$versions/$name/bin/skein" "$@"
 fi

@@ -25,8 +25,8 @@ const answerTimeoutMs = 30_000;
 export type ReadPiece = (piece: Piece) => Bytes;
 
 /**
- * Unpacks a version with its Node into `directory`, from which all go that are not `kept`. One that
- * stands there under its name is whole, on the disk, and has said its version on this machine.
+ * Unpacks a version with its Node into `directory`, from which earlier ones go that are not `kept`.
+ * One that stands there under its name is whole, on the disk, and has said its version here.
  */
 export async function stage(
   parcel: Parcel,
@@ -44,7 +44,7 @@ export async function stage(
   if (existsSync(join(directory, name))) return;
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await prune(directory, kept);
-  const draft = await mkdtemp(join(directory, "draft-"));
+  const draft = await mkdtemp(join(directory, "skein-draft-"));
   try {
     for await (const { path, bytes } of filesOf(read(parcel.package))) {
       await mkdir(dirname(join(draft, path)), { recursive: true, mode: 0o755 });
@@ -70,10 +70,21 @@ export async function stage(
 async function prune(directory: string, kept: readonly (string | undefined)[]): Promise<void> {
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     if (!entry.isDirectory() || kept.includes(entry.name)) continue;
+    if (!wasMadeHere(directory, entry.name)) continue;
     // Half of a version must not stand under its name.
-    const waste = await mkdtemp(join(directory, "waste-"));
+    const waste = await mkdtemp(join(directory, "skein-waste-"));
     await rename(join(directory, entry.name), waste);
     await rm(waste, { recursive: true });
+  }
+}
+
+/** A data directory that somebody chose may have had a folder `versions` before. */
+function wasMadeHere(directory: string, name: string): boolean {
+  if (/^skein-(draft|waste)-[A-Za-z0-9]{6}$/.test(name)) return true;
+  try {
+    return /\+[0-9a-f]{8}$/.test(name) && manifestIn(join(directory, name)).version === name;
+  } catch {
+    return false;
   }
 }
 

@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, rmSync 
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
 import { UpgradeError, type Version, versionSchema } from "../index.ts";
+import { whyOpen } from "./closed-paths.ts";
 import { replaceFile } from "./durable.ts";
 import { manifestIn, stampOf } from "./package.ts";
 
@@ -86,6 +87,18 @@ export class Versions {
     return existsSync(this.directory)
       ? readdirSync(this.directory).filter((name) => /^\d/.test(name))
       : [];
+  }
+
+  /** What lies here is run with the daemon's rights. */
+  refuseOpen(): void {
+    const { directory } = this;
+    const versions = this.staged().map((name) => join(directory, name));
+    const why = whyOpen([dirname(directory), directory, this.#path, ...versions]);
+    if (why === undefined) return;
+    throw new UpgradeError(
+      "conflict",
+      `No version is run from ${directory}: ${why}, so any program could be put there. Make it the daemon's user's, and writable by no other.`,
+    );
   }
 
   #own(): State["installed"] {
