@@ -3,7 +3,15 @@
  * `io/`: packages, and the versions on a machine's disk.
  */
 export { UpgradeError } from "./errors.ts";
-export { inTurn, type Machine, type Move, planRollback, planUpgrade, whyUnwell } from "./plan.ts";
+export {
+  inTurn,
+  leftBehind,
+  type Machine,
+  type Move,
+  planRollback,
+  planUpgrade,
+  whyUnwell,
+} from "./plan.ts";
 export {
   claimMs,
   type Parcel,

@@ -37,6 +37,20 @@ export function planRollback<M extends Machine>(machines: readonly M[]): readonl
   return moves;
 }
 
+/** Those that the way back leaves on the release that it takes back: it was installed there. */
+export function leftBehind<M extends Machine>(
+  machines: readonly M[],
+  moves: readonly Move<M>[],
+): readonly M[] {
+  const releaseOf = ({ standing }: M) => standing?.current.name.split("+")[0];
+  return machines.filter(
+    (each) =>
+      each.standing?.current.isInstalled === true &&
+      moves.some(({ machine }) => releaseOf(machine) === releaseOf(each)) &&
+      !moves.some(({ machine, to }) => machine === each || to.name === each.standing?.current.name),
+  );
+}
+
 function planOfLastRound<M extends Machine>(machines: readonly M[]): readonly Move<M>[] {
   const last = lastRound(machines);
   return machines.flatMap((machine) => {

@@ -2,6 +2,7 @@ import type { NodeView } from "../../api/index.ts";
 import { CodedError, codeOf, counted, messageOf } from "../../kernel/index.ts";
 import {
   inTurn,
+  leftBehind,
   type Move,
   planRollback,
   planUpgrade,
@@ -9,7 +10,9 @@ import {
   watchMaxMs,
 } from "../../upgrade/index.ts";
 import { CliError } from "../cli-error.ts";
+import { confirm, type YesFlag } from "../confirm.ts";
 import { parseDurationMs } from "../duration.ts";
+import { clusterText } from "../harm.ts";
 import { type Session, show } from "../session.ts";
 import { table } from "../table.ts";
 import { type Claim, claim, type Reached, reach } from "../upgrade/fleet.ts";
@@ -20,7 +23,7 @@ import { afterTrial, takeTurn, whenWell } from "../upgrade/turns.ts";
 /** For a daemon that an interrupted upgrade is restarting. */
 const firstPatienceMs = 8_000;
 
-type Options = {
+type Options = YesFlag & {
   readonly rollback?: boolean;
   readonly dryRun?: boolean;
   readonly watch: string;
@@ -48,36 +51,76 @@ export async function upgrade(
     source === undefined
       ? undefined
       : await loadPackage(session, source, options.nodePackage ?? []);
-  await session.client.call("status", { signal: session.signal });
+  const cluster = clusterText(await session.client.call("status", { signal: session.signal }));
   const nodes = await whenWell(session, firstPatienceMs);
-  const found = await reach(session, nodes, { rsh, tarball: dryRun ? undefined : given?.piece });
-  const first = found.find(({ standing }) => standing !== undefined);
-  if (rsh === undefined && (!rollback || first === undefined)) refuseOlder(found, nodes);
-
-  await using held = dryRun ? undefined : first && (await claim(session, first));
-  const machines = dryRun ? found : await atRest(session, found);
-  const plan: Plan = given
-    ? planUpgrade(machines, given.version)
-    : { moves: planRollback(machines) };
-  if (given) warnOfRules(session, plan.moves);
-  const rows = inTurn(plan.moves, nodes).map(({ machine: { name, via, standing }, to }) => {
-    const from = standing?.current.name ?? nodes.find((node) => node.name === name)?.version ?? "";
-    return { name, from, to: to.name, via };
+  // Without a tarball nothing changes. For a package, the plan does without the remote shell.
+  const seen = await reach(session, nodes, {
+    rsh: dryRun || rollback ? rsh : undefined,
+    tarball: undefined,
   });
-  if (held !== undefined) {
-    await carryOut(session, { ...plan, given, held, watchMs });
-    await followWithCommand(session, given).catch((error: unknown) =>
-      session.note(`warning: this command stays as it was installed: ${messageOf(error)}\n`),
-    );
+  if (rsh === undefined && (!rollback || !seen.some(answers))) refuseOlder(seen, nodes);
+  const planFor = (machines: readonly Reached[]): Plan =>
+    given ? planUpgrade(machines, given.version) : { moves: planRollback(machines) };
+  let plan = planFor(seen);
+  let machines = seen;
+  session.note(`In ${cluster}:\n`);
+  if (given) warnOfRules(session, plan.moves);
+
+  if (!dryRun) {
+    if (plan.moves.length > 0 || seen.some(({ standing }) => standing?.onTrial))
+      await confirm(session, {
+        yes: options.yes,
+        would: tableOf(rowsOf(plan, nodes)),
+        question: "Go on?",
+      });
+    const found =
+      given && !seen.every(answers)
+        ? await reach(session, nodes, { rsh, tarball: given.piece })
+        : seen;
+    const first = found.find(answers);
+    await using held = first && (await claim(session, first));
+    machines = await atRest(session, found);
+    plan = planFor(machines);
+    if (held !== undefined) {
+      await carryOut(session, { ...plan, given, held, watchMs });
+      await followWithCommand(session, given).catch((error: unknown) =>
+        session.note(`warning: this command stays as it was installed: ${messageOf(error)}\n`),
+      );
+    }
   }
+  const rows = rowsOf(plan, nodes);
   show(session, { isDryRun: dryRun, machines: rows }, () => {
-    if (dryRun && rows.length > 0)
-      return table(["NAME", "FROM", "TO", "VIA"], rows.map(Object.values));
+    if (dryRun && rows.length > 0) return tableOf(rows);
     if (given) return `all machines run ${given.version.name}\n`;
     return rows.length === 0
       ? "no upgrade is left to take back\n"
       : `took back ${counted(rows.length, "machine")}\n`;
   });
+  if (rollback) tellLeftBehind(leftBehind(machines, plan.moves));
+}
+
+function answers({ standing }: Reached): boolean {
+  return standing !== undefined;
+}
+
+function rowsOf({ moves }: Plan, nodes: readonly NodeView[]) {
+  return inTurn(moves, nodes).map(({ machine: { name, via, standing }, to }) => {
+    const from = standing?.current.name ?? nodes.find((node) => node.name === name)?.version ?? "";
+    return { name, from, to: to.name, via };
+  });
+}
+
+function tableOf(rows: ReturnType<typeof rowsOf>): string {
+  return table(["NAME", "FROM", "TO", "VIA"], rows.map(Object.values));
+}
+
+function tellLeftBehind(machines: readonly Reached[]): void {
+  if (machines.length === 0) return;
+  const list = machines.map(({ name, standing }) => `${name} (${standing?.current.name})`);
+  throw new CliError(
+    "failed",
+    `There is no way back for ${list.join(", ")}: that version was installed there, not brought by the upgrade. Upgrade to the former package, or install it there.`,
+  );
 }
 
 function refuseOlder(machines: readonly Reached[], nodes: readonly NodeView[]): void {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { collect } from "./arguments.ts";
+import { collect, yes } from "./arguments.ts";
 
 export function addUpgrade(program: Command): void {
   client(
@@ -10,6 +10,7 @@ export function addUpgrade(program: Command): void {
       .argument("[PACKAGE]", "a tarball, or what `npm pack` takes: a folder, a git URL")
       .option("--rollback", "take the last upgrade back")
       .option("--dry-run", "show what would be done, in its order")
+      .option(...yes)
       .option("--watch <DURATION>", "how long each machine has to stay well", "10s")
       .option(
         "--node-package <FILE>",
