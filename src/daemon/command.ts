@@ -100,6 +100,7 @@ function addInstalling(program: Command, own: Package): void {
       .command("uninstall")
       .description("take this machine out of its cluster, and Skein off it")
       .option("--purge", "delete its data too: volumes, images and the data directory")
+      .option("--data-dir <DIR>", "where its data is, once no service says so any more")
       .option("--force", "also where it cannot leave its cluster in good order")
       .option(...dryRun)
       .option(...yes),

@@ -7,12 +7,20 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { Command } from "commander";
 import t, { type Test } from "tap";
 import { addDaemonCommand } from "../../src/daemon/command.ts";
-import { copying, removeUnusedCopies } from "../../src/daemon/install/program-copy.ts";
+import { defaultGroup, removingGroup } from "../../src/daemon/install/group.ts";
+import { places } from "../../src/daemon/install/places.ts";
+import {
+  copying,
+  isLedByCommand,
+  removeUnusedCopies,
+} from "../../src/daemon/install/program-copy.ts";
 import { takeSteps, writing } from "../../src/daemon/install/steps.ts";
+import { findUnit } from "../../src/daemon/install/system.ts";
+import { settingsOf } from "../../src/daemon/install/uninstall.ts";
 import { readSetup, unitText } from "../../src/daemon/install/unit.ts";
 import { readVariables, variablesOf, variablesText } from "../../src/daemon/install/variables.ts";
 import { shareSocket } from "../../src/daemon/operators.ts";
@@ -87,6 +95,8 @@ t.test("a unit of one's own gives its settings, and loses no other line", async 
     ["[Service]\nCPUWeight=5\n", "[Unit]\n[Service]\nNice=3\n[Install]\n"],
   );
   t.equal(setupOf(t, unitWith("")).dropIns.size, 0);
+  const link = "\nDocumentation=https://www.npmjs.com/package/skein";
+  t.equal(setupOf(t, unitWith(link)).dropIns.size, 0, "but for the link of earlier packages");
   const later = { "a.conf": "[Service]\nEnvironment=A=b" };
   t.equal(
     setupOf(t, unitText(shipped, "/data"), later).dropIns.size,
@@ -110,6 +120,12 @@ t.test("the program is copied once, and a failure brings back what was there", a
   const first = realpathSync(at.command);
   t.equal(statSync(first).mode & 0o122, 0o100);
   t.strictSame(await steps(), []);
+  const ledFrom = (from?: string) => isLedByCommand({ SKEIN_INSTALLED: from }, at);
+  t.strictSame(
+    await Promise.all([dirname(dirname(first)), root, undefined].map(ledFrom)),
+    [true, false, false],
+    "what an upgrade has brought is no new package",
+  );
 
   writeFileSync(join(root, "dist/main.mjs"), "2");
   const files = ["unit", "etc/settings"].flatMap((name) => writing(join(root, name), "new", 0o600));
@@ -123,6 +139,38 @@ t.test("the program is copied once, and a failure brings back what was there", a
   await removeUnusedCopies(at);
   t.strictSame([existsSync(first), existsSync(at.command)], [false, true]);
   await t.rejects(copying(root, "", { ...at, command: join(root, "unit") }), /would be lost/);
+});
+
+/** Until the test ends, that program of the system is these lines of shell. */
+function standIn(t: Test, name: string, lines: string): void {
+  const directory = t.testdir();
+  writeFileSync(join(directory, name), `#!/bin/sh\n${lines}`, { mode: 0o755 });
+  const { PATH: before } = process.env;
+  process.env["PATH"] = `${directory}:${before}`;
+  t.teardown(() => void Object.assign(process.env, { PATH: before }));
+}
+
+t.test("a group that was there gets no access, and is not removed", async (t) => {
+  standIn(t, "getent", '[ $1 = group ] && echo skein:x:7: || echo "knitter:x:7:7::/:"');
+  t.equal(await defaultGroup(), undefined);
+  t.strictSame(await removingGroup({}), []);
+  t.strictSame(await removingGroup({ operatorGroup: "skein" }), [], "it is an account's own");
+});
+
+t.test(
+  "a unit is found where systemd has it",
+  { skip: existsSync(places.unit) && "this host has the service" },
+  async (t) => {
+    standIn(t, "systemctl", `echo ${import.meta.filename}`);
+    t.equal(await findUnit(), import.meta.filename);
+  },
+);
+
+t.test("uninstall is told the data directory only where no service says it", async (t) => {
+  const dataDir = "/srv/skein";
+  t.equal(settingsOf({}, { dataDir }, false).dataDirectory, dataDir);
+  t.equal(settingsOf({ SKEIN_DATA_DIR: dataDir }, { dataDir }, true).dataDirectory, dataDir);
+  t.throws(() => settingsOf({}, { dataDir }, true), /has its data in \/var\/lib\/skein/);
 });
 
 t.test("a checkout is not installed as it was built some time ago", async (t) => {

@@ -13,10 +13,12 @@ import { joinToken, refuseOtherCluster } from "../identity/enter-cluster.ts";
 import { refuseRemoved } from "../identity/removal.ts";
 import { type Paths, pathsOf, systemDataDirectory } from "../paths.ts";
 import { type DaemonFlags, readSettings, type Settings } from "../settings.ts";
-import { operatorGroup, places } from "./places.ts";
-import { copying, removeUnusedCopies } from "./program-copy.ts";
+import { addingGroup, defaultGroup, groupTaken } from "./group.ts";
+import { places } from "./places.ts";
+import { copying, isLedByCommand, removeUnusedCopies } from "./program-copy.ts";
 import { listOf, type Step, takeSteps, writing } from "./steps.ts";
 import {
+  findUnit,
   refuseLooseDaemon,
   requireRootAndSystemd,
   run,
@@ -43,11 +45,13 @@ export async function install(
   requireRootAndSystemd();
   process.umask(0o022);
   const shipped = readFileSync(join(root, "deploy/skein.service"), "utf8");
-  const setup = readSetup(shipped, options);
+  const unit = await findUnit();
+  const setup = readSetup(shipped, options, { ...places, ...(unit && { unit }) });
+  const isFirst = !existsSync(places.settings);
   const wanted = {
-    ...(!existsSync(places.settings) && {
+    ...(isFirst && {
       SKEIN_OPERATOR: environment["SUDO_USER"] ?? "root",
-      SKEIN_OPERATOR_GROUP: operatorGroup,
+      SKEIN_OPERATOR_GROUP: (await defaultGroup()) ?? "",
     }),
     ...setup.variables,
     SKEIN_TOKEN_FILE: "",
@@ -57,14 +61,14 @@ export async function install(
   const settings = readSettings(flags.token === undefined ? {} : { token: flags.token }, variables);
   const paths = pathsOf(settings.dataDirectory);
   await refuseUnfit(settings, variables);
-  refuseOtherData(setup.variables, paths);
+  if (unit !== undefined) refuseOtherData(setup.variables, paths);
   await refuseLooseDaemon(paths.apiSocket, signal);
   const kept = {
     SKEIN_TOKEN: "",
     SKEIN_TOKEN_FILE: settings.join.length > 0 ? places.joinToken : "",
   };
   const changes = [
-    ...(await copying(root, process.execPath)),
+    ...((await isLedByCommand(environment)) ? [] : await copying(root, process.execPath)),
     ...(await addingGroup(settings)),
     ...writing(places.settings, variablesText({ ...variables, ...kept }), 0o600),
     ...[...setup.dropIns].flatMap(([path, text]) => writing(path, text, 0o644)),
@@ -80,6 +84,8 @@ export async function install(
   ];
   if (steps.length === 0) session.print("All is in place: nothing to change.\n");
   else if (dryRun) session.print(`It would:\n${listOf(steps)}`);
+  if (isFirst && settings.operatorGroup === undefined && flags.operatorGroup === undefined)
+    session.note(groupTaken);
   if (dryRun) return;
   try {
     await takeSteps(session, steps);
@@ -118,24 +124,12 @@ async function refuseUnfit(settings: Settings, variables: Variables): Promise<vo
 /** With an empty directory the daemon would found a second cluster beside its own containers. */
 function refuseOtherData(before: Variables, { data }: Paths): void {
   const former = before["SKEIN_DATA_DIR"] ?? systemDataDirectory;
-  if (!existsSync(places.unit) || loadCredentials(former) === undefined) return;
+  if (loadCredentials(former) === undefined) return;
   if (loadCredentials(data) !== undefined) return;
   throw new CliError(
     "conflict",
     `--data-dir: this machine's data is in ${former}, and ${data} has none. Uninstall first, or leave the flag out.`,
   );
-}
-
-async function addingGroup({ operatorGroup: name }: Settings): Promise<readonly Step[]> {
-  if (name === undefined || (await succeeds("getent", "group", name))) return [];
-  if (name !== operatorGroup) {
-    throw new CliError(
-      "usage",
-      `--operator-group: this machine has no group "${name}". Make it first`,
-    );
-  }
-  const take = () => run("groupadd", "--system", name);
-  return [{ says: `add the group ${name}`, take, undo: () => run("groupdel", name) }];
 }
 
 function handingToken(settings: Settings): readonly Step[] {

@@ -5,6 +5,7 @@ import {
   readdir,
   readFile,
   readlink,
+  realpath,
   rename,
   rm,
   symlink,
@@ -53,6 +54,19 @@ export async function copying(
     ...(existsSync(copy) ? [] : [step]),
     ...(await linking(at.command, join(copy, "bin/skein"))),
   ];
+}
+
+/**
+ * Whether this process is the machine's command, led to the version that an upgrade has brought.
+ * That is no new package: as the installed one it would end the way back.
+ */
+export async function isLedByCommand(
+  { SKEIN_INSTALLED: from }: NodeJS.ProcessEnv,
+  at: Places = places,
+): Promise<boolean> {
+  if (from === undefined || dirname(from) !== (await realpath(at.copies).catch(() => "")))
+    return false;
+  return (await realpath(at.command).catch(() => "")) === join(from, "bin/skein");
 }
 
 function filesIn(cwd: string, patterns: readonly string[]): readonly string[] {

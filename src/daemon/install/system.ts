@@ -4,6 +4,7 @@ import { ApiClient, type StatusView } from "../../api/index.ts";
 import { socketTransport } from "../../api/io/http-transport.ts";
 import { CliError } from "../../cli/cli-error.ts";
 import { codeOf } from "../../kernel/index.ts";
+import { places } from "./places.ts";
 
 /** systemd itself waits 90 s for a unit to stop. */
 const programTimeoutMs = 120_000;
@@ -30,6 +31,13 @@ export function succeeds(program: string, ...args: readonly string[]): Promise<b
 
 export function unitProperty(name: string): Promise<string> {
   return run("systemctl", "show", "--value", `--property=${name}`, "skein");
+}
+
+/** The file of the unit, also where a package or a person has put it elsewhere than we would. */
+export async function findUnit(): Promise<string | undefined> {
+  if (existsSync(places.unit)) return places.unit;
+  const path = await unitProperty("FragmentPath");
+  return existsSync(path) ? path : undefined;
 }
 
 /** Undefined for a file that is not there. */

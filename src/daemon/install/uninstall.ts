@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from "node:fs";
 import { readlink, rm, rmdir } from "node:fs/promises";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { ApiClient } from "../../api/index.ts";
 import { socketTransport } from "../../api/io/http-transport.ts";
 import { CliError } from "../../cli/cli-error.ts";
@@ -16,17 +16,27 @@ import { isRemoved, markRemoved } from "../identity/removal.ts";
 import { pathsOf, sharedMemoryOf, systemDataDirectory } from "../paths.ts";
 import { readSettings, type Settings } from "../settings.ts";
 import { clearNetwork } from "./clear-network.ts";
+import { removingGroup } from "./group.ts";
 import { Holdings, type Member } from "./holdings.ts";
 import { clearingHomes } from "./homes.ts";
 import type { Package } from "./install.ts";
 import { forceHint, leaveCluster, stillListed } from "./leave.ts";
-import { operatorGroup, places } from "./places.ts";
+import { places } from "./places.ts";
 import { listOf, removeWithFolder, type Step, takeSteps } from "./steps.ts";
-import { refuseLooseDaemon, requireRootAndSystemd, run, statusAt, succeeds } from "./system.ts";
+import {
+  findUnit,
+  refuseLooseDaemon,
+  requireRootAndSystemd,
+  run,
+  statusAt,
+  succeeds,
+} from "./system.ts";
 import { readSetup } from "./unit.ts";
+import type { Variables } from "./variables.ts";
 
 export type UninstallFlags = YesFlag & {
   readonly purge?: boolean;
+  readonly dataDir?: string;
   readonly force?: boolean;
   readonly dryRun?: boolean;
 };
@@ -38,27 +48,39 @@ export async function uninstall(
   { options }: Package,
 ): Promise<void> {
   requireRootAndSystemd();
-  const { variables } = readSetup("", options);
+  const unit = await findUnit();
+  const { variables } = readSetup("", options, { ...places, ...(unit && { unit }) });
   // The daemon's engine, whichever the caller has.
   process.env["DOCKER_HOST"] = variables["DOCKER_HOST"] ?? "";
-  const settings = readSettings({}, variables);
+  const settings = settingsOf(variables, flags, unit !== undefined);
   const paths = pathsOf(settings.dataDirectory);
-  await refuseLooseDaemon(paths.apiSocket, session.signal);
+  for (const { apiSocket } of [paths, pathsOf(systemDataDirectory)])
+    await refuseLooseDaemon(apiSocket, session.signal);
   const member = await memberIn(paths.data);
   const { holdings, volumes = [] } = member
     ? await survey(session, new Holdings(settings, member, session.signal), flags)
     : {};
   const steps: Step[] = [];
-  if (existsSync(places.unit)) {
+  if (unit !== undefined) {
     if (member) steps.push(...(await leaving(session, settings, flags.force === true)));
     steps.push({
       says: "stop the daemon",
       take: () => run("systemctl", "disable", "--now", "skein"),
     });
+  } else if (member && !isRemoved(paths.data)) {
+    // By its id: the name was a flag of a daemon that is gone.
+    session.note(`No daemon runs that could tell its cluster.\n${stillListed(member.nodeId)}`);
   }
   if (member) steps.push(...clearing(settings, member, holdings));
   if (flags.purge) steps.push(...purging(paths.data, holdings, volumes));
-  steps.push(...(await clearingHomes(settings)), ...(await removingService()));
+  steps.push(...(await clearingHomes(settings)), ...(await removingGroup(settings)));
+  steps.push(...(await removingService()));
+  if (flags.purge && member === undefined) {
+    const what = `${paths.data} holds no node, so no volume or image is known as Skein's. If its data is elsewhere, name that with --data-dir.`;
+    if (steps.length === 0) throw new CliError("usage", `Nothing was deleted. ${what}`);
+    session.note(`warning: ${what}\n`);
+  }
+  if (steps.length === 0) return session.print("Skein is not installed: nothing to remove.\n");
   if (flags.dryRun) return session.print(`It would:\n${listOf(steps)}`);
   await confirm(session, {
     yes: flags.yes,
@@ -71,7 +93,29 @@ export async function uninstall(
   session.print(`Skein is removed from ${settings.name}.\n`);
   if (existsSync(paths.data) && readdirSync(paths.data).length > 0)
     session.print(`Kept: ${paths.data}\n`);
-  if (!flags.purge) session.print(volumes.map((name) => `Kept: volume ${name}\n`).join(""));
+  if (unit !== undefined && existsSync(unit)) session.print(`Kept: ${unit}, disabled\n`);
+  if (flags.purge) return;
+  session.print(volumes.map((name) => `Kept: volume ${name}\n`).join(""));
+  if (member && paths.data !== systemDataDirectory)
+    session.print(`A later --purge finds its volumes and images by --data-dir ${paths.data}\n`);
+}
+
+/** The settings go with the service: after that, only a person knows where the data is. */
+export function settingsOf(
+  variables: Variables,
+  { dataDir }: Pick<UninstallFlags, "dataDir">,
+  hasUnit: boolean,
+): Settings {
+  const stored = readSettings({}, { SKEIN_DATA_DIR: systemDataDirectory, ...variables });
+  if (dataDir === undefined) return stored;
+  const dataDirectory = resolve(dataDir);
+  if (hasUnit && dataDirectory !== resolve(stored.dataDirectory)) {
+    throw new CliError(
+      "conflict",
+      `--data-dir: the service has its data in ${stored.dataDirectory}. Leave the flag out.`,
+    );
+  }
+  return { ...stored, dataDirectory };
 }
 
 async function memberIn(dataDirectory: string): Promise<Member | undefined> {
@@ -189,16 +233,6 @@ async function removingService(): Promise<readonly Step[]> {
     steps.push({
       says: `remove ${places.settings}`,
       take: () => removeWithFolder(places.settings),
-    });
-  }
-  // That of a user of this name is not ours.
-  if (
-    (await succeeds("getent", "group", operatorGroup)) &&
-    !(await succeeds("id", operatorGroup))
-  ) {
-    steps.push({
-      says: `remove the group ${operatorGroup}`,
-      take: () => run("groupdel", operatorGroup),
     });
   }
   const isLinked = (await readlink(places.command).catch(() => "")).startsWith(`${places.copies}/`);

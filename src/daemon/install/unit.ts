@@ -5,6 +5,8 @@ import { places } from "./places.ts";
 import { textOf } from "./system.ts";
 import { readVariables, type Variables, variablesOf, wordsOf } from "./variables.ts";
 
+/** Of the unit that earlier packages had: that name on npm is somebody else's. */
+const strayLink = "Documentation=https://www.npmjs.com/package/skein";
 const mark = "# Written anew by each install. Add to it with: systemctl edit skein";
 
 /** `shipped` is deploy/skein.service. */
@@ -38,7 +40,7 @@ export function readSetup(shipped: string, options: readonly Option[], at: Place
     .map((path) => ({ path, lines: linesOf(textOf(path) ?? "") }));
   const all = [...own, ...added.flatMap(({ lines }) => lines)];
   const variables = { ...stored, ...startedWith(all, options, at.unit) };
-  const usual = new Set(linesOf(shipped));
+  const usual = new Set([...linesOf(shipped), strayLink]);
   const unusual = own.filter(
     (line) => line.startsWith("[") || (/^\w/.test(line) && !usual.has(line)),
   );
