@@ -1,5 +1,5 @@
 // The first thing that every npm script runs. Plain JavaScript, so that it works on the
-// Node that happens to be there (20 and up): it installs what is missing, then hands over
+// Node that happens to be there (18 and up): it installs what is missing, then hands over
 // to the pinned Node.
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";

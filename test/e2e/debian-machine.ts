@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import manifest from "../../package.json" with { type: "json" };
+import { root } from "../../scripts/run.ts";
 
 const image = "skein-test/debian:1";
 const packages =
@@ -65,6 +66,36 @@ export class DebianMachines implements AsyncDisposable {
     await machine.reboot();
     await machine.must(furnish);
     return machine;
+  }
+
+  /**
+   * Types a command in a fresh copy of this checkout, as a user with Debian's Node and npm, and
+   * copies the `file` that it makes. Only this has a way out: this host's, to its registry.
+   */
+  async makeInCheckout(command: string, file: string, to: string): Promise<void> {
+    this.#ready ??= this.#prepare();
+    await this.#ready;
+    const name = `${this.#network}-checkout`;
+    await using directory = await mkdtempDisposable(join(tmpdir(), "skein-checkout-"));
+    const archive = join(directory.path, "checkout.tar");
+    const files = `git ls-files -z --cached --others --exclude-standard | tar -cf "$2" --null -T -`;
+    await run("sh", "-c", `cd "$1" && ${files}`, "sh", root, archive);
+    const authorities = process.env["NODE_EXTRA_CA_CERTS"];
+    const script = `useradd --create-home ann && cd /home/ann
+      runuser -u ann -- sh -ec 'tar -xf /checkout.tar; ${command}'`;
+    await run(
+      ...["docker", "create", "--name", name, "--network=host"],
+      `--env=npm_config_registry=${await run("npm", "config", "get", "registry")}`,
+      ...["http_proxy", "https_proxy", "no_proxy"].map((variable) => `--env=${variable}`),
+      ...(authorities
+        ? [`--volume=${authorities}:/ca.pem:ro`, "--env=NODE_EXTRA_CA_CERTS=/ca.pem"]
+        : []),
+      ...[image, "sh", "-ec", script],
+    );
+    this.#made.defer(async () => void (await run("docker", "rm", "--force", name)));
+    await run("docker", "cp", archive, `${name}:/checkout.tar`);
+    await run("docker", "start", "--attach", name);
+    await run("docker", "cp", `${name}:/home/ann/${file}`, to);
   }
 
   async #prepare(): Promise<string> {

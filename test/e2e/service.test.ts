@@ -1,4 +1,5 @@
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { root } from "../../scripts/run.ts";
@@ -12,11 +13,15 @@ import { build, faults, pack } from "./upgrade/packages.ts";
 /** `skein install` and `uninstall` with the real systemd, typed as the README has them. */
 
 const options = { skip: notLong ?? longPackagesMissing() ?? false, timeout: 900_000 };
-t.setTimeout(3 * options.timeout);
+t.setTimeout(4 * options.timeout);
 
 const npx = "sudo npx -y ./skein.tgz";
 const page = "curl -fsS -m 2 localhost:8080";
 const daemonId = "systemctl show --value -p MainPID skein";
+
+/** On a terminal, where the command asks. */
+const typing = (answer: string, command: string) =>
+  `script -qec '${command}' /dev/null <<<${answer}`;
 
 const packages = shortDirectory(t);
 let tarball: string | undefined;
@@ -64,6 +69,31 @@ const shop = JSON.stringify({
 const upShop = `echo '${shop}' | skein up -f -`;
 
 t.test(
+  "the README's first block is typed with Debian's own Node and npm",
+  { ...options },
+  async (t) => {
+    const [, block = ""] =
+      /```sh\n(.*?)\n```/s.exec(readFileSync(join(root, "README.md"), "utf8")) ?? [];
+    const [getting = "", packing = "", installing = "", ...more] = block.split("\n");
+    t.strictSame(more, []);
+    const file = /\S+\.tgz/.exec(installing)?.[0] ?? "";
+    await using machines = new DebianMachines();
+    const [a] = await Promise.all([
+      machines.add("a"),
+      machines.makeInCheckout(packing, file, join(packages, "debian.tgz")),
+    ]);
+    t.match(await a.must(getting, "ann"), "0 newly installed", "the machine was made of these");
+    t.match(await a.must("node --version"), /^v18\./);
+    await a.copy(join(packages, "debian.tgz"), `/home/ann/${file}`);
+    await a.must(
+      `${installing}; skein run -d --restart always --name web -p 8080:80 hello:1`,
+      "ann",
+    );
+    t.equal(await a.eventually(page), "hello");
+  },
+);
+
+t.test(
   "two commands give a service that survives a reboot, one more leaves only data",
   { ...options },
   async (t) => {
@@ -104,21 +134,24 @@ t.test(
     t.equal(await a.must("docker ps -q"), containers);
 
     t.match(await a.shell("sudo skein uninstall", "ann"), { status: 2, stderr: /add --yes/ });
-    const typing = (answer: string, command: string) =>
-      `script -qec '${command}' /dev/null <<<${answer}`;
     t.match(await a.shell(typing("y", "skein uninstall --purge")), {
       status: 130,
       stdout: /DELETE the volume shop_data/,
     });
     await a.must("skein exec shop/db sh -c 'echo kept >/data/file'");
-    await a.must("sudo skein uninstall --yes", "ann");
+    await a.must(typing("y", "sudo skein uninstall"), "ann");
     matchWhole(t, await tracesOn(a, clean), ["/var/lib/skein", /^hello:skein-/, "shop_data"]);
 
     await a.must(`${npx} install`, "ann");
     t.equal(await a.eventually("skein exec shop/db busybox cat /data/file"), "kept");
     await a.must("systemctl kill --signal=KILL skein; systemctl stop skein");
-    t.match(await a.shell("skein uninstall --yes"), { status: 9, stderr: /uninstall --force/ });
-    await a.must("sudo skein uninstall --force --purge --yes", "ann");
+    const refused = await a.shell("skein uninstall --yes");
+    t.equal(refused.status, 9);
+    await a.must(
+      typing("y", /sudo skein uninstall --force$/m.exec(refused.stderr)?.[0] ?? "false"),
+      "ann",
+    );
+    await a.must(typing("a", `${npx} uninstall --purge`), "ann");
     t.strictSame(await tracesOn(a, clean), [], "nor does a daemon that was killed leave anything");
   },
 );
@@ -166,6 +199,16 @@ t.test(
     await b.must("skein scale web=2", "ann");
     t.match(await a.shell(`${npx} install`, "ann"), { status: 8, stderr: /was removed/ });
     await a.must(`${npx} uninstall --purge --yes; test ! -e /var/lib/skein`, "ann");
+
+    await b.must("skein run -d --name kept -v kept:/data hello:1", "ann");
+    await b.eventually("docker volume ls -q | grep kept");
+    t.match(await b.must("sudo skein uninstall --yes", "ann"), "--data-dir /srv/skein");
+    t.match(await b.shell(`${npx} uninstall --purge --yes`, "ann"), {
+      status: 2,
+      stderr: /Nothing was deleted.*--data-dir/,
+    });
+    await b.must(`${npx} uninstall --purge --data-dir /srv/skein --yes`, "ann");
+    t.equal(await b.must("docker volume ls -q"), "");
   },
 );
 
@@ -205,6 +248,33 @@ t.test("a machine that was set up by hand is taken over as it runs", { ...option
   t.equal(await a.eventually(page), "hello");
 });
 
+t.test("a unit, a daemon and a group that install has not made", { ...options }, async (t) => {
+  const a = await cleanMachines(t)("a");
+  await a.must(`npm install -g /home/ann/skein.tgz; groupadd skein; usermod -aG skein bob
+    sed 's|skein daemon$|& --data-dir /srv/old|' \\
+      /usr/local/lib/node_modules/skein/deploy/skein.service >/lib/systemd/system/skein.service
+    systemctl enable --now skein`);
+  await a.eventually("SKEIN_DATA_DIR=/srv/old skein node inspect a");
+  t.match(await a.must("skein uninstall --yes"), /Kept: \/srv\/old\nKept: \S+service, disabled/);
+  t.match(await a.shell("pgrep -f 'main[.]mjs'"), { status: 1 });
+  await a.must("rm /lib/systemd/system/skein.service; systemctl daemon-reload");
+
+  await a.must("systemd-run --unit by-hand -p KillMode=process skein daemon --name other");
+  await a.eventually("skein node inspect other");
+  t.match(await a.shell("skein uninstall --yes"), { status: 7, stderr: /Stop it first/ });
+  await a.must("systemctl stop by-hand");
+  t.match(await a.shell("skein uninstall --purge --yes"), {
+    status: 0,
+    stderr: /skein node rm --force \w{20}/,
+  });
+
+  t.match(await a.shell("sudo skein install", "ann"), { status: 0, stderr: /gets no access/ });
+  t.match(await a.shell("skein ls", "bob"), { status: 9 });
+  t.notMatch(await a.must("skein uninstall --dry-run"), "the group");
+  await a.must("sudo skein install --operator-group skein", "ann");
+  await a.must("skein ls", "bob");
+});
+
 t.test("what pages and messages say of the service works as typed", { ...options }, async (t) => {
   const a = await cleanMachines(t)("a");
   await a.must("systemctl stop docker.socket docker; systemctl start docker");
@@ -238,18 +308,24 @@ t.test(
     const built = await build(join(shortDirectory(t), "new"));
     await machine.copy(pack(built, "0.3.0"), "/home/ann/good.tgz");
     await machine.copy(pack(built, "0.3.1", { fault: faults.crashes }), "/home/ann/bad.tgz");
-    await machine.must(`${npx} install`, "ann");
+    await machine.must(`${npx} install --data-dir /srv/skein`, "ann");
     const before = await machine.must(daemonId);
     t.match(await machine.must("skein upgrade ./good.tgz --dry-run", "ann"), /a +0\.2\.0 +0\.3/);
-    await machine.must("skein upgrade ./good.tgz --watch 1s", "ann");
+    t.match(
+      await machine.must(typing("y", "skein upgrade ./good.tgz --watch 1s"), "ann"),
+      /In cluster .*Go on\?.*all machines run/s,
+    );
     await t.rejects(machine.must("skein upgrade ./bad.tgz", "ann"), /is back on 0\.3\.0/);
     t.equal(await machine.must(daemonId), before, "systemd has seen no end");
     await machine.reboot();
     await machine.must("timeout 60 sh -c 'until skein node ls | grep -F 0.3.0+; do sleep 1; done'");
     for (const user of ["ann", undefined])
       t.match(await machine.must("skein -V", user), /^0\.3\.0\+/);
-    await machine.must("skein upgrade --rollback --watch 1s", "ann");
+    t.match(await machine.must("sudo skein install --label zone=a", "ann"), "Skein 0.3.0+");
+    t.match(await machine.must("skein upgrade --rollback --yes --watch 1s", "ann"), "took back 1");
     for (const user of ["ann", undefined])
       t.match(await machine.must("skein -V", user), /^0\.2\.0/);
+    await machine.must(typing("a", "sudo skein uninstall --purge"), "ann");
+    await machine.must("test ! -e /usr/local/lib/skein");
   },
 );

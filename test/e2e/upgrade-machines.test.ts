@@ -90,6 +90,10 @@ t.test(
         status: 1,
         stderr: /its proxy did not take over: it ended with status 3/,
       });
+      t.match(await fleet.upgrade(pack(built, "0.3.4", { fault: faults.hangsLater })), {
+        status: 1,
+        stderr: /it stopped answering\. m\d is back on 0\.2\.0/,
+      });
       await leaveHanging("SIGINT");
       await fleet.untilWhole();
       await untilOnly(fleet, "installed");

@@ -121,10 +121,13 @@ export class Fleet {
       timeoutMs: 15_000,
     });
     await load.started;
+    const fromMs = performance.now();
     try {
       return await work();
     } finally {
+      const due = ((performance.now() - fromMs) / 1_000) * requestsPerSecond;
       const samples = await load.stop();
+      t.ok(samples.length >= 0.98 * due, `the load has kept ${requestsPerSecond} a second`);
       const times = samples.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
       t.comment(
         `${samples.length} requests in ${samples.at(-1)?.atMs} ms, p99 ${times[Math.floor(times.length * 0.99)]} ms, at most ${times.at(-1)} ms`,
@@ -142,7 +145,16 @@ export class Fleet {
     const list =
       "docker inspect -f '{{.Id}} {{.State.StartedAt}} {{.State.Status}}' $(docker ps -aq)";
     return Promise.all(
-      numbers.map((number) => this.machines.execAsync(number, ["sh", "-c", list])),
+      numbers.map(async (number) => {
+        const { status, stdout, stderr } = await this.machines.execAsync(number, [
+          "sh",
+          "-c",
+          list,
+        ]);
+        if (status !== 0 || !stdout.includes(" running"))
+          throw new Error(`no container is seen to run on m${number}: ${stdout}${stderr}`);
+        return stdout;
+      }),
     );
   }
 }

@@ -14,6 +14,12 @@ export const faults = {
   crashes: 'if (process.argv[2] === "daemon") throw new Error("planted");',
   hangs:
     'if (process.argv[2] === "daemon") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);',
+  // When it is back in the cluster.
+  hangsLater: `if (process.argv[2] === "daemon") {
+    const send = process.send.bind(process);
+    const hang = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+    process.send = (word) => (word.kind === "started" && setTimeout(hang, 1500), send(word));
+  }`,
   hasNoProxy: 'if (process.argv[2] === "proxy") process.exit(3);',
 };
 
