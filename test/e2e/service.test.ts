@@ -203,7 +203,9 @@ t.test(
     await b.must("skein run -d --name kept -v kept:/data hello:1", "ann");
     await b.eventually("docker volume ls -q | grep kept");
     t.match(await b.must("sudo skein uninstall --yes", "ann"), "--data-dir /srv/skein");
-    t.match(await b.shell(`${npx} uninstall --purge --yes`, "ann"), {
+    const purge = `${npx} uninstall --purge --yes`;
+    t.match(await b.shell(purge, "ann"), { stderr: /holds no node/ }, "of the join that failed");
+    t.match(await b.shell(purge, "ann"), {
       status: 2,
       stderr: /Nothing was deleted.*--data-dir/,
     });
@@ -236,11 +238,12 @@ t.test("a machine that was set up by hand is taken over as it runs", { ...option
   await a.eventually("skein node inspect old");
   await a.must("skein run -d --restart always --name web -p 8080:80 hello:1");
   await a.eventually(page);
-  const facts = "docker ps -q; pgrep -f 'prox[y] --socket'; systemctl show -p Nice skein";
+  const facts = "docker ps -q; systemctl show -p Nice skein";
   const before = await a.must(facts);
   t.match(await a.must("sudo skein install", "ann"), "runs on old");
   t.match(await a.must("skein node inspect old", "ann"), "zone=x");
   t.equal(await a.must(facts), before);
+  await a.eventually("pgrep -f '/usr/local/lib/skein/.* prox[y] --socket'");
 
   const bad = await a.shell("skein install --listen 192.0.2.1:7946");
   t.match(bad, { status: 1, stderr: /started as before/ });
