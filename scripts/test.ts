@@ -112,7 +112,7 @@ async function runRound(name: string, jobs: readonly TestJob[], atOnce: number):
       lines.push(line);
     },
   });
-  report.end();
+  await new Promise((resolve) => report.end(resolve));
   failedJobs += result.failed;
   times.push(...result.times);
   passed += lines.totals.passed;
