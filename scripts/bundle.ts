@@ -14,6 +14,8 @@ export async function bundle(options: {
   /** Names of programs and the sources they begin with. */
   readonly programs: Readonly<Record<string, string>>;
   readonly directory: string;
+  /** Of the sources of an earlier state, which may use what this one does without. */
+  readonly isEarlier?: boolean;
 }): Promise<{ readonly packages: readonly string[] }> {
   const { programs, directory } = options;
   await using build = await rolldown({
@@ -23,7 +25,7 @@ export async function bundle(options: {
     external: native,
     // Else a daemon, which takes a few things from its index, would hold all that reads manifests.
     treeshake: { moduleSideEffects: [{ test: /\/src\/spec\/.*\.ts$/, sideEffects: false }] },
-    plugins: [withoutUnused, withPlainBuiltins],
+    plugins: [!options.isEarlier && withoutUnused, withPlainBuiltins],
     // CommonJS packages name their directory when they load, also where they need nothing there.
     transform: { define: { __dirname: "import.meta.dirname", __filename: "import.meta.filename" } },
     logLevel: "warn",
