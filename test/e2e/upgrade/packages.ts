@@ -37,7 +37,11 @@ export async function buildOlder(directory: string): Promise<string | undefined>
 }
 
 async function buildFrom(sources: string, entries: Record<string, string>, directory: string) {
-  await bundle({ programs: entries, directory: join(directory, "dist"), isEarlier: sources !== root });
+  await bundle({
+    programs: entries,
+    directory: join(directory, "dist"),
+    isEarlier: sources !== root,
+  });
   for (const part of ["bin", "package.json", "deploy/skein.service"]) {
     cpSync(join(sources, part), join(directory, part), { recursive: true });
   }
