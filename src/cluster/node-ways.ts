@@ -24,13 +24,14 @@ export function wayToNode(
   nodeId: NodeId,
 ) {
   const address = splitAddress(state.nodes.get(nodeId)?.address ?? "");
-  const { isDialOutOnly: isDetour, proxyPid } = observations.reports.get(nodeId) ?? {};
+  const { isDialOutOnly: isDetour, proxyPid, isUpgrading } = observations.reports.get(nodeId) ?? {};
   return (
     address && {
       nodeId,
       ...address,
       ...(isDetour && { isDetour }),
       ...(proxyPid !== undefined && { proxyPid }),
+      ...(isUpgrading && { isUpgrading }),
     }
   );
 }

@@ -83,6 +83,7 @@ const endpointSchema = z.object({
       port,
       isDetour: z.boolean().optional(),
       proxyPid: z.number().optional(),
+      isUpgrading: z.boolean().optional(),
     }),
   ]),
 });

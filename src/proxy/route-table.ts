@@ -20,6 +20,8 @@ export type Endpoint = {
         readonly isDetour?: boolean | undefined;
         /** Connections to a proxy that has handed over are not used again. */
         readonly proxyPid?: number | undefined;
+        /** It may keep new connections waiting, while it restarts a proxy that cannot hand over. */
+        readonly isUpgrading?: boolean | undefined;
       };
 };
 

@@ -66,6 +66,17 @@ t.test("a slow replica and lost packets are borne, and the knocking ends", async
   t.strictSame([machine.isGivenUp, isResting()], [false, true]);
 });
 
+t.test("one that keeps newcomers waiting for its upgrade is not given up", async (t) => {
+  const { vigil, machine, look } = startVigil(t);
+  machine.isOn = false;
+  vigil.isExcused = true;
+  await look(20);
+  t.strictSame([vigil.isInDoubt, machine.isGivenUp], [false, false]);
+  vigil.isExcused = false;
+  await look(5);
+  t.ok(machine.isGivenUp);
+});
+
 t.test("nobody knocks while answers come, or nothing waits", async (t) => {
   const { vigil, machine, look, isResting } = startVigil(t);
   vigil.heard();
@@ -83,6 +94,19 @@ t.test("a machine is there whether it accepts or refuses", async (t) => {
 t.test("a machine is not there when a knock gets no answer in time", async (t) => {
   t.capture(Socket.prototype, "connect");
   t.notOk(await knockAt({ host: "127.0.0.1", port: await freePort(), timeoutMs: 1 }));
+});
+
+t.test("the route table says which machine that is", async (t) => {
+  const asked = t.capture(NodeVigil.prototype, "asked");
+  const [n1, n2] = [await startRig(t, "n1", { machinePatienceMs: 1_000 }), await startRig(t, "n2")];
+  const [port, far] = [await freePort(), remote("a", "n2", n2.configuration.edgePort)];
+  await n2.route({ local: [lend("a", (await startBackend(t, "a")).port)] });
+  for (const isUpgrading of [true, false]) {
+    const endpoint = { ...far, via: { ...far.via, isUpgrading } };
+    await n1.route({ publishedPorts: [published(port, [endpoint], "http")] });
+    await ask(port);
+    t.match(asked.calls.at(-1)?.args[0], { vigil: { isExcused: isUpgrading } });
+  }
 });
 
 t.test("of what waits for a mute machine, a GET moves and a POST is told", async (t) => {

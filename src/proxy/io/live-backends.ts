@@ -102,6 +102,7 @@ export class LiveBackends implements Disposable {
     const key = `${host} ${port} ${patienceMs}`;
     const knock = () => knockAt({ host, port, timeoutMs: patienceMs });
     const vigil = this.#vigils.get(key) ?? new NodeVigil({ patienceMs, knock });
+    vigil.isExcused = via.isUpgrading === true;
     this.#vigils.set(key, vigil);
     return vigil;
   }

@@ -23,6 +23,8 @@ type VigilOptions = {
  * give up only after seconds. While requests wait and nothing comes from their node, it knocks there.
  */
 export class NodeVigil {
+  /** While it is, a knock without an answer means nothing: the node is left to the daemons. */
+  isExcused = false;
   readonly #options: VigilOptions;
   readonly #watched = new Set<Watched>();
   #timer: NodeJS.Timeout | undefined;
@@ -55,7 +57,7 @@ export class NodeVigil {
   readonly #look = (): void => {
     this.#looksLeft -= 1;
     for (const each of this.#watched) if (!each.isInUse) this.#watched.delete(each);
-    this.#silentLooks = this.#wasHeard ? 0 : this.#silentLooks + 1;
+    this.#silentLooks = this.#wasHeard || this.isExcused ? 0 : this.#silentLooks + 1;
     this.#wasHeard = false;
     if (this.#watched.size === 0 || this.#looksLeft === 0) {
       this.#silentLooks = 0;
