@@ -8,6 +8,8 @@ export type ContainerHealth = {
   readonly health: TaskHealth;
   /** What the last probe said when it failed; empty otherwise. */
   readonly message: string;
+  /** The ports on which it has yet to listen. */
+  readonly awaited?: readonly number[];
   readonly failuresInARow: number;
   /** Those of them that ended within the start period, and do not count. */
   readonly excusedFailures: number;

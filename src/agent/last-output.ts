@@ -19,6 +19,8 @@ export class LastOutput {
   readonly #runtime: Pick<ContainerRuntime, "logs">;
   readonly #clock: Clock;
   #known: ReadonlyMap<string, Ending> = new Map();
+  /** The time of the last line that was read: a container that is started again keeps its output. */
+  readonly #readUntilMs = new Map<string, number>();
 
   constructor({
     runtime,
@@ -38,6 +40,8 @@ export class LastOutput {
 
   /** Reads that of the containers that have failed since the last call; never rejects. */
   async read(containers: readonly Container[], signal: AbortSignal): Promise<void> {
+    for (const id of this.#readUntilMs.keys())
+      if (!containers.some((each) => each.id === id)) this.#readUntilMs.delete(id);
     const endings = containers.flatMap(({ id, state }) =>
       state.kind === "exited" && state.exitCode !== 0 ? [this.#ending(id, state, signal)] : [],
     );
@@ -56,9 +60,14 @@ export class LastOutput {
 
   async #end(containerId: string, signal: AbortSignal): Promise<string> {
     const lines: string[] = [];
+    const beforeMs = this.#readUntilMs.get(containerId) ?? Number.NEGATIVE_INFINITY;
     const read = async (limited: AbortSignal) => {
       const options = { follow: false, tail: maxLines, signal: limited };
-      for await (const { text } of this.#runtime.logs(containerId, options)) lines.push(text);
+      for await (const { text, timeMs } of this.#runtime.logs(containerId, options)) {
+        if (timeMs <= beforeMs) continue;
+        lines.push(text);
+        this.#readUntilMs.set(containerId, timeMs);
+      }
     };
     // Some engines keep no output, and the container may be gone by now.
     await withTimeout(this.#clock, { timeoutMs, signal }, read).catch(() => undefined);

@@ -106,7 +106,7 @@ export class PortWatch implements AsyncDisposable {
       if (closed.length === 0 || isOver) break;
       const message = `It does not listen yet on port ${closed.map(({ target }) => target).join(", ")}, or only on its own localhost.`;
       const isKnown = watch.health?.message === message;
-      watch.health = { ...startingHealth, message };
+      watch.health = { ...startingHealth, message, awaited: closed.map(({ target }) => target) };
       if (!isKnown) onChange();
       await clock.sleep(Math.min(pauseMs, longestPauseMs(target, "tcp", clock.now())), { signal });
     }

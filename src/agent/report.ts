@@ -13,6 +13,7 @@ import { type Container, engineNameOf } from "../runtime/index.ts";
 import type { TaskTemplate } from "../spec/index.ts";
 import type { ContainerHealth } from "./health.ts";
 import { containerStatuses, healthOfPod, isPodUp } from "./pod-status.ts";
+import { probeText } from "./probe-text.ts";
 import { isLeftAsItEnded, restartsOf, type TaskRecord } from "./task-record.ts";
 
 /** What this node is doing about a task at this moment. */
@@ -140,7 +141,11 @@ function statusOfRunning(
     hostPorts: container.hostPorts,
     // Of the container before.
     ...(record?.exitCode === undefined ? {} : { exitCode: record.exitCode }),
-    message: (pause ?? ((isTelling && probe?.message) || message)).slice(0, maxMessageLength),
+    message: (
+      pause ??
+      ((isTelling && probe && probeText(probe, container, input.networkOf(container.taskId))) ||
+        message)
+    ).slice(0, maxMessageLength),
     sinceMs:
       phase === "running" && state.kind === "running"
         ? upSinceMs(input, container, state)

@@ -150,7 +150,7 @@ export class WatchedNetwork {
     if (tcp.length > 0) this.#giveUpAtMs = Math.min(this.#giveUpAtMs, now + movedPatienceMs);
     if (now < this.#giveUpAtMs && !ports.some((port) => tcp.includes(port))) {
       const message = `It does not listen yet on port ${ports.join(" or ")}, as the task before it does.`;
-      this.health = { ...startingHealth, message };
+      this.health = { ...startingHealth, message, awaited: ports };
       return;
     }
     const since = this.health !== undefined && { healthySinceMs: this.#clock.now() };

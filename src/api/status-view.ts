@@ -127,8 +127,10 @@ function notServing(facts: Facts, key: ServiceKey): string[] {
     (task) => isWanted(task) && !isServingNow(facts, task) && !hasCompleted(facts, task),
   );
   const lines = tasks.slice(0, maxNamedTasks).map((task) => {
-    const { name, node, status, health, message } = taskView(facts, task);
-    const state = health === "unhealthy" ? "unhealthy" : status;
+    const { name, node, status, health, message, restarts } = taskView(facts, task);
+    const isBetweenStarts = status === "preparing" && restarts > 0;
+    const phase = isBetweenStarts ? "to be started again" : status;
+    const state = health === "unhealthy" ? "unhealthy" : phase;
     return `${name} on ${node} is ${state}${message === "" ? "" : `: ${message}`}`;
   });
   const more = tasks.length - lines.length;

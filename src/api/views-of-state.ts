@@ -3,6 +3,7 @@ import {
   type ClusterState,
   compareText,
   containerNames,
+  failedPrefix,
   getsTraffic,
   isAlike,
   isAsleep,
@@ -240,13 +241,15 @@ function containerViews(
  * is gone, only the node can say.
  */
 function statusText(
-  { result, desired }: Task,
+  { result, desired, stopReason }: Task,
   isReachable: boolean,
   status: TaskStatus | undefined,
 ): TaskView["status"] {
   const isKnown = result !== undefined && (desired === "running" || isReachable);
   if (isKnown) return result.outcome === "succeeded" ? "completed" : "failed";
   if (!isReachable) return "unknown";
+  // It is kept for a while, to tell why.
+  if (stopReason?.startsWith(failedPrefix) && status?.containerId === undefined) return "failed";
   // One that is to stop, and whose container is gone, does not wait for anything.
   return status?.phase ?? (desired === "running" ? "pending" : "stopping");
 }

@@ -12,8 +12,7 @@ export function steerService(
   const service = state.services.get(key);
   if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
   if (isJobMode(service.spec.mode)) {
-    const message = `${key} is a job. Run it with: skein job run ${key}; stop its schedule with: skein cron suspend ${key}`;
-    return rejected(state, "invalid", message);
+    return rejected(state, "invalid", `${key} is a job. ${adviceOnJob(key, service.spec, action)}`);
   }
   const changed = unexpectedChange(state, key, expected);
   if (changed !== undefined) return rejected(state, "conflict", changed);
@@ -24,6 +23,17 @@ export function steerService(
   if (isStopped === (action === "stop") && action !== "restart") return accepted(state);
   const next = steered(service, action, { index: state.index, nowMs });
   return accepted({ ...state, services: withEntry(state.services, key, next) });
+}
+
+function adviceOnJob(
+  key: string,
+  { schedule }: ServiceSpec,
+  action: CommandOf<"steer_service">["action"],
+): string {
+  if (action !== "stop") return `Run it with: skein job run ${key}`;
+  return schedule === undefined
+    ? `It ends by itself. To end it now, and remove it: skein rm ${key}`
+    : `Stop its schedule with: skein cron suspend ${key}`;
 }
 
 function steered(

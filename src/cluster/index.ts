@@ -122,6 +122,7 @@ export type { StateDigest } from "./state-digest.ts";
 export {
   type BoundHostPort,
   type ContainerStatus,
+  failedPrefix,
   type Held,
   isFinal,
   isServing,

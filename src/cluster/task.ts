@@ -47,6 +47,9 @@ export type Task = {
   readonly held?: Held;
 };
 
+/** How the `stopReason` of a task begins that its node had given up. */
+export const failedPrefix = "Failed: ";
+
 /** `preparing` covers pulling the image; `failed` is final: the leader replaces the task. */
 export type TaskPhase = "preparing" | "starting" | "running" | "stopping" | "completed" | "failed";
 

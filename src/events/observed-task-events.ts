@@ -22,10 +22,14 @@ export function taskStatusEvents(
     const found = changesOf(was, status, { startedAtMs, placedAtMs });
     for (const [reason, message] of found) drafts.push({ reason, ...where, message });
   }
-  for (const { taskId, phase } of known.values()) {
+  for (const { taskId, phase, startFailures } of known.values()) {
     if (phase === "completed" || phase === "failed") continue;
     const { placedAtMs: _, ...where } = about(taskId);
-    drafts.push({ reason: "Stopped", ...where, message: "The container has ended." });
+    const message =
+      phase === "preparing" || startFailures
+        ? "The task has ended while its container had not started."
+        : "The container has ended.";
+    drafts.push({ reason: "Stopped", ...where, message });
   }
   return drafts;
 }

@@ -1,4 +1,4 @@
-import type { Task } from "../cluster/index.ts";
+import { failedPrefix, type Task } from "../cluster/index.ts";
 
 /**
  * The sentences that the scheduler leaves on tasks. They are for people, with these exceptions:
@@ -6,7 +6,6 @@ import type { Task } from "../cluster/index.ts";
  * read back by later plans, on any leader, as the planner has no memory of its own and a task has no other
  * field for it.
  */
-const failedPrefix = "Failed: ";
 const notStartedPrefix = `${failedPrefix}it could not be started on `;
 const preemptedPrefix = "Preempted by ";
 const updatedPrefix = "Stopped first, to be updated to revision ";

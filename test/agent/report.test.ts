@@ -1,4 +1,5 @@
 import t from "tap";
+import { startingHealth } from "../../src/agent/health.ts";
 import { type ReportInput, reportTasks } from "../../src/agent/report.ts";
 import type { TaskRecord } from "../../src/agent/task-record.ts";
 import type { TaskStatus } from "../../src/cluster/index.ts";
@@ -200,3 +201,14 @@ for (const [restarts, phase, isKept] of [
     },
   );
 }
+
+t.test("who waits for a port is told on which the task listens", async (t) => {
+  const messageWith = (tcp: readonly number[]) =>
+    reportOf([up], {
+      healthOf: () => ({ ...startingHealth, message: "Not on 81.", awaited: [81] }),
+      networkOf: () => ({ tcp, udp: [] }),
+    })[0]?.message;
+  t.match(messageWith([8000]), /^Not on 81\. It listens on port 8000: /);
+  t.equal(messageWith([]), "Not on 81.");
+  t.equal(messageWith([81, 8000]), "Not on 81.", "ports that are only declared tell nothing");
+});

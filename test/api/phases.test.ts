@@ -177,6 +177,21 @@ t.test("[D2] a task that was to stop and whose container is gone waits for nothi
   t.equal(taskViews({ ...of, state }, {})[0]?.status, "stopping");
 });
 
+t.test("a task that was given up has failed, though it is kept", async (t) => {
+  const of = facts(undefined, "alive");
+  const stopped = task({ desired: "stopped", stopReason: "Failed: no such image" });
+  const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
+  t.match(taskViews({ ...of, state }, {})[0], { status: "failed", phase: "Failed" });
+});
+
+t.test("status says of what waits for its next start that it does", async (t) => {
+  const of = facts({ phase: "preparing", restarts: 1, message: "It exited." }, "alive");
+  t.equal(
+    statusView(of).unsettled[0]?.reasons[0],
+    "web.1 on n1 is to be started again: It exited.",
+  );
+});
+
 t.test("status says of a service that is not as it should be what its tasks are at", async (t) => {
   const sick = facts({ health: "unhealthy", message: "GET /health: 500" }, "alive");
   matchWhole(t, statusView(sick).unsettled, [

@@ -57,7 +57,8 @@ t.test("what cannot be done says what can", (t) => {
   const putJob: Command = { kind: "put_services", specs: [job], nowMs: 5 };
   const cases = [
     { before: [], action: "stop", message: /No service/ },
-    { before: [putJob], action: "restart", message: /is a job.*skein job run/ },
+    { before: [putJob], action: "restart", message: /is a job.*skein job run \S+$/ },
+    { before: [putJob], action: "stop", message: /is a job.*ends by itself.*skein rm \S+$/ },
     { before: [put, steer("stop")], action: "restart", message: /is stopped.*skein start/ },
   ] as const;
   for (const { before, action, message } of cases) {

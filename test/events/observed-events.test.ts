@@ -125,6 +125,9 @@ t.test("what could not be started, what is done, and what was stopped", async (t
     "Started: Container 0123456789ab runs.",
     "Stopped: The container has ended.",
   ]);
+  t.strictSame(told(status({ phase: "stopping", startFailures: 2 }), undefined), [
+    "Stopped: The task has ended while its container had not started.",
+  ]);
 });
 
 t.test("of a container from before the daemon only what changes is told", async (t) => {
