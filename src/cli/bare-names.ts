@@ -1,15 +1,24 @@
 import { agrees, type YesFlag } from "./confirm.ts";
-import type { Session } from "./session.ts";
+import { type Session, servicesCalled } from "./session.ts";
 
 /** For the history, which knows more than services: `web.2` is `shop/web.2` if the project has `web`. */
 export async function objectInProject(session: Session, text: string): Promise<string> {
-  if (session.namespace !== undefined || text.includes("/")) return text;
-  const namespace = await session.project?.();
-  if (namespace === undefined) return text;
+  if (text.includes("/")) return text;
   const { client, signal } = session;
-  const services = await client.call("listServices", { query: { namespace }, signal });
-  const isOwn = services.some(({ name }) => text === name || text.startsWith(`${name}.`));
-  return isOwn ? `${namespace}/${text}` : text;
+  const services = await client.call("listServices", {
+    query: { namespace: session.namespace },
+    signal,
+  });
+  const service = services.some(({ name }) => name === text) ? text : text.replace(/\.[^.]*$/, "");
+  const [found] = servicesCalled(services, service);
+  if (found !== undefined && found.name !== service)
+    return `${found.namespace}/${found.name}${text.slice(service.length)}`;
+  if (session.namespace !== undefined) return text;
+  const project = await session.project?.();
+  const isOwn =
+    services.some(({ namespace, name }) => namespace === project && name === service) ||
+    (await session.projectWith?.(service)) !== undefined;
+  return isOwn ? `${project}/${text}` : text;
 }
 
 type Named = readonly { readonly name: string }[];

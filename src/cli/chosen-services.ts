@@ -23,6 +23,10 @@ export function namedServices(
       (each) => namesOf(each).includes(name) || name === `${namespace}/${each.name}`,
     );
     if (spec !== undefined) return spec;
+    if (/\.ya?ml$/.test(name)) {
+      const what = `The Compose file has no service "${name}". A file is named with -f, as in -f ${name}`;
+      throw new CliError("not_found", what);
+    }
     const known = services.map((each) => each.name);
     const meant = nearest(name, known);
     const remedy = meant === undefined ? `It has: ${known.join(", ")}` : `Did you mean "${meant}"?`;

@@ -2,7 +2,7 @@ import type { ServiceView, TaskView } from "../api/index.ts";
 import { namespaceProblem } from "../cluster/names.ts";
 import { CliError } from "./cli-error.ts";
 import { withKind } from "./kinds.ts";
-import { findService, type Session } from "./session.ts";
+import { findService, type Session, servicesCalled } from "./session.ts";
 
 /**
  * The task that a text means: `[NAMESPACE/]SERVICE`, then `.3` or `/3` for the third replica,
@@ -55,7 +55,12 @@ export async function splitTaskName(
     signal: session.signal,
   });
   const names = new Set(services.map(({ name }) => name));
-  if (second === undefined) return withSlot(first, names);
+  if (second === undefined) {
+    const { service, task } = withSlot(first, names);
+    // The tasks of `shop_web` are called as those of `web`.
+    const [{ name } = { name: service }] = servicesCalled(services, service);
+    return { service, task: task && name + task.slice(service.length) };
+  }
   // `a/b` is a service of a namespace where there is such a one.
   const inNamespace = withSlot(second, names);
   if (names.has(inNamespace.service))

@@ -5,8 +5,9 @@ import {
   type Manifest,
   type ManifestFile,
   type ManifestProblem,
-  namespaceOfFiles,
   nearest,
+  type Outline,
+  outlineOfFiles,
   type ParseManifestOptions,
   parseManifest,
   readDotEnvFiles,
@@ -121,7 +122,15 @@ export async function namespaceHere(
   const named = place.environment["COMPOSE_PROJECT_NAME"];
   if (named) return checkedNamespace(named);
   const options = await manifestOptions(place, flags);
-  return options.projectName ?? namespaceOfFiles(options);
+  return options.projectName ?? outlineOfFiles(options)?.namespace;
+}
+
+/** @throws CliError `usage` where there is no file to read */
+export async function outlineHere(
+  place: Place,
+  flags: ManifestFlags,
+): Promise<Outline | undefined> {
+  return outlineOfFiles(await manifestOptions(place, flags));
 }
 
 /** What `COMPOSE_FILE` names; like all variables of Compose it may stand in `.env`. */

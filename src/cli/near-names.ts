@@ -4,6 +4,7 @@ import { timeoutSignal } from "../kernel/io/system.ts";
 import { nearest, slips } from "../spec/nearest.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
+import { aboutTask } from "./task-for-service.ts";
 
 const maxNear = 5;
 /** The error is known already, and is not to wait long for a hint. */
@@ -72,7 +73,14 @@ export async function withNearNames(
     [...text.split("/"), text.replace(/\.[^.]*$/, "")].some(
       (part) => part !== "" && said.has(part),
     );
-  const near = await nearTo(session, typed.filter(isBlamed));
+  const blamed = typed.filter(isBlamed);
+  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  for (const { text } of blamed.filter(({ kind }) => listers[kind]?.includes(tasks))) {
+    const asking = { ...session, signal };
+    const better = await aboutTask(asking, command, { text, message }).catch(() => undefined);
+    if (better !== undefined) return new CliError("not_found", better, { cause: error });
+  }
+  const near = await nearTo(session, blamed);
   if (near.length === 0) return error;
   return new CliError("not_found", `${message}\nDid you mean ${near.join(", ")}?`, {
     cause: error,

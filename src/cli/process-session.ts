@@ -44,6 +44,8 @@ export function makeSession(
       project ??= import("./project.ts").then(({ findProject }) => findProject(session, options));
       return project;
     },
+    projectWith: async (service, besides) =>
+      (await import("./project.ts")).findProjectWith(session, options, { service, besides }),
     print: (text, { asItStands } = { asItStands: false }) =>
       process.stdout.write(asItStands ? text : shown(text)),
     note: (text) => process.stderr.write(visible(typedHere(text, options))),

@@ -52,6 +52,7 @@ export function makeProgram(version: string): Command {
   addOptions(program, clientOptions);
   addProjectName(program);
   projectFiles(program);
+  program.option("--here", "keep names and lists to the project in this folder");
   addSeeing(program);
   addNodes(program);
   addFirewall(program);

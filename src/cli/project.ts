@@ -1,9 +1,9 @@
-import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
 import { codeOf } from "../kernel/index.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
 import type { Session } from "./session.ts";
-import { defaultFiles } from "./usual-files.ts";
+import { defaultFiles, defaultOverrides } from "./usual-files.ts";
 
 /**
  * The namespace that `skein up` would use here. It takes the whole parser to say that exactly, so
@@ -15,27 +15,80 @@ export async function findProject(
   flags: ManifestFlags,
 ): Promise<string | undefined> {
   if (session.namespace !== undefined) return session.namespace;
-  try {
-    const { workingDirectory, environment, signal } = session;
-    const isNamed =
-      flags.file ||
-      flags.envFile ||
-      environment["COMPOSE_FILE"] ||
-      environment["COMPOSE_PROJECT_NAME"];
-    const isHere = (name: string) => existsSync(join(workingDirectory, name));
-    if (!isNamed && ![...defaultFiles, ".env"].some(isHere)) return undefined;
+  return await unlessUnreadable(flags, async () => {
+    if (!mayHaveProject(session, flags)) return undefined;
     const { namespaceHere } = await import("./manifest-files.ts");
-    const place = {
-      workingDirectory,
-      environment,
-      signal,
-      namespace: undefined,
-      note: () => undefined,
-    };
-    return await namespaceHere(place, flags);
+    return await namespaceHere(placeOf(session), flags);
+  });
+}
+
+/** See `Session.projectWith`. */
+export async function findProjectWith(
+  session: Session,
+  flags: ManifestFlags,
+  { service, besides }: { readonly service: string; readonly besides?: string | undefined },
+): Promise<string | undefined> {
+  return await unlessUnreadable(flags, async () => {
+    if (!mayHaveProject(session, flags)) return undefined;
+    if (besides !== undefined && plainName(session, flags) === besides) return undefined;
+    const { outlineHere } = await import("./manifest-files.ts");
+    const { namespace, services = [] } = (await outlineHere(placeOf(session), flags)) ?? {};
+    return namespace !== besides && services.includes(service) ? namespace : undefined;
+  });
+}
+
+/** What merely lies here must not keep anybody from looking at the cluster. */
+async function unlessUnreadable(
+  flags: ManifestFlags,
+  read: () => Promise<string | undefined>,
+): Promise<string | undefined> {
+  try {
+    return await read();
   } catch (error) {
-    // What merely lies here must not keep anybody from looking at the cluster.
     if (codeOf(error) === "usage" && flags.file === undefined) return undefined;
     throw error;
+  }
+}
+
+function placeOf({ workingDirectory, environment, signal }: Session) {
+  return { workingDirectory, environment, signal, namespace: undefined, note: () => undefined };
+}
+
+function isNamed({ environment }: Session, { file, envFile }: ManifestFlags): boolean {
+  return Boolean(
+    file || envFile || environment["COMPOSE_FILE"] || environment["COMPOSE_PROJECT_NAME"],
+  );
+}
+
+function mayHaveProject(session: Session, flags: ManifestFlags): boolean {
+  const isHere = (name: string) => existsSync(join(session.workingDirectory, name));
+  return isNamed(session, flags) || [...defaultFiles, ".env"].some(isHere);
+}
+
+const nameLine = /^name: +(["']?)([a-z0-9][a-z0-9_-]*)\1\s*$/;
+/** At the margin: what says nothing of the project's name. */
+const otherLine =
+  /^(?:$|[\s#]|---\s*$|(?:services|volumes|networks|secrets|configs|version|include|x-(?!namespace)[\w-]+):)/;
+
+/** The project's name where it takes no parser to see it, as in most folders. */
+function plainName(session: Session, flags: ManifestFlags): string | undefined {
+  const { workingDirectory } = session;
+  const textOf = (names: readonly string[]) => {
+    const path = names.map((name) => join(workingDirectory, name)).find(existsSync);
+    if (path === undefined) return "";
+    if (!statSync(path).isFile()) throw new Error("It might never end.");
+    return readFileSync(path, "utf8");
+  };
+  try {
+    if (isNamed(session, flags) || textOf([".env"]).includes("COMPOSE_")) return undefined;
+    const texts = [textOf(defaultFiles), textOf(defaultOverrides)];
+    if (!texts.every((text) => text === "" || /^services:/m.test(text))) return undefined;
+    const last = texts
+      .flatMap((text) => text.split("\n"))
+      .findLast((line) => !otherLine.test(line));
+    return last === undefined ? basename(workingDirectory) : nameLine.exec(last)?.[2];
+  } catch {
+    // The parser knows what to make of a file that cannot be read.
+    return undefined;
   }
 }

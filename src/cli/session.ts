@@ -11,6 +11,11 @@ export type Session = {
   /** The asked namespace, else that of the project in this folder: where a bare name is sought first. */
   readonly project?: () => Promise<string | undefined>;
   /**
+   * The namespace of the project in this folder, if its file has such a service and it is not
+   * `besides`: that it is that one can mostly be seen without a parser.
+   */
+  readonly projectWith?: (service: string, besides?: string) => Promise<string | undefined>;
+  /**
    * Results. What steers a terminal is made visible, unless the text is passed on as it stands:
    * what a program prints may well have colours.
    */
@@ -57,7 +62,8 @@ export function withoutQuorum({ voters, votersAlive }: StatusView["quorum"]): st
 
 /**
  * The service that a name means: `NAMESPACE/NAME`, or a bare name in the asked namespace, else
- * in the project of this folder, else in the only one that has it.
+ * in the project of this folder, else in the only one that has it. What the project's file names is
+ * sought nowhere else.
  */
 export async function findService(session: Session, text: string): Promise<ServiceView> {
   const { client, signal } = session;
@@ -65,21 +71,40 @@ export async function findService(session: Session, text: string): Promise<Servi
   const name = text.slice(slash + 1);
   const namespace = slash < 0 ? session.namespace : text.slice(0, slash);
   const services = await client.call("listServices", { signal, query: { namespace } });
-  const found = services.filter((service) => service.name === name);
-  const [only, ...others] = found;
-  if (only === undefined) {
+  const found = servicesCalled(services, name);
+  const [first, ...others] = found;
+  if (namespace === undefined) {
+    const project = others.length > 0 ? await session.project?.() : undefined;
+    const own = found.find((service) => service.namespace === project);
+    if (own !== undefined) return own;
+    const claimant = await session.projectWith?.(name, first?.namespace);
+    if (claimant !== undefined) throw notDeployed(name, claimant, found);
+  }
+  if (first === undefined) {
     const where = namespace === undefined ? "" : ` in namespace "${namespace}"`;
     throw new CliError("not_found", `There is no service "${name}"${where}. See: skein ls`);
   }
   if (others.length > 0) {
-    const project = await session.project?.();
-    const own = found.find((service) => service.namespace === project);
-    if (own !== undefined) return own;
     const names = found.map((service) => service.namespace).join(", ");
     throw new CliError(
       "usage",
       `Service "${name}" exists in several namespaces (${names}). Say which with -n`,
     );
   }
-  return only;
+  return first;
+}
+
+/** Those of this name; else those that Swarm calls so, as `shop_web`. */
+export function servicesCalled(all: readonly ServiceView[], text: string): readonly ServiceView[] {
+  const named = all.filter(({ name }) => name === text);
+  return named.length > 0 ? named : all.filter((each) => `${each.namespace}_${each.name}` === text);
+}
+
+function notDeployed(name: string, project: string, others: readonly ServiceView[]): CliError {
+  const keys = others.map((each) => `${each.namespace}/${each.name}`).join(" or ");
+  const instead = keys === "" ? "" : ` For that of another project, write ${keys}.`;
+  return new CliError(
+    "not_found",
+    `There is no service "${name}" in namespace "${project}": the project of this folder has it, but it is not deployed.${instead} To deploy the project: skein up`,
+  );
 }

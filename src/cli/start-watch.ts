@@ -79,7 +79,8 @@ export class StartWatch {
         restarts === 0 &&
         sinceMs - Date.parse(createdAt) >= spec.update.monitorMs);
     const isProven = tasks.length === 0 || tasks.some((task) => isOld(task) && !isWaitedFor(task));
-    const watchedMs = isProven ? 0 : spec.update.monitorMs;
+    const isOver = tasks.every(({ status }) => status === "completed");
+    const watchedMs = isProven || isOver ? 0 : spec.update.monitorMs;
     const restarts = new Map(tasks.map((task) => [task.id, task.restarts]));
     const started = { sinceMs, watchedMs, restarts };
     this.#started.set(name, started);
@@ -87,7 +88,10 @@ export class StartWatch {
       this.#options.note(name, unnamedVolumes);
     }
     if (watchedMs > 0 && service.troubles === undefined) {
-      this.#options.note(name, `all up, watched for ${watchedMs / 1_000} s`);
+      this.#options.note(
+        name,
+        `started; watching for ${watchedMs / 1_000} s whether it stays up …`,
+      );
     }
     return started;
   }

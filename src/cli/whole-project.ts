@@ -1,5 +1,6 @@
 import type { ServiceView } from "../api/index.ts";
 import { CliError } from "./cli-error.ts";
+import { confirm } from "./confirm.ts";
 import type { Session } from "./session.ts";
 
 /** What `restart`, `stop` and `start` mean without a name: the project, never the cluster. */
@@ -45,15 +46,18 @@ export async function projectAtTerminal(session: Session): Promise<string | unde
   return services.length === 0 ? undefined : namespace;
 }
 
-/** Compose's `run` takes a service. Many are called as their image is, so this is no error. */
+/** Compose's `run` takes a service. Many are called as their image is, so this is no error: a person is asked. */
 export async function noteServiceAsImage(session: Session, image: string): Promise<void> {
   if (/[:/@]/.test(image)) return;
   const query = { namespace: session.namespace };
   const services = await session.client.call("listServices", { query, signal: session.signal });
   const namesakes = services.filter(({ name }) => name === image);
   const project = namesakes.length === 0 ? undefined : await session.project?.();
-  if (!namesakes.some(({ namespace }) => namespace === project)) return;
+  const own = namesakes.find(({ namespace }) => namespace === project);
+  if (own === undefined) return;
   session.note(
     `notice: "${image}" is taken for an image. For a shell in the service: skein exec ${project}/${image} sh\n`,
   );
+  if (own.image.split(/[:@]/)[0] === image) return;
+  await confirm(session, { question: `Fetch and run an image that is called "${image}"?` });
 }

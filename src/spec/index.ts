@@ -47,7 +47,12 @@ export type { UnreadableFile } from "./named-file.ts";
 export { nearest } from "./nearest.ts";
 export { networkName, usualAttachment } from "./network-names.ts";
 export type { NetworkSpec } from "./network-spec.ts";
-export { namespaceOfFiles, type ParseManifestOptions, parseManifest } from "./parse-manifest.ts";
+export {
+  type Outline,
+  outlineOfFiles,
+  type ParseManifestOptions,
+  parseManifest,
+} from "./parse-manifest.ts";
 export { localPath } from "./paths.ts";
 export {
   containersOf,

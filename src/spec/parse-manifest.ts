@@ -61,9 +61,31 @@ export function parseManifest(options: ParseManifestOptions): ParsedManifest {
   return { kind: "valid", manifest: { ...rest, services: specs }, notices, profiles };
 }
 
-/** The namespace of the files, whatever is wrong with their services; none if they are unreadable. */
-export function namespaceOfFiles(options: ParseManifestOptions): string | undefined {
-  return compileManifest(options, new Diagnostics({ allowIgnored: true }))?.namespace;
+export type Outline = { readonly namespace: string; readonly services: readonly string[] };
+
+/** The names in the files, of all profiles and whatever is wrong with the rest; none if they are unreadable. */
+export function outlineOfFiles(options: ParseManifestOptions): Outline | undefined {
+  const { top } = openFiles(options, new Diagnostics({ allowIgnored: true })) ?? {};
+  if (top === undefined) return undefined;
+  const all = top.tree("services");
+  const services = all?.kind === "map" ? [...all.entries.keys()] : [];
+  return { namespace: chooseNamespace(top, options), services };
+}
+
+function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
+  const { files, readFile, projectPath = "" } = options;
+  const start: Position = { file: files[0]?.name ?? "compose.yaml", line: 1, column: 1 };
+  if (files.length === 0) diagnostics.problem(start, "there is no file to read");
+  const environment = { COMPOSE_PROJECT_NAME: guessName(options), ...options.environment };
+  const loaded = loadManifest(files, { environment, readFile, projectPath, diagnostics });
+  if (loaded === undefined) return undefined;
+  const top = openSection(loaded.tree, {
+    section: "top",
+    where: "at the top level",
+    prefix: "",
+    diagnostics,
+  });
+  return top && { top, loaded, environment };
 }
 
 /** A manifest whose services still know where they stand. */
@@ -77,19 +99,10 @@ export function compileManifest(
   options: ParseManifestOptions,
   diagnostics: Diagnostics,
 ): CompiledManifest | undefined {
-  const { files, readFile, projectPath = "" } = options;
-  const start: Position = { file: files[0]?.name ?? "compose.yaml", line: 1, column: 1 };
-  if (files.length === 0) diagnostics.problem(start, "there is no file to read");
-  const environment = { COMPOSE_PROJECT_NAME: guessName(options), ...options.environment };
-  const loaded = loadManifest(files, { environment, readFile, projectPath, diagnostics });
-  if (loaded === undefined) return undefined;
-  const top = openSection(loaded.tree, {
-    section: "top",
-    where: "at the top level",
-    prefix: "",
-    diagnostics,
-  });
-  if (top === undefined) return undefined;
+  const { readFile, projectPath = "" } = options;
+  const opened = openFiles(options, diagnostics);
+  if (opened === undefined) return undefined;
+  const { top, loaded, environment } = opened;
   const namespace = chooseNamespace(top, options);
   const volumes = compileVolumes(top, namespace);
   const declaredFiles = compileFiles(top, namespace, loaded.environments);

@@ -15,18 +15,18 @@ type Named = { readonly name: string };
 const directory = t.testdir({ "compose.yaml": file });
 
 /** Which services `skein down` removes, one group after the other, where these are there. */
-async function removedBy(names: readonly string[]): Promise<readonly string[]> {
+async function removedBy(names: readonly string[], flags = {}): Promise<readonly string[]> {
   const groups: string[] = [];
   const call = async (route: string, { body }: { readonly body?: { services: Named[] } }) => {
     if (route === "listServices") return names.map((name) => serviceView({ name }));
     if (route === "status") return statusWith({ hasQuorum: true });
-    if (route === "listTasks") return [];
+    if (route === "listTasks" || route === "listNodes") return [];
     const removed = body?.services.map(({ name }) => name) ?? [];
     groups.push(removed.join(" "));
     return { removed: removed.map((name) => `shop/${name}`), volumes: [], unnamedVolumesOn: [] };
   };
   const client = { call } as unknown as Session["client"];
-  await down(quietSession(client, { workingDirectory: directory }), {});
+  await down(quietSession(client, { workingDirectory: directory }), flags);
   return groups;
 }
 
@@ -38,4 +38,9 @@ t.test("what needs others goes before them, also where some are gone already", a
 t.test("where nothing of the file is there, all that was looked for is named", async (t) => {
   const message = "None of these services is there: shop/db, shop/web, shop/worker";
   await t.rejects(removedBy(["other"]), { code: "not_found", message });
+});
+
+t.test("which is no error for who says so, as Compose does", async (t) => {
+  t.strictSame(await removedBy(["other"], { ifDeployed: true }), []);
+  t.strictSame(await removedBy([], { ifDeployed: true, namespace: "shop" }), []);
 });

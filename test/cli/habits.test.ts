@@ -72,7 +72,7 @@ t.test(
         const said = meant?.kind === "run" ? meant.argv.join(" ") : (meant?.text ?? "");
         const isReached =
           habit.kind === "same"
-            ? said === ours.join(" ")
+            ? said.replace(/^--here /, "") === ours.join(" ")
             : said.includes(habit.note) && said.includes(ours.join(" "));
         return [
           ...(isReached ? [] : [`${habit.typed} gives ${said}`]),
@@ -122,8 +122,12 @@ t.test("A guess with one meaning does what our own words do", async (t) => {
     "alloc logs -tail -n 5 -f web.1": "logs --tail 5 -f web.1",
     "rm -f web": "rm --yes web",
     "stop -purge -namespace=shop web": "rm -n shop web",
+    "compose stop web": "--here stop web",
+    "compose scale web=2 db=1": "--here scale web=2 db=1",
+    "docker-compose events": "--here events -f",
+    "compose down": "down --if-deployed",
     "status web": "inspect web",
-    "compose exec -T db psql -c --format": "exec -i -T db psql -c --format",
+    "compose exec -T db psql -c --format": "--here exec -i -T db psql -c --format",
     "docker run --net host -p 80:80 nginx -p --net":
       "run --network host --publish 80:80 nginx -p --net",
     "docker volume inspect data": "volume inspect data",
@@ -150,9 +154,9 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
     "--host n2 top web -n shop": "--host n2 exec -n shop web ps",
     "cp web:/etc/a.conf .": "exec web cat /etc/a.conf > a.conf",
     "port-forward svc/db 5432:5432": "inspect db",
-    "compose run --rm -e A=1 web rake -T": "exec -e A=1 web rake -T",
+    "compose run --rm -e A=1 web rake -T": "--here exec -e A=1 web rake -T",
     "service create -n shop -p 80:80 nginx": "up -n shop",
-    "compose rm -f web": "rm web",
+    "compose rm -f web": "--here rm web",
     "delete pod/web.2": "restart web",
     "stop -t 5 web": "stop web",
     "volume prune -f": "volume prune --yes",
@@ -174,7 +178,7 @@ t.test("A shell reads an offer as the words that were typed", async (t) => {
     encoding: "utf8",
     cwd: t.testdir(),
   });
-  t.strictSame(read.split("\n").slice(0, -1), ["exec", "web", ...words]);
+  t.strictSame(read.split("\n").slice(0, -1), ["--here", "exec", "web", ...words]);
 });
 
 t.test("A flag that spares something is never dropped", async (t) => {

@@ -1,7 +1,8 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { nameInProject, nameToFill, objectInProject } from "../../src/cli/bare-names.ts";
-import { findProject } from "../../src/cli/project.ts";
+import { splitTaskName } from "../../src/cli/find-task.ts";
+import { findProject, findProjectWith } from "../../src/cli/project.ts";
 import { findService, type Session } from "../../src/cli/session.ts";
 import { quietSession, serviceView } from "./views.ts";
 
@@ -70,3 +71,39 @@ t.test(
     t.equal(await nameToFill({ ...inShop, ask: async () => "y" }, "data", known), "shop_data");
   },
 );
+
+t.test("what the folder's file names is sought in no other project", async (t) => {
+  const db = "services:\n  db: {image: a, profiles: [x]}\n";
+  const folders = {
+    staging: { "compose.yaml": db },
+    blog: { "compose.yaml": db },
+    named: { blog: { "compose.yaml": `name: staging\n${db}` } },
+    flow: { blog: { "compose.yaml": "{name: staging, services: {db: {image: a}}}" } },
+    overridden: { blog: { "compose.yaml": db, "compose.override.yml": "name: staging" } },
+    variable: { blog: { "compose.yaml": db, ".env": "COMPOSE_PROJECT_NAME=staging" } },
+    other: { "compose.yaml": web },
+  };
+  const directory = t.testdir(folders);
+  const at = (folder: string): Session => {
+    const session = quietSession(client, { workingDirectory: join(directory, folder) });
+    return {
+      ...session,
+      project: () => findProject(session, {}),
+      projectWith: (service, besides) => findProjectWith(session, {}, { service, besides }),
+    };
+  };
+  const message = /no service "db" in namespace "staging".*not deployed.*write blog\/db/;
+  for (const folder of ["staging", "named/blog", "flow/blog", "overridden/blog", "variable/blog"]) {
+    await t.rejects(findService(at(folder), "db"), { code: "not_found", message }, folder);
+  }
+  for (const folder of ["blog", "other", "."])
+    t.match(await findService(at(folder), "db"), { namespace: "blog" });
+  t.match(await findService(at("staging"), "blog/db"), { namespace: "blog" });
+  t.equal(await objectInProject(at("staging"), "db.1"), "staging/db.1");
+});
+
+t.test("a service is found by the name that Swarm gives it", async (t) => {
+  t.match(await findService(inShop, "blog_web"), { namespace: "blog", name: "web" });
+  t.strictSame(await splitTaskName(inShop, "blog_web.2"), { service: "blog_web", task: "web.2" });
+  t.equal(await objectInProject(inShop, "blog_web.2"), "blog/web.2");
+});

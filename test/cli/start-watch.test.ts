@@ -51,7 +51,14 @@ t.test("what starts for the first time is watched for the time of monitor", asyn
   const { seconds, notes, error } = await follow(always(up), () => running);
   t.equal(error, undefined);
   t.equal(seconds, monitorMs / 1_000);
-  t.match(notes, /web: all up, watched for 5 s$/m);
+  t.match(notes, /web: started; watching for 5 s whether it stays up …$/m);
+});
+
+t.test("what has completed is not watched", async (t) => {
+  const over = { ...down, desired: 0, completed: 1 };
+  const { notes, error } = await follow(always(over), () => ({ ...running, status: "completed" }));
+  t.equal(error, undefined);
+  t.notMatch(notes, "watching");
 });
 
 t.test("what dies within that time has to show anew that it stays up", async (t) => {

@@ -17,12 +17,12 @@ const reporter = `
 `;
 
 /** What a real start of the command loads; no daemon answers it. */
-function loadedBy(directory: string, args: readonly string[]) {
+function loadedBy(directory: string, args: readonly string[], program = entry) {
   // Without what a test runner has its children load.
   const { NODE_OPTIONS: _, NODE_V8_COVERAGE: __, ...environment } = process.env;
   const { stderr } = spawnSync(
     process.execPath,
-    [`--import=data:text/javascript,${encodeURIComponent(reporter)}`, entry, ...args],
+    [`--import=data:text/javascript,${encodeURIComponent(reporter)}`, program, ...args],
     {
       cwd: directory,
       env: { ...environment, SKEIN_HOST: join(directory, "none.sock"), HOME: directory },
@@ -62,6 +62,22 @@ t.test("until it has an answer, a command loads only what makes its request", as
     t.strictSame(loadedBy(directory, args).packages, packages, args.join(" "));
   }
 });
+
+t.test(
+  "nor is the parser loaded to see that a service is that of the folder's project",
+  async (t) => {
+    const workingDirectory = t.testdir({
+      "compose.yaml": "# Ours.\nname: shop\nservices:\n  web: {}\n",
+    });
+    const script = `
+    import { findProjectWith } from "${root}src/cli/project.ts";
+    const session = { workingDirectory: process.cwd(), environment: {} };
+    await findProjectWith(session, {}, { service: "web", besides: process.argv[1] });`;
+    const loaded = (besides: string) =>
+      loadedBy(workingDirectory, [besides], `--eval=${script}`).packages.includes("yaml");
+    t.strictSame(["shop", "blog"].map(loaded), [false, true]);
+  },
+);
 
 t.test("a command on its own machine loads neither TLS nor the parts of a daemon", async (t) => {
   const directory = t.testdir({ "compose.yaml": manifest });

@@ -1,3 +1,4 @@
+import type { ServiceView } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
@@ -5,6 +6,7 @@ import type { YesFlag } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
 import { findService, type Session, show } from "../session.ts";
+import { warnOfSilentNodes } from "../silent-nodes.ts";
 import { servicesToSteer } from "../whole-project.ts";
 import { showRemoved } from "./namespace.ts";
 import { eachEvenIfQueued, type QueueFlags, queueQuery } from "./queue.ts";
@@ -16,6 +18,7 @@ export async function scale(
   pairs: readonly string[],
   { detach, ...flags }: QueueFlags & { readonly detach?: boolean },
 ): Promise<void> {
+  refuseSpacedPairs(pairs);
   const wanted = pairs.map(parsePair);
   const found = await Promise.all(
     wanted.map(async ({ name, replicas }) => ({
@@ -40,6 +43,19 @@ export async function scale(
     waits.push(() => followRollout(session, new Set([name]), options));
   });
   if (!detach) for (const wait of waits) await wait();
+  const fewer = found.filter(({ service, replicas }) => replicas < service.desired);
+  await warnOfSilentNodes(
+    session,
+    fewer.map(({ service }) => service),
+  );
+}
+
+/** `web 2` */
+function refuseSpacedPairs(words: readonly string[]): void {
+  const typed = words.join(" ");
+  const meant = typed.replace(/(?<=^| )([^ =]+) (?:= )?(\d+)(?= |$)/g, "$1=$2");
+  if (meant !== typed)
+    throw new CliError("usage", `"${typed}" is not SERVICE=NUMBER. Write ${meant}`);
 }
 
 /** `skein restart|stop|start SERVICE …` */
@@ -56,16 +72,18 @@ export async function steer(
   if (action === "stop" && names.length === 0)
     await confirmHarm(session, flags, "stops", () => found.map(serviceLoss));
   const waits: (() => Promise<unknown>)[] = [];
-  await eachEvenIfQueued(found, async ({ namespace, name }) => {
+  await eachEvenIfQueued(found, async (service) => {
+    const { namespace, name } = service;
+    const step = action === "start" ? await stepToStart(session, service) : action;
     const applied = await session.client.call("steerService", {
       params: { namespace, name },
       query: queueQuery(flags),
-      body: { action },
+      body: { action: step },
       signal: session.signal,
     });
     show(session, applied, () => `${steered[action]} ${namespace}/${name}\n`);
     // Who starts a service wants it to run, whatever became of its last update.
-    const options = { namespace, isUpdate: action === "restart", changes: applied.changes };
+    const options = { namespace, isUpdate: step === "restart", changes: applied.changes };
     waits.push(() =>
       action === "stop"
         ? waitUntilStopped(session, { namespace, service: name })
@@ -73,6 +91,30 @@ export async function steer(
     );
   });
   if (!detach) for (const wait of waits) await wait();
+  if (action === "stop") await warnOfSilentNodes(session, found);
+}
+
+/** What has ended by itself is not stopped: only new tasks make it run again. */
+async function stepToStart(session: Session, service: ServiceView): Promise<"start" | "restart"> {
+  const { namespace, name, spec, job, completed } = service;
+  const key = `${namespace}/${name}`;
+  if (job !== null) return "start";
+  if (spec.mode.kind === "replicated" && spec.mode.replicas === 0 && !spec.autoscale)
+    session.note(`notice: ${key} has no replicas. To run one: skein scale ${key}=1\n`);
+  const staysDown = spec.template.restart.condition === "none";
+  if (spec.isStopped || (completed === 0 && !staysDown)) return "start";
+  const query = { namespace, service: name };
+  const all = await session.client.call("listTasks", { query, signal: session.signal });
+  const tasks = all.filter(({ desired }) => desired === "running");
+  const ended = tasks.filter(
+    ({ status }) => status === "completed" || (status === "failed" && staysDown),
+  );
+  if (ended.length === 0) return "start";
+  if (ended.length === tasks.length) return "restart";
+  session.note(
+    `notice: ${ended.map((task) => task.name).join(", ")} ended, and is not started while other tasks run. To run all anew: skein restart ${key}\n`,
+  );
+  return "start";
 }
 
 const steered = { restart: "restarting", stop: "stopping", start: "starting" } as const;
@@ -112,6 +154,7 @@ export async function remove(
     await waitUntilGone(session, { namespace, service: name });
     showRemoved(session, [done]);
   });
+  await warnOfSilentNodes(session, found);
 }
 
 /** `skein node rm NAME … [--force]` */

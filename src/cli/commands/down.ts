@@ -7,6 +7,7 @@ import { confirmHarm, serviceLoss } from "../harm.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { orphansAmong } from "../orphans.ts";
 import type { Session } from "../session.ts";
+import { warnOfSilentNodes } from "../silent-nodes.ts";
 import { tellWhereabouts } from "../whereabouts.ts";
 import { emptyNamespace, removeNamespace, showRemoved } from "./namespace.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
@@ -18,6 +19,7 @@ type DownOptions = QueueFlags &
     readonly namespace?: string;
     readonly volumes?: boolean;
     readonly removeOrphans?: boolean;
+    readonly ifDeployed?: boolean;
   };
 
 type Going = {
@@ -39,6 +41,8 @@ export async function down(
 ): Promise<void> {
   // Not by SKEIN_NAMESPACE: nobody sees it when typing.
   const whole = options.file === undefined && names.length === 0 ? options.namespace : undefined;
+  if (whole !== undefined && options.ifDeployed && (await isEmpty(session, whole)))
+    return showNothing(session);
   if (whole !== undefined && !options.volumes)
     return await removeNamespace(session, whole, options);
   const {
@@ -52,6 +56,7 @@ export async function down(
     ? await (await import("../project-volumes.ts")).volumesGoingWith(session, specs, orphans)
     : [];
   if (present.length === 0 && volumes.length === 0) {
+    if (options.ifDeployed) return showNothing(session);
     const sought = specs.map(({ namespace, name }) => `${namespace}/${name}`).join(", ");
     throw new CliError("not_found", `None of these services is there: ${sought}`);
   }
@@ -73,6 +78,16 @@ export async function down(
     session,
     answers.map((answer) => without(volumes, answer)),
   );
+  await warnOfSilentNodes(session, there);
+}
+
+async function isEmpty({ client, signal }: Session, namespace: string): Promise<boolean> {
+  return (await client.call("listServices", { query: { namespace }, signal })).length === 0;
+}
+
+function showNothing(session: Session): void {
+  session.note("nothing of it is deployed\n");
+  showRemoved(session, []);
 }
 
 async function ofFile(

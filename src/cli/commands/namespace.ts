@@ -4,6 +4,7 @@ import { CliError } from "../cli-error.ts";
 import type { YesFlag } from "../confirm.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
 import { type Session, show } from "../session.ts";
+import { warnOfSilentNodes } from "../silent-nodes.ts";
 import { bytes, cores, table } from "../table.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 import { waitUntilGone } from "./wait-until-gone.ts";
@@ -115,6 +116,7 @@ export async function removeNamespace(
     return services.map(serviceLoss);
   });
   showRemoved(session, [await emptyNamespace(session, namespace, flags)]);
+  await warnOfSilentNodes(session, [{ namespace }]);
 }
 
 export async function emptyNamespace(

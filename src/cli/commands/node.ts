@@ -168,7 +168,7 @@ async function followDrain(
       const reasons = node.pending.map((reason) => `\n  ${reason}`).join("");
       throw new CliError(
         "not_placeable",
-        `${name} stays drained, but ${counted(node.taskList.length, "task")} cannot run elsewhere now. What is left there runs on, and moves when there is room; or take it back with: skein node resume ${name}${reasons}`,
+        `${name} stays drained, but ${counted(node.taskList.length, "task")} cannot run elsewhere now. What is left there runs on. ${await wayOut(session, node)}To take the drain back: skein node resume ${name}${reasons}`,
       );
     }
     if (limitMs !== undefined && session.now() - startedAt > limitMs) {
@@ -179,6 +179,23 @@ async function followDrain(
     }
     await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
+}
+
+/** No room helps a task whose data lies here. */
+async function wayOut({ client, signal }: Session, { pending }: NodeDetail): Promise<string> {
+  const held = pending.map((reason) => /the data of volume (\S+) is on /.exec(reason)?.[1]);
+  const volumes = [...new Set(held.filter((each) => each !== undefined))];
+  if (volumes.length === 0) return "It moves when there is room. ";
+  const [target] = (await client.call("listNodes", { signal }))
+    .filter(({ status, eligibility }) => status === "ready" && eligibility === "active")
+    .sort((a, b) => a.tasks - b.tasks)
+    .map(({ name }) => name);
+  const copies =
+    target === undefined
+      ? ["No other machine could take that now.\n"]
+      : volumes.map((volume) => `To move it: skein volume copy ${volume} --to ${target}\n`);
+  const rest = held.includes(undefined) ? "The others move when there is room. " : "";
+  return `A task stays where the data of its volume is.\n${copies.join("")}${rest}`;
 }
 
 async function lookAt(session: Session, name: string): Promise<NodeDetail> {

@@ -37,7 +37,11 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
       })
     : [];
   // The files may be pipes, which are not read twice.
-  const place = files ? { ...session, project: async () => services[0]?.namespace } : session;
+  const projectWith = async (service: string, besides?: string) =>
+    services.find(({ namespace, name }) => name === service && namespace !== besides)?.namespace;
+  const place = files
+    ? { ...session, project: async () => services[0]?.namespace, projectWith }
+    : session;
   const scaled: { namespace: string; name: string; replicas: number }[] = [];
   for (const { name, replicas } of scale.map(parsePair)) {
     const { namespace, name: service } = await findService(place, name);

@@ -1,3 +1,4 @@
+import { codeOf, messageOf } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { confirm } from "../confirm.ts";
@@ -25,11 +26,13 @@ export async function promote(
   const place = from === undefined ? session : { ...session, client, namespace: from };
   const { namespace, name } = await findService(place, text);
   const params = { namespace, name };
-  const shown = await client.call("promoteService", {
-    params,
-    body: { to, isWhole: all, dryRun: true },
-    signal,
-  });
+  const shown = await client
+    .call("promoteService", {
+      params,
+      body: { to, isWhole: all, dryRun: true },
+      signal,
+    })
+    .catch(explainTaken(to));
   const isJson = output === "json";
   const isChange = shown.changes.some(({ action }) => action !== "none");
   if (!isJson) {
@@ -47,13 +50,28 @@ export async function promote(
   }
   const refusal = "To promote without being asked, add --yes.";
   await confirm(session, { yes, question: `Run this in "${to}"?`, refusal });
-  const applied = await client.call("promoteService", {
-    params,
-    body: { to, isWhole: all, dryRun: false, version: shown.version },
-    signal,
-  });
+  const applied = await client
+    .call("promoteService", {
+      params,
+      body: { to, isWhole: all, dryRun: false, version: shown.version },
+      signal,
+    })
+    .catch(explainTaken(to));
   if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
   if (detach) return;
   const { changes } = applied;
   await followRollout(session, new Set([name]), { namespace: to, isUpdate: true, changes });
+}
+
+/** The usual advice is to remove who has the address, and here that is the source. */
+function explainTaken(target: string): (error: unknown) => never {
+  return (error) => {
+    const [taken] = /^.* has it\./.exec(messageOf(error)) ?? [];
+    if (codeOf(error) !== "port_taken" || taken === undefined) throw error;
+    throw new CliError(
+      "conflict",
+      `${taken} Deploy it in "${target}" once with a port or host name of its own, which a promotion then keeps. With a Compose file that says so: skein up -n ${target}`,
+      { cause: error },
+    );
+  };
 }

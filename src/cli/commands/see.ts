@@ -168,7 +168,7 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
       service.namespace,
       service.name,
       service.mode,
-      replicasText(service),
+      replicasText(service) + (service.rollout === "paused" ? " (update paused)" : ""),
       String(service.updated),
       shortImage(service.image),
       service.address ?? "-",

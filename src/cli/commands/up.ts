@@ -12,6 +12,7 @@ import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-f
 import { orphansAmong } from "../orphans.ts";
 import { refusedStarts } from "../refused-starts.ts";
 import type { Session } from "../session.ts";
+import { warnOfSilentNodes } from "../silent-nodes.ts";
 import { servicesToSubmit } from "../submission.ts";
 import type { SubmissionOptions } from "../submission-step.ts";
 import { within, withRestarts, withScales } from "../up-flags.ts";
@@ -124,6 +125,7 @@ async function submit(
   const verb = dryRun ? "would remove" : "removed";
   for (const { name } of remove)
     session.note(`${verb} ${namespace}/${name}, which is not in the file\n`);
+  if (!dryRun) await warnOfSilentNodes(session, remove);
   if (!forceRecreate) return applied;
   const before = present.filter(({ name }) => named.some((each) => each.name === name));
   return {

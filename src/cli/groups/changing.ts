@@ -61,6 +61,7 @@ export function addChanging(program: Command): void {
       .argument("[SERVICE...]", "only these")
       .option("-v, --volumes", "delete their volumes too, except external ones")
       .option(...removeOrphans)
+      .option("--if-deployed", "end with 0 also where there is nothing to remove")
       .option(...yes)
       .option(...noQueue),
     async (session, [names], options) => (await load.down()).down(session, options, texts(names)),

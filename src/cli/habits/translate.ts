@@ -1,10 +1,11 @@
 import type { Command } from "commander";
-import { commandAt, pathOf } from "../command-tree.ts";
+import { commandAt, optionOf, pathOf } from "../command-tree.ts";
 import { quoted } from "../typed-here.ts";
 import { type Fit, fitOf, ownHabit } from "./fit.ts";
 import { type OurFlag, ourFlag, readWords } from "./given-flags.ts";
 import type { Habit } from "./habit.ts";
 import { filled, filledForShell, isSpeltOut, matchWord, patternOf } from "./pattern.ts";
+import { compose } from "./table/compose.ts";
 import { tools } from "./table/tools.ts";
 
 export type Translation =
@@ -46,11 +47,22 @@ export function translate(program: Command, argv: readonly string[]): Translatio
   }
   const fit =
     fits.find((each) => each.habit.kind !== "same" || isUnderstood(each)) ?? fits[0] ?? own;
-  if (fit !== undefined) return translationOf(fit, before);
+  if (fit !== undefined) return translationOf(fit, [...before, ...confinement(tool, fit)]);
   const forms = formsOf(habits, words, pathOf(command).length);
   if (forms !== undefined || tool === "") return forms;
   // Our own parser says best what is wrong with the rest.
   return objection(before) ?? { kind: "run", argv: [...wordsOf(before), ...words] };
+}
+
+/** Compose knows one project, so what is typed behind its name reaches no other. */
+function confinement(tool: string, { habit, command }: Fit): readonly OurFlag[] {
+  const isAboutProject =
+    command.registeredArguments.some((each) => /^(?:SERVICE|OBJECT)/.test(each.name())) ||
+    ["job", "cron", "volume"].includes(command.parent?.name() ?? "");
+  const isConfined = habit.ours?.includes("--here") || optionOf(command, "--file") !== undefined;
+  return compose.names.includes(tool) && isAboutProject && !isConfined
+    ? [{ kind: "own", name: "--here", words: ["--here"] }]
+    : [];
 }
 
 function lineOf(program: Command, { tool, before, words }: Line): Line {

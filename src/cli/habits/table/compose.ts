@@ -1,5 +1,5 @@
 import { near, same, type Tool } from "../habit.ts";
-import { noFigures, ofContainers } from "./alike.ts";
+import { ofContainers } from "./alike.ts";
 
 const runsImages = "Here run takes an image, not a service of the file.";
 const removesRunning =
@@ -10,7 +10,7 @@ export const compose: Tool = {
   names: ["docker compose", "docker-compose", "compose"],
   habits: [
     same("up [SERVICE...]"),
-    same("down [SERVICE...]"),
+    same("down [SERVICE...]", "down --if-deployed [SERVICE...]"),
     same("ps --services", "config --services"),
     same("ps [SERVICE...]", "ps --here [SERVICE...]"),
     same("logs --index=N SERVICE", "logs SERVICE.N"),
@@ -50,7 +50,7 @@ export const compose: Tool = {
       "up --build [SERVICE...]",
       "Files are not watched: submit them after a change.",
     ),
-    near("top", "node ls", noFigures),
+    near("top", "ps --here", "Processes are listed for one service at a time: add its name."),
     ...ofContainers,
   ],
 };

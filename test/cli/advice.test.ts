@@ -1,0 +1,126 @@
+import t from "tap";
+import { commandAt } from "../../src/cli/command-tree.ts";
+import { remove, scale, steer } from "../../src/cli/commands/change.ts";
+import { drainNode } from "../../src/cli/commands/node.ts";
+import { promote } from "../../src/cli/commands/promote.ts";
+import { listServices } from "../../src/cli/commands/see.ts";
+import { makeProgram } from "../../src/cli/program.ts";
+import type { Session } from "../../src/cli/session.ts";
+import { aboutTask } from "../../src/cli/task-for-service.ts";
+import { noteServiceAsImage } from "../../src/cli/whole-project.ts";
+import { serviceSpec, template } from "../builders.ts";
+import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";
+
+/** A cluster with these answers; what is said and sent is in `told`. */
+function sessionWith(more: Record<string, unknown>, overrides: Partial<Session> = {}) {
+  const answers: Record<string, unknown> = {
+    status: statusWith({ hasQuorum: true }),
+    listServices: [serviceView()],
+    listTasks: [taskView()],
+    listNodes: [nodeDetail()],
+    listIntents: [],
+    ...more,
+  };
+  const told: string[] = [];
+  const call = async (route: string, { body }: { readonly body?: unknown }) => {
+    if (body !== undefined) told.push(JSON.stringify(body));
+    if (answers[route] instanceof Error) throw answers[route];
+    return answers[route] ?? { changes: [], removed: [], volumes: [], unnamedVolumesOn: [] };
+  };
+  const tell = (text: string) => told.push(text);
+  const client = { call } as unknown as Session["client"];
+  return { ...quietSession(client, { note: tell, print: tell, ...overrides }), told };
+}
+
+t.test("start runs again what has ended, and leaves alone what runs", async (t) => {
+  const restart = { ...template().restart, condition: "none" as const };
+  const once = serviceView({ spec: serviceSpec({ template: template({ restart }) }) });
+  const started = async (...statuses: readonly ("completed" | "failed" | "running")[]) => {
+    const listTasks = statuses.map((status) => taskView({ status }));
+    const session = sessionWith({ listServices: [once], listTasks });
+    await steer(session, "start", ["web"], { detach: true });
+    return session.told.join("");
+  };
+  t.match(await started("completed"), '"restart"');
+  t.match(await started("failed"), '"restart"');
+  t.match(await started("running"), '"start"');
+  t.match(await started("completed", "running"), /web.1 ended.*skein restart shop\/web\n.*"start"/);
+});
+
+t.test("who stops or removes something is told of a machine that does not answer", async (t) => {
+  const listNodes = [nodeDetail(), nodeDetail({ name: "m3", status: "failed" })];
+  const lost = taskView({ node: "m3", status: "unknown", desired: "stopped" });
+  const commands = [
+    (session: Session) => steer(session, "stop", ["web"], {}),
+    (session: Session) => remove(session, ["web"], {}),
+    (session: Session) => scale(session, ["web=0"], { detach: true }),
+  ];
+  for (const command of commands) {
+    const told = async (answers: Record<string, unknown>) => {
+      const session = sessionWith({ listTasks: [], ...answers });
+      await command(session);
+      return session.told.join("");
+    };
+    t.match(await told({ listNodes, listTasks: [lost] }), /m3 does not answer.*shop\/web.1.*back/);
+    t.match(await told({ listNodes }), /m3 does not answer. Its tasks may still run/);
+    t.notMatch(await told({}), "warning");
+  }
+});
+
+t.test("a promotion whose port is taken does not advise removing its source", async (t) => {
+  const message = "Service prod/web cannot have a.example/: service shop/web has it. Or: skein rm";
+  const promoteService = Object.assign(new Error(message), { code: "port_taken" });
+  await t.rejects(promote(sessionWith({ promoteService }), "web", { to: "prod" }), {
+    code: "conflict",
+    message: /has it\. Deploy it in "prod" once .*: skein up -n prod$/,
+  });
+});
+
+t.test("the name of a task or a container leads to what the command takes", async (t) => {
+  const program = makeProgram("0");
+  const about = (command: string, text: string) =>
+    aboutTask(sessionWith({}), commandAt(program, [command]), { text, message: "No." });
+  t.match(await about("restart", "web.1"), /is a task.*: skein restart shop\/web$/);
+  t.match(await about("rm", "shop/web.1"), /is a task.*: skein restart shop\/web$/);
+  t.match(await about("stop", "shop_web_1"), /is a task.*: skein stop shop\/web$/);
+  t.match(await about("history", "web.1"), /Did you mean shop\/web\?$/);
+  t.equal(await about("exec", "shop-web-1"), "No.\nDid you mean shop/web.1?");
+  t.equal(await about("stop", "web.2"), undefined);
+});
+
+t.test("a drain that a volume holds up names the copy", async (t) => {
+  const pending = ["shop/db.1 is pending: m3: the data of volume shop_data is on n1."];
+  const node = nodeDetail({ taskList: [taskView()], pending });
+  const listNodes = [node, nodeDetail({ name: "m3", eligibility: "active" })];
+  let nowMs = 0;
+  const now = () => {
+    nowMs += 20_000;
+    return nowMs;
+  };
+  const session = sessionWith({ setEligibility: node, getNode: node, listNodes }, { now });
+  await t.rejects(drainNode(session, "n1", {}), /skein volume copy shop_data --to m3\n/);
+});
+
+t.test("scale without = is answered with one's own numbers", async (t) => {
+  await t.rejects(scale(sessionWith({}), ["web", "2", "db=1"], {}), /Write web=2 db=1$/);
+});
+
+t.test("ls marks an update that is paused", async (t) => {
+  const session = sessionWith({ listServices: [serviceView({ rollout: "paused" })] });
+  await listServices(session);
+  t.match(session.told.join(""), "0/2 (update paused)");
+});
+
+t.test("run asks a person before it takes a service for an image", async (t) => {
+  const noted = (image: string, ask: Session["ask"]) => {
+    const listServices = [serviceView({ image })];
+    const session = sessionWith({ listServices }, { project: async () => "shop", ask });
+    return noteServiceAsImage(session, "web");
+  };
+  await t.rejects(
+    noted("nginx:1", async () => ""),
+    { code: "interrupted" },
+  );
+  await t.resolves(noted("web:1", async () => ""));
+  await t.resolves(noted("nginx:1", undefined));
+});
