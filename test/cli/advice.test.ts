@@ -25,6 +25,8 @@ function sessionWith(more: Record<string, unknown>, overrides: Partial<Session> 
   const call = async (route: string, { body }: { readonly body?: unknown }) => {
     if (body !== undefined) told.push(JSON.stringify(body));
     if (answers[route] instanceof Error) throw answers[route];
+    if (route === "listTasks" && told.includes('{"action":"stop"}') && more["isForgotten"])
+      return [];
     return answers[route] ?? { changes: [], removed: [], volumes: [], unnamedVolumesOn: [] };
   };
   const tell = (text: string) => told.push(text);
@@ -37,13 +39,13 @@ t.test("start runs again what has ended, and leaves alone what runs", async (t) 
   const once = serviceView({ spec: serviceSpec({ template: template({ restart }) }) });
   const started = async (...statuses: readonly ("completed" | "failed" | "running")[]) => {
     const listTasks = statuses.map((status) => taskView({ status }));
-    const session = sessionWith({ listServices: [once], listTasks });
+    const session = sessionWith({ listServices: [once], listTasks, isForgotten: true });
     await steer(session, "start", ["web"], { detach: true });
     return session.told.join("");
   };
-  t.match(await started("completed"), '"restart"');
-  t.match(await started("failed"), '"restart"');
-  t.match(await started("running"), '"start"');
+  t.match(await started("completed"), /"stop".*"start"/);
+  t.match(await started("failed"), /"stop".*"start"/);
+  t.notMatch(await started("running"), '"stop"');
   t.match(await started("completed", "running"), /web.1 ended.*skein restart shop\/web\n.*"start"/);
 });
 

@@ -74,16 +74,16 @@ export async function steer(
   const waits: (() => Promise<unknown>)[] = [];
   await eachEvenIfQueued(found, async (service) => {
     const { namespace, name } = service;
-    const step = action === "start" ? await stepToStart(session, service) : action;
+    if (action === "start" && (await hasEnded(session, service))) await clear(session, service);
     const applied = await session.client.call("steerService", {
       params: { namespace, name },
       query: queueQuery(flags),
-      body: { action: step },
+      body: { action },
       signal: session.signal,
     });
     show(session, applied, () => `${steered[action]} ${namespace}/${name}\n`);
     // Who starts a service wants it to run, whatever became of its last update.
-    const options = { namespace, isUpdate: step === "restart", changes: applied.changes };
+    const options = { namespace, isUpdate: action === "restart", changes: applied.changes };
     waits.push(() =>
       action === "stop"
         ? waitUntilStopped(session, { namespace, service: name })
@@ -94,27 +94,42 @@ export async function steer(
   if (action === "stop") await warnOfSilentNodes(session, found);
 }
 
-/** What has ended by itself is not stopped: only new tasks make it run again. */
-async function stepToStart(session: Session, service: ServiceView): Promise<"start" | "restart"> {
+/**
+ * Makes a stopped service of one that has ended, so that a start gives it new tasks. A restart would
+ * be an update, which is rolled back when they fail.
+ */
+async function clear(session: Session, { namespace, name }: ServiceView): Promise<void> {
+  await session.client.call("steerService", {
+    params: { namespace, name },
+    // Nobody would be there to start it when a quorum is back.
+    query: queueQuery({ queue: false }),
+    body: { action: "stop" },
+    signal: session.signal,
+  });
+  await waitUntilStopped({ ...session, note: () => undefined }, { namespace, service: name });
+}
+
+/** Whether all of its tasks have, by themselves. Says where else a start changes nothing. */
+async function hasEnded(session: Session, service: ServiceView): Promise<boolean> {
   const { namespace, name, spec, job, completed } = service;
   const key = `${namespace}/${name}`;
-  if (job !== null) return "start";
+  if (job !== null) return false;
   if (spec.mode.kind === "replicated" && spec.mode.replicas === 0 && !spec.autoscale)
     session.note(`notice: ${key} has no replicas. To run one: skein scale ${key}=1\n`);
   const staysDown = spec.template.restart.condition === "none";
-  if (spec.isStopped || (completed === 0 && !staysDown)) return "start";
+  if (spec.isStopped || (completed === 0 && !staysDown)) return false;
   const query = { namespace, service: name };
   const all = await session.client.call("listTasks", { query, signal: session.signal });
   const tasks = all.filter(({ desired }) => desired === "running");
   const ended = tasks.filter(
     ({ status }) => status === "completed" || (status === "failed" && staysDown),
   );
-  if (ended.length === 0) return "start";
-  if (ended.length === tasks.length) return "restart";
+  if (ended.length === 0) return false;
+  if (ended.length === tasks.length) return true;
   session.note(
     `notice: ${ended.map((task) => task.name).join(", ")} ended, and is not started while other tasks run. To run all anew: skein restart ${key}\n`,
   );
-  return "start";
+  return false;
 }
 
 const steered = { restart: "restarting", stop: "stopping", start: "starting" } as const;
