@@ -1,5 +1,5 @@
 import { agrees, type YesFlag } from "./confirm.ts";
-import { type Session, servicesCalled } from "./session.ts";
+import { claimantOf, type Session, servicesCalled } from "./session.ts";
 
 /** For the history, which knows more than services: `web.2` is `shop/web.2` if the project has `web`. */
 export async function objectInProject(session: Session, text: string): Promise<string> {
@@ -17,7 +17,7 @@ export async function objectInProject(session: Session, text: string): Promise<s
   const project = await session.project?.();
   const isOwn =
     services.some(({ namespace, name }) => namespace === project && name === service) ||
-    (await session.projectWith?.(service)) !== undefined;
+    (await claimantOf(session, service)) !== undefined;
   return isOwn ? `${project}/${text}` : text;
 }
 

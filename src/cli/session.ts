@@ -62,8 +62,8 @@ export function withoutQuorum({ voters, votersAlive }: StatusView["quorum"]): st
 
 /**
  * The service that a name means: `NAMESPACE/NAME`, or a bare name in the asked namespace, else
- * in the project of this folder, else in the only one that has it. What the project's file names is
- * sought nowhere else.
+ * in the project of this folder, else in the only one that has it. On a terminal, what the
+ * project's file names is sought nowhere else.
  */
 export async function findService(session: Session, text: string): Promise<ServiceView> {
   const { client, signal } = session;
@@ -77,7 +77,7 @@ export async function findService(session: Session, text: string): Promise<Servi
     const project = others.length > 0 ? await session.project?.() : undefined;
     const own = found.find((service) => service.namespace === project);
     if (own !== undefined) return own;
-    const claimant = await session.projectWith?.(name, first?.namespace);
+    const claimant = await claimantOf(session, name, first?.namespace);
     if (claimant !== undefined) throw notDeployed(name, claimant, found);
   }
   if (first === undefined) {
@@ -92,6 +92,15 @@ export async function findService(session: Session, text: string): Promise<Servi
     );
   }
   return first;
+}
+
+/** Not for scripts: they may deploy a folder with `-n`, and rely on finding its services without. */
+export async function claimantOf(
+  session: Session,
+  service: string,
+  besides?: string,
+): Promise<string | undefined> {
+  return session.ask && (await session.projectWith?.(service, besides));
 }
 
 /** Those of this name; else those that Swarm calls so, as `shop_web`. */

@@ -88,6 +88,7 @@ t.test("what the folder's file names is sought in no other project", async (t) =
     const session = quietSession(client, { workingDirectory: join(directory, folder) });
     return {
       ...session,
+      ask: async () => "",
       project: () => findProject(session, {}),
       projectWith: (service, besides) => findProjectWith(session, {}, { service, besides }),
     };
@@ -100,6 +101,9 @@ t.test("what the folder's file names is sought in no other project", async (t) =
     t.match(await findService(at(folder), "db"), { namespace: "blog" });
   t.match(await findService(at("staging"), "blog/db"), { namespace: "blog" });
   t.equal(await objectInProject(at("staging"), "db.1"), "staging/db.1");
+  const script = { ...at("staging"), ask: undefined };
+  t.match(await findService(script, "db"), { namespace: "blog" }, "but for scripts");
+  t.equal(await objectInProject(script, "db.1"), "db.1");
 });
 
 t.test("a service is found by the name that Swarm gives it", async (t) => {
