@@ -150,7 +150,7 @@ services:
 
     const stuck = await skein(1, "node", "drain", "m3");
     t.equal(stuck.status, 3, "nobody else may run it");
-    t.match(stuck.stderr, /runs on, and moves.*constraint node\.labels\.disk == ssd/s);
+    t.match(stuck.stderr, /runs on\. It moves.*constraint node\.labels\.disk == ssd/s);
     t.equal((await skein(1, "node", "resume", "m3")).status, 0);
     t.equal((await skein(2, "down", "-f", steered)).status, 0);
   });
