@@ -1,7 +1,7 @@
 import type { Session } from "./session.ts";
 
 /** Without a name: all of the namespace. */
-type Stopped = { readonly namespace: string; readonly name?: string };
+export type Stopped = { readonly namespace: string; readonly name?: string };
 
 /**
  * Says where what was stopped may still run. The cluster forgets the tasks of a machine that it has

@@ -10,7 +10,7 @@ export async function aboutTask(
   { text, message }: { readonly text: string; readonly message: string },
 ): Promise<string | undefined> {
   const task = await taskCalled(session, text);
-  if (task === undefined) return undefined;
+  if (task === undefined) return await aboutCompanion(session, text);
   const key = `${task.namespace}/${task.service}`;
   const full = `${task.namespace}/${task.name}`;
   if (command.registeredArguments.some((each) => /TASK|SLOT|OBJECT/.test(each.name()))) {
@@ -26,6 +26,18 @@ export async function aboutTask(
     default:
       return `${what} This command takes a service.\nDid you mean ${key}?`;
   }
+}
+
+/** The file has it as a service, and here it is a container of another one's pod. */
+async function aboutCompanion(session: Session, text: string): Promise<string | undefined> {
+  const { client, namespace, signal } = session;
+  const services = await client.call("listServices", { query: { namespace }, signal });
+  const pods = services.filter(({ spec }) =>
+    spec.template.pod?.others.some(({ name }) => name === text),
+  );
+  if (pods.length === 0) return undefined;
+  const keys = pods.map((pod) => `${pod.namespace}/${pod.name}`).join(" or ");
+  return `"${text}" is a container in the pod of ${keys}, and is started and stopped with that. Name that service; logs and exec choose the container with -c ${text}.`;
 }
 
 /** Also as other tools call its container: `shop-web-1`, `shop_web_1`, `shop_web.1`, `web-1`. */

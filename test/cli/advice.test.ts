@@ -103,6 +103,28 @@ t.test("a drain that a volume holds up names the copy", async (t) => {
   await t.rejects(drainNode(session, "n1", {}), /skein volume copy shop_data --to m3\n/);
 });
 
+t.test("the drain of a lost machine says that it lasts", async (t) => {
+  const node = nodeDetail({ taskList: [taskView()], status: "failed" });
+  const session = sessionWith({ setEligibility: node, getNode: node });
+  await t.rejects(drainNode(session, "n1", {}), /stays drained.*skein node resume n1$/);
+});
+
+t.test("the name of a companion leads to its pod", async (t) => {
+  const pod = { main: "web", others: [{ ...template(), name: "exporter", role: "companion" }] };
+  const spec = serviceSpec({ template: Object.assign(template(), { pod }) });
+  const session = sessionWith({ listServices: [serviceView({ spec })] });
+  const asked = { text: "exporter", message: "No." };
+  const about = await aboutTask(session, commandAt(makeProgram("0"), ["logs"]), asked);
+  t.match(about, /in the pod of shop\/web.*-c exporter/);
+});
+
+t.test("a restart without replicas says so", async (t) => {
+  const spec = serviceSpec({ mode: { kind: "replicated", replicas: 0 } });
+  const session = sessionWith({ listServices: [serviceView({ spec })] });
+  await steer(session, "restart", ["web"], { detach: true });
+  t.match(session.told.join(""), "has no replicas");
+});
+
 t.test("scale without = is answered with one's own numbers", async (t) => {
   await t.rejects(scale(sessionWith({}), ["web", "2", "db=1"], {}), /Write web=2 db=1$/);
 });

@@ -389,6 +389,14 @@ t.test("a pause between attempts is a failure, and no lack of room", async (t) =
     code: "not_placeable",
     message: /not all of web.*when there is room\.\n {2}shop\/web\.1 is pending: n1: no room\.$/,
   });
+
+  const held = whyWaiting(
+    "unplaceable",
+    "shop/web.1 is pending: n1: the data of volume a is on n2.",
+  );
+  await t.rejects(followRollout(sessionWith({ ...failing, [why]: [held] }), web, update), {
+    message: /when the machine with its data takes it/,
+  });
 });
 
 function task(desired: TaskView["desired"]): TaskView {

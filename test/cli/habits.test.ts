@@ -170,6 +170,12 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
   }
 });
 
+t.test("For compose run, nothing is offered that might run nothing", async (t) => {
+  const told = String(await outcome("compose run --rm migrate"));
+  t.match(told, /by job run.*by start/);
+  t.notMatch(told, "The nearest here");
+});
+
 t.test("A shell reads an offer as the words that were typed", async (t) => {
   const words = ["it's", "$HOME; NAME", ">", ""];
   const meant = translate(program, ["compose", "run", "web", ...words]);

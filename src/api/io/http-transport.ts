@@ -21,7 +21,7 @@ export function socketTransport(socketPath: string): HttpTransport {
       "unreachable",
       codeOf(error) === "EACCES"
         ? `No access to ${socketPath}: run as the daemon's user (root) or as a member of the group skein, or name a node with --host.`
-        : `No daemon answers at ${socketPath} (${codeOf(error) ?? error.message}). Is "skein daemon" running on this machine? Name another node with --host.`,
+        : `No daemon answers at ${socketPath} (${codeOf(error) ?? error.message}). Is "skein daemon" running on this machine? Name another node with --host, or the socket in a data directory of your own.`,
       { cause: error },
     );
   // Without a name for TLS, Node would look for one, which takes 5 % of a command's time.

@@ -74,6 +74,7 @@ export async function steer(
   const waits: (() => Promise<unknown>)[] = [];
   await eachEvenIfQueued(found, async (service) => {
     const { namespace, name } = service;
+    if (action !== "stop") noteNoReplicas(session, service);
     if (action === "start" && (await hasEnded(session, service))) await clear(session, service);
     const applied = await session.client.call("steerService", {
       params: { namespace, name },
@@ -109,13 +110,17 @@ async function clear(session: Session, { namespace, name }: ServiceView): Promis
   await waitUntilStopped({ ...session, note: () => undefined }, { namespace, service: name });
 }
 
+function noteNoReplicas(session: Session, { namespace, name, spec }: ServiceView): void {
+  const key = `${namespace}/${name}`;
+  if (spec.mode.kind === "replicated" && spec.mode.replicas === 0 && !spec.autoscale)
+    session.note(`notice: ${key} has no replicas. To run one: skein scale ${key}=1\n`);
+}
+
 /** Whether all of its tasks have, by themselves. Says where else a start changes nothing. */
 async function hasEnded(session: Session, service: ServiceView): Promise<boolean> {
   const { namespace, name, spec, job, completed } = service;
   const key = `${namespace}/${name}`;
   if (job !== null) return false;
-  if (spec.mode.kind === "replicated" && spec.mode.replicas === 0 && !spec.autoscale)
-    session.note(`notice: ${key} has no replicas. To run one: skein scale ${key}=1\n`);
   const staysDown = spec.template.restart.condition === "none";
   if (spec.isStopped || (completed === 0 && !staysDown)) return false;
   const query = { namespace, service: name };

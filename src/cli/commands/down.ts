@@ -7,7 +7,7 @@ import { confirmHarm, serviceLoss } from "../harm.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { orphansAmong } from "../orphans.ts";
 import type { Session } from "../session.ts";
-import { warnOfSilentNodes } from "../silent-nodes.ts";
+import { type Stopped, warnOfSilentNodes } from "../silent-nodes.ts";
 import { tellWhereabouts } from "../whereabouts.ts";
 import { emptyNamespace, removeNamespace, showRemoved } from "./namespace.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
@@ -42,7 +42,7 @@ export async function down(
   // Not by SKEIN_NAMESPACE: nobody sees it when typing.
   const whole = options.file === undefined && names.length === 0 ? options.namespace : undefined;
   if (whole !== undefined && options.ifDeployed && (await isEmpty(session, whole)))
-    return showNothing(session);
+    return await showNothing(session, [{ namespace: whole }]);
   if (whole !== undefined && !options.volumes)
     return await removeNamespace(session, whole, options);
   const {
@@ -56,7 +56,7 @@ export async function down(
     ? await (await import("../project-volumes.ts")).volumesGoingWith(session, specs, orphans)
     : [];
   if (present.length === 0 && volumes.length === 0) {
-    if (options.ifDeployed) return showNothing(session);
+    if (options.ifDeployed) return await showNothing(session, specs);
     const sought = specs.map(({ namespace, name }) => `${namespace}/${name}`).join(", ");
     throw new CliError("not_found", `None of these services is there: ${sought}`);
   }
@@ -85,9 +85,10 @@ async function isEmpty({ client, signal }: Session, namespace: string): Promise<
   return (await client.call("listServices", { query: { namespace }, signal })).length === 0;
 }
 
-function showNothing(session: Session): void {
+async function showNothing(session: Session, sought: readonly Stopped[]): Promise<void> {
   session.note("nothing of it is deployed\n");
   showRemoved(session, []);
+  await warnOfSilentNodes(session, sought);
 }
 
 async function ofFile(

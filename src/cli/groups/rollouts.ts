@@ -36,6 +36,7 @@ export function addPromotion(program: Command): void {
       .argument("<SERVICE>")
       .requiredOption("--to <NS>", "the namespace that it is for")
       .option("--from <NS>", "the namespace that it is in")
+      .showHelpAfterError("It promotes services. For the machines that vote, see: skein voters")
       .option("--all", "take over its environment and limits too, not only its image")
       .option(...yes)
       .option("--dry-run", "only show what would change")

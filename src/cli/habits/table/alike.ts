@@ -2,7 +2,8 @@ import { near } from "../habit.ts";
 
 // What is to be said to the users of several tools.
 
-export const byFile = "A service is what its Compose file says: change that, and submit it.";
+export const byFile =
+  "A service is what its Compose file says: change that, and submit it in its folder.";
 export const byHost =
   "Another cluster is named by --host or SKEIN_HOST, with its token in SKEIN_TOKEN.";
 export const byToken = "A machine joins with a token, which comes with the line to run there.";
@@ -42,7 +43,11 @@ export const ofContainers = [
     "exec SERVICE kill -s SIGNAL 1",
     "A signal is sent from inside, to one task.",
   ),
-  near("kill [SERVICE...]", "stop [SERVICE...]", "What is killed would be started again."),
+  near(
+    "kill [SERVICE...]",
+    "stop [SERVICE...]",
+    "What is killed would be started again. A job is ended by rm, and a service by stop.",
+  ),
   near("pause [SERVICE...]", "stop [SERVICE...]", "Services are stopped, not frozen."),
   near("unpause [SERVICE...]", "start [SERVICE...]", "Services are stopped, not frozen."),
   near(

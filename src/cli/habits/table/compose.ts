@@ -1,4 +1,4 @@
-import { near, same, type Tool } from "../habit.ts";
+import { near, none, same, type Tool } from "../habit.ts";
 import { ofContainers } from "./alike.ts";
 
 const runsImages = "Here run takes an image, not a service of the file.";
@@ -30,8 +30,16 @@ export const compose: Tool = {
     same("volumes", "volume ls"),
     same("ls", "ns ls"),
     same("version"),
-    near("run SERVICE COMMAND...", "exec SERVICE COMMAND...", runsImages),
-    near("run SERVICE", "up SERVICE", runsImages),
+    near(
+      "run SERVICE COMMAND...",
+      "exec SERVICE COMMAND...",
+      `${runsImages} For a job, or a service that has ended, give run its image and the command. While a task runs, exec does it there.`,
+    ),
+    // Which of them it is only the cluster knows, and the wrong one would run nothing.
+    none(
+      "run SERVICE",
+      `${runsImages} What is not deployed yet is run by up. A job is run again by job run, and a service that has ended by start.`,
+    ),
     near("rm SERVICE...", "rm SERVICE...", removesRunning),
     near("rm -f|--force", "ls", removesRunning),
     near("rm", "ls", removesRunning),
