@@ -4,6 +4,7 @@
  * and consoles are in `console.ts`, so that most commands load neither.
  */
 
+export type { Action, Attention } from "./attention-views.ts";
 export type { Backup } from "./backup-views.ts";
 export type { AppliedChanges, Change } from "./change-views.ts";
 export { ApiClient, type ApiTransport } from "./client.ts";
@@ -11,6 +12,7 @@ export type { CreatedToken, RecoveryView, StatusView, TokenView } from "./cluste
 export type { Handlers, RouteName } from "./contract.ts";
 export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
 export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
+export type { FigureHistory, Figures, FiguresView } from "./figure-views.ts";
 export type { FirewallView, OpenPort } from "./firewall-views.ts";
 export type { ImageCopy, ImageTransfer } from "./image-views.ts";
 export type { RouteView, UrlView } from "./ingress-views.ts";
@@ -33,3 +35,12 @@ export type { LogEntry, TaskView } from "./task-views.ts";
 export { timeText } from "./time-text.ts";
 export type { ValueView } from "./value-views.ts";
 export type { VolumeList, VolumeStep, VolumeView } from "./volume-views.ts";
+export type {
+  LiveCluster,
+  LiveIntent,
+  LiveNode,
+  LiveService,
+  LiveTask,
+  Topic,
+  WatchDocument,
+} from "./watch-views.ts";

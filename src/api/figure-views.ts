@@ -1,0 +1,51 @@
+import { z } from "zod";
+
+/** What is used, and what is asked for: measured every ten seconds. Null is "not known", never 0. */
+
+const time = z.string();
+const figure = z.number().nullable();
+
+export const figuresSchema = z.object({
+  cpuMillis: figure,
+  memoryBytes: figure,
+  receivedBytesPerSecond: figure,
+  sentBytesPerSecond: figure,
+  /** How much a CPU limit held it back. */
+  throttledPercent: figure,
+  /** Of HTTP through the proxies. A failure is a status from 500 on, or no answer. */
+  requestsPerSecond: figure,
+  failuresPerSecond: figure,
+  p50Ms: figure,
+  p95Ms: figure,
+  p99Ms: figure,
+});
+
+export const figuresViewSchema = z.object({
+  time,
+  rows: z.array(
+    figuresSchema.extend({
+      /** `task/shop/web.2`, `service/shop/web`, `node/n1` or `route/shop.example/api`. */
+      object: z.string(),
+      namespace: z.string().nullable(),
+      /** Of a task. */
+      taskId: z.string().optional(),
+      node: z.string().optional(),
+    }),
+  ),
+  /** Machines whose share is missing, as they do not answer. */
+  unreachable: z.array(z.string()),
+});
+
+export const figureHistorySchema = z.object({
+  object: z.string(),
+  /** Of the first value in each list; the next ones are `stepMs` apart. */
+  from: time,
+  stepMs: z.number(),
+  /** A figure that was never known is absent. */
+  series: z.partialRecord(figuresSchema.keyof(), z.array(figure)),
+  unreachable: z.array(z.string()),
+});
+
+export type Figures = z.infer<typeof figuresSchema>;
+export type FiguresView = z.infer<typeof figuresViewSchema>;
+export type FigureHistory = z.infer<typeof figureHistorySchema>;
