@@ -9,6 +9,7 @@ import { eventRoutes } from "./event-routes.ts";
 import { firewallRoutes } from "./firewall-routes.ts";
 import { imageRoutes } from "./image-routes.ts";
 import { intentRoutes, queueQuery } from "./intent-routes.ts";
+import { maxMatchLength } from "./log-match.ts";
 import {
   anyNamespace,
   describedService,
@@ -212,7 +213,12 @@ export const routes = {
       /** `shop/web` or `shop/web/2`; several with commas between. */
       object: z.string().max(10_000).default(""),
       since: z.iso.datetime({ offset: true }).optional(),
+      /** Not newer than this. With it nothing is followed. */
+      until: z.iso.datetime({ offset: true }).optional(),
+      /** Only lines that hold this text, whatever the case of its letters. It is no pattern. */
+      match: z.string().max(maxMatchLength).optional(),
       follow: z.enum(["true", "false"]).default("false"),
+      /** The last so many of each task, of those that `match` and `until` leave. */
       tail: z.coerce.number().int().min(0).max(100_000).optional(),
       /** Of a pod; absent: its main one. */
       container: z.string().max(63).optional(),

@@ -17,6 +17,7 @@ export type { FirewallView, OpenPort } from "./firewall-views.ts";
 export type { ImageCopy, ImageTransfer } from "./image-views.ts";
 export type { RouteView, UrlView } from "./ingress-views.ts";
 export type { IntentView } from "./intent-views.ts";
+export { lineMatcher, maxMatchLength } from "./log-match.ts";
 export type { KeptVolume, NamespaceView, Removed } from "./namespace-views.ts";
 export type { Target } from "./network-routes.ts";
 export type { NetworkView, ReachView } from "./network-views.ts";

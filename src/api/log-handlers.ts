@@ -12,6 +12,9 @@ export type LogOptions = {
   readonly tail?: number | undefined;
   /** Wall clock, ms. */
   readonly sinceMs?: number | undefined;
+  readonly untilMs?: number | undefined;
+  /** Text that a line has to hold. */
+  readonly match?: string | undefined;
   /** Of a pod; absent: its main one. */
   readonly container?: string | undefined;
   readonly signal: AbortSignal;
@@ -32,7 +35,7 @@ type Named = { readonly service: ServiceKey; readonly task: string | undefined }
 export function logHandlers(backend: LogsBackend): Pick<Handlers, "logs"> {
   return {
     logs: ({ query, signal }) => {
-      const { namespace, object, follow, tail, since, container } = query;
+      const { namespace, object, follow, tail, since, until, match, container } = query;
       const { state } = backend.facts();
       const named = listOf(object).map(namedBy);
       for (const each of named) {
@@ -46,7 +49,15 @@ export function logHandlers(backend: LogsBackend): Pick<Handlers, "logs"> {
           named.length === 0
             ? isInNamespace(task)
             : named.some((each) => isNamedBy(each, task, now)),
-        { follow: follow === "true", tail, sinceMs: msOf(since), container, signal },
+        {
+          follow: follow === "true" && until === undefined,
+          tail,
+          sinceMs: msOf(since),
+          untilMs: msOf(until),
+          match: match === "" ? undefined : match,
+          container,
+          signal,
+        },
       );
     },
   };

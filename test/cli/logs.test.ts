@@ -98,3 +98,19 @@ t.test("as JSON it is one list", async (t) => {
     t.strictSame(JSON.parse(printed), entries);
   }
 });
+
+t.test("a search is left to the daemons, and done here for one that is too old", async (t) => {
+  const search = { grep: "READY", until: "10m", follow: true };
+  t.match(await printedBy(["db"], search), {
+    asked: { match: "READY", until: "1970-01-01T00:50:00.000Z", follow: "false" },
+    printed: "db.1 (n1) | ready\n",
+    noted: /^$/,
+  });
+  const entries = [entry, { ...entry, text: "other" }, { ...entry, time: "1971-01-01T00:00:00Z" }];
+  t.match(await printedBy(["db"], search, { entries }), {
+    printed: /^db.1 \(n1\) \| ready\n$/,
+    noted: /^the daemon that was asked is too old to search[^\n]*\n$/,
+  });
+  await t.rejects(printedBy([], { grep: "x".repeat(257) }), /256 characters at most, not 257/);
+  await t.rejects(printedBy([], { follow: true, until: "1980-01-01T00:00:00Z" }), /-f cannot end/);
+});

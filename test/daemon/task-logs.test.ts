@@ -4,17 +4,19 @@ import type { ClusterState, Task } from "../../src/cluster/index.ts";
 import { TaskLogs } from "../../src/daemon/streams/task-logs.ts";
 import { Cell, nodeId, silentLogger, type TaskId, taskId } from "../../src/kernel/index.ts";
 import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+import { createMemoryNetwork, PeerCodec } from "../../src/network/index.ts";
 import { containerLabels, MemoryMachine, MemoryRuntime } from "../../src/runtime/index.ts";
 import { clusterOf, task, template } from "../builders.ts";
 
-const self = nodeId("n1");
-
 /** One node, whose tasks print what a test has them print. */
-function startNode({ logger = silentLogger } = {}) {
+function startNode({
+  logger = silentLogger,
+  self = nodeId("n1"),
+  hub = createMemoryNetwork(),
+} = {}) {
   const machine = new MemoryMachine({ clock });
   const runtime = new MemoryRuntime({ machine, nodeId: self, clusterId: "c1" });
-  const network = createMemoryNetwork().join(self);
+  const network = hub.join(self);
   const state = new Cell<ClusterState>(clusterOf("n1"));
   const logs = new TaskLogs({ self, network, runtime, state, clock, logger });
   /** Runs the next container of a task, which prints these lines. */
@@ -106,3 +108,55 @@ t.test("who wants nothing of the past gets a silent task's next container whole"
   t.strictSame(await next, ["starting", "no database"]);
   ending.abort();
 });
+
+const printed = ["Error one", "fine", "an ERROR two", "error.*three", "fine"];
+
+t.test("each machine searches its own logs, and the tail is of what is found", async (t) => {
+  const hub = createMemoryNetwork();
+  const asked = startNode({ hub });
+  const other = startNode({ hub, self: nodeId("n2") });
+  const there = task({ nodeId: nodeId("n2") });
+  const containerId = await other.run(there.id, 0, ...printed);
+  for (const node of [asked, other]) node.setTasks(there);
+  const ending = new AbortController();
+  const { signal } = ending;
+  const found = async (search: { match?: string; tail?: number; untilMs?: number }) => {
+    const entries = asked.logs.of(() => true, { follow: false, signal, ...search });
+    return (await Array.fromAsync(entries)).map(({ text }) => text);
+  };
+  t.strictSame(await found({ match: "error" }), ["Error one", "an ERROR two", "error.*three"]);
+  t.strictSame(await found({ match: "error", tail: 2 }), ["an ERROR two", "error.*three"]);
+  t.strictSame(await found({ match: "r.*t" }), ["error.*three"], "text is no pattern");
+  t.strictSame(await found({ untilMs: 1 }), []);
+
+  const following = { follow: true, match: "error", tail: 1, signal };
+  const lines = asked.logs.of(() => true, following)[Symbol.asyncIterator]();
+  t.strictSame(await textsOf(lines, 1), ["error.*three"]);
+  for (const line of ["fine", "error four"]) other.machine.print(containerId, "stderr", line);
+  t.strictSame(await textsOf(lines, 1), ["error four"]);
+  ending.abort();
+});
+
+t.test(
+  "the lines of a machine that is too old to search are searched by the asked one",
+  async (t) => {
+    const hub = createMemoryNetwork();
+    const { logs, setTasks } = startNode({ hub });
+    const codec = new PeerCodec();
+    const { signal } = new AbortController();
+    hub.join(nodeId("n2")).handleStream("/skein/logs/1", async (_, stream) => {
+      const first = await stream.frames()[Symbol.asyncIterator]().next();
+      const { tail = printed.length } = codec.unpack(first.value) as { tail?: number };
+      for (const [timeMs, text] of [...printed.entries()].slice(-tail)) {
+        await stream.send(codec.pack({ stream: "stdout", timeMs, text }), { signal });
+      }
+      await stream.close();
+    });
+    setTasks(task({ nodeId: nodeId("n2") }));
+    const search = { follow: false, match: "ERROR", untilMs: 2, tail: 1, signal };
+    t.match(await Array.fromAsync(logs.of(() => true, search)), {
+      length: 1,
+      0: { text: "an ERROR two" },
+    });
+  },
+);

@@ -1,4 +1,4 @@
-import type { LogEntry } from "../../api/index.ts";
+import { type LogEntry, lineMatcher, maxMatchLength } from "../../api/index.ts";
 import { CliError } from "../cli-error.ts";
 import { parseSinceMs } from "../clock-text.ts";
 import { exitCode } from "../exit-code.ts";
@@ -14,6 +14,8 @@ type LogsOptions = {
   readonly allNamespaces?: boolean;
   readonly projectName?: string;
   readonly since?: string;
+  readonly until?: string;
+  readonly grep?: string;
   readonly tail?: string;
   readonly container?: string;
 };
@@ -27,6 +29,8 @@ type Asked = {
   readonly names: "none" | "task" | "namespace";
 };
 
+type Search = { readonly match?: string; readonly until?: string };
+
 /** `skein logs [-f] [SERVICE|TASK...]` */
 export async function logs(
   session: Session,
@@ -34,7 +38,10 @@ export async function logs(
   options: LogsOptions,
 ): Promise<void> {
   const { client, signal } = session;
-  const { follow = false, since, container } = options;
+  const { since, container } = options;
+  const search = searchOf(options, session.now());
+  // As in Docker: what ends in the past has nothing to follow.
+  const follow = options.follow === true && search.until === undefined;
   const tail = tailOf(options);
   if (container !== undefined && texts.length !== 1) {
     throw new CliError("usage", "-c names a container of one service: say of which");
@@ -49,11 +56,13 @@ export async function logs(
     object,
     ...(namespace === undefined ? {} : { namespace }),
     ...(sinceMs === undefined ? {} : { since: new Date(sinceMs).toISOString() }),
+    ...search,
     ...(tail === undefined ? {} : { tail }),
     ...(container === undefined ? {} : { container }),
   } as const;
   try {
-    const entries = withoutMissing(session, client.stream("logs", { query, signal }));
+    const sent = withoutMissing(session, client.stream("logs", { query, signal }));
+    const entries = Object.keys(search).length === 0 ? sent : onlyFound(session, sent, search);
     if (session.output === "json" && !follow) await printList(session, entries);
     else {
       for await (const entry of entries) {
@@ -90,6 +99,25 @@ async function* withoutMissing(
   }
 }
 
+/** A daemon that is too old to search sends every line. */
+async function* onlyFound(
+  session: Session,
+  entries: AsyncIterable<LogEntry>,
+  { match = "", until }: Search,
+): AsyncIterable<LogEntry> {
+  const matches = lineMatcher(match);
+  let isTold = false;
+  for await (const entry of entries) {
+    if (matches(entry.text) && (until === undefined || entry.time <= until)) yield entry;
+    else if (!isTold) {
+      isTold = true;
+      session.note(
+        "the daemon that was asked is too old to search: it is done here, and --tail counts all lines\n",
+      );
+    }
+  }
+}
+
 /** One document, as every answer that has an end; printed as it comes, for it may be longer than memory is. */
 async function printList(session: Session, entries: AsyncIterable<LogEntry>): Promise<void> {
   let separator = "[";
@@ -98,6 +126,23 @@ async function printList(session: Session, entries: AsyncIterable<LogEntry>): Pr
     separator = ",";
   }
   session.print(separator === "[" ? "[]\n" : "\n]\n");
+}
+
+function searchOf({ grep = "", until, follow }: LogsOptions, nowMs: number): Search {
+  if (grep.length > maxMatchLength) {
+    throw new CliError(
+      "usage",
+      `--grep takes ${maxMatchLength} characters at most, not ${grep.length}: search for a part`,
+    );
+  }
+  const untilMs = until === undefined ? undefined : parseSinceMs(until, nowMs);
+  if (follow && untilMs !== undefined && untilMs > nowMs) {
+    throw new CliError("usage", `-f cannot end at ${until}: leave out -f or --until`);
+  }
+  return {
+    ...(grep === "" ? {} : { match: grep }),
+    ...(untilMs === undefined ? {} : { until: new Date(untilMs).toISOString() }),
+  };
 }
 
 function tailOf({ tail }: LogsOptions): number | undefined {

@@ -46,23 +46,7 @@ export function addSeeing(program: Command): void {
       .argument("<OBJECT>", "a service, a task such as web.2, or a machine"),
     async (session, [name]) => (await load.inspect()).inspect(session, String(name)),
   );
-  client(
-    program
-      .command("logs")
-      .summary("show what tasks print")
-      .description(
-        "show what tasks print: of these services, or of all; at a terminal in the folder of a project that runs, of that project",
-      )
-      .argument("[SERVICE[/TASK]...]", "a service, or one task of it such as web.2")
-      .option("-f, --follow", "go on as more is printed")
-      .option(...here)
-      .option("-t, --timestamps", "put its time before each line")
-      .option("--no-log-prefix", "leave out the names of task and node")
-      .option("--since <TIME>", "not older than this: 10m, 14:05, or RFC 3339")
-      .option("--tail <N>", "only the last N lines of each task")
-      .option("-c, --container <NAME>", "of a pod: this container, not its main one"),
-    async (session, [names], options) => (await load.logs()).logs(session, texts(names), options),
-  );
+  addLogs(program);
   client(
     program
       .command("events")
@@ -76,5 +60,27 @@ export function addSeeing(program: Command): void {
       .option("-A, --all-namespaces", "of all namespaces, whatever SKEIN_NAMESPACE says"),
     async (session, [objects], options) =>
       (await load.events()).events(session, texts(objects), options),
+  );
+}
+
+function addLogs(program: Command): void {
+  client(
+    program
+      .command("logs")
+      .summary("show what tasks print")
+      .description(
+        "show what tasks print: of these services, or of all; at a terminal in the folder of a project that runs, of that project",
+      )
+      .argument("[SERVICE[/TASK]...]", "a service, or one task of it such as web.2")
+      .option("-f, --follow", "go on as more is printed")
+      .option(...here)
+      .option("-t, --timestamps", "put its time before each line")
+      .option("--no-log-prefix", "leave out the names of task and node")
+      .option("--since <TIME>", "not older than this: 10m, 14:05, or RFC 3339")
+      .option("--until <TIME>", "not newer than this: 10m, 14:05, or RFC 3339")
+      .option("--grep <TEXT>", "only lines that hold this text, in any letter case; no pattern")
+      .option("--tail <N>", "only the last N lines of each task, of those that are left")
+      .option("-c, --container <NAME>", "of a pod: this container, not its main one"),
+    async (session, [names], options) => (await load.logs()).logs(session, texts(names), options),
   );
 }

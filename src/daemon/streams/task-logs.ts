@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type LogEntry, timeText } from "../../api/index.ts";
+import { type LogEntry, maxMatchLength, timeText } from "../../api/index.ts";
 import type { LogOptions } from "../../api/server.ts";
 import {
   type ClusterState,
@@ -18,16 +18,19 @@ import {
   type TaskId,
   taskId,
 } from "../../kernel/index.ts";
-import { PeerCodec, type PeerNetwork, type PeerStream } from "../../network/index.ts";
+import { NetworkError, PeerCodec, type PeerNetwork, type PeerStream } from "../../network/index.ts";
 import {
   type Container,
   type ContainerRuntime,
   containerLabels,
   type LogLine,
 } from "../../runtime/index.ts";
+import { isSearch, searchLog } from "./log-search.ts";
 import { mergeStreams } from "./merge-streams.ts";
 
 const protocol = "/skein/logs/1";
+/** The same with `match` and `untilMs`: under a name of its own, which an older node refuses. */
+const searchProtocol = "/skein/log-search/1";
 const packr = new PeerCodec();
 
 const requestSchema = z.object({
@@ -36,6 +39,8 @@ const requestSchema = z.object({
   tail: z.number().int().nonnegative().optional(),
   sinceMs: z.number().optional(),
   container: z.string().max(63).optional(),
+  match: z.string().max(maxMatchLength).optional(),
+  untilMs: z.number().optional(),
 });
 
 const lineSchema = z.object({
@@ -65,7 +70,9 @@ export class TaskLogs {
 
   constructor(options: TaskLogsOptions) {
     this.#options = options;
-    options.network.handleStream(protocol, (_, stream) => this.#serve(stream));
+    for (const name of [protocol, searchProtocol]) {
+      options.network.handleStream(name, (_, stream) => this.#serve(stream));
+    }
   }
 
   /** The lines of all tasks that are wanted as they come; new tasks too, while following. */
@@ -133,8 +140,8 @@ export class TaskLogs {
 
   /** The lines of the container that there is now. */
   #once(task: Task, options: LogOptions): AsyncIterable<LogLine> {
-    const isOwn = task.nodeId === this.#options.self;
-    return isOwn ? this.#local(task.id, options) : this.#remote(task, options);
+    if (task.nodeId === this.#options.self) return this.#local(task.id, options);
+    return isSearch(options) ? this.#remoteSearch(task, options) : this.#remote(task, options);
   }
 
   async *#local(id: TaskId, options: LogOptions): AsyncIterable<LogLine> {
@@ -147,8 +154,10 @@ export class TaskLogs {
       options.container,
     );
     if (container === undefined) return;
-    const wanted = { follow, signal, ...(tail === undefined ? {} : { tail }) };
-    for await (const line of runtime.logs(container.id, wanted)) {
+    const lines = isSearch(options)
+      ? searchLog((reading) => runtime.logs(container.id, { ...reading, signal }), options)
+      : runtime.logs(container.id, { follow, signal, ...(tail === undefined ? {} : { tail }) });
+    for await (const line of lines) {
       if (line.timeMs >= sinceMs) yield line;
     }
   }
@@ -169,9 +178,22 @@ export class TaskLogs {
       .toSorted((a, b) => startsOf(b) - startsOf(a))[0];
   }
 
+  /** A node that is too old to search sends all lines, and they are searched here. */
+  async *#remoteSearch(task: Task, options: LogOptions): AsyncIterable<LogLine> {
+    try {
+      yield* this.#remote(task, options);
+    } catch (error) {
+      if (!(error instanceof NetworkError && error.remoteCode === "not_served")) throw error;
+      const { sinceMs, container, signal } = options;
+      const all = { sinceMs, container, signal };
+      yield* searchLog((reading) => this.#remote(task, { ...all, ...reading }), options);
+    }
+  }
+
   async *#remote(task: Task, options: LogOptions): AsyncIterable<LogLine> {
-    const { follow, tail, sinceMs, container, signal } = options;
-    const stream = await this.#options.network.openStream(task.nodeId, protocol, { signal });
+    const { follow, tail, sinceMs, container, match, untilMs, signal } = options;
+    const spoken = isSearch(options) ? searchProtocol : protocol;
+    const stream = await this.#options.network.openStream(task.nodeId, spoken, { signal });
     const abort = () => stream.abort(new Error("no longer wanted"));
     signal.addEventListener("abort", abort, { once: true });
     try {
@@ -181,6 +203,8 @@ export class TaskLogs {
         ...(tail === undefined ? {} : { tail }),
         ...(sinceMs === undefined ? {} : { sinceMs }),
         ...(container === undefined ? {} : { container }),
+        ...(match === undefined ? {} : { match }),
+        ...(untilMs === undefined ? {} : { untilMs }),
       };
       await stream.send(packr.pack(request), { signal });
       for await (const frame of stream.frames()) yield lineSchema.parse(packr.unpack(frame));

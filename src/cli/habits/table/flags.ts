@@ -118,7 +118,6 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--raw", "--no-log-prefix"),
       near("--previous", "", "What a task printed before a restart is shown with the rest."),
       near("--stderr|--stdout|--details", "--json", "In JSON each line names its stream."),
-      near("--until=TIME", "-t", "Logs are shown to their end."),
       near("--all-containers", "", "One container of a pod is shown at a time, by -c."),
     ],
   },
