@@ -144,6 +144,9 @@ export const routes = {
         .optional(),
       /** Nodes, by name or id, that fail for good. */
       kill: z.array(z.string()).max(1_000).default([]),
+      /** Nodes that are drained, and drained ones that get work again. */
+      drain: z.array(z.string()).max(1_000).optional(),
+      resume: z.array(z.string()).max(1_000).optional(),
       addNodes: z
         .array(
           z.strictObject({

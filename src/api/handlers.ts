@@ -27,7 +27,7 @@ import { noticeLoneNetworks } from "./lone-networks.ts";
 import { type IsMadeOf, noticeMovedImages } from "./moved-images.ts";
 import { type Asked, type Asking, namespaceHandlers } from "./namespace-handlers.ts";
 import { type NamesBackend, networkHandlers } from "./network-handlers.ts";
-import { nodeHandlers } from "./node-handlers.ts";
+import { nodeHandlers, supposedEligibility } from "./node-handlers.ts";
 import type { DoctorView } from "./node-views.ts";
 import { type IsPortTaken, withSettledPorts } from "./own-ports.ts";
 import { type PinImage, type Pinning, withPinnedImages } from "./pin-images.ts";
@@ -266,6 +266,7 @@ export function makeHandlers(
         ...scaled.map(
           ({ service, replicas }) => ({ kind: "scale_service", service, replicas, nowMs }) as const,
         ),
+        ...supposedEligibility(backend.facts(), body),
       ];
       const before = backend.facts().state.services;
       const changes = [

@@ -13,6 +13,7 @@ export function historyView(
     const template = templates.get(record.revision);
     const before = templates.get(record.revision - 1);
     const isCurrent = record.revision === revision;
+    const back = template && describeDifference(spec, { ...spec, template }, options);
     return {
       revision: record.revision,
       createdAt: "atMs" in record && record.atMs !== undefined ? timeText(record.atMs) : null,
@@ -23,6 +24,7 @@ export function historyView(
         template === undefined || before === undefined
           ? []
           : [...describeDifference({ ...spec, template: before }, { ...spec, template }, options)],
+      ...(back?.length ? { changesBack: [...back] } : {}),
       status: isCurrent ? "current" : template === undefined ? "forgotten" : "kept",
       hasFailed: "hasFailed" in record,
     };

@@ -42,6 +42,22 @@ export function nodeHandlers(
   };
 }
 
+/** What a plan is to suppose of machines that stay. @throws ApiError `not_found` */
+export function supposedEligibility(
+  facts: Facts,
+  { drain = [], resume = [] }: Partial<Record<"drain" | "resume", readonly string[] | undefined>>,
+): readonly Command[] {
+  const set = (names: readonly string[], eligibility: ClusterNode["eligibility"]) =>
+    names.map(
+      (name): Command => ({
+        kind: "set_eligibility",
+        nodeId: findNode(facts, name).id,
+        eligibility,
+      }),
+    );
+  return [...set(drain, "drain"), ...set(resume, "active")];
+}
+
 /** The node that a name or a whole id means. @throws ApiError `not_found` */
 function findNode({ state }: Facts, text: string): ClusterNode {
   for (const node of state.nodes.values()) {

@@ -51,6 +51,8 @@ export const revisionViewSchema = z.object({
   /** Empty when its template is not kept any more: then nobody can go back to it. */
   image: z.string(),
   changes: z.array(z.string()),
+  /** What going back to it would change now; absent where that is nothing, or cannot be done. */
+  changesBack: z.array(z.string()).optional(),
   status: z.enum(["current", "kept", "forgotten"]),
   /** Its roll-out was given up: the cluster does not go back to it by itself. */
   hasFailed: z.boolean().default(false),
