@@ -28,6 +28,7 @@ import { addSeeing } from "./groups/seeing.ts";
 import { addTokens } from "./groups/tokens.ts";
 import { addUpgrade } from "./groups/upgrade.ts";
 import { addValues } from "./groups/values.ts";
+import { addViewing } from "./groups/viewing.ts";
 import { addVolumes } from "./groups/volumes.ts";
 import { groupedHelp } from "./help.ts";
 import { hasPrinted, parseAndRun } from "./parse.ts";
@@ -54,6 +55,7 @@ export function makeProgram(version: string): Command {
   projectFiles(program);
   program.option("--here", "keep names and lists to the project in this folder");
   addSeeing(program);
+  addViewing(program);
   addNodes(program);
   addFirewall(program);
   addUpgrade(program);

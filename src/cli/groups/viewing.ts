@@ -1,0 +1,19 @@
+import type { Command } from "commander";
+import { client } from "../client-command.ts";
+import { texts } from "./arguments.ts";
+
+const load = {
+  ui: () => import("../commands/ui.ts"),
+};
+
+/** The cluster as it changes. */
+export function addViewing(program: Command): void {
+  client(
+    program
+      .command("ui")
+      .description("see it live: what needs you, and why")
+      .argument("[PLACE...]", "where to begin: a view such as tasks, a service, or a machine")
+      .option("--read-only", "offer no change and no shell"),
+    async (session, [place], options) => (await load.ui()).ui(session, texts(place), options),
+  );
+}

@@ -1,0 +1,46 @@
+import type { PendingView, WhatIfView } from "../api/index.ts";
+import { counted } from "../kernel/index.ts";
+import type { Phrase } from "./words.ts";
+
+export const plain = (text: string): Phrase => ({ text, tone: "plain" });
+export const warning = (text: string): Phrase => ({ text, tone: "warning" });
+
+/** What the scheduler would do, in sentences: one for each kind of move of each service. */
+export function effectOf({ services, pending, isComplete }: WhatIfView): readonly Phrase[] {
+  const moves = services.flatMap(({ service, moves: all }) => {
+    const starts = all.flatMap(({ from, to }) => (from === null && to !== null ? [to] : []));
+    const stops = all.flatMap(({ from, to }) => (to === null && from !== null ? [from] : []));
+    const goes = all.flatMap(({ from, to }) => (from !== null && to !== null ? [to] : []));
+    const told = (nodes: readonly string[], does: string, where: string) => {
+      const verb = nodes.length === 1 ? `${does}s` : does;
+      const text = `${service}: ${counted(nodes.length, "task")} ${verb} ${where} ${some(nodes)}.`;
+      return nodes.length === 0 ? [] : [plain(text)];
+    };
+    return [
+      ...told(starts, "start", "on"),
+      ...told(stops, "stop", "on"),
+      ...told(goes, "move", "to"),
+    ];
+  });
+  return [
+    ...homeless(pending),
+    ...moves,
+    ...(isComplete ? [] : [warning("More would follow than could be played through.")]),
+  ];
+}
+
+function homeless(pending: readonly PendingView[]): readonly Phrase[] {
+  const unplaceable = pending.filter(({ cause }) => cause === "unplaceable");
+  return [...Map.groupBy(unplaceable, ({ service }) => service)].map(([service, tasks]) => {
+    const help = tasks[0]?.wouldHelp ? ` Would be placed by: ${tasks[0].wouldHelp}.` : "";
+    const text = `${service}: ${counted(tasks.length, "task")} would have no place.${help}`;
+    return { text, tone: "broken" };
+  });
+}
+
+/** `n1, n2, n3, n4 and 7 more`, each once. */
+export function some(names: readonly string[]): string {
+  const distinct = [...new Set(names)];
+  const more = distinct.length > 4 ? ` and ${distinct.length - 4} more` : "";
+  return distinct.slice(0, 4).join(", ") + more;
+}

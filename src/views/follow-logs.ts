@@ -1,0 +1,34 @@
+import type { LogEntry } from "../api/index.ts";
+import { messageOf } from "../kernel/index.ts";
+import type { LogLines } from "./log-lines.ts";
+import { keepTrying, type Lasting } from "./retry.ts";
+
+/** Opens the followed logs of a choice of tasks: their last lines, or all from `since` on. */
+export type LogsPort = (asked: {
+  readonly since: string | undefined;
+  readonly signal: AbortSignal;
+}) => AsyncIterable<LogEntry>;
+
+/**
+ * Fills `lines` until `signal` aborts, and goes on after a break with no line twice. `tell` is
+ * called after each line, and with the reason of each break. Never rejects.
+ */
+export function followLogs(
+  open: LogsPort,
+  lines: LogLines,
+  tell: (broken?: string) => void,
+  lasting: Lasting,
+): Promise<void> {
+  const attempt = async () => {
+    const newest = new Map(lines.all.map((line) => [sourceOf(line), line.time]));
+    for await (const entry of open({ since: lines.all.at(-1)?.time, signal: lasting.signal })) {
+      if (entry.time > (newest.get(sourceOf(entry)) ?? "")) lines.add(entry);
+      tell();
+    }
+  };
+  return keepTrying(attempt, (error) => tell(messageOf(error)), lasting);
+}
+
+function sourceOf({ namespace, task, node }: LogEntry): string {
+  return `${namespace}/${task}@${node}`;
+}

@@ -1,0 +1,62 @@
+/**
+ * What the page and the terminal view share, so that they have the same places, words and keys.
+ * It runs in a browser, too: of the API it takes types only.
+ */
+
+export {
+  type Change,
+  changeKinds,
+  changesOfMachine,
+  changesOfService,
+  changesOfWaiting,
+  meaningOf,
+  mostReplicas,
+} from "./changes.ts";
+export { filterOf, searched } from "./filter.ts";
+export { followLogs, type LogsPort } from "./follow-logs.ts";
+export {
+  ageText,
+  clockText,
+  coresText,
+  cpuText,
+  durationText,
+  imageText,
+  latencyText,
+  msOf,
+  percentText,
+  rateText,
+  shortImage,
+  sizeText,
+  throughputText,
+  unknown,
+} from "./formats.ts";
+export { type Destination, destinations, namespacesOf } from "./go-to.ts";
+export { bindings, type Verb, verbOf, verbs } from "./keys.ts";
+export { type Condition, type Link, Live, type WatchPort } from "./live.ts";
+export { type LogLine, LogLines } from "./log-lines.ts";
+export { Mirror, newestFirst } from "./mirror.ts";
+export { logObject, objectName, paramsOf, serviceOf, taskObject } from "./objects.ts";
+export { crumbsOf, type Place, placeOfObject, placeOfTask, taskAt } from "./places.ts";
+export { FigureIndex, figuresEveryMs, type Polled, poll, pollFigures } from "./polling.ts";
+export { type Question, questionOf } from "./questions.ts";
+export { keepTrying, type Lasting } from "./retry.ts";
+export {
+  clusterName,
+  firstService,
+  isMachineTroubled,
+  isServiceTroubled,
+  isTaskTroubled,
+  linkText,
+  type Mark,
+  machineState,
+  marks,
+  marksOf,
+  mostMarks,
+  type Phrase,
+  serviceState,
+  type TaskState,
+  type Tone,
+  taskState,
+  titleOf,
+  totalsOf,
+} from "./words.ts";

@@ -1,0 +1,67 @@
+import type { Figures, FiguresView, LiveTask } from "../api/index.ts";
+import { messageOf } from "../kernel/index.ts";
+import type { Lasting } from "./retry.ts";
+
+/** Machines measure so often. */
+export const figuresEveryMs = 10_000;
+
+/** An answer, or why there is none. */
+export type Polled<T> =
+  | { readonly value: T; readonly error?: undefined }
+  | { readonly value?: undefined; readonly error: string };
+
+/**
+ * Asks at once and then `everyMs` after each answer, more seldom while that fails, until `signal`
+ * aborts. Never rejects.
+ */
+export async function poll<T>(
+  ask: (signal: AbortSignal) => Promise<T>,
+  tell: (polled: Polled<T>) => void,
+  { clock, signal, everyMs }: Lasting & { readonly everyMs: number },
+): Promise<void> {
+  let failures = 0;
+  while (!signal.aborted) {
+    const polled: Polled<T> = await ask(signal).then(
+      (value) => ({ value }),
+      (error: unknown) => ({ error: messageOf(error) }),
+    );
+    if (signal.aborted) return;
+    tell(polled);
+    failures = polled.error === undefined ? 0 : Math.min(failures + 1, 3);
+    await clock.sleep(everyMs * 2 ** Math.max(0, failures - 1), { signal }).catch(() => undefined);
+  }
+}
+
+/** The newest figures, by what they are of. Without an answer none is known. */
+export class FigureIndex {
+  readonly #rows: ReadonlyMap<string, Figures>;
+  /** Machines whose share is missing. */
+  readonly unreachable: readonly string[];
+
+  constructor(view?: FiguresView) {
+    this.#rows = new Map(view?.rows.map((row) => [row.taskId ?? row.object, row]));
+    this.unreachable = view?.unreachable ?? [];
+  }
+
+  /** `service/shop/web`, `node/n1` or `route/shop.example/api`. */
+  of(object: string): Figures | undefined {
+    return this.#rows.get(object);
+  }
+
+  /** By its id: during an update two tasks have one name. */
+  ofTask({ id }: Pick<LiveTask, "id">): Figures | undefined {
+    return this.#rows.get(id);
+  }
+}
+
+/** Tells the newest figures every ten seconds. Old ones are never shown as the present. */
+export function pollFigures(
+  ask: (signal: AbortSignal) => Promise<FiguresView>,
+  tell: (figures: FigureIndex) => void,
+  lasting: Lasting,
+): Promise<void> {
+  return poll(ask, ({ value }) => tell(new FigureIndex(value)), {
+    ...lasting,
+    everyMs: figuresEveryMs,
+  });
+}

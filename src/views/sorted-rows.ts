@@ -1,0 +1,102 @@
+type Row = { readonly id: string };
+
+/** What readers see of rows that are kept in order. */
+export interface Rows<T> {
+  /** In their order. The same array from change to change: read it, keep nothing of it. */
+  readonly all: readonly T[];
+  get(id: string): T | undefined;
+}
+
+export type Order<T> = (a: T, b: T) => number;
+
+/** Rows in an order that never jumps. A change looks at the logarithm of their number. */
+export class SortedRows<T extends Row> implements Rows<T> {
+  readonly all: T[] = [];
+  readonly #byId = new Map<string, T>();
+  readonly #order: Order<T>;
+
+  constructor(order: Order<T>) {
+    this.#order = (a, b) => order(a, b) || byText(a.id, b.id);
+  }
+
+  get(id: string): T | undefined {
+    return this.#byId.get(id);
+  }
+
+  put(row: T): void {
+    const old = this.#byId.get(row.id);
+    if (old !== undefined && this.#order(old, row) === 0) this.all[this.#placeOf(old)] = row;
+    else {
+      this.remove(row.id);
+      this.all.splice(this.#placeOf(row), 0, row);
+    }
+    this.#byId.set(row.id, row);
+  }
+
+  remove(id: string): void {
+    const old = this.#byId.get(id);
+    if (old === undefined) return;
+    this.all.splice(this.#placeOf(old), 1);
+    this.#byId.delete(id);
+  }
+
+  clear(): void {
+    this.all.length = 0;
+    this.#byId.clear();
+  }
+
+  #placeOf(row: T): number {
+    let [low, high] = [0, this.all.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#order(this.all[middle] as T, row) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** The same rows once more, by something that they have in common. */
+export class GroupedRows<T extends Row> {
+  readonly #groups = new Map<string, SortedRows<T>>();
+  readonly #keyOf: (row: T) => string;
+  readonly #order: Order<T>;
+
+  constructor(keyOf: (row: T) => string, order: Order<T>) {
+    this.#keyOf = keyOf;
+    this.#order = order;
+  }
+
+  of(key: string): readonly T[] {
+    return this.#groups.get(key)?.all ?? [];
+  }
+
+  /** Either may be missing: of a row that is new, or gone. */
+  replace(old: T | undefined, row: T | undefined): void {
+    if (old !== undefined) {
+      const group = this.#groups.get(this.#keyOf(old));
+      group?.remove(old.id);
+      if (group?.all.length === 0) this.#groups.delete(this.#keyOf(old));
+    }
+    if (row === undefined) return;
+    const group = this.#groups.get(this.#keyOf(row)) ?? new SortedRows(this.#order);
+    this.#groups.set(this.#keyOf(row), group);
+    group.put(row);
+  }
+
+  clear(): void {
+    this.#groups.clear();
+  }
+}
+
+/** By code units: the same in every locale. */
+export function byText(a: string, b: string): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
+}
+
+/** As {@link byText}, but `n2` before `n10`. */
+export function byName(a: string, b: string): number {
+  const padded = (name: string) => name.replace(/\d+/g, (digits) => digits.padStart(12, "0"));
+  return a === b ? 0 : byText(padded(a), padded(b)) || byText(a, b);
+}
