@@ -36,6 +36,7 @@ const mayImport = {
   views: ["kernel", "api"],
   terminal: ["kernel", "api", "views"],
   page: ["kernel", "api", "views"],
+  web: ["kernel", "api"],
   cli: [
     "kernel",
     "network",
@@ -49,6 +50,7 @@ const mayImport = {
     "api",
     "views",
     "terminal",
+    "web",
   ],
   daemon: [
     "kernel",
@@ -74,6 +76,7 @@ const mayImport = {
     "attention",
     "upgrade",
     "api",
+    "web",
   ],
 };
 
@@ -83,7 +86,7 @@ const leaves =
   "api/quota|api/saved-https|cluster/names|cluster/voter-counts|content/piece|content/portions|network/token|spec/autoscale-spec|spec/balance-spec|spec/build-spec|spec/ingress-spec|spec/limits|spec/login-schema|spec/nearest|spec/network-spec|spec/port-address|spec/registry-login|spec/route-texts|spec/service-name|spec/service-spec|spec/value-spec|spec/values";
 // The proxy process is where the adapters of names run: it plugs them in, and carries their calls.
 // Secrets are sealed as the cluster key is. An engine and its command describe an image alike.
-const doors = `([^/]+/index|images/io/inspection|names/io/(carrier|switchboard)|network/io/seal|api/(console|server)|${leaves})\\.ts$`;
+const doors = `([^/]+/index|images/io/inspection|api/io/accept-console|names/io/(carrier|switchboard)|network/io/seal|api/(console|server)|${leaves})\\.ts$`;
 
 // Commands for people that take a daemon's settings and undo its work: they know both sides.
 const installing = "^src/daemon/(command\\.ts$|install/)";
@@ -96,7 +99,7 @@ const layers = Object.entries(mayImport).map(([folder, allowed]) => ({
 }));
 
 // Computation only, no IO: these packages may be used anywhere.
-const purePackages = "node_modules/(zod|msgpackr|yaml)/";
+const purePackages = "node_modules/(zod|msgpackr|yaml|preact)/";
 
 module.exports = {
   forbidden: [

@@ -1,6 +1,7 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { type OutputChunk, type Plugin, rolldown } from "rolldown";
+import { bundlePage } from "../src/web/io/bundle-page.ts";
 import { root } from "./run.ts";
 
 /** Optional native code: who asks for it does without. */
@@ -18,6 +19,7 @@ export async function bundle(options: {
   readonly isEarlier?: boolean;
 }): Promise<{ readonly packages: readonly string[] }> {
   const { programs, directory } = options;
+  const ofPage: string[] = [];
   await using build = await rolldown({
     input: { ...programs },
     cwd: root,
@@ -25,7 +27,7 @@ export async function bundle(options: {
     external: native,
     // Else a daemon, which takes a few things from its index, would hold all that reads manifests.
     treeshake: { moduleSideEffects: [{ test: /\/src\/spec\/.*\.ts$/, sideEffects: false }] },
-    plugins: [!options.isEarlier && withoutUnused, withPlainBuiltins],
+    plugins: [!options.isEarlier && withoutUnused, withBuiltPage(ofPage), withPlainBuiltins],
     // CommonJS packages name their directory when they load, also where they need nothing there.
     transform: { define: { __dirname: "import.meta.dirname", __filename: "import.meta.filename" } },
     logLevel: "warn",
@@ -40,7 +42,7 @@ export async function bundle(options: {
     comments: false,
   });
   const chunks = output.filter((file): file is OutputChunk => file.type === "chunk");
-  const modules = chunks.flatMap(({ moduleIds }) => moduleIds);
+  const modules = [...chunks.flatMap(({ moduleIds }) => moduleIds), ...ofPage];
   return { packages: [...new Set(modules.flatMap(packageOf))].sort() };
 }
 
@@ -62,6 +64,23 @@ const withoutUnused: Plugin = {
       : null,
   load: (id) => (id === "\0unused" ? "module.exports = {};" : null),
 };
+
+/**
+ * Puts the files of the page in the place of the module that makes them in a checkout. As a part
+ * of the program they go wherever that goes. `modules` is told what they were made of.
+ */
+function withBuiltPage(modules: string[]): Plugin {
+  return {
+    name: "with-built-page",
+    load: async (id) => {
+      if (!id.endsWith("/src/web/io/bundle-page.ts")) return null;
+      const { files, modules: used } = await bundlePage();
+      modules.push(...used);
+      const code = `export const bundlePage = async () => (${JSON.stringify({ files })});`;
+      return { code, moduleType: "js" };
+    },
+  };
+}
 
 /**
  * Takes what Node brings along from the module itself. An `import` of it has Node read all its

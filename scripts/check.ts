@@ -10,6 +10,7 @@ import { root, run } from "./run.ts";
 const steps: readonly { readonly name: string; readonly run: () => Promise<number> }[] = [
   { name: "format and lint", run: () => run("biome", ["check", "--diagnostic-level=error"]) },
   { name: "types", run: () => run("tsc", ["-p", "."]) },
+  { name: "types of the page", run: () => run("tsc", ["-p", "src/page"]) },
   { name: "import rules", run: checkImports },
   { name: "unused code", run: () => run("knip", []) },
 ];
@@ -35,7 +36,7 @@ async function checkImports(): Promise<number> {
     console.error(`  ${rule.name}: ${from} -> ${to}`);
   }
   const sources = readdirSync(join(root, "src"), { recursive: true }).filter((file) =>
-    String(file).endsWith(".ts"),
+    /\.tsx?$/.test(String(file)),
   ).length;
   console.log(`  ${summary.totalCruised} modules seen, ${sources} source files`);
   if (summary.totalCruised < sources) {

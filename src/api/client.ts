@@ -1,4 +1,3 @@
-import type { z } from "zod";
 import type { Bytes, Piece } from "../content/piece.ts";
 import type { RouteResponse } from "./answers.ts";
 import type { ConsoleStream } from "./console-link.ts";
@@ -37,12 +36,23 @@ type Wanted<Name extends RouteName> = Partial<Omit<RouteRequest<Name>, "author" 
 /** Characters of an answer from which on it is checked sooner by a parser that is compiled first. */
 const worthCompilingFor = 100_000;
 
-/** The API as typed functions. Answers are checked against the same schemas that the server uses. */
-export class ApiClient {
-  readonly #transport: ApiTransport;
+/** What an answer has to pass. */
+type Check = { parse(document: unknown, how?: { readonly jitless: boolean }): unknown };
 
-  constructor(transport: ApiTransport) {
-    this.#transport = transport;
+/**
+ * The API as typed functions, which take answers as they come: for the page, to which the schemas
+ * would weigh more than all else. Everybody else uses {@link ApiClient}.
+ */
+export class BareClient {
+  readonly transport: ApiTransport;
+  readonly #checkOf: (name: RouteName) => Promise<Check>;
+
+  constructor(
+    transport: ApiTransport,
+    checkOf: (name: RouteName) => Promise<Check> = async () => ({ parse: (document) => document }),
+  ) {
+    this.transport = transport;
+    this.#checkOf = checkOf;
   }
 
   /** @throws ApiError with the problem's code, or what the transport throws. */
@@ -72,7 +82,7 @@ export class ApiClient {
 
   /** A connection for the frames of a console. @throws ApiError, or what the transport throws. */
   async openConsole(options: { readonly signal: AbortSignal }): Promise<ConsoleStream> {
-    const stream = await this.#transport.openConsole?.(options);
+    const stream = await this.transport.openConsole?.(options);
     if (stream === undefined) throw new ApiError("internal", "There is no way to open a console.");
     return stream;
   }
@@ -101,7 +111,7 @@ export class ApiClient {
     request: Omit<Parameters<ApiTransport["send"]>[0], "path" | "onSent">,
   ): Promise<Answer> {
     const path = pathOf(`${piecesPath}/:digest`, { digest }, { size });
-    const answer = await this.#transport.send({ ...request, path, onSent: () => undefined });
+    const answer = await this.transport.send({ ...request, path, onSent: () => undefined });
     if (answer.status !== 200) throw problemFrom(answer.status, await joined(answer.lines));
     return answer;
   }
@@ -109,22 +119,23 @@ export class ApiClient {
   async #open<Name extends RouteName>(
     name: Name,
     { params, query, body, signal }: Wanted<Name>,
-  ): Promise<{ readonly lines: AsyncIterable<string>; readonly schema: z.ZodType }> {
+  ): Promise<{ readonly lines: AsyncIterable<string>; readonly schema: Check }> {
     const { method, path } = endpointOf(name);
     const text = body === undefined ? undefined : JSON.stringify(body);
     // A daemon hangs up on a body that is too large, which would look as if there were none.
-    if (text !== undefined && Buffer.byteLength(text) > maxRequestBytes) {
+    const size = text === undefined ? 0 : new TextEncoder().encode(text).byteLength;
+    if (size > maxRequestBytes) {
       throw new ApiError(
         "too_large",
-        `The request has ${Buffer.byteLength(text)} bytes; a daemon takes at most ${maxRequestBytes}. Split it into several projects.`,
+        `The request has ${size} bytes; a daemon takes at most ${maxRequestBytes}. Split it into several projects.`,
       );
     }
-    let loading: Promise<z.ZodType> | undefined;
+    let loading: Promise<Check> | undefined;
     const loadSchema = () => {
-      loading ??= responseSchema(name);
+      loading ??= this.#checkOf(name);
       return loading;
     };
-    const { status, lines } = await this.#transport.send({
+    const { status, lines } = await this.transport.send({
       method,
       path: pathOf(path, params ?? {}, query ?? {}),
       body: text,
@@ -139,8 +150,15 @@ export class ApiClient {
   }
 }
 
+/** The API as typed functions. Answers are checked against the same schemas that the server uses. */
+export class ApiClient extends BareClient {
+  constructor(transport: ApiTransport) {
+    super(transport, responseSchema);
+  }
+}
+
 /** Only what this answer needs: see `answers`. */
-async function responseSchema(name: RouteName): Promise<z.ZodType> {
+async function responseSchema(name: RouteName): Promise<Check> {
   const { answers } = await import("./answers.ts");
   return await answers[name]();
 }

@@ -1,5 +1,6 @@
 import type { Clock } from "../kernel/index.ts";
-import { type ConsoleFrame, decodeConsoleFrame, encodeConsoleFrame } from "./console-frame.ts";
+import { decodeConsoleFrame } from "./console-frame.ts";
+import { type ConsoleFrame, encodeConsoleFrame } from "./console-octets.ts";
 import { ApiError } from "./problem.ts";
 
 /** What carries the frames of a console: a connection of a client, or a stream between nodes. */

@@ -1,14 +1,6 @@
 /** Consoles: a process in a container at one end, a person or a script at the other. */
 
-export {
-  type ConsoleEnd,
-  type ConsoleFrame,
-  type ConsoleRequest,
-  type ConsoleSize,
-  consoleChunks,
-  decodeConsoleFrame,
-  encodeConsoleFrame,
-} from "./console-frame.ts";
+export { decodeConsoleFrame } from "./console-frame.ts";
 export {
   ConsoleLink,
   type ConsolePort,
@@ -16,3 +8,11 @@ export {
   type ConsoleTiming,
   consoleTiming,
 } from "./console-link.ts";
+export {
+  type ConsoleEnd,
+  type ConsoleFrame,
+  consoleChunks,
+  encodeConsoleFrame,
+  octetOf,
+} from "./console-octets.ts";
+export type { ConsoleRequest, ConsoleSize } from "./console-request.ts";

@@ -6,11 +6,20 @@
 
 export type { Action, Attention } from "./attention-views.ts";
 export type { Backup } from "./backup-views.ts";
+export {
+  consoleSubprotocol,
+  type Door,
+  keyHeader,
+  keySubprotocol,
+  proofText,
+  sessionPath,
+} from "./browser-session.ts";
 export type { AppliedChanges, Change } from "./change-views.ts";
-export { ApiClient, type ApiTransport } from "./client.ts";
+export { ApiClient, type ApiTransport, BareClient } from "./client.ts";
 export type { CreatedToken, RecoveryView, StatusView, TokenView } from "./cluster-views.ts";
 export type { Handlers, RouteName } from "./contract.ts";
 export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
+export { consolePath, maxConsoleFrameBytes, maxRequestBytes } from "./endpoints.ts";
 export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
 export type { FigureHistory, Figures, FiguresView } from "./figure-views.ts";
 export type { FirewallView, OpenPort } from "./firewall-views.ts";
@@ -30,7 +39,7 @@ export type {
   NodeView,
 } from "./node-views.ts";
 export type { PendingView, RevisionView, WhatIfView, WhyView } from "./planning-views.ts";
-export { ApiError, type ProblemCode } from "./problem.ts";
+export { ApiError, type ProblemCode, problemFrom, problemOf } from "./problem.ts";
 export type { JobView, RunView, ServiceView } from "./service-views.ts";
 export type { LogEntry, TaskView } from "./task-views.ts";
 export { timeText } from "./time-text.ts";

@@ -10,6 +10,7 @@ import type { Libp2pNetwork } from "../network/io/libp2p-network.ts";
 import type { ProxyClient } from "../proxy/io/proxy-client.ts";
 import type { RaftRunner } from "../raft/index.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
+import { BrowserDoor } from "../web/io/browser-door.ts";
 import { Recovery } from "./agreement/recovery.ts";
 import { makeBackend } from "./backend.ts";
 import type { Base, Submit } from "./base.ts";
@@ -144,7 +145,13 @@ export async function startApi(
     ending,
     logger: api,
   };
-  starting.use(await startApiServer({ ...serving, socketPath: paths.remoteApiSocket, access }));
+  const front = new BrowserDoor({
+    door: { takes: "token", nodeId: self },
+    refusalOf: (bearer) => access.refusalOf(bearer),
+  });
+  starting.use(
+    await startApiServer({ ...serving, socketPath: paths.remoteApiSocket, access, front }),
+  );
   starting.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
   if ((base.settings.operator ?? base.settings.operatorGroup) !== undefined) {
     // Where commands look, wherever the data is.

@@ -98,7 +98,7 @@ t.test("what is no console is refused, and harms nobody", async (t) => {
     for await (const chunk of socket) chunks.push(chunk as Buffer);
     return Buffer.concat(chunks).toString("latin1");
   };
-  t.match(await answerTo(upgrade("/v1/console", "websocket")), /^HTTP\/1\.1 404 .*not_found/s);
+  t.match(await answerTo(upgrade("/v1/console", "h2c")), /^HTTP\/1\.1 404 .*not_found/s);
   t.match(await answerTo(upgrade("/v1/status", "skein-console/1")), /^HTTP\/1\.1 404 /);
   const good = upgrade("/v1/console", "skein-console/1");
   const huge = await answerTo(good, Uint8Array.of(0xff, 0xff, 0xff, 0xff, 1));

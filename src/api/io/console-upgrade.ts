@@ -2,11 +2,10 @@ import type { EventEmitter } from "node:events";
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { type Clock, codeOf, messageOf } from "../../kernel/index.ts";
-import type { ConsoleRequest } from "../console-frame.ts";
-import { ConsoleLink, type ConsolePort } from "../console-link.ts";
-import { consolePath, consoleProtocol } from "../endpoints.ts";
-import { ApiError, isProblemCode, type ProblemCode, problemOf, problemStatus } from "../problem.ts";
-import { FrameSocket } from "./frame-socket.ts";
+import { ConsoleLink, type ConsolePort, type ConsoleStream } from "../console-link.ts";
+import type { ConsoleRequest } from "../console-request.ts";
+import { ApiError, isProblemCode, type ProblemCode } from "../problem.ts";
+import { acceptConsole, isConsoleUpgrade, refuseUpgrade } from "./accept-console.ts";
 
 /** Of clients of one API server at a time. */
 const maxConsoles = 256;
@@ -41,18 +40,17 @@ export function serveConsoles(server: Server, options: UpgradeOptions): void {
     socket.on("error", () => undefined);
     const refusal = refusalOf(request, options, count);
     if (refusal !== undefined) {
-      refuse(socket, ...refusal);
+      refuseUpgrade(socket, ...refusal);
       return;
     }
-    if (head.byteLength > 0) socket.unshift(head);
-    socket.write(
-      `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${consoleProtocol}\r\n\r\n`,
-    );
     count += 1;
     socket.once("close", () => {
       count -= 1;
     });
-    void serve(socket, options.lifeOf(request, socket), options);
+    const life = options.lifeOf(request, socket);
+    acceptConsole(request, socket, head)
+      .then((stream) => serve(stream, life, options))
+      .catch(() => socket.destroy());
   });
 }
 
@@ -63,25 +61,18 @@ function refusalOf(
 ): readonly [ProblemCode, string] | undefined {
   const unauthorized = whyUnauthorized(request);
   if (unauthorized !== undefined) return ["unauthorized", unauthorized];
-  if (request.url !== consolePath || request.headers.upgrade !== consoleProtocol) {
+  if (!isConsoleUpgrade(request)) {
     return ["not_found", `Nothing is upgraded at ${request.url} in this API.`];
   }
   return count < maxConsoles ? undefined : ["busy", `This node serves ${count} consoles already.`];
 }
 
-function refuse(socket: Duplex, code: ProblemCode, detail: string): void {
-  const body = JSON.stringify(problemOf(code, detail));
-  socket.end(
-    `HTTP/1.1 ${problemStatus[code]} Refused\r\nContent-Type: application/problem+json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
-  );
-}
-
 async function serve(
-  socket: Duplex,
+  stream: ConsoleStream,
   life: AbortSignal,
   { open, clock, signal }: UpgradeOptions,
 ): Promise<void> {
-  const link = new ConsoleLink(new FrameSocket(socket), clock);
+  const link = new ConsoleLink(stream, clock);
   const end = () => link.abort(new Error("The daemon is stopping."));
   signal.addEventListener("abort", end, { once: true });
   let leaving: NodeJS.Timeout | undefined;

@@ -1,5 +1,5 @@
 import { rm } from "node:fs/promises";
-import type { IncomingMessage } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
@@ -20,6 +20,14 @@ import { servePieceRoutes } from "./piece-routes.ts";
 /** For clients to take the word on why all ends. */
 const farewellMs = 1_000;
 
+/** Sees each request before its token is looked at: the door for browsers. */
+export interface Front {
+  /** Gives a request of a signed-in browser the `Authorization` with which that signed in. */
+  vouch(request: IncomingMessage): void;
+  /** Whether the request was its own, which it has answered then. */
+  answer(request: IncomingMessage, response: ServerResponse): Promise<boolean>;
+}
+
 type ServerOptions = {
   readonly handlers: Handlers;
   /** Unix socket to listen on; what stands there from an earlier run is removed. */
@@ -31,6 +39,7 @@ type ServerOptions = {
   /** Absent where nothing runs that a console could be opened to. */
   readonly consoles?: { readonly open: OpenConsole; readonly clock: Clock };
   readonly content?: Content;
+  readonly front?: Front;
   readonly logger: Logger;
 };
 
@@ -44,6 +53,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
       compilersFactory: { buildValidator: refuseSchemas, buildSerializer: refuseSchemas },
     },
   });
+  if (options.front !== undefined) putInFront(app, options.front);
   const closing = new AbortController();
   const { signal } = closing;
   const ending = options.ending === undefined ? signal : AbortSignal.any([signal, options.ending]);
@@ -104,6 +114,14 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
       await app.close();
     },
   };
+}
+
+function putInFront(app: FastifyInstance, front: Front): void {
+  app.server.on("upgrade", (request: IncomingMessage) => front.vouch(request));
+  app.addHook("onRequest", async ({ raw }, reply) => {
+    if (await front.answer(raw, reply.raw)) reply.hijack();
+    else front.vouch(raw);
+  });
 }
 
 function addRoute(app: FastifyInstance, name: RouteName, handlers: Handlers, lifeOf: LifeOf): void {

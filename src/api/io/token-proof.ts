@@ -1,4 +1,5 @@
 import type { KeyObject } from "node:crypto";
+import { proofText } from "../browser-session.ts";
 
 /** How long the secrets are that are keys: 32 octets, base64url. Older ones are shorter. */
 const keyLength = 43;
@@ -47,5 +48,5 @@ function privateKeyOf(secret: string): KeyObject {
 }
 
 function textOf({ tokenId, nodeId }: Proof): Buffer {
-  return Buffer.from(`skein api 1\n${tokenId}\n${nodeId}`);
+  return Buffer.from(proofText(tokenId, nodeId));
 }
