@@ -22,6 +22,9 @@ export type Verdict = { readonly replicas: number; readonly reason: string };
 
 type Stretch = { readonly fromMs: number; readonly toMs: number; readonly load: Load };
 
+/** So many times what the replicas should take, for this share of a window, is not left to a mean. */
+const surge = { times: 2, ofWindow: 1 / 3 };
+
 /**
  * Decides for one service that is awake. It takes its own beginning for a step in both directions:
  * so a new leader takes back nothing of the one before, without comparing their clocks.
@@ -58,6 +61,13 @@ export class Scaler {
     const stay = (why?: string) => ({ replicas, reason: why ? `${seen} ${why}` : seen });
     const wanted =
       atMs < this.#risesUntilMs ? enoughFor(policy, mean) : replicasFor(policy, mean, replicas);
+    const lasting = this.#lastingLoad(reading);
+    const isSurge = needOf(policy, lasting) >= surge.times * replicas && atMs >= this.#growsFromMs;
+    if (isSurge && enoughFor(policy, lasting) > Math.max(wanted, replicas)) {
+      const time = secondsText(policy.windowMs * surge.ofWindow);
+      const reason = `For about ${time} at least ${loadText(policy, lasting)}.`;
+      return { replicas: enoughFor(policy, lasting), reason };
+    }
     if (wanted > replicas) {
       if (atMs >= this.#growsFromMs) return { replicas: wanted, reason: seen };
       return stay(`It may grow in ${secondsText(this.#growsFromMs - atMs)}.`);
@@ -93,6 +103,15 @@ export class Scaler {
       .filter((peak) => needOf(policy, peak.load) > needOf(policy, mean));
     this.#peaks = [...higher, { fromMs, toMs: atMs, load: mean }];
     return { mean, peak: higher[0]?.load ?? mean };
+  }
+
+  /** The least load of the last part of a window. */
+  #lastingLoad({ atMs, load }: Reading): Load {
+    const policy = this.#policy;
+    return this.#stretches
+      .filter(({ toMs }) => toMs > atMs - policy.windowMs * surge.ofWindow)
+      .map((stretch) => stretch.load)
+      .reduce((least, each) => (needOf(policy, each) < needOf(policy, least) ? each : least), load);
   }
 
   /** A step counts from when it is seen: whether a proposal was taken is not always known. */

@@ -34,6 +34,8 @@ const bugs = [
   ["use does not keep it awake", "scaler", " || isUsed", ""],
   ["only the last window counts", "scaler", "higher[0]?.load ?? mean", "mean"],
   ["a peak counts for ever", "scaler", "peak.fromMs >= atMs - policy.cooldownMs", "true"],
+  ["a surge waits for the mean", "scaler", "times: 2", "times: 99"],
+  ["a spike is taken for a surge", "scaler", "ofWindow: 1 / 3", "ofWindow: 1 / 30"],
   ["there is no tolerance", "need", "tolerance = 1.1", "tolerance = 1"],
   ["an update is overlooked", "reading", "return isOver", "return true"],
   ["a leader remembers its last term", "scaling-loop", "this.#watched.clear();", ""],

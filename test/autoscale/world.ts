@@ -42,7 +42,16 @@ export class World {
   /** In replicas, by tick. */
   readonly #needs: number[] = [];
   /** When each happened last. */
-  readonly #at = { up: never, down: never, use: never, change: 0, answer: 0, blind: never };
+  readonly #at = {
+    up: never,
+    down: never,
+    use: never,
+    change: 0,
+    answer: 0,
+    late: never,
+    anew: 0,
+    blind: never,
+  };
   #nowMs = 0;
   #level = 0;
   #isSilent = false;
@@ -114,6 +123,7 @@ export class World {
     const hasJustStepped = this.#since(Math.max(this.#at.up, this.#at.down)) <= 2 * tickMs;
     if (this.#happens(hasJustStepped ? 0.1 : 0.005)) {
       for (const each of this.#leads) each.set(!each.get());
+      this.#at.anew = this.#nowMs;
       this.#at.change = this.#nowMs;
     }
     if (this.#happens(this.#isSilent ? 0.1 : 0.01)) this.#isSilent = !this.#isSilent;
@@ -125,7 +135,7 @@ export class World {
     const before = this.#replicas;
     if (this.#happens(0.02)) this.#apply(this.#up);
     assert.equal(this.#replicas, before, "the same file changes nothing");
-    if (!this.#isSilent) this.#at.answer = this.#nowMs;
+    this.#at[this.#isSilent ? "late" : "answer"] = this.#nowMs;
     if (this.#since(this.#at.answer) > tickMs) this.#at.blind = this.#nowMs;
     if (this.#isSilent || this.#isUpdating) this.#at.change = this.#nowMs;
   }
@@ -146,13 +156,22 @@ export class World {
     this.#needs.push(this.#level * (0.96 + 0.08 * this.#random.next()));
     if (this.#level === 0) return;
     this.#at.use = this.#nowMs;
-    if (this.#replicas === 0) this.#apply(stepTo(1, this.#state.get()));
+    if (this.#replicas > 0) return;
+    this.#apply(stepTo(1, this.#state.get()));
+    this.#at.anew = this.#nowMs;
   }
 
   #checkGrowth(before: number): void {
     assert(this.#since(this.#at.down) >= windowMs, "a step down is not taken back in a window");
     const margin = this.#since(this.#at.up) <= windowMs ? 1 : 1.05;
     assert(Math.max(...this.#needs.slice(-6)) > before * margin, "wavering load moves nothing");
+    const lastTwo = Math.min(...this.#needs.slice(-2));
+    const mean = this.#needs.slice(-5).reduce((sum, each) => sum + each, 0) / 5;
+    const isSeenWhole = this.#since(this.#at.late) > windowMs;
+    assert(
+      !isSeenWhole || before === 0 || this.#replicas <= Math.ceil(Math.max(mean, lastTwo)),
+      "a single spike counts by its share of the window",
+    );
     this.#at.up = this.#nowMs;
   }
 
@@ -172,6 +191,13 @@ export class World {
     const least = Math.min(max, (this.#level * 0.96) / 1.1);
     const most = Math.max(1, this.#min, Math.ceil(this.#level * 1.04));
     assert(calmMs < 2 * windowMs || this.#replicas >= least, "it grows within two windows");
+    const isFree =
+      this.#since(Math.max(this.#at.down, this.#at.anew)) > windowMs + 2 * tickMs &&
+      this.#since(this.#at.late) > tickMs;
+    assert(
+      !isFree || calmMs < tickMs || this.#replicas >= Math.min(max, (this.#level * 0.96) / 2),
+      "a surge is followed within half a window",
+    );
     assert(calmMs < 2 * cooldownMs || this.#replicas <= most, "it shrinks within two cooldowns");
     assert(
       calmMs < 2 * idleMs || this.#level > 0 || this.#replicas === this.#min,
