@@ -7,6 +7,8 @@ const settingsCost = 10;
 const crumbBytes = 5;
 /** Streams in one turn of the loop. Twice what may be open: half were reset as they were sent. */
 const streamsAtOnceMax = 256;
+/** Of these, reset before the next one was sent: nobody changes his mind so often in a moment. */
+const stillbornMax = 32;
 /** With the preface, before the server has said anything: four for each stream that may be open. */
 const firstFramesMax = 512;
 const prefaceBytes = 24;
@@ -45,8 +47,8 @@ export class Conduct {
     this.#allowance -= 1;
   }
 
-  streamsCameAtOnce(count: number): void {
-    if (count > streamsAtOnceMax) this.#allowance = -1;
+  streamsCameAtOnce(count: number, stillborn: number): void {
+    if (count > streamsAtOnceMax || stillborn > stillbornMax) this.#allowance = -1;
   }
 
   /** One of many in its stream. It is passed on with others, so its head is excused here. */

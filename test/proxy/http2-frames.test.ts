@@ -107,6 +107,23 @@ t.test("who floods is sent away, and another client stays", async (t) => {
   t.has(await askOver(other), { body: "ok" });
 });
 
+t.test("a client may give up all that it has asked, but not each as it asks", async (t) => {
+  const cancel = (stream: number) => frame("reset", stream, uint32(8));
+  const verdictOn = async (frames: readonly Buffer[]) => {
+    const socket = send([]);
+    t.teardown(() => socket.destroy());
+    await once(socket, "data");
+    socket.write(Buffer.concat([...frames, head(201)]));
+    return await verdict(socket);
+  };
+  const asked = times(100, (stream) => [head(stream)]);
+  t.equal(await verdictOn([...asked, ...times(100, (stream) => [cancel(stream)])]), "data ok");
+  t.match(
+    await verdictOn(times(40, (stream) => [head(stream), cancel(stream)])),
+    /^(goaway 11|closed)$/,
+  );
+});
+
 t.test("small frames are gathered, in their order", async (t) => {
   const stream = new PassThrough();
   const pieces: string[] = [];

@@ -74,6 +74,10 @@ export class ClientStream implements ExchangeClient {
     return this.#answer.hasBegun;
   }
 
+  get isClosed(): boolean {
+    return this.#stream.closed;
+  }
+
   get heldBytes(): number {
     return this.#stream.readableLength;
   }

@@ -44,6 +44,8 @@ export class Http2Connection implements ServedConnection {
   readonly #conduct: Conduct;
   readonly #streams = new Roster<ClientStream>();
   readonly #unstarted: ClientStream[] = [];
+  /** Of those, how many were reset before the next one came. */
+  #stillborn = 0;
   #restsSinceMs: number;
   #hasGreeted = false;
   #isSentAway = false;
@@ -153,9 +155,10 @@ export class Http2Connection implements ServedConnection {
       request.abort();
       this.#onClosed(stream, request);
     });
+    if (this.#unstarted.at(-1)?.isClosed) this.#stillborn += 1;
     // After all that came with it: a short body travels with its head, and a reset reaches no replica.
     if (this.#unstarted.push(request) === 1) setImmediate(this.#startAll);
-    this.#conduct.streamsCameAtOnce(this.#unstarted.length);
+    this.#conduct.streamsCameAtOnce(this.#unstarted.length, this.#stillborn);
     this.#endFlood();
     // Only this makes Node stop within a read, which may hold thousands of streams more. It is safe
     // while no stream can be waiting for its trailers.
@@ -170,6 +173,7 @@ export class Http2Connection implements ServedConnection {
   };
 
   readonly #startAll = (): void => {
+    this.#stillborn = 0;
     for (const request of this.#unstarted.splice(0)) request.start();
   };
 
