@@ -118,7 +118,7 @@ export type Start = {
 };
 
 /** While requests wait, each pause is theirs too. A command costs more than a connection. */
-const awaitedPausesMs = { tcp: 20, http: 20, command: 100 };
+const awaitedPausesMs = { tcp: 10, http: 20, command: 100 };
 
 /** The longest pause between the probes of a container that does not serve yet. */
 export function longestPauseMs(

@@ -8,6 +8,8 @@ import {
 import { startReportLoop } from "../../src/daemon/report/report-loop.ts";
 import { Cell, nodeId, taskId } from "../../src/kernel/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
+import { scaledTo } from "../autoscale/services.ts";
+import { task } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 
 const status: TaskStatus = {
@@ -136,4 +138,23 @@ t.test("what a person has to look at goes to everybody, and goes when it is over
   await clock.advance(6_000);
   t.equal(last()?.portProblems, undefined);
   t.equal(last()?.warnings, undefined);
+});
+
+t.test("a replica for which requests are held is told of without a pause", async (t) => {
+  for (const [replicas, expected] of [
+    [1, 1],
+    [2, 0],
+  ] as const) {
+    const { clock, state, statuses, hasLooked, published, loop } = startDaemon();
+    t.teardown(() => loop[Symbol.dispose]());
+    const only = task({ id: status.taskId });
+    state.set({ ...scaledTo(replicas), tasks: new Map([[only.id, only]]) });
+    hasLooked.set(true);
+    await clock.advance(100);
+    published.length = 0;
+    statuses.set([status]);
+    t.equal(published.length, expected, `of ${replicas}`);
+    await clock.advance(100);
+    t.equal(published.length, 1, "and once only");
+  }
 });

@@ -2,6 +2,7 @@ import {
   type ClusterState,
   encodeReport,
   type ImageAhead,
+  isServing,
   maxImagesAhead,
   maxPendingReasons,
   maxPendingServices,
@@ -196,6 +197,9 @@ export function startReportLoop(options: ReportOptions): Disposable {
     delayMs: coalesceMs,
     clock,
   });
+  const stopHurrying = statuses.subscribe(() => {
+    if (last !== undefined && hasWoken(state.get(), statuses.get(), last.tasks)) look();
+  });
   const sendNowAndThen = () => {
     if (hasLooked.get()) {
       const report = current();
@@ -210,6 +214,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
   return {
     [Symbol.dispose]: () => {
       stop();
+      stopHurrying();
       stopping.abort();
     },
   };
@@ -254,6 +259,20 @@ function begun(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
     ({ phase, network }) =>
       network !== undefined || (phase !== "preparing" && phase !== "starting"),
   );
+}
+
+/** Whether the one replica of a service that slept has begun to serve: requests are held for it. */
+function hasWoken(
+  state: ClusterState,
+  tasks: readonly TaskStatus[],
+  last: readonly TaskStatus[],
+): boolean {
+  return tasks.filter(isServing).some(({ taskId }) => {
+    const task = state.tasks.get(taskId);
+    const service = task && state.services.get(task.service);
+    if (service?.spec.autoscale?.min !== 0 || service.scaling?.replicas !== 1) return false;
+    return !last.some((each) => each.taskId === taskId && isServing(each));
+  });
 }
 
 function hasProgressed(report: NodeReport, last: NodeReport): boolean {
