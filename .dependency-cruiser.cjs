@@ -19,7 +19,7 @@ const mayImport = {
   deliveries: ["kernel", "content", "spec", "runtime"],
   agent: ["kernel", "spec", "cluster", "runtime", "figures"],
   names: ["kernel", "spec", "cluster"],
-  proxy: ["kernel", "spec", "cluster", "names"],
+  proxy: ["kernel", "spec", "cluster", "names", "figures"],
   events: ["kernel", "spec", "cluster"],
   attention: ["kernel", "spec", "cluster", "scheduler"],
   api: [

@@ -98,6 +98,10 @@ class RunningAgent implements Agent {
     return this.#statuses;
   }
 
+  get containers(): readonly Container[] {
+    return this.#seen.containers;
+  }
+
   get hasLooked(): ReadableCell<boolean> {
     return this.#hasLooked;
   }

@@ -1,6 +1,6 @@
 import type { ClusterState, Observations, Task, TaskStatus } from "../cluster/index.ts";
 import type { Clock, Logger, NodeId, ReadableCell, TaskId } from "../kernel/index.ts";
-import type { ContainerRuntime } from "../runtime/index.ts";
+import type { Container, ContainerRuntime } from "../runtime/index.ts";
 import type { Probes } from "./health.ts";
 import type { Incident } from "./incident.ts";
 import type { LimitWatchOptions } from "./limit-watch.ts";
@@ -44,6 +44,8 @@ export type AgentOptions = {
 export interface Agent extends AsyncDisposable {
   /** What this node has to say of its tasks. */
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
+  /** As the engine has listed them last. */
+  readonly containers: readonly Container[];
   /** Whether it has seen its containers: until then it knows of none, which says nothing. */
   readonly hasLooked: ReadableCell<boolean>;
   /** Whether the engine has not answered for long: what has ended cannot be started again. */

@@ -6,6 +6,7 @@ import { contentRoutes } from "./content-routes.ts";
 import { deliveryRoutes } from "./delivery-routes.ts";
 import type { RouteName } from "./endpoints.ts";
 import { eventRoutes } from "./event-routes.ts";
+import { figureRoutes } from "./figure-routes.ts";
 import { firewallRoutes } from "./firewall-routes.ts";
 import { imageRoutes } from "./image-routes.ts";
 import { intentRoutes, queueQuery } from "./intent-routes.ts";
@@ -61,6 +62,7 @@ export const routes = {
     body: undefined,
   },
   ...nodeRoutes,
+  ...figureRoutes,
   ...firewallRoutes,
   ...upgradeRoutes,
   ...eventRoutes,
@@ -316,6 +318,7 @@ export type Handlers = {
   ) => AsyncIterable<RouteResponse<Name>>;
 };
 
+export type FigureHandlers = Pick<Handlers, keyof typeof figureRoutes>;
 export type FirewallHandlers = Pick<Handlers, keyof typeof firewallRoutes>;
 export type UpgradeHandlers = Pick<Handlers, keyof typeof upgradeRoutes>;
 export type SupplyHandlers = Pick<Handlers, keyof typeof supplyRoutes>;

@@ -61,6 +61,8 @@ const endpoints = {
   logs: "GET /v1/logs",
   listEvents: "GET /v1/events",
   watchEvents: "GET /v1/watch/events",
+  listFigures: "GET /v1/figures",
+  figureHistory: "GET /v1/figures/history",
   listIntents: "GET /v1/intents",
   cancelIntent: "DELETE /v1/intents/:number",
   applyIntent: "POST /v1/intents/:number/apply",

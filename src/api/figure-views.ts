@@ -24,16 +24,20 @@ export const figuresViewSchema = z.object({
   time,
   rows: z.array(
     figuresSchema.extend({
-      /** `task/shop/web.2`, `service/shop/web`, `node/n1` or `route/shop.example/api`. */
+      /** `task/shop/web.2`, `service/shop/web`, `node/n1`, `route/shop.example/api` or `route/:8080`. */
       object: z.string(),
       namespace: z.string().nullable(),
       /** Of a task. */
       taskId: z.string().optional(),
       node: z.string().optional(),
+      /** Of a route: those that it leads to. */
+      services: z.array(z.string()).optional(),
     }),
   ),
   /** Machines whose share is missing, as they do not answer. */
   unreachable: z.array(z.string()),
+  /** Machines whose requests are missing: their proxy does not answer, or is too old to count. */
+  uncounted: z.array(z.string()).optional(),
 });
 
 export const figureHistorySchema = z.object({

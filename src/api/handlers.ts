@@ -15,7 +15,13 @@ import { isPinned, type ServiceSpec } from "../spec/index.ts";
 import type { Change } from "./change-views.ts";
 import { changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
 import type { CreatedToken, RecoveryView } from "./cluster-views.ts";
-import type { FirewallHandlers, Handlers, SupplyHandlers, UpgradeHandlers } from "./contract.ts";
+import type {
+  FigureHandlers,
+  FirewallHandlers,
+  Handlers,
+  SupplyHandlers,
+  UpgradeHandlers,
+} from "./contract.ts";
 import { type EventsBackend, eventHandlers } from "./event-handlers.ts";
 import { fittedToRules } from "./half-upgraded.ts";
 import { withSecretsRestored } from "./hidden-values.ts";
@@ -104,7 +110,10 @@ export interface ApiBackend extends EventsBackend, LogsBackend {
 /** The API's behaviour, without HTTP. */
 export function makeHandlers(
   backend: ApiBackend,
-): Omit<Handlers, keyof SupplyHandlers | keyof FirewallHandlers | keyof UpgradeHandlers> {
+): Omit<
+  Handlers,
+  keyof SupplyHandlers | keyof FigureHandlers | keyof FirewallHandlers | keyof UpgradeHandlers
+> {
   async function submit(command: Command, { author, signal }: Asking): Promise<number> {
     return indexOf(await backend.submit(command, { author, signal }));
   }

@@ -3,6 +3,7 @@
 export type { ApiAccess } from "./access.ts";
 export { changeOf, withRevision } from "./changes.ts";
 export type {
+  FigureHandlers,
   FirewallHandlers,
   RouteRequest,
   SupplyHandlers,

@@ -15,6 +15,7 @@ import { Recovery } from "./agreement/recovery.ts";
 import { makeBackend } from "./backend.ts";
 import type { Base, Submit } from "./base.ts";
 import { Doctor } from "./doctor/doctor.ts";
+import type { Measuring } from "./figures/start-figures.ts";
 import type { Firewall } from "./firewall/start-firewall.ts";
 import { ClusterEvents } from "./history/cluster-events.ts";
 import type { EventRecorder } from "./history/event-recorder.ts";
@@ -41,6 +42,7 @@ export async function startApi(
     readonly runtime: ContainerRuntime;
     readonly proxy: ProxyClient;
     readonly supplies: Supplies;
+    readonly figures: Measuring;
     readonly firewall: Firewall;
     readonly upgrades: Upgrades;
     readonly trust: Trust;
@@ -127,6 +129,7 @@ export async function startApi(
   const handlers = {
     ...makeHandlers(backend),
     ...supplies.handlers,
+    ...parts.figures.handlers,
     ...parts.firewall.handlers,
     ...parts.upgrades.handlers,
   };

@@ -15,6 +15,7 @@ import { submitter } from "./agreement/submit.ts";
 import { startVoterLoop } from "./agreement/voter-loop.ts";
 import { sentencesOf } from "./backend.ts";
 import { type Base, type DaemonOptions, enter } from "./base.ts";
+import { startFigures } from "./figures/start-figures.ts";
 import { startFirewall } from "./firewall/start-firewall.ts";
 import { startEvents } from "./history/start-events.ts";
 import { announceSelf } from "./identity/announce-self.ts";
@@ -197,7 +198,9 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     runtime,
     starting,
   });
+  const figures = startFigures(base, { network, observations, proxy, agent, starting });
   const explainScaling = startScaling(base, {
+    meter: figures.taskMeter,
     network,
     raft,
     observations,
@@ -233,6 +236,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   });
   const warnings = await startReporting(base, {
     upgrade: upgrades.news,
+    meter: figures.machineMeter,
     firewall,
     supplies,
     runtime,
@@ -255,6 +259,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const { createToken } = await startApi(base, {
     upgrades,
     firewall,
+    figures,
     explainScaling,
     supplies,
     network,

@@ -1,11 +1,23 @@
+/** The processes of one container. */
+export interface Consumer {
+  /** What they have used since its start; undefined once it has ended. */
+  consumption(): Consumption | undefined;
+}
+
+type Consumption = {
+  /** For how long they have run, summed over the CPUs. */
+  readonly cpuMs: number;
+  readonly throttledMs: number | undefined;
+  /** Now, without the cache of files that the kernel would drop first: as `docker stats` has it. */
+  readonly memoryBytes: number | undefined;
+};
+
 /** The kernel's counters of one container since its start; undefined once it has ended. */
-export interface ControlGroup {
+export interface ControlGroup extends Consumer {
   /** Processes that were killed for lack of memory. */
   oomKills(): number | undefined;
   /** For how long it had work and was not let run, summed over the CPUs. */
   throttledMs(): number | undefined;
-  /** For how long it has run, summed over the CPUs. */
-  cpuMs(): number | undefined;
 }
 
 /** What the kernel of this machine counts. */
@@ -16,7 +28,7 @@ export interface KernelCounters {
 }
 
 /** The text of a file; undefined where it cannot be read. */
-type Read = (path: string) => string | undefined;
+export type Read = (path: string) => string | undefined;
 
 const root = "/sys/fs/cgroup";
 
@@ -39,16 +51,29 @@ export function controlGroupOf(
     };
   };
   // A machine may have both versions: a controller is of the second unless the first has it.
+  const throttledMs = folders.has("cpu")
+    ? counter("cpu", "cpu.stat", "throttled_time", 1e6)
+    : counter("", "cpu.stat", "throttled_usec", 1e3);
+  const usedMs = folders.has("cpuacct")
+    ? counter("cpuacct", "cpuacct.usage", "", 1e6)
+    : counter("", "cpu.stat", "usage_usec", 1e3);
+  const chargedBytes = folders.has("memory")
+    ? counter("memory", "memory.usage_in_bytes", "")
+    : counter("", "memory.current", "");
+  const idleBytes = folders.has("memory")
+    ? counter("memory", "memory.stat", "total_inactive_file")
+    : counter("", "memory.stat", "inactive_file");
   return {
     oomKills: folders.has("memory")
       ? counter("memory", "memory.oom_control", "oom_kill")
       : counter("", "memory.events", "oom_kill"),
-    throttledMs: folders.has("cpu")
-      ? counter("cpu", "cpu.stat", "throttled_time", 1e6)
-      : counter("", "cpu.stat", "throttled_usec", 1e3),
-    cpuMs: folders.has("cpuacct")
-      ? counter("cpuacct", "cpuacct.usage", "", 1e6)
-      : counter("", "cpu.stat", "usage_usec", 1e3),
+    throttledMs,
+    consumption: () => {
+      const [cpuMs, charged] = [usedMs(), chargedBytes()];
+      if (cpuMs === undefined) return undefined;
+      const memoryBytes = charged && Math.max(0, charged - (idleBytes() ?? 0));
+      return { cpuMs, throttledMs: throttledMs(), memoryBytes };
+    },
   };
 }
 

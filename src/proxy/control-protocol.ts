@@ -157,6 +157,8 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   /** What was asked of metered services since the last such question. */
   z.object({ kind: z.literal("demand") }),
   wantedSchema,
+  /** What each route was asked since the last such question. */
+  z.object({ kind: z.literal("traffic") }),
   /** How names are, and what was refused since the last such question. */
   z.object({ kind: z.literal("names") }),
   /** To the proxy that this command starts. Refused where that fails, and then all goes on. */
@@ -213,6 +215,15 @@ const demandSchema = z.record(text, z.object({ concurrency: z.number(), isUsed: 
 
 export type DemandFigures = z.infer<typeof demandSchema>;
 
+const trafficSchema = z.object({
+  kind: z.literal("traffic"),
+  spanMs: z.number(),
+  /** Those that had requests; once for each worker that saw some. */
+  routes: z.array(z.object({ service, name: z.string(), row: z.array(z.number()).readonly() })),
+});
+
+export type CountedTraffic = Omit<z.infer<typeof trafficSchema>, "kind">;
+
 export const controlAnswerSchema = z.discriminatedUnion("kind", [
   helloAnswerSchema,
   z.object({ kind: z.literal("configure"), problems: z.array(problemSchema).readonly() }),
@@ -222,6 +233,7 @@ export const controlAnswerSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("inUse"), counts: z.record(z.string(), z.number()) }),
   statsSchema,
   z.object({ kind: z.literal("demand"), services: demandSchema }),
+  trafficSchema,
   wantedSchema,
   z.object({
     kind: z.literal("names"),

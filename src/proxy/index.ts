@@ -1,9 +1,16 @@
 /** Routing: agreed and observed facts become a route table; the proxy process acts on it. */
-export type { PortProblem, ProxyConfiguration, ProxyStats, TableAck } from "./control-protocol.ts";
+export type {
+  CountedTraffic,
+  PortProblem,
+  ProxyConfiguration,
+  ProxyStats,
+  TableAck,
+} from "./control-protocol.ts";
 export { proxyRevision, proxyWorkersMax } from "./control-protocol.ts";
 export { HostRouter } from "./host-router.ts";
 export { type NamedCertificate, namesNode, nodeUri } from "./node-name.ts";
 export { planRoutes, type RoutingFacts } from "./plan-routes.ts";
+export { countedRoutesOf } from "./route-names.ts";
 export type {
   Backend,
   Endpoint,

@@ -15,16 +15,11 @@ import {
 } from "../cluster/index.ts";
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import { planNames } from "../names/index.ts";
-import {
-  atAddress,
-  isHttpPort,
-  isLoopback,
-  type PortSpec,
-  type ServiceSpec,
-} from "../spec/index.ts";
+import { atAddress, isHttpPort, type PortSpec, type ServiceSpec } from "../spec/index.ts";
 import { withBalancing } from "./plan-balancing.ts";
 import { httpsPortHolder, withoutTls } from "./plan-https.ts";
 import { planMetering } from "./plan-metering.ts";
+import { isRelayedPort, isRoutedPort } from "./route-names.ts";
 import {
   type Backend,
   type Balancing,
@@ -119,21 +114,12 @@ function speaksH2c({ ports, ingress }: ServiceSpec, target: number): boolean {
   );
 }
 
-/** Datagrams and long ranges travel as calls do, by the table of names. */
-function isRoutedPort({ mode, protocol, published, count }: PortSpec): boolean {
-  return mode === "ingress" && protocol === "tcp" && published !== undefined && count === undefined;
-}
-
-function routeOf(
-  { published = 0, address, proxyProtocol, appProtocol, isH2c }: PortSpec,
-  backend: Backend,
-): NarrowPort {
-  // Who calls there is often the machine's own web server, whose X-Forwarded-For has to arrive.
-  const isUnread = appProtocol === "auto" && isLoopback(address);
+function routeOf(port: PortSpec, backend: Backend): NarrowPort {
+  const { published = 0, address, proxyProtocol, appProtocol, isH2c } = port;
   return {
     port: published,
     ...(address && { address }),
-    appProtocol: isUnread || proxyProtocol ? "tcp" : appProtocol,
+    appProtocol: isRelayedPort(port) ? "tcp" : appProtocol,
     ...(proxyProtocol && { proxyProtocol }),
     ...(isH2c && !proxyProtocol && { readsHttp2: true }),
     backend,

@@ -21,7 +21,7 @@ function watching(first: Container = running, notes = new Map<string, number>())
       oomKills: () => kernel.allKills,
       groupOf: () => ({
         oomKills: () => kernel.kills,
-        cpuMs: () => 0,
+        consumption: () => undefined,
         throttledMs: () => (clock.monotonic() - fromMs) * kernel.share,
       }),
     },

@@ -1,12 +1,12 @@
 import t from "tap";
 import { CpuMeter } from "../../src/daemon/scaling/cpu-meter.ts";
 import { measureNode } from "../../src/daemon/scaling/node-meter.ts";
-import { controlGroupOf } from "../../src/figures/control-group.ts";
 import { Cell } from "../../src/kernel/index.ts";
 import { ProxyError } from "../../src/proxy/errors.ts";
 import type { Container } from "../../src/runtime/index.ts";
 import { task, updateTasks } from "../builders.ts";
 import { taskStatus } from "../cluster/reports.ts";
+import { meterOf } from "../figures/kernel.ts";
 import { clusterWith, up, web } from "./services.ts";
 
 const options = { signal: new AbortController().signal };
@@ -23,16 +23,13 @@ const container: Container = {
 /** A node with one replica; each measurement is a second after the last. */
 function nodeWith(filesAt: (seconds: number) => Readonly<Record<string, string>>) {
   let seconds = 0;
+  const meter = meterOf([container], () => filesAt(seconds));
   return {
     state: new Cell(clusterWith(up({ cpuPercent: 50 }), updateTasks({ create: [task()] }))),
     statuses: new Cell([taskStatus()]),
     proxy: { takeDemand: async () => ({ [web]: { concurrency: 3, isUsed: true } }) },
     readCallers: async () => [],
-    cpu: new CpuMeter({
-      runtime: { list: async () => [container] },
-      counters: { groupOf: (of) => controlGroupOf(of, (path) => filesAt(seconds)[path]) },
-      clock: { monotonic: () => ++seconds * 1_000 },
-    }),
+    cpu: new CpuMeter(meter, { monotonic: () => ++seconds * 1_000 }),
   };
 }
 

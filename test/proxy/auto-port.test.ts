@@ -1,5 +1,6 @@
 import { connect, createServer, type Socket } from "node:net";
 import t, { type Test } from "tap";
+import { Tally } from "../../src/figures/index.ts";
 import { taskId } from "../../src/kernel/index.ts";
 import { Balancer } from "../../src/proxy/balancer.ts";
 import type { Endpoint } from "../../src/proxy/index.ts";
@@ -53,7 +54,7 @@ async function serveUndecided(
     endpoints.map((endpoint) => new UpstreamEndpoint(endpoint, usage)),
     0,
   );
-  const backend = { service: web, balancer, listenBalancer: balancer };
+  const backend = { service: web, balancer, listenBalancer: balancer, tally: new Tally() };
   const context = contextWith({ nowMs, usage });
   return { client, socket, connection: new UndecidedConnection(socket, () => backend, context) };
 }

@@ -1,5 +1,6 @@
 import { connect, createServer, type Socket } from "node:net";
 import t, { type Test } from "tap";
+import { Tally } from "../../src/figures/index.ts";
 import { Balancer } from "../../src/proxy/balancer.ts";
 import type { Endpoint } from "../../src/proxy/index.ts";
 import { LocalUsage } from "../../src/proxy/io/local-usage.ts";
@@ -121,7 +122,7 @@ async function serveSlowly(t: Test, endpoints: readonly Endpoint[], nowMs: () =>
   const usage = new LocalUsage();
   const upstreams = endpoints.map((endpoint) => new UpstreamEndpoint(endpoint, usage));
   const balancer = new Balancer(upstreams, 0);
-  const backend = { service: web, balancer, listenBalancer: balancer };
+  const backend = { service: web, balancer, listenBalancer: balancer, tally: new Tally() };
   const context = contextWith({ nowMs, usage });
   return { client, socket, connection: serveHttp(socket, () => ({ backend }), context) };
 }

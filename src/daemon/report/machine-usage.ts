@@ -9,10 +9,10 @@ const intervalMs = 5_000;
 /** Smaller changes, as shares of the whole, are not worth a message to everybody. */
 const noticeable = { cpu: 0.05, memory: 0.02, disk: 0.01 };
 
-type Meter = { read(): Promise<MachineUsage> };
+export type MachineMeter = { read(): Promise<MachineUsage> };
 
 /** What is in use of this machine since the call before, and of the disk that holds `directory`. */
-export function machineMeter(directory: string): Meter {
+export function machineMeter(directory: string): MachineMeter {
   let before = cpuTimes();
   return {
     read: async () => {
@@ -44,7 +44,7 @@ function cpuTimes(): { readonly totalMs: number; readonly idleMs: number; readon
 
 /** Measures from time to time; the cell changes only when the figures have changed noticeably. */
 export function watchUsage(options: {
-  readonly meter: Meter;
+  readonly meter: MachineMeter;
   /** What the shares are of. */
   readonly capacity: { readonly cpuMillis: number; readonly memoryBytes: number };
   readonly clock: Clock;

@@ -16,7 +16,7 @@ import { watchPortAddresses } from "../traffic/machine-ports.ts";
 import type { Trust } from "../trust/start-trust.ts";
 import type { TokenTime } from "../trust/token-time.ts";
 import { diskWarnings } from "./disk-warning.ts";
-import { machineMeter, watchUsage } from "./machine-usage.ts";
+import { type MachineMeter, watchUsage } from "./machine-usage.ts";
 import { watchReachability } from "./reachability.ts";
 import { startReportLoop, type UpgradeNews } from "./report-loop.ts";
 
@@ -31,6 +31,7 @@ export async function startReporting(
     readonly kind: Awaited<ReturnType<typeof startRuntime>>["kind"];
     readonly supplies: Pick<ContainerRuntime, "ensureImage">;
     readonly agent: Awaited<ReturnType<typeof startNodeAgent>>;
+    readonly meter: MachineMeter;
     readonly volumes: ReadableCell<readonly SoughtVolume[]>;
     readonly routesIndex: ReadableCell<number>;
     readonly awaited: ReadableCell<readonly TaskId[]>;
@@ -125,7 +126,7 @@ export async function startReporting(
       portAddresses: watchPortAddresses(store.state, { clock, signal: measuring.signal }),
       warnings,
       usage: watchUsage({
-        meter: machineMeter(paths.data),
+        meter: parts.meter,
         capacity: info,
         clock,
         logger,

@@ -38,13 +38,8 @@ export async function measureNode(
   );
   const timedOf = (key: ServiceKey, { spec }: Service) =>
     spec.autoscale?.cpuPercent === undefined ? [] : (serving.get(key) ?? []);
-  const [demandOf, cpu] = await Promise.all([
-    askProxy(sources, options),
-    sources.cpu.measure(
-      scaled.flatMap(([key, service]) => timedOf(key, service)),
-      options,
-    ),
-  ]);
+  const cpu = sources.cpu.measure(scaled.flatMap(([key, service]) => timedOf(key, service)));
+  const demandOf = await askProxy(sources, options);
   const figures: NodeFigures = {};
   for (const [key, service] of scaled) {
     const used = timedOf(key, service).map(({ taskId }) => cpu.get(taskId));
@@ -53,7 +48,7 @@ export async function measureNode(
       isUsed: false,
       cpuMillis: used.reduce((sum: number, each = 0) => sum + each, 0),
       ...(used.includes(undefined) && {
-        missing: "`cpu` needs the control groups of a container engine on that machine",
+        missing: "its daemon sees neither the control groups nor the processes of its tasks",
       }),
       ...(isMetered(service) && demandOf(key)),
     };

@@ -4,7 +4,7 @@ import type { WhyView } from "../../api/index.ts";
 import { nodeFiguresSchema, policyOf, ScalingLoop, targetsText } from "../../autoscale/index.ts";
 import { autoscaleOf, isAsleep, replicasOf, type TaskStatus } from "../../cluster/index.ts";
 import { serviceObject } from "../../events/index.ts";
-import { kernelCounters } from "../../figures/io/control-groups.ts";
+import type { TaskMeter } from "../../figures/index.ts";
 import {
   type NodeId,
   type ReadableCell,
@@ -30,6 +30,7 @@ type Cancellable = { readonly signal: AbortSignal };
 
 type ScalingParts = Omit<SupplyParts, "content" | "trust" | "isSettled"> & {
   readonly proxy: ProxyClient;
+  readonly meter: TaskMeter;
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
 };
 
@@ -40,12 +41,12 @@ export type ExplainScaling = (
 
 /** Every node measures and wakes; the leader decides all else. */
 export function startScaling(base: Base, parts: ScalingParts): ExplainScaling {
-  const { network, raft, runtime, events, starting } = parts;
+  const { network, raft, events, starting } = parts;
   const { state } = base.store;
   const submit: Submit = (command, { signal }) =>
     parts.submit(command, { signal: AbortSignal.any([signal, AbortSignal.timeout(agreeMs)]) });
   const shared = { ...parts, state, submit, clock, logger: base.logger.child({ part: "scaling" }) };
-  const cpu = new CpuMeter({ runtime, counters: kernelCounters, clock });
+  const cpu = new CpuMeter(parts.meter, clock);
   const askFigures = serve(network, "/skein/figures/1", (_, wanted) =>
     measureNode({ ...shared, cpu, readCallers }, wanted),
   );

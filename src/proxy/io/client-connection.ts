@@ -243,7 +243,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   /** Answers in the place of a replica, or cuts the answer that has begun. The connection ends. */
   #refuse(status: number, message?: string, fields?: string): void {
     this.#arrival.context.counters.refusals += 1;
-    this.#exchange?.abort();
+    this.#exchange?.abort(status);
     this.#exchange = undefined;
     if (this.#wire.hasAnswered) reset(this.#socket);
     else if (this.#socket.writable) this.respond(answerText(status, message, fields));

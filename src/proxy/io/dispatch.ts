@@ -56,7 +56,7 @@ export function dispatch(
   }
   if (!isUnruled(found, arrival)) return dispatchByRules(found, { head, bytes, arrival, client });
   const absence = absenceAt(found);
-  if (absence !== undefined) return new OwnExchange(absence, { head, bytes, context, client });
+  if (absence !== undefined) return inPlaceOf(found, absence, { head, bytes, arrival, client });
   return toReplica(forwardRequest(head, bytes, origin), found, arrival, client);
 }
 
@@ -77,7 +77,7 @@ function dispatchByRules(
   const orAbsence = (answer: OwnAnswer | undefined) => answer ?? absenceAt(found);
   const refusal = judged instanceof Promise ? judged.then(orAbsence) : orAbsence(judged);
   if (refusal !== undefined && !(refusal instanceof Promise)) {
-    return new OwnExchange(ruled.own(refusal), { head, bytes, context, client });
+    return inPlaceOf(found, ruled.own(refusal), { head, bytes, arrival, client });
   }
   const request = forwardRequest(head, bytes, ruled.origin, ruled.forwardedHead);
   const send = (sent: ForwardedRequest, from: ExchangeClient) =>
@@ -95,6 +95,12 @@ function absenceAt({ backend, rules }: LiveRoute): OwnAnswer | undefined {
   if (rules?.options.maintenancePage !== undefined) return maintenance(rules.options);
   const message = `Service ${backend.service} has no replica that can take requests now.`;
   return { status: 503, message };
+}
+
+function inPlaceOf({ backend }: LiveRoute, answer: OwnAnswer, asked: Asked): ClientExchange {
+  const { head, bytes, arrival, client } = asked;
+  backend.tally.count(answer.status);
+  return new OwnExchange(answer, { head, bytes, context: arrival.context, client });
 }
 
 function toReplica(

@@ -1,7 +1,8 @@
 import type { Socket } from "node:net";
 import { readAddress } from "../../spec/port-address.ts";
 import type { ProxyConfiguration } from "../control-protocol.ts";
-import { type Backend, type NarrowPort, portsOf, type RouteTable } from "../route-table.ts";
+import { portRouteName } from "../route-names.ts";
+import { type NarrowPort, portsOf, type RouteTable } from "../route-table.ts";
 import { type Hello, hostName, wildcardOf } from "../server-name.ts";
 import { AnyHttp } from "./any-http.ts";
 import { behindRelay } from "./behind-relay.ts";
@@ -9,7 +10,7 @@ import { bindingOf, keyOfPort, sharesHostsPort } from "./bindings.ts";
 import { ByServerName } from "./by-server-name.ts";
 import type { ProxyContext } from "./context.ts";
 import type { RouteRequest } from "./dispatch.ts";
-import type { LiveBackend } from "./find-endpoint.ts";
+import type { KeepBackend, LiveBackend } from "./find-endpoint.ts";
 import { Http2Connection } from "./http2/http2-connection.ts";
 import type { WantedListener } from "./listener-set.ts";
 import { LiveHosts } from "./live-hosts.ts";
@@ -37,12 +38,12 @@ export class Entrances {
     this.#tls = new TlsTerminator(context);
   }
 
-  goBy(table: RouteTable, keep: (key: string, backend: Backend) => LiveBackend): void {
+  goBy(table: RouteTable, keep: KeepBackend): void {
     this.#ports = new Map();
     for (const port of portsOf(table)) {
       const key = keyOfPort(port);
       const { proxyProtocol } = port;
-      const live = keep(key, port.backend);
+      const live = keep({ key, route: portRouteName(port.address, port.port) }, port.backend);
       this.#ports.set(key, { ...port, live: proxyProtocol ? { ...live, proxyProtocol } : live });
     }
     this.#narrow = new Set(

@@ -61,7 +61,8 @@ export interface ClientExchange {
   endsConnection(): void;
   clientDrained(): void;
   endTunnel(): void;
-  abort(): void;
+  /** `status`: what the client is told in the replica's place. Absent where it has gone. */
+  abort(status?: number): void;
 }
 
 /** The client's side of an exchange. */

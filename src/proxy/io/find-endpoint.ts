@@ -1,7 +1,9 @@
 import type { Socket } from "node:net";
+import type { Tally } from "../../figures/index.ts";
 import type { ServiceKey } from "../../kernel/index.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
 import type { Asker, Balancer } from "../balancer.ts";
+import type { Backend } from "../route-table.ts";
 import type { ProxyContext } from "./context.ts";
 import { dyingMs, findEndpointTimeoutMs, roundPausesMs } from "./limits.ts";
 import { originOf } from "./origin.ts";
@@ -23,9 +25,17 @@ export type LiveBackend = {
    * a client that connects and asks later would take two, and one of two replicas get no request.
    */
   readonly listenBalancer: Balancer<UpstreamEndpoint>;
+  /** Of the requests that enter the cluster here. The replica's machine sees only a tunnel. */
+  readonly tally: Tally;
   /** Of a service that scales by it. */
   readonly demand?: ServiceDemand | undefined;
 };
+
+/** Gives the backend of one key in the next table. `route` is its name in figures. */
+export type KeepBackend = (
+  place: { readonly key: string; readonly route: string },
+  backend: Backend,
+) => LiveBackend;
 
 type SearchedBackend = {
   readonly balancer: Balancer<UpstreamEndpoint>;

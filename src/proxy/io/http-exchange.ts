@@ -1,4 +1,5 @@
 import { tokenOf } from "../affinity.ts";
+import { msSince, tickAt } from "../stopwatch.ts";
 import { lendTo } from "./answer-body.ts";
 import type { ProxyContext } from "./context.ts";
 import type {
@@ -35,6 +36,9 @@ export type ForwardedRequest = {
   readonly ownFields?: (() => string) | undefined;
 };
 
+/** As nginx has it: the client did not wait for the answer. */
+const clientLeft = 499;
+
 /**
  * One request and its answer: finds an endpoint, sends, and sends again when that is safe
  * and no answer has begun.
@@ -59,6 +63,10 @@ export class HttpExchange implements Exchange, ClientExchange {
   #tried: Set<UpstreamEndpoint> | undefined;
   #isSent: boolean;
   #resends = 0;
+  /** Negative before the start. */
+  #startTick = -1;
+  /** With which it was counted; 0 until then. */
+  #status = 0;
   #wasDropped = false;
   #isOver = false;
   #endpoint: UpstreamEndpoint | undefined;
@@ -91,6 +99,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   start(): void {
     this.#context.counters.requests += 1;
     const nowMs = this.#context.nowMs();
+    this.#startTick = tickAt(nowMs);
     const endpoint = this.#backend.balancer.first(nowMs, this.#origin, this.#token);
     const idle = this.#isH2c
       ? endpoint && H2cUpstream.take(endpoint, this.#context.dialer)
@@ -137,13 +146,15 @@ export class HttpExchange implements Exchange, ClientExchange {
   }
 
   /** The client is gone, or its request was broken: no answer is wanted. */
-  abort(): void {
+  abort(status = clientLeft): void {
+    this.#count(status);
     this.#isOver = true;
     this.#upstream?.destroy();
     this.#upstream = undefined;
   }
 
   answerHead(status: number, head: string): string {
+    this.#count(status);
     const ruled = this.#onAnswer === undefined ? head : this.#onAnswer(status, head);
     const endpoint = this.#endpoint;
     if (endpoint === undefined) return ruled;
@@ -270,11 +281,22 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#client.upstreamReady();
   }
 
+  /** Once, when its answer begins: a download or a WebSocket may last for as long as it likes. */
+  #count(status: number): void {
+    if (this.#status !== 0) return;
+    this.#status = status;
+    const { tally } = this.#backend;
+    if (this.#startTick < 0) tally.count(status);
+    else tally.time(status, msSince(this.#startTick, this.#context.nowMs()));
+  }
+
   #fail(failure: ExchangeFailure): void {
     this.#isOver = true;
     const { failures, nowMs } = this.#context;
     // That is how every tunnel ends.
     const isTunnel = this.asksUpgrade && failure.hasAnswered;
+    if (this.#status === 0) this.#count(failure.status ?? 502);
+    else if (!isTunnel && this.#status < 500) this.#backend.tally.brokeOff();
     if (!isTunnel) failures.note(failure.message, nowMs(), this.#endpoint?.endpoint.taskId);
     this.#client.exchangeFailed({ ...failure, fields: this.#ownFields?.() });
   }

@@ -1,16 +1,25 @@
+import { Tally } from "../../figures/index.ts";
 import { type Random, randomBelow } from "../../kernel/index.ts";
 import { Balancer } from "../balancer.ts";
+import type { CountedTraffic } from "../control-protocol.ts";
 import type { Preamble } from "../preamble.ts";
 import { type Backend, type Endpoint, type RouteTable, standIns } from "../route-table.ts";
 import type { ProxyContext } from "./context.ts";
 import type { Demands } from "./demands.ts";
 import type { Entrances } from "./entrances.ts";
-import { type FoundEndpoint, findEndpoint, type LiveBackend } from "./find-endpoint.ts";
+import {
+  type FoundEndpoint,
+  findEndpoint,
+  type KeepBackend,
+  type LiveBackend,
+} from "./find-endpoint.ts";
 import { knockAt, NodeVigil } from "./node-vigil.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
 
 /** Divided by the number of endpoints when it is used. */
 const cursorRange = 1 << 20;
+
+type KeptBackend = LiveBackend & { readonly route: string };
 
 /** The backends and endpoints of the present table, which live on from table to table. */
 export class LiveBackends implements Disposable {
@@ -22,7 +31,7 @@ export class LiveBackends implements Disposable {
   #endpoints = new Map<string, UpstreamEndpoint>();
   /** Those that left the table while something was still using them. */
   readonly #retired = new Set<UpstreamEndpoint>();
-  #backends = new Map<string, LiveBackend>();
+  #backends = new Map<string, KeptBackend>();
   readonly #vigils = new Map<string, NodeVigil>();
 
   constructor(context: ProxyContext, demands: Demands, random: Random) {
@@ -37,8 +46,8 @@ export class LiveBackends implements Disposable {
     const backendsBefore = this.#backends;
     this.#endpoints = new Map();
     this.#backends = new Map();
-    entrances.goBy(table, (key, backend) =>
-      this.#keepBackend(key, backend, { before, backendsBefore }),
+    entrances.goBy(table, (place, backend) =>
+      this.#keepBackend(place, backend, { before, backendsBefore }),
     );
     this.#retireMissing(table, before);
     const needed = new Set(this.#endpoints.values().map(({ vigil }) => vigil));
@@ -50,13 +59,21 @@ export class LiveBackends implements Disposable {
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
   }
 
+  /** What was counted since the call before. */
+  takeTraffic(): CountedTraffic["routes"] {
+    return [...this.#backends.values()].flatMap(({ service, route, tally }) => {
+      const row = tally.take();
+      return row === undefined ? [] : { service, name: route, row };
+    });
+  }
+
   [Symbol.dispose](): void {
     for (const endpoint of this.#endpoints.values()) endpoint.retire();
   }
 
-  /** What was known of the backend and its endpoints (turn, health, connections) is kept. */
+  /** What was known of the backend and its endpoints (turn, health, connections, counts) is kept. */
   #keepBackend(
-    key: string,
+    { key, route }: Parameters<KeepBackend>[0],
     backend: Backend,
     {
       before,
@@ -90,6 +107,9 @@ export class LiveBackends implements Disposable {
       balancer,
       listenBalancer,
       demand,
+      route,
+      // A port may pass from one service to another.
+      tally: known?.service === backend.service ? known.tally : new Tally(),
     };
     this.#backends.set(key, live);
     return live;

@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { HostRouter } from "../host-router.ts";
-import type { Backend, HostRoute, RouteTable } from "../route-table.ts";
+import { hostRouteName } from "../route-names.ts";
+import type { HostRoute, RouteTable } from "../route-table.ts";
 import { hasRules } from "../rules/kinds.ts";
 import { RouteRules } from "../rules/route-rules.ts";
 import type { LiveRoute } from "./dispatch.ts";
-import type { LiveBackend } from "./find-endpoint.ts";
+import type { KeepBackend } from "./find-endpoint.ts";
 import { withSplits } from "./route-split.ts";
 
 /** The routes of host names in the present table. */
@@ -13,7 +14,7 @@ export class LiveHosts {
   #rules = new Map<string, RouteRules>();
 
   /** Rules that stay the same keep what they have counted. */
-  goBy(table: RouteTable, keep: (key: string, backend: Backend) => LiveBackend): void {
+  goBy(table: RouteTable, keep: KeepBackend): void {
     const before = this.#rules;
     this.#rules = new Map();
     const rulesOf = (key: string, { path, options }: HostRoute) => {
@@ -27,11 +28,13 @@ export class LiveHosts {
       return rules;
     };
     const routes = table.hostRoutes.map((route) => {
-      const { host, path, backend, redirectsToHttps } = route;
-      const key = `${host}${path} ${backend.service}`;
+      const { backend, redirectsToHttps } = route;
+      const name = hostRouteName(route);
+      const key = `${name} ${backend.service}`;
+      const live = keep({ key, route: name }, backend);
       return {
         ...route,
-        value: { backend: keep(key, backend), rules: rulesOf(key, route), redirectsToHttps },
+        value: { backend: live, rules: rulesOf(key, route), redirectsToHttps },
       };
     });
     this.#router = new HostRouter(withSplits<LiveRoute>(routes, table.version));

@@ -11,6 +11,7 @@ import type { NamesStatus, Refusal } from "../../names/index.ts";
 import { type DemandFigures, proxyRevision } from "../control-protocol.ts";
 import { ProxyError } from "../errors.ts";
 import type {
+  CountedTraffic,
   PortProblem,
   ProxyConfiguration,
   ProxyStats,
@@ -175,6 +176,10 @@ export class ProxyClient implements AsyncDisposable {
 
   async takeDemand(options: { readonly signal: AbortSignal }): Promise<DemandFigures> {
     return (await this.#attached().connection.request({ kind: "demand" }, options)).services;
+  }
+
+  async takeTraffic(options: { readonly signal: AbortSignal }): Promise<CountedTraffic> {
+    return await this.#attached().connection.request({ kind: "traffic" }, options);
   }
 
   /** Waits some seconds for anything to be held for one of these, and says for which. */

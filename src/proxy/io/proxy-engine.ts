@@ -5,7 +5,12 @@ import {
   silentLogger,
   type TaskId,
 } from "../../kernel/index.ts";
-import type { PortProblem, ProxyConfiguration, ProxyStats } from "../control-protocol.ts";
+import type {
+  CountedTraffic,
+  PortProblem,
+  ProxyConfiguration,
+  ProxyStats,
+} from "../control-protocol.ts";
 import { emptyRouteTable, type RouteTable, withoutNodes } from "../route-table.ts";
 import { hostName } from "../server-name.ts";
 import type { ServingKeys } from "../serving-keys.ts";
@@ -189,6 +194,10 @@ export class ProxyEngine implements AsyncDisposable {
   stats(): ProxyStats {
     const { tableVersion, problems } = this;
     return { tableVersion, connections: this.#limit.open, ...this.#counters, problems };
+  }
+
+  takeTraffic(): CountedTraffic["routes"] {
+    return this.#backends.takeTraffic();
   }
 
   /** Lets go of all ports; `ended` resolves when what is under way has ended, or is given up. */

@@ -172,6 +172,8 @@ async function answer(
       return { kind: "inUse", counts: await crew.inUse(request.taskIds) };
     case "demand":
       return { kind: "demand", services: await crew.demand() };
+    case "traffic":
+      return { kind: "traffic", ...(await crew.traffic()) };
     case "wanted":
       return { kind: "wanted", services: await crew.wanted(request.services) };
     case "stats":

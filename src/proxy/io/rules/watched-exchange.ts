@@ -82,10 +82,10 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
     this.#inner.endTunnel();
   }
 
-  abort(): void {
+  abort(status?: number): void {
     this.#isAborted = true;
     this.#finish();
-    this.#inner.abort();
+    this.#inner.abort(status);
   }
 
   respond(data: string | Buffer): boolean {
@@ -183,7 +183,7 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
   #giveUp(answer: OwnAnswer): void {
     if (this.#isOver) return;
     this.#finish();
-    this.#inner.abort();
+    this.#inner.abort(answer.status);
     // The client may be in the middle of a write.
     queueMicrotask(() => this.#isAborted || this.#tell(answer));
   }

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type Logger, messageOf, type ServiceKey, type TaskId } from "../../../kernel/index.ts";
 import {
   type ControlRequest,
+  type CountedTraffic,
   type DemandFigures,
   type ProxyConfiguration,
   type ProxyStats,
@@ -40,6 +41,7 @@ export class Crew implements Team, AsyncDisposable {
   #loop = performance.eventLoopUtilization();
   #sweptTable: RouteTable | undefined;
   #nextStartMs = 0;
+  #trafficTakenAtMs = performance.now();
   #isClosed = false;
 
   constructor(options: ProxyEngineOptions & { readonly logger: Logger }) {
@@ -154,6 +156,14 @@ export class Crew implements Team, AsyncDisposable {
       }
     }
     return sums;
+  }
+
+  async traffic(): Promise<CountedTraffic> {
+    const sinceMs = this.#trafficTakenAtMs;
+    this.#trafficTakenAtMs = performance.now();
+    const spanMs = this.#trafficTakenAtMs - sinceMs;
+    const own = this.engine.takeTraffic();
+    return { spanMs, routes: own.concat(...(await this.#orderAll("traffic"))) };
   }
 
   /** The first answer counts; the next question ends the waits of the others. */

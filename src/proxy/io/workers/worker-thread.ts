@@ -55,6 +55,7 @@ function ordersOf({ census, buckets }: Kit, first: MessagePort) {
     inUse: (tasks: readonly TaskId[]) => tasks.map((task) => engine.inUse(task)),
     stats: () => engine.stats(),
     demand: () => engine.demands.take(),
+    traffic: () => engine.takeTraffic(),
     wanted: (services: readonly ServiceKey[]) => engine.demands.wanted(services),
     close: async (how: Closing) => {
       ({ ended } = await engine.close(how));

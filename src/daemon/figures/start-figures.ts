@@ -1,0 +1,101 @@
+import type { Agent } from "../../agent/index.ts";
+import type { FigureHandlers } from "../../api/server.ts";
+import type { Observations } from "../../cluster/index.ts";
+import { TaskMeter } from "../../figures/index.ts";
+import { kernelCounters } from "../../figures/io/control-groups.ts";
+import type { ReadableCell } from "../../kernel/index.ts";
+import { systemClock as clock } from "../../kernel/io/system.ts";
+import type { PeerNetwork } from "../../network/index.ts";
+import { countedRoutesOf } from "../../proxy/index.ts";
+import type { ProxyClient } from "../../proxy/io/proxy-client.ts";
+import type { Base } from "../base.ts";
+import { type MachineMeter, machineMeter } from "../report/machine-usage.ts";
+import { Recorder } from "./recorder.ts";
+import { TrafficLedger } from "./traffic-ledger.ts";
+
+const protocol = "/skein/usage/1";
+
+export type Measuring = {
+  readonly taskMeter: TaskMeter;
+  /** Whoever reads it at its own pace feeds the history too. */
+  readonly machineMeter: MachineMeter;
+  readonly handlers: FigureHandlers;
+};
+
+/** Records this machine's figures. What tells of them is loaded when somebody asks. */
+export function startFigures(
+  base: Base,
+  parts: {
+    readonly network: PeerNetwork;
+    readonly observations: ReadableCell<Observations>;
+    readonly proxy: ProxyClient;
+    readonly agent: Agent;
+    readonly starting: AsyncDisposableStack;
+  },
+): Measuring {
+  const { self } = base;
+  const { state } = base.store;
+  const { network, observations, proxy, agent, starting } = parts;
+  const ending = new AbortController();
+  const { signal } = ending;
+  starting.defer(() => ending.abort());
+
+  const taskMeter = new TaskMeter(() => agent.containers, kernelCounters);
+  const traffic = new TrafficLedger({
+    proxy,
+    exists: ({ service, name }) => {
+      const spec = state.get().services.get(service)?.spec;
+      return spec !== undefined && countedRoutesOf(spec).includes(name);
+    },
+    sleep: clock.sleep,
+  });
+  const recorder = new Recorder({
+    state,
+    tasks: taskMeter,
+    traffic,
+    transferred: kernelCounters.transferredByMachine,
+    clock,
+    logger: base.logger.child({ part: "figures" }),
+  });
+  // Ends with the signal's reason, which is no news.
+  recorder.run({ signal }).catch(() => undefined);
+
+  const tell = async (question: Uint8Array) => {
+    const { answer } = await import("./shares.ts");
+    return answer(question, { recorder, monotonicMs: clock.monotonic() });
+  };
+  network.handle(protocol, (_, question) => tell(question));
+
+  async function load(): Promise<FigureHandlers> {
+    const { figureHandlers } = await import("./figure-handlers.ts");
+    const { Gatherer } = await import("./gatherer.ts");
+    const gatherer = new Gatherer({
+      ask: (node, question, wanted) =>
+        node === self ? tell(question) : network.request(node, protocol, question, wanted),
+      clock,
+      signal,
+    });
+    return figureHandlers({ self, state, observations, gatherer });
+  }
+  let loading: Promise<FigureHandlers> | undefined;
+  const loaded = () => {
+    loading ??= load();
+    return loading;
+  };
+
+  const machine = machineMeter(base.paths.data);
+  return {
+    taskMeter,
+    machineMeter: {
+      read: async () => {
+        const usage = await machine.read();
+        recorder.noteMachine(usage);
+        return usage;
+      },
+    },
+    handlers: {
+      listFigures: async (request) => await (await loaded()).listFigures(request),
+      figureHistory: async (request) => await (await loaded()).figureHistory(request),
+    },
+  };
+}

@@ -1,0 +1,71 @@
+/** What is counted of a task or a machine since it began. Undefined: it cannot be known. */
+export type Totals = {
+  readonly cpuMs: number | undefined;
+  readonly throttledMs: number | undefined;
+  readonly receivedBytes: number | undefined;
+  readonly sentBytes: number | undefined;
+  /** At the moment. */
+  readonly memoryBytes: number | undefined;
+};
+
+/** What a row of usage holds, in this order. */
+const usageNames = [
+  "cpuMillis",
+  "memoryBytes",
+  "receivedBytesPerSecond",
+  "sentBytesPerSecond",
+  "throttledPercent",
+] as const;
+const throttledAt = usageNames.indexOf("throttledPercent");
+
+export const usageWidth: number = usageNames.length;
+
+/** NaN is what is not known. */
+export type Usage = ArrayLike<number>;
+
+export function usageOf(
+  figures: { readonly [Name in (typeof usageNames)[number]]?: number | undefined },
+): Usage {
+  return usageNames.map((name) => figures[name] ?? Number.NaN);
+}
+
+/** A counter that has fallen began anew. */
+export function growthOf(before: number | undefined, now: number | undefined): number {
+  if (before === undefined || now === undefined) return Number.NaN;
+  return now >= before ? now - before : now;
+}
+
+/** Without an earlier reading only the memory is known. */
+export function usageBetween(before: Totals | undefined, now: Totals, spanMs: number): Usage {
+  const perSecond = (name: keyof Totals) => (growthOf(before?.[name], now[name]) * 1_000) / spanMs;
+  return usageOf({
+    cpuMillis: perSecond("cpuMs"),
+    memoryBytes: now.memoryBytes,
+    receivedBytesPerSecond: perSecond("receivedBytes"),
+    sentBytesPerSecond: perSecond("sentBytes"),
+    throttledPercent: Math.min(100, perSecond("throttledMs") / 10),
+  });
+}
+
+/** Of several tasks: what is known of them together, and the throttling of the one that has most. */
+export function sumOfUsage(rows: readonly Usage[]): Usage {
+  return usageNames.map((_, at) => {
+    const known = rows.map((row) => row[at] ?? Number.NaN).filter((each) => !Number.isNaN(each));
+    if (known.length === 0) return Number.NaN;
+    return known.reduce((a, b) => (at === throttledAt ? Math.max(a, b) : a + b));
+  });
+}
+
+export function usageFigures(usage: Usage | undefined) {
+  const figure = (name: (typeof usageNames)[number]) => {
+    const value = usage?.[usageNames.indexOf(name)] ?? Number.NaN;
+    return Number.isFinite(value) ? value : null;
+  };
+  return {
+    cpuMillis: figure("cpuMillis"),
+    memoryBytes: figure("memoryBytes"),
+    receivedBytesPerSecond: figure("receivedBytesPerSecond"),
+    sentBytesPerSecond: figure("sentBytesPerSecond"),
+    throttledPercent: figure("throttledPercent"),
+  };
+}
