@@ -1,7 +1,11 @@
+import type { Grant } from "../cluster/index.ts";
+
 /** Who may use the API from other machines, and until when. */
 export interface ApiAccess {
   /** Why this bearer token does not allow it now; undefined when it does. */
   refusalOf(bearer: string | undefined): string | undefined;
+  /** What the token of this id allows; undefined where it is gone. */
+  grantOf(tokenId: string): Grant | undefined;
   /**
    * Calls `onEnd` with the reason once the token of this id, which was good, allows it no more:
    * what it has opened ends then. Returns the undo.

@@ -88,6 +88,7 @@ export const answers = {
   createToken: async () => (await cluster()).createdTokenSchema,
   listTokens: async () => z.array((await cluster()).tokenViewSchema),
   revokeToken: decided,
+  whoami: async () => (await cluster()).whoamiSchema,
   askUpgrade: async () => (await import("../upgrade/index.ts")).standingSchema,
   getFirewall: async () => (await import("./firewall-views.ts")).firewallViewSchema,
   tryFirewall: async () => (await import("./firewall-views.ts")).firewallViewSchema,

@@ -29,7 +29,9 @@ export type Answer = {
   readonly bytes?: AsyncIterable<Uint8Array>;
 };
 
-type Wanted<Name extends RouteName> = Partial<Omit<RouteRequest<Name>, "author" | "signal">> & {
+type Wanted<Name extends RouteName> = Partial<
+  Pick<RouteRequest<Name>, "params" | "query" | "body">
+> & {
   readonly signal: AbortSignal;
 };
 

@@ -109,7 +109,10 @@ export const recoveryViewSchema = z.object({
 
 export const tokenViewSchema = z.object({
   id: z.string(),
-  role: z.enum(["node", "admin"]),
+  role: z.enum(["node", "viewer", "deploy", "admin"]),
+  name: z.string().optional(),
+  /** Absent: it is for all. */
+  namespaces: z.array(z.string()).optional(),
   expiresAt: time,
   usesLeft: z.number().nullable(),
   status: z.enum(["valid", "expired", "used_up"]).default("valid"),
@@ -121,6 +124,17 @@ export const createdTokenSchema = tokenViewSchema.extend({
   joinCommand: z.string(),
 });
 
+/** What the one who asks may do. Without a token, on a machine's own socket: everything. */
+export const whoamiSchema = z.object({
+  role: z.enum(["viewer", "deploy", "admin"]),
+  /** Null: all. */
+  namespaces: z.array(z.string()).nullable(),
+  tokenId: z.string().nullable(),
+  name: z.string().nullable(),
+  expiresAt: time.nullable(),
+});
+
+export type Whoami = z.infer<typeof whoamiSchema>;
 export type RecoveryView = z.infer<typeof recoveryViewSchema>;
 export type StatusView = z.infer<typeof statusViewSchema>;
 export type TokenView = z.infer<typeof tokenViewSchema>;

@@ -6,6 +6,7 @@ import { contentRoutes } from "./content-routes.ts";
 import { deliveryRoutes } from "./delivery-routes.ts";
 import type { RouteName } from "./endpoints.ts";
 import { eventRoutes } from "./event-routes.ts";
+import { seenVersion, seenVersions } from "./expecting.ts";
 import { figureRoutes } from "./figure-routes.ts";
 import { firewallRoutes } from "./firewall-routes.ts";
 import { imageRoutes } from "./image-routes.ts";
@@ -21,6 +22,7 @@ import {
 import { namespaceRoutes } from "./namespace-routes.ts";
 import { networkRoutes } from "./network-routes.ts";
 import { nodeRoutes } from "./node-routes.ts";
+import { tokenRoutes } from "./token-routes.ts";
 import { upgradeRoutes } from "./upgrade-routes.ts";
 import { valueRoutes } from "./value-routes.ts";
 import { volumeRoutes } from "./volume-routes.ts";
@@ -70,6 +72,7 @@ export const routes = {
   ...namespaceRoutes,
   ...networkRoutes,
   ...supplyRoutes,
+  ...tokenRoutes,
   listRoutes: { params: nothing, query: namespaceQuery, body: undefined },
   whyUrl: {
     params: nothing,
@@ -105,12 +108,13 @@ export const routes = {
       remove: z.array(serviceParams).max(1_000).optional(),
       /** For this once, in place of their pull policies. */
       pull: z.enum(["always", "missing", "never"]).optional(),
+      versions: seenVersions,
     }),
   },
   scaleService: {
     params: serviceParams,
     query: queueQuery,
-    body: z.strictObject({ replicas: z.number().int().min(0).max(10_000) }),
+    body: z.strictObject({ replicas: z.number().int().min(0).max(10_000), version: seenVersion }),
   },
   /** Why the tasks of a service are where they are, or are nowhere. */
   why: {
@@ -168,7 +172,10 @@ export const routes = {
   rollBackService: {
     params: serviceParams,
     query: queueQuery,
-    body: z.strictObject({ revision: z.number().int().positive().optional() }),
+    body: z.strictObject({
+      revision: z.number().int().positive().optional(),
+      version: seenVersion,
+    }),
   },
   /** Runs in another namespace what runs in this one, to the digest. */
   promoteService: {
@@ -186,13 +193,13 @@ export const routes = {
   steerService: {
     params: serviceParams,
     query: queueQuery,
-    body: z.strictObject({ action: z.enum(["restart", "stop", "start"]) }),
+    body: z.strictObject({ action: z.enum(["restart", "stop", "start"]), version: seenVersion }),
   },
   /** Halts a roll-out, or lets one that was halted go on. */
   steerRollout: {
     params: serviceParams,
     query: nothing,
-    body: z.strictObject({ action: z.enum(["pause", "resume"]) }),
+    body: z.strictObject({ action: z.enum(["pause", "resume"]), version: seenVersion }),
   },
   /** Starts a run of a job now. */
   triggerJob: {
@@ -236,29 +243,6 @@ export const routes = {
     query: nothing,
     body: z.strictObject({ maxVoters: z.literal(voterCounts) }),
   },
-  createToken: {
-    params: nothing,
-    query: nothing,
-    body: z.strictObject({
-      role: z.enum(["node", "admin"]),
-      ttlMs: z
-        .number()
-        .int()
-        .min(1_000)
-        .max(365 * 86_400_000),
-      uses: z.number().int().min(1).optional(),
-    }),
-  },
-  listTokens: {
-    params: nothing,
-    query: nothing,
-    body: undefined,
-  },
-  revokeToken: {
-    params: z.object({ id: z.string().max(64) }),
-    query: nothing,
-    body: undefined,
-  },
   backup: {
     params: nothing,
     query: nothing,
@@ -298,6 +282,8 @@ export type RouteRequest<Name extends RouteName> = {
   readonly body: Parsed<RouteOf<Name>["body"]>;
   /** Who asks, as far as the server can tell: a token's id, or that it came over the local socket. */
   readonly author: string;
+  /** The namespaces to which the token is kept, for what selects before it answers; absent: all. */
+  readonly within?: readonly string[];
   /** Aborted when the client goes away. */
   readonly signal: AbortSignal;
 };

@@ -69,6 +69,7 @@ const endpoints = {
   createToken: "POST /v1/tokens",
   listTokens: "GET /v1/tokens",
   revokeToken: "DELETE /v1/tokens/:id",
+  whoami: "GET /v1/whoami",
   listDeliveries: "GET /v1/namespaces/:namespace/deliveries",
   checkDelivery: "POST /v1/deliveries/check",
   missingContent: "POST /v1/content/missing",

@@ -5,6 +5,8 @@ import type { EventsView, PastView } from "./event-views.ts";
 
 /** Which events are asked for. Times are wall clock, ms. */
 export type EventQuery = {
+  /** Nothing of other namespaces than these. */
+  readonly within?: readonly string[] | undefined;
   readonly namespace?: string | undefined;
   readonly objects: readonly string[];
   readonly reasons: readonly string[];
@@ -25,6 +27,7 @@ export interface EventsBackend {
   whyThen(
     asked: {
       readonly namespace?: string | undefined;
+      readonly within?: readonly string[] | undefined;
       readonly object: string;
       readonly atMs: number;
     },
@@ -36,11 +39,13 @@ type EventHandlers = Pick<Handlers, "listEvents" | "watchEvents" | "whyThen">;
 
 export function eventHandlers(backend: EventsBackend): EventHandlers {
   return {
-    listEvents: ({ query, signal }) => backend.events(queryOf(query), { signal }),
-    watchEvents: ({ query, signal }) => backend.followEvents(queryOf(query), { signal }),
-    whyThen: ({ query, signal }) => {
+    listEvents: ({ query, within, signal }) =>
+      backend.events({ ...queryOf(query), within }, { signal }),
+    watchEvents: ({ query, within, signal }) =>
+      backend.followEvents({ ...queryOf(query), within }, { signal }),
+    whyThen: ({ query, within, signal }) => {
       const { namespace, object, at } = query;
-      return backend.whyThen({ namespace, object, atMs: msOf(at) ?? 0 }, { signal });
+      return backend.whyThen({ namespace, within, object, atMs: msOf(at) ?? 0 }, { signal });
     },
   };
 }

@@ -21,6 +21,11 @@ export function forFirstClients(handlers: Handlers): Handlers {
         `Service ${keyOf(newer)} has settings that Skein 0.1 cannot read. Upgrade this client; another program has to send a User-Agent header.`,
       );
     },
+    // They refuse a list with a role that they do not know.
+    listTokens: async (request) =>
+      (await handlers.listTokens(request)).filter(
+        ({ role }) => role !== "viewer" && role !== "deploy",
+      ),
     getService: async (request) => firstView(await handlers.getService(request)),
     listServices: async (request) => (await handlers.listServices(request)).map(firstView),
     async *watchServices(request) {

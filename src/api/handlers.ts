@@ -14,7 +14,7 @@ import { codeOf, type ServiceKey, serviceKey } from "../kernel/index.ts";
 import { isPinned, type ServiceSpec } from "../spec/index.ts";
 import type { Change } from "./change-views.ts";
 import { changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
-import type { CreatedToken, RecoveryView } from "./cluster-views.ts";
+import type { RecoveryView } from "./cluster-views.ts";
 import type {
   FigureHandlers,
   FirewallHandlers,
@@ -23,6 +23,7 @@ import type {
   UpgradeHandlers,
 } from "./contract.ts";
 import { type EventsBackend, eventHandlers } from "./event-handlers.ts";
+import { expecting } from "./expecting.ts";
 import { fittedToRules } from "./half-upgraded.ts";
 import { withSecretsRestored } from "./hidden-values.ts";
 import { historyView } from "./history-view.ts";
@@ -44,11 +45,11 @@ import { removableNode } from "./removable-node.ts";
 import { goingOf, stepsToReplace, takeSteps } from "./replacing.ts";
 import { statusView } from "./status-view.ts";
 import { timeText } from "./time-text.ts";
-import { tokenView } from "./token-view.ts";
+import { type TokensBackend, tokenHandlers } from "./token-handlers.ts";
 import { serviceView, serviceViews, taskViews } from "./views-of-state.ts";
 
 /** What the handlers need of the daemon around them. */
-export interface ApiBackend extends EventsBackend, LogsBackend {
+export interface ApiBackend extends EventsBackend, LogsBackend, TokensBackend {
   /** Calls `listener` after every change of {@link facts}, coalesced. Returns the undo. */
   subscribe(listener: () => void): () => void;
   /** @throws CodedError `no_quorum` */
@@ -86,12 +87,6 @@ export interface ApiBackend extends EventsBackend, LogsBackend {
   readonly isPortTaken: IsPortTaken;
   /** The proposer's wall clock, ms. */
   now(): number;
-  /** By which tokens end, ms. */
-  tokenNow(tokenId: string): number;
-  createToken(
-    request: { readonly role: "node" | "admin"; readonly ttlMs: number; readonly uses?: number },
-    options: Partial<Asking> & { readonly signal: AbortSignal },
-  ): Promise<CreatedToken>;
   /** @throws ApiError `not_found` */
   why(service: ServiceKey, options: { readonly signal: AbortSignal }): Promise<WhyView>;
   /** Plays through what would happen. @throws ApiError `not_found`, `conflict` */
@@ -187,6 +182,7 @@ export function makeHandlers(
     ...networkHandlers(backend),
     ...eventHandlers(backend),
     ...logHandlers(backend),
+    ...tokenHandlers(backend, submit),
     listServices: async ({ query }) => serviceViews(backend.facts(), query.namespace),
     getService: async ({ params }) => {
       const key = serviceKey(params.namespace, params.name);
@@ -228,7 +224,14 @@ export function makeHandlers(
         !body.services.some(({ namespace }) => backend.intents.concerns(namespace));
       const { onlyNew = false } = body;
       const isNew = onlyNew ? { onlyNew } : {};
-      const command: Command = { kind: "put_services", specs, ...isNew, nowMs: backend.now() };
+      const seen = expecting(body.versions);
+      const command: Command = {
+        kind: "put_services",
+        specs,
+        ...isNew,
+        ...seen,
+        nowMs: backend.now(),
+      };
       if (going.length > 0) {
         const { state } = backend.facts();
         const steps = stepsToReplace(body.dryRun ? supposing(command) : state, command, going);
@@ -253,8 +256,9 @@ export function makeHandlers(
       const service = serviceKey(params.namespace, params.name);
       const before = find(service);
       const { replicas } = body;
+      const seen = expecting({ [service]: body.version });
       const index = await change(
-        { kind: "scale_service", service, replicas, nowMs: backend.now() },
+        { kind: "scale_service", service, replicas, ...seen, nowMs: backend.now() },
         request,
       );
       return { index, changes: [changeOfReplicas(before, replicas)] };
@@ -304,8 +308,8 @@ export function makeHandlers(
       const before = find(service);
       const { revision } = body;
       const chosen = revision === undefined ? {} : { revision };
-      const nowMs = backend.now();
-      const index = await change({ kind: "roll_back_service", service, ...chosen, nowMs }, request);
+      const about = { service, nowMs: backend.now(), ...expecting({ [service]: body.version }) };
+      const index = await change({ kind: "roll_back_service", ...about, ...chosen }, request);
       return { index, changes: madeAt(index, changeOf(before, find(service).spec)) };
     },
     steerService: async (request) => {
@@ -313,8 +317,8 @@ export function makeHandlers(
       const service = serviceKey(params.namespace, params.name);
       const before = find(service);
       const { action } = body;
-      const nowMs = backend.now();
-      const index = await change({ kind: "steer_service", service, action, nowMs }, request);
+      const about = { service, nowMs: backend.now(), ...expecting({ [service]: body.version }) };
+      const index = await change({ kind: "steer_service", ...about, action }, request);
       return { index, changes: madeAt(index, changeOf(before, find(service).spec)) };
     },
     promoteService: async (request) => {
@@ -344,8 +348,8 @@ export function makeHandlers(
       const service = serviceKey(params.namespace, params.name);
       find(service);
       const { action } = body;
-      const nowMs = backend.now();
-      return { index: await submit({ kind: "steer_rollout", service, action, nowMs }, request) };
+      const about = { service, nowMs: backend.now(), ...expecting({ [service]: body.version }) };
+      return { index: await submit({ kind: "steer_rollout", ...about, action }, request) };
     },
     triggerJob: async (request) => {
       const { params } = request;
@@ -372,16 +376,6 @@ export function makeHandlers(
     setMaxVoters: async (request) => ({
       index: await submit({ kind: "set_max_voters", ...request.body }, request),
     }),
-    createToken: async ({ body, author, signal }) => {
-      const { role, ttlMs, uses } = body;
-      if (role === "admin" && uses !== undefined) {
-        throw new ApiError("invalid", "uses: it counts machines that join, and no questions.");
-      }
-      return await backend.createToken(
-        { role, ttlMs, ...(uses === undefined ? {} : { uses }) },
-        { author, signal },
-      );
-    },
     backup: async ({ signal }) => {
       const isConfirmed = await backend.catchUp({ signal }).then(
         () => true,
@@ -398,13 +392,6 @@ export function makeHandlers(
     },
     recovery: ({ signal }) => backend.recovery.view({ signal }),
     recover: ({ body, signal }) => backend.recovery.recover(body.lost, { signal }),
-    listTokens: async () =>
-      [...backend.facts().state.tokens.values()].map((token) =>
-        tokenView(token, backend.tokenNow(token.id)),
-      ),
-    revokeToken: async (request) => ({
-      index: await submit({ kind: "revoke_token", tokenId: request.params.id }, request),
-    }),
   };
 }
 

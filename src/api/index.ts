@@ -16,7 +16,7 @@ export {
 } from "./browser-session.ts";
 export type { AppliedChanges, Change } from "./change-views.ts";
 export { ApiClient, type ApiTransport, BareClient } from "./client.ts";
-export type { CreatedToken, RecoveryView, StatusView, TokenView } from "./cluster-views.ts";
+export type { CreatedToken, RecoveryView, StatusView, TokenView, Whoami } from "./cluster-views.ts";
 export type { Handlers, RouteName } from "./contract.ts";
 export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
 export { consolePath, maxConsoleFrameBytes, maxRequestBytes } from "./endpoints.ts";

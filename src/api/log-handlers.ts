@@ -34,7 +34,7 @@ type Named = { readonly service: ServiceKey; readonly task: string | undefined }
 
 export function logHandlers(backend: LogsBackend): Pick<Handlers, "logs"> {
   return {
-    logs: ({ query, signal }) => {
+    logs: ({ query, within, signal }) => {
       const { namespace, object, follow, tail, since, until, match, container } = query;
       const { state } = backend.facts();
       const named = listOf(object).map(namedBy);
@@ -42,8 +42,9 @@ export function logHandlers(backend: LogsBackend): Pick<Handlers, "logs"> {
         checkThere(state, each);
         checkContainer(state, each.service, container);
       }
+      const namespaces = namespace === undefined ? within : [namespace];
       const isInNamespace = ({ service }: Task) =>
-        namespace === undefined || splitServiceKey(service).namespace === namespace;
+        namespaces?.includes(splitServiceKey(service).namespace) ?? true;
       return backend.logs(
         (task, now) =>
           named.length === 0

@@ -13,6 +13,7 @@ import {
 import { type ServiceKey, serviceKey } from "../kernel/index.ts";
 import { mountsOf } from "../spec/index.ts";
 import type { Handlers } from "./contract.ts";
+import { expecting } from "./expecting.ts";
 import type { KeptVolume, NamespaceView } from "./namespace-views.ts";
 import { ApiError } from "./problem.ts";
 import type { Facts } from "./views-of-state.ts";
@@ -65,7 +66,8 @@ export function namespaceHandlers(
       if (!facts().state.services.has(key)) {
         throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
       }
-      return await remove({ kind: "remove_services", services: [key] }, [key], request);
+      const seen = expecting({ [key]: request.query.version });
+      return await remove({ kind: "remove_services", services: [key], ...seen }, [key], request);
     },
     removeServices: async (request) => {
       const wanted = request.body.services.map(({ namespace, name }) =>
@@ -75,7 +77,8 @@ export function namespaceHandlers(
       if (services.length === 0) {
         throw new ApiError("not_found", `None of these services is there: ${wanted.join(", ")}`);
       }
-      return await remove({ kind: "remove_services", services }, services, request);
+      const seen = expecting(request.body.versions);
+      return await remove({ kind: "remove_services", services, ...seen }, services, request);
     },
   };
 }

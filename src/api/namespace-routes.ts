@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { seenVersions } from "./expecting.ts";
 import { queueQuery } from "./intent-routes.ts";
 import { anyNamespace, namespaceName, serviceParams } from "./names.ts";
 import { quotaSchema } from "./quota.ts";
@@ -26,13 +27,17 @@ export const namespaceRoutes = {
   },
   removeService: {
     params: serviceParams,
-    query: queueQuery,
+    /** `version`: as that of `scaleService`. */
+    query: queueQuery.extend({ version: z.coerce.number().int().nonnegative().optional() }),
     body: undefined,
   },
   /** These services, all or none; those that are not there are left out. */
   removeServices: {
     params: nothing,
     query: queueQuery,
-    body: z.strictObject({ services: z.array(serviceParams).min(1).max(1_000) }),
+    body: z.strictObject({
+      services: z.array(serviceParams).min(1).max(1_000),
+      versions: seenVersions,
+    }),
   },
 } as const;

@@ -37,7 +37,9 @@ export function stepsToReplace(
   going: readonly ServiceSpec[],
 ): readonly Command[] {
   const remove: Command = { kind: "remove_services", services: going.map(keyOf) };
-  const beside = played(state, [put, remove]);
+  const removeAsSeen: Command = { ...remove, ...(put.expected && { expected: put.expected }) };
+  const beside = played(state, [put, removeAsSeen]);
+  if (beside.refusal?.code === "conflict" && put.expected) throw beside.refusal;
   // One that was chosen from a range would not be refused, but chosen anew.
   const held = going.flatMap(({ ports }) => ports);
   const inherits = put.specs
@@ -49,7 +51,7 @@ export function stepsToReplace(
   if (instead.refusal === undefined) return instead.steps;
   if (instead.refusal.code !== "quota_exceeded") throw instead.refusal;
   // A quota of services counts the empty ones, too.
-  const after = played(state, [remove, put]);
+  const after = played(state, [removeAsSeen, put]);
   if (after.refusal?.code === "quota_exceeded") throw after.refusal;
   const losesCertificate = put.specs
     .flatMap(ingressValuesOf)

@@ -4,6 +4,7 @@ import { type Applied, accepted, type CommandOf, rejected, withEntry } from "./a
 import { templatesBefore, withFailure, withRevision } from "./apply-rollback.ts";
 import { type ClusterState, rolloutOf, type Service, tasksOf } from "./cluster-state.ts";
 import type { RolloutChange } from "./command.ts";
+import { unexpectedChange } from "./expected-versions.ts";
 
 /** What the planner decided about a roll-out: halted, undone, or going on. */
 export function withRollout(service: Service, change: RolloutChange, index: number): Service {
@@ -34,10 +35,12 @@ function rolledBack(service: Service, { atMs }: RolloutChange, index: number): S
 /** A person halts a roll-out, or lets a halted one go on: its failures so far are forgiven. */
 export function steerRollout(
   state: ClusterState,
-  { service: key, action, nowMs }: CommandOf<"steer_rollout">,
+  { service: key, action, nowMs, expected }: CommandOf<"steer_rollout">,
 ): Applied {
   const service = state.services.get(key);
   if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
+  const unexpected = unexpectedChange(state, key, expected);
+  if (unexpected !== undefined) return rejected(state, "conflict", unexpected);
   const isPaused = service.rollout === "paused";
   if (action === "pause" && isPaused) {
     return rejected(state, "conflict", `The roll-out of ${key} is paused already.`);

@@ -48,6 +48,8 @@ function applyCommand(state: ClusterState, command: Command): Applied {
       return raiseRules(state, command);
     case "set_max_voters":
       return accepted({ ...state, maxVoters: command.maxVoters });
+    case "name_cluster":
+      return accepted({ ...state, name: command.name });
     case "admit_node":
       return admitNode(state, command);
     case "set_eligibility":

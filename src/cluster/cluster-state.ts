@@ -109,7 +109,12 @@ export type Service = {
 /** A secret that admits machines, or lets a client use the API. Only its hash is stored. */
 export type Token = {
   readonly id: string;
-  readonly role: "node" | "admin";
+  /** `node` admits machines; the others are for clients. */
+  readonly role: "node" | "viewer" | "deploy" | "admin";
+  /** Who or what holds it, for people. */
+  readonly name?: string;
+  /** To which a `viewer` or `deploy` is kept; absent: it is for all. */
+  readonly namespaces?: readonly string[];
   /** SHA-256 of the secret, hex. */
   readonly secretHash: string;
   /** Ed25519, base64url, where the secret is its private key: its holder need not tell it. */
@@ -134,6 +139,8 @@ export type ClusterState = {
   readonly index: number;
   /** Random name given at bootstrap; empty before the first entry. */
   readonly clusterId: string;
+  /** What people call it; absent until somebody has said so. */
+  readonly name?: string;
   readonly nodes: ReadonlyMap<NodeId, ClusterNode>;
   readonly services: ReadonlyMap<ServiceKey, Service>;
   readonly tasks: ReadonlyMap<TaskId, Task>;

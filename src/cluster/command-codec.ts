@@ -37,7 +37,9 @@ const nodeSchema = z.object({
 
 const tokenSchema = z.object({
   id: z.string().max(64),
-  role: z.enum(["node", "admin"]),
+  role: z.enum(["node", "viewer", "deploy", "admin"]),
+  name: z.string().max(256).optional(),
+  namespaces: z.array(z.string().max(128)).optional(),
   secretHash: z.string().length(64),
   publicKey: z.string().length(43).optional(),
   expiresAtMs: z.number(),
@@ -116,6 +118,7 @@ const commandSchema = z.discriminatedUnion("kind", [
     addressRange: rangeSchema.optional(),
   }),
   z.object({ kind: z.literal("set_max_voters"), maxVoters: z.literal(voterCounts) }),
+  z.object({ kind: z.literal("name_cluster"), name: z.string().min(1).max(128) }),
   z.object({
     kind: z.literal("admit_node"),
     node: nodeSchema,
@@ -249,6 +252,7 @@ const commandSchema = z.discriminatedUnion("kind", [
     service: serviceKeySchema,
     action: z.enum(["pause", "resume"]),
     nowMs: z.number(),
+    expected: expectedSchema,
   }),
   ...valueCommandSchemas,
   ...httpsCommandSchemas,

@@ -37,6 +37,7 @@ export type Command =
       readonly addressRange?: string;
     }
   | { readonly kind: "set_max_voters"; readonly maxVoters: number }
+  | { readonly kind: "name_cluster"; readonly name: string }
   /** A new machine, or one that returned with another address, name or labels. */
   | {
       readonly kind: "admit_node";
@@ -172,6 +173,7 @@ export type Command =
       readonly service: ServiceKey;
       readonly action: "pause" | "resume";
       readonly nowMs: number;
+      readonly expected?: ExpectedVersions;
     }
   | { readonly kind: "trigger_job"; readonly service: ServiceKey; readonly nowMs: number }
   | {

@@ -1,6 +1,10 @@
 import type { ServiceKey } from "../kernel/index.ts";
-import type { ClusterState } from "./cluster-state.ts";
+import { describeDifference } from "../spec/index.ts";
+import type { ClusterState, Service } from "./cluster-state.ts";
 import type { ExpectedVersions } from "./command.ts";
+import { replicasOf } from "./scaling.ts";
+
+const maxToldDifferences = 5;
 
 /** Says how a service differs from what the one who decided had seen. */
 export function unexpectedChange(
@@ -9,8 +13,30 @@ export function unexpectedChange(
   expected: ExpectedVersions | undefined,
 ): string | undefined {
   const service = services.get(key);
-  if (expected === undefined || (expected[key] ?? [0]).includes(service?.version ?? 0)) return;
+  const seen = expected?.[key] ?? [0];
+  if (expected === undefined || seen.includes(service?.version ?? 0)) return;
   if (service === undefined) return `${key} was removed since.`;
   const { revision, version } = service;
-  return `${key} was changed since: it is at revision ${revision} by entry ${version} of the log.`;
+  const since = `${key} was changed since: it is at revision ${revision} by entry ${version} of the log.`;
+  return `${since} ${whatChanged(service, Math.max(...seen))}`.trimEnd();
+}
+
+/** Of earlier versions only templates are kept. Of the rest, it is told how it is now. */
+function whatChanged(service: Service, seen: number): string {
+  const { spec, revisions = [], templates, rollout } = service;
+  if (seen === 0) return "It was not there before.";
+  const then = revisions.findLast(({ index }) => index <= seen);
+  const template = then && templates.get(then.revision);
+  const lines = template === undefined ? [] : describeDifference({ ...spec, template }, spec);
+  const more = lines.length - maxToldDifferences;
+  const news = [...lines.slice(0, maxToldDifferences), ...(more > 0 ? [`${more} more`] : [])];
+  const present = [
+    ...(spec.mode.kind === "replicated" ? [`replicas ${replicasOf(service)}`] : []),
+    ...(spec.isStopped ? ["stopped"] : []),
+    ...(rollout === "normal" ? [] : [`roll-out ${rollout.replace("_", " ")}`]),
+  ];
+  return [
+    ...(news.length > 0 ? [`New: ${news.join(", ")}.`] : []),
+    ...(present.length > 0 ? [`Now: ${present.join(", ")}.`] : []),
+  ].join(" ");
 }

@@ -15,7 +15,7 @@ export { isAlike } from "./alike.ts";
 export { apply } from "./apply.ts";
 export { servicesIn } from "./apply-namespaces.ts";
 export { refusalOf } from "./apply-nodes.ts";
-export { authorOf, endOfAccess, tokenIdOf } from "./authority.ts";
+export { authorOf, endOfAccess, type Grant, grantOf, roles, tokenIdOf } from "./authority.ts";
 export { noFreePort, withChosenPorts } from "./chosen-ports.ts";
 export {
   type ClusterNode,

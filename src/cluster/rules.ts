@@ -1,5 +1,5 @@
 import { containersOf, fingerprintIn, newerSetting, type ServiceSpec } from "../spec/index.ts";
-import type { ClusterNode, ClusterState } from "./cluster-state.ts";
+import type { ClusterNode, ClusterState, Token } from "./cluster-state.ts";
 import type { Command } from "./command.ts";
 import type { Observations } from "./observations.ts";
 
@@ -9,15 +9,18 @@ import type { Observations } from "./observations.ts";
  * them say that they know the new ones, and the moment of the change is agreed like all else.
  *
  * 1: version 0.1. 2: tokens that are keys, and what tasks of removed services hold. 3: addresses,
- * networks, secrets and all other new settings of services; version 0.2.
+ * networks, secrets and all other new settings of services; version 0.2. 4: roles, names and
+ * namespaces of tokens, the cluster's name, and what is noted for the audit.
  */
-export const knownRules = 3;
+export const knownRules = 4;
 /** From these on services have addresses. */
 export const namesRules = 3;
 /** From these on every member knows what to do with an image that is pinned by content. */
 export const imageRules = 3;
 /** From these on host names get certificates. */
 export const httpsRules = 3;
+/** From these on there are roles, and every member keeps an audit. */
+export const rolesRules = 4;
 const firstRules = 1;
 
 /** The rules by which the next command is applied, everywhere. */
@@ -90,7 +93,22 @@ const novelties: readonly {
     name: "HTTPS",
     isIn: ({ kind }) => kind === "put_https" || kind === "put_hosts",
   },
+  {
+    rules: rolesRules,
+    name: "A token with a name, with namespaces, or of the role viewer or deploy",
+    isIn: (command) => command.kind === "put_token" && !isFirstToken(command.token),
+  },
+  { rules: rolesRules, name: "A cluster's name", isIn: ({ kind }) => kind === "name_cluster" },
+  {
+    rules: rolesRules,
+    name: "The version that a pause or a resumption expects",
+    isIn: (command) => command.kind === "steer_rollout" && command.expected !== undefined,
+  },
 ];
+
+function isFirstToken({ role, name, namespaces }: Token): boolean {
+  return (role === "node" || role === "admin") && name === undefined && namespaces === undefined;
+}
 
 function inSomeService(has: (spec: ServiceSpec) => boolean): (command: Command) => boolean {
   return (command) => command.kind === "put_services" && command.specs.some(has);

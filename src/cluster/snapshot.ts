@@ -25,6 +25,7 @@ type Stored = {
   readonly formatVersion: number;
   readonly index: number;
   readonly clusterId: string;
+  readonly name?: string;
   readonly nodes: Entries<ClusterState["nodes"]>;
   readonly services: readonly (readonly [ServiceKey, StoredService])[];
   readonly tasks: Entries<ClusterState["tasks"]>;
@@ -52,6 +53,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     formatVersion: rulesOf(state),
     index: state.index,
     clusterId: state.clusterId,
+    ...(state.name !== undefined && { name: state.name }),
     nodes: [...state.nodes],
     services: [...state.services].map(([key, service]) => [
       key,
@@ -93,6 +95,7 @@ export function decodeState(bytes: Uint8Array): {
   const state = {
     index: stored.index,
     clusterId: stored.clusterId,
+    ...(stored.name !== undefined && { name: stored.name }),
     nodes: new Map(stored.nodes),
     services: new Map(
       stored.services.map(([key, service]) => [

@@ -94,7 +94,8 @@ export function makeBackend(options: BackendOptions): ApiBackend {
     },
     whatIf: (supposition) => whatIfView(facts(), supposition, clock.now()),
     logs: (isWanted, wanted) => taskLogs.of(isWanted, wanted),
-    createToken: async ({ role, ttlMs, uses }, asking) => {
+    createToken: async ({ ttlMs, uses, ...wanted }, asking) => {
+      const role = wanted.role === "node" ? "node" : "admin";
       // Machines tell theirs to voters only, who need it whole.
       const isKey = role === "admin" && rulesOf(state.get()) >= 2;
       const { secret, known } = newSecret({ isKey });
@@ -102,7 +103,7 @@ export function makeBackend(options: BackendOptions): ApiBackend {
       const expiresAtMs = nowMs + ttlMs;
       const token: Token = {
         ...known,
-        role,
+        ...wanted,
         expiresAtMs,
         ...(uses === undefined ? {} : { usesLeft: uses }),
         createdAtMs: nowMs,

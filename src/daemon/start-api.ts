@@ -143,6 +143,7 @@ export async function startApi(
   const ending = endOfMembership(base, starting);
   const serving = {
     handlers,
+    surroundings: { facts: backend.facts, intents: changes.intents.views },
     content: supplies.content,
     consoles: { open: consoles.open, clock },
     ending,

@@ -28,6 +28,7 @@ export {
   type EventSelection,
   isNamed,
   isSelected,
+  isWithin,
   maxSelectedEvents,
   NewestEvents,
 } from "./selection.ts";

@@ -13,6 +13,8 @@ export type EventSelection = {
   readonly sinceMs: number;
   readonly untilMs?: number | undefined;
   readonly namespace?: string | undefined;
+  /** Nothing of other namespaces than these; what is of none is not left out by it. */
+  readonly within?: readonly string[] | undefined;
   /** `web`, `web.2`, `shop/web`, `node/n1`, or a whole id. A service's name means its tasks too. */
   readonly objects: readonly string[];
   readonly reasons: readonly string[];
@@ -28,10 +30,15 @@ export function isSelected(event: ClusterEvent, selection: EventSelection): bool
   const { sinceMs, untilMs, namespace, objects, reasons, types } = selection;
   if (event.timeMs < sinceMs || (untilMs !== undefined && event.timeMs > untilMs)) return false;
   if (namespace !== undefined && event.object.namespace !== namespace) return false;
+  if (!isWithin(event.object, selection.within)) return false;
   if (types.length > 0 && !types.includes(event.type)) return false;
   const reason = event.reason.toLowerCase();
   if (reasons.length > 0 && !reasons.some((each) => each.toLowerCase() === reason)) return false;
   return objects.length === 0 || objects.some((name) => isNamed(event.object, name));
+}
+
+export function isWithin({ namespace }: EventObject, within: EventSelection["within"]): boolean {
+  return namespace === undefined || (within?.includes(namespace) ?? true);
 }
 
 /** Whether a text means this object: in a selection it may. */

@@ -78,8 +78,12 @@ export function namespacesOf(command: IntentCommand): ReadonlySet<string> {
   return new Set(servicesOf(command).map((key) => splitServiceKey(key).namespace));
 }
 
-/** The command, to be applied only while the services are as this state shows them. */
+/**
+ * The command, to be applied only while the services are as its author says that he saw them, else
+ * as this state shows them.
+ */
 export function expecting(command: IntentCommand, state: ClusterState): IntentCommand {
+  if (command.expected !== undefined) return command;
   const keys =
     command.kind === "remove_namespace"
       ? servicesIn(state, command.namespace)

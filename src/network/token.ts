@@ -4,7 +4,7 @@ import { NetworkError } from "./errors.ts";
 /** What a token tells its holder: which cluster, and the secret that this cluster knows by hash. */
 export type ClusterToken = {
   readonly clusterId: string;
-  /** `node` admits a machine, `admin` lets a client use the API. */
+  /** `node` admits a machine, `admin` stands for every role of clients: which, the cluster knows. */
   readonly role: "node" | "admin";
   readonly tokenId: string;
   readonly secret: string;

@@ -18,6 +18,7 @@ export {
 } from "./compare.ts";
 export { isJobMode, runsPerNode } from "./compile-job.ts";
 export { usualRollback } from "./compile-rollout.ts";
+export { reachOf } from "./confinement.ts";
 export { type Conversion, convertManifest } from "./convert.ts";
 export { parseCron } from "./cron.ts";
 export { lastDueMs, nextDueMs } from "./cron-time.ts";

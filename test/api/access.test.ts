@@ -26,6 +26,7 @@ async function start(t: Test) {
   const watching = new Map<(reason: string) => void, string>();
   const access: ApiAccess = {
     refusalOf: () => undefined,
+    grantOf: () => ({ role: "admin" }),
     watch: (tokenId, onEnd) => {
       watching.set(onEnd, tokenId);
       return () => watching.delete(onEnd);

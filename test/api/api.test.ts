@@ -157,6 +157,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     logger: silentLogger,
     access: {
       refusalOf: (bearer) => (bearer === options.bearer ? undefined : "Give a token."),
+      grantOf: () => ({ role: "admin" }),
       watch: () => () => undefined,
     },
   });

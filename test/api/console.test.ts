@@ -30,7 +30,11 @@ async function start(t: Test, refusal?: string) {
   const server = await startApiServer({
     handlers: {} as Handlers, // No other route is asked for.
     socketPath,
-    access: { refusalOf: () => refusal, watch: () => () => undefined },
+    access: {
+      refusalOf: () => refusal,
+      grantOf: () => ({ role: "admin" }),
+      watch: () => () => undefined,
+    },
     consoles: {
       clock,
       open: async (wanted, client) => {

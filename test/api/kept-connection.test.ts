@@ -24,6 +24,7 @@ async function start(t: Test) {
     ...{ handlers, socketPath, logger: silentLogger },
     access: {
       refusalOf: (bearer) => (bearer?.endsWith(".secret") ? undefined : "Give a token."),
+      grantOf: () => ({ role: "admin" }),
       watch: (_, onEnd) => {
         watched.add(onEnd);
         return () => watched.delete(onEnd);

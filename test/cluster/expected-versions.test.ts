@@ -75,7 +75,7 @@ t.test("a conflict says what became of the service", async (t) => {
   };
   t.equal(
     verdict(present, stop),
-    "conflict: shop/web was changed since: it is at revision 2 by entry 3 of the log.",
+    "conflict: shop/web was changed since: it is at revision 2 by entry 3 of the log. New: image web:1 -> web:2. Now: replicas 3.",
   );
   t.equal(verdict(absent, up("web:3", seen)), "conflict: shop/web was removed since.");
 });

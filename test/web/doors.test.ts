@@ -34,7 +34,7 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
   const server = await startApiServer({
     ...{ handlers, socketPath, logger: silentLogger },
     ...(hasDoor && {
-      access: { refusalOf, watch: () => () => undefined },
+      access: { refusalOf, grantOf: () => ({ role: "admin" }), watch: () => () => undefined },
       front: new BrowserDoor({ door: { takes: "token", nodeId: "n1" }, refusalOf }),
     }),
     consoles: {

@@ -6,6 +6,7 @@ import { ConsoleLink, type ConsolePort, type ConsoleStream } from "../console-li
 import type { ConsoleRequest } from "../console-request.ts";
 import { ApiError, isProblemCode, type ProblemCode } from "../problem.ts";
 import { acceptConsole, isConsoleUpgrade, refuseUpgrade } from "./accept-console.ts";
+import type { Gate } from "./gate.ts";
 
 /** Of clients of one API server at a time. */
 const maxConsoles = 256;
@@ -26,7 +27,7 @@ export type LifeOf = (request: IncomingMessage, connection: EventEmitter) => Abo
 
 type UpgradeOptions = {
   readonly open: OpenConsole;
-  readonly whyUnauthorized: (request: IncomingMessage) => string | undefined;
+  readonly gate: Gate;
   readonly lifeOf: LifeOf;
   readonly clock: Clock;
   /** Ends what is open. */
@@ -49,17 +50,17 @@ export function serveConsoles(server: Server, options: UpgradeOptions): void {
     });
     const life = options.lifeOf(request, socket);
     acceptConsole(request, socket, head)
-      .then((stream) => serve(stream, life, options))
+      .then((stream) => serve(stream, { request, life }, options))
       .catch(() => socket.destroy());
   });
 }
 
 function refusalOf(
   request: IncomingMessage,
-  { whyUnauthorized }: UpgradeOptions,
+  { gate }: UpgradeOptions,
   count: number,
 ): readonly [ProblemCode, string] | undefined {
-  const unauthorized = whyUnauthorized(request);
+  const unauthorized = gate.whyUnauthorized(request);
   if (unauthorized !== undefined) return ["unauthorized", unauthorized];
   if (!isConsoleUpgrade(request)) {
     return ["not_found", `Nothing is upgraded at ${request.url} in this API.`];
@@ -69,8 +70,8 @@ function refusalOf(
 
 async function serve(
   stream: ConsoleStream,
-  life: AbortSignal,
-  { open, clock, signal }: UpgradeOptions,
+  { request, life }: { readonly request: IncomingMessage; readonly life: AbortSignal },
+  { open, gate, clock, signal }: UpgradeOptions,
 ): Promise<void> {
   const link = new ConsoleLink(stream, clock);
   const end = () => link.abort(new Error("The daemon is stopping."));
@@ -85,6 +86,7 @@ async function serve(
     const first = await link.next().finally(() => clearTimeout(timer));
     if (first?.kind !== "request")
       throw new ApiError("invalid", "A console begins with a request.");
+    (await gate.guardOf(request))?.checkEntry(first.request.taskId);
     await open(first.request, link, { signal: life });
   } catch (error) {
     const code = codeOf(error);

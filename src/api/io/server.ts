@@ -4,7 +4,6 @@ import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { z } from "zod";
-import { authorOf } from "../../cluster/index.ts";
 import type { Content } from "../../content/index.ts";
 import { type Clock, codeOf, type Logger, messageOf } from "../../kernel/index.ts";
 import { listenPrivately } from "../../kernel/io/private-socket.ts";
@@ -13,9 +12,19 @@ import { type Handlers, routes } from "../contract.ts";
 import { endpointOf, maxRequestBytes, type RouteName, routeNames } from "../endpoints.ts";
 import { forFirstClients } from "../first-clients.ts";
 import { ApiError, isProblemCode, type ProblemCode, problemOf, problemStatus } from "../problem.ts";
+import type { Surroundings } from "../roles/guard.ts";
+import type { DoorName } from "../roles/permissions.ts";
 import { validationText } from "../validation-text.ts";
 import { type LifeOf, type OpenConsole, serveConsoles } from "./console-upgrade.ts";
+import { Gate } from "./gate.ts";
 import { servePieceRoutes } from "./piece-routes.ts";
+
+declare module "fastify" {
+  interface FastifyContextConfig {
+    /** Its line among the permissions. What has none is for admins. */
+    readonly way?: RouteName | DoorName;
+  }
+}
 
 /** For clients to take the word on why all ends. */
 const farewellMs = 1_000;
@@ -34,6 +43,8 @@ type ServerOptions = {
   readonly socketPath: string;
   /** Absent on the local socket, whose file permissions are the check. */
   readonly access?: ApiAccess;
+  /** What the requests of others than admins are judged by; without it they are refused. */
+  readonly surroundings?: Surroundings;
   /** Ends whatever is open; clients are told its reason where that is an ApiError. */
   readonly ending?: AbortSignal;
   /** Absent where nothing runs that a console could be opened to. */
@@ -58,14 +69,13 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   const { signal } = closing;
   const ending = options.ending === undefined ? signal : AbortSignal.any([signal, options.ending]);
 
-  const whyUnauthorized = ({ headers }: IncomingMessage) =>
-    access?.refusalOf(/^Bearer (\S+)$/.exec(headers.authorization ?? "")?.[1]);
+  const gate = new Gate(options);
   const open = new Set<Promise<void>>();
   const lifeOf: LifeOf = (request, connection) => {
     const over = new AbortController();
     const closed = Promise.withResolvers<void>();
     open.add(closed.promise);
-    const tokenId = tokenIdOf(request);
+    const tokenId = gate.tokenIdOf(request);
     const stop =
       tokenId === undefined
         ? undefined
@@ -78,16 +88,16 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
     });
     return AbortSignal.any([over.signal, ending]);
   };
-  app.addHook("onRequest", async (request, reply) => {
-    const refusal = whyUnauthorized(request.raw);
-    if (refusal !== undefined) await fail(reply, "unauthorized", refusal);
+  app.addHook("onRequest", async (request) => {
+    const refusal = gate.whyUnauthorized(request.raw);
+    if (refusal !== undefined) throw new ApiError("unauthorized", refusal);
+    if (!request.is404)
+      (await gate.guardOf(request.raw))?.checkWay(request.routeOptions.config.way);
   });
   if (consoles !== undefined) {
-    serveConsoles(app.server, { ...consoles, whyUnauthorized, lifeOf, signal });
+    serveConsoles(app.server, { ...consoles, gate, lifeOf, signal });
   }
-  for (const name of routeNames) {
-    addRoute(app, name, handlers, lifeOf);
-  }
+  for (const name of routeNames) addRoute(app, name, { handlers, gate, lifeOf });
   app.setNotFoundHandler((request, reply) =>
     fail(reply, "not_found", `There is no ${request.method} ${request.url} in this API.`),
   );
@@ -124,19 +134,28 @@ function putInFront(app: FastifyInstance, front: Front): void {
   });
 }
 
-function addRoute(app: FastifyInstance, name: RouteName, handlers: Handlers, lifeOf: LifeOf): void {
+function addRoute(
+  app: FastifyInstance,
+  name: RouteName,
+  {
+    handlers,
+    gate,
+    lifeOf,
+  }: { readonly handlers: Handlers; readonly gate: Gate; readonly lifeOf: LifeOf },
+): void {
   const route = routes[name];
   const { method, path } = endpointOf(name);
   app.route({
     method,
     url: path,
+    config: { way: name },
     handler: async (request, reply) => {
       const signal = lifeOf(request.raw, reply.raw);
       const checked = {
         params: route.params.parse(request.params),
         query: route.query.parse(request.query),
         body: bodyOf(route.body, request),
-        author: authorOf(tokenIdOf(request.raw)),
+        ...gate.whoAsks(request.raw),
         signal,
       };
       // Clients of version 0.1 do not say what they are.
@@ -144,17 +163,18 @@ function addRoute(app: FastifyInstance, name: RouteName, handlers: Handlers, lif
         request.headers["user-agent"] === undefined ? forFirstClients(handlers) : handlers;
       // The table ties each name to its own request type, which a loop over names cannot see.
       const handler = own[name] as unknown as (request: typeof checked) => unknown;
-      if (!("stream" in route)) return await orEnded(async () => await handler(checked), signal);
-      const documents = handler(checked) as AsyncIterable<unknown>;
+      const guard = await gate.guardOf(request.raw);
+      if (!("stream" in route)) {
+        const answer = async () => await (guard?.call(name, checked, handler) ?? handler(checked));
+        return await orEnded(answer, signal);
+      }
+      const documents = (guard?.stream(name, checked, handler) ??
+        handler(checked)) as AsyncIterable<unknown>;
       reply.type("application/x-ndjson");
       const lines = linesOf(documents, signal);
       return Readable.from(lines, { objectMode: false, highWaterMark: 64 * 1024 });
     },
   });
-}
-
-function tokenIdOf({ headers }: IncomingMessage): string | undefined {
-  return /^Bearer ([^.\s]{1,64})\./.exec(headers.authorization ?? "")?.[1];
 }
 
 /** Where something was ended on purpose, that is why, and not what broke because of it. */

@@ -27,6 +27,7 @@ const questionSchema = z.object({
   sinceMs: z.number(),
   untilMs: z.number().optional(),
   namespace: z.string().max(300).optional(),
+  within: texts.optional(),
   objects: texts,
   reasons: texts,
   types: z.array(z.enum(["Normal", "Warning"])).max(2),

@@ -9,9 +9,11 @@ import type { EventsBackend, Facts } from "../../api/server.ts";
 import type { ClusterState } from "../../cluster/index.ts";
 import {
   type ClusterEvent,
+  type EventObject,
   eventReasons,
   identityOf,
   isNamed,
+  isWithin,
   maxSelectedEvents,
   nodeObject,
   objectText,
@@ -44,7 +46,9 @@ export function eventsBackend({
       const found = await events.list(query, wanted);
       if (found.events.length === 0) {
         const past = { ...query, reasons: [], types: [], sinceMs: 0, limit: maxSelectedEvents };
-        const unknown = query.objects.filter((name) => !isInState(facts().state, name));
+        const unknown = query.objects.filter(
+          (name) => !isInState(facts().state, name, query.within),
+        );
         const known = unknown.length === 0 ? [] : (await events.list(past, wanted)).events;
         checkObjects(unknown, known);
       }
@@ -55,9 +59,10 @@ export function eventsBackend({
       checkReasons(query.reasons);
       return follow(query, wanted);
     },
-    whyThen: async ({ namespace, object, atMs }, wanted) => {
+    whyThen: async ({ namespace, within, object, atMs }, wanted) => {
       const selection = {
         namespace,
+        within,
         objects: [object],
         reasons: [],
         types: [],
@@ -66,7 +71,9 @@ export function eventsBackend({
         limit: maxSelectedEvents,
       };
       const found = await events.list(selection, wanted);
-      const remembered = rememberedPlacings(facts().state, selection);
+      const remembered = rememberedPlacings(facts().state, selection).filter((event) =>
+        isWithin(event.object, within),
+      );
       // Who asks for `web.1` is not given what became of `web` with it.
       const objects = othersOwning(found.events, object);
       const reasons = ["ServiceCreated", "ServiceRemoved"];
@@ -136,12 +143,13 @@ function checkObjects(names: readonly string[], past: readonly ClusterEvent[]): 
   throw new ApiError("not_found", `Nothing is known of "${wrong}". ${see}`);
 }
 
-function isInState(state: ClusterState, name: string): boolean {
+function isInState(state: ClusterState, name: string, within?: readonly string[]): boolean {
+  const isMeant = (object: EventObject) => isNamed(object, name) && isWithin(object, within);
   return (
     name === "cluster" ||
-    [...state.services.keys()].some((key) => isNamed(serviceObject(key), name)) ||
-    [...state.nodes.keys()].some((id) => isNamed(nodeObject(state, id), name)) ||
-    [...state.tasks.values()].some((task) => isNamed(taskObject(state, task), name))
+    [...state.services.keys()].some((key) => isMeant(serviceObject(key))) ||
+    [...state.nodes.keys()].some((id) => isMeant(nodeObject(state, id))) ||
+    [...state.tasks.values()].some((task) => isMeant(taskObject(state, task)))
   );
 }
 

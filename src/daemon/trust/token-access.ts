@@ -1,5 +1,5 @@
 import type { ApiAccess } from "../../api/server.ts";
-import { type ClusterState, endOfAccess } from "../../cluster/index.ts";
+import { type ClusterState, endOfAccess, type Grant, grantOf } from "../../cluster/index.ts";
 import type { Clock, NodeId, ReadableCell } from "../../kernel/index.ts";
 import { apiRefusal } from "./tokens.ts";
 
@@ -14,7 +14,7 @@ type TokenAccessOptions = {
   readonly clock: Clock;
 };
 
-/** Lets holders of admin tokens use the API, for as long as their tokens are good. */
+/** Lets holders of clients' tokens use the API, for as long as their tokens are good. */
 export class TokenAccess implements ApiAccess {
   readonly #options: TokenAccessOptions;
 
@@ -26,6 +26,10 @@ export class TokenAccess implements ApiAccess {
     const { self, state, now } = this.#options;
     const [tokenId = ""] = bearer?.split(".") ?? [];
     return apiRefusal(state.get(), bearer, { self, nowMs: now(tokenId) });
+  }
+
+  grantOf(tokenId: string): Grant | undefined {
+    return grantOf(this.#options.state.get().tokens.get(tokenId));
   }
 
   watch(tokenId: string, onEnd: (reason: string) => void): () => void {

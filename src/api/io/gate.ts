@@ -1,0 +1,42 @@
+import type { IncomingMessage } from "node:http";
+import { authorOf } from "../../cluster/index.ts";
+import type { ApiAccess } from "../access.ts";
+import { ApiError } from "../problem.ts";
+import type { Guard, Surroundings } from "../roles/guard.ts";
+
+/** Tells of each request of one server who asks, and what he is held to. */
+export class Gate {
+  readonly #access: ApiAccess | undefined;
+  readonly #surroundings: Surroundings | undefined;
+
+  /** Without `access` there are no tokens: whoever has come so far may do everything. */
+  constructor(options: { readonly access?: ApiAccess; readonly surroundings?: Surroundings }) {
+    this.#access = options.access;
+    this.#surroundings = options.surroundings;
+  }
+
+  whyUnauthorized({ headers }: IncomingMessage): string | undefined {
+    return this.#access?.refusalOf(/^Bearer (\S+)$/.exec(headers.authorization ?? "")?.[1]);
+  }
+
+  /** Only of one that was checked. */
+  tokenIdOf({ headers }: IncomingMessage): string | undefined {
+    if (this.#access === undefined) return undefined;
+    return /^Bearer ([^.\s]{1,64})\./.exec(headers.authorization ?? "")?.[1];
+  }
+
+  whoAsks(request: IncomingMessage): { readonly author: string } {
+    return { author: authorOf(this.tokenIdOf(request)) };
+  }
+
+  /** Undefined for an admin, so that a daemon that has no other clients never loads the rules. */
+  async guardOf(request: IncomingMessage): Promise<Guard | undefined> {
+    if (this.#access === undefined) return undefined;
+    const grant = this.#access.grantOf(this.tokenIdOf(request) ?? "");
+    if (grant === undefined) throw new ApiError("unauthorized", "The token was revoked.");
+    if (grant.role === "admin") return undefined;
+    if (this.#surroundings === undefined) throw new ApiError("forbidden", "This is for admins.");
+    const { Guard } = await import("../roles/guard.ts");
+    return new Guard(grant, this.#surroundings);
+  }
+}
