@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { attentionSchema } from "./attention-views.ts";
 
 /** What the API shows of the cluster as a whole. */
 
@@ -20,6 +21,8 @@ export const statusViewSchema = z.object({
   leader: z.string().nullable(),
   /** From whom a log follower gets the log. */
   feeder: z.string().nullable().default(null),
+  /** What needs a person, the worst first; absent where an older daemon answers. */
+  attention: z.array(attentionSchema).optional(),
   /** What a person has to look at. */
   warnings: z.array(z.string()).default([]),
   /** Ports that machines cannot serve, such as one that another of their programs has. */

@@ -26,6 +26,7 @@ import { tokenRoutes } from "./token-routes.ts";
 import { upgradeRoutes } from "./upgrade-routes.ts";
 import { valueRoutes } from "./value-routes.ts";
 import { volumeRoutes } from "./volume-routes.ts";
+import { watchRoutes } from "./watch-routes.ts";
 
 const namespaceQuery = z.object({ namespace: namespaceName.optional() });
 const nothing = z.object({});
@@ -68,6 +69,7 @@ export const routes = {
   ...firewallRoutes,
   ...upgradeRoutes,
   ...eventRoutes,
+  ...watchRoutes,
   ...intentRoutes,
   ...namespaceRoutes,
   ...networkRoutes,
@@ -268,6 +270,8 @@ type RouteShape = {
   readonly query: z.ZodType;
   readonly body: z.ZodType | undefined;
   readonly stream?: true;
+  /** Of a stream: a client that takes nothing of it for so long is cut off. */
+  readonly stalledMs?: number;
 };
 
 export type { RouteName };
@@ -307,4 +311,5 @@ export type Handlers = {
 export type FigureHandlers = Pick<Handlers, keyof typeof figureRoutes>;
 export type FirewallHandlers = Pick<Handlers, keyof typeof firewallRoutes>;
 export type UpgradeHandlers = Pick<Handlers, keyof typeof upgradeRoutes>;
+export type WatchHandlers = Pick<Handlers, keyof typeof watchRoutes>;
 export type SupplyHandlers = Pick<Handlers, keyof typeof supplyRoutes>;

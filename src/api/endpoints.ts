@@ -63,6 +63,8 @@ const endpoints = {
   watchEvents: "GET /v1/watch/events",
   listFigures: "GET /v1/figures",
   figureHistory: "GET /v1/figures/history",
+  watch: "GET /v1/watch",
+  listAttention: "GET /v1/attention",
   listIntents: "GET /v1/intents",
   cancelIntent: "DELETE /v1/intents/:number",
   applyIntent: "POST /v1/intents/:number/apply",

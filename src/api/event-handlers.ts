@@ -79,3 +79,8 @@ export function msOf(text: string | undefined): number | undefined {
   // biome-ignore lint/style/noRestrictedGlobals: see above
   return text === undefined ? undefined : Date.parse(text);
 }
+
+/** Events about machines and the quorum say why tasks move, and name nothing else. */
+export function isCommonEvent(reason: string): boolean {
+  return /^(?:Node|Quorum|LeaderChanged$|VotersChanged$|DaemonStarted$)/.test(reason);
+}

@@ -12,6 +12,7 @@ import {
 } from "../cluster/index.ts";
 import { codeOf, type ServiceKey, serviceKey } from "../kernel/index.ts";
 import { isPinned, type ServiceSpec } from "../spec/index.ts";
+import type { Attention } from "./attention-views.ts";
 import type { Change } from "./change-views.ts";
 import { changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
 import type { RecoveryView } from "./cluster-views.ts";
@@ -19,8 +20,10 @@ import type {
   FigureHandlers,
   FirewallHandlers,
   Handlers,
+  RouteRequest,
   SupplyHandlers,
   UpgradeHandlers,
+  WatchHandlers,
 } from "./contract.ts";
 import { type EventsBackend, eventHandlers } from "./event-handlers.ts";
 import { expecting } from "./expecting.ts";
@@ -59,6 +62,8 @@ export interface ApiBackend extends EventsBackend, LogsBackend, TokensBackend {
    * @throws CodedError `queued` when it does, `no_quorum` when it may not.
    */
   change(command: Command, options: Asking & { readonly mayQueue: boolean }): Promise<Outcome>;
+  /** What needs a person. */
+  attention(asking: Pick<RouteRequest<"status">, "within" | "signal">): Promise<Attention[]>;
   /** The changes that wait on this node. */
   readonly intents: {
     /** Whether one of them is about a service of this namespace. */
@@ -107,7 +112,11 @@ export function makeHandlers(
   backend: ApiBackend,
 ): Omit<
   Handlers,
-  keyof SupplyHandlers | keyof FigureHandlers | keyof FirewallHandlers | keyof UpgradeHandlers
+  | keyof SupplyHandlers
+  | keyof FigureHandlers
+  | keyof FirewallHandlers
+  | keyof UpgradeHandlers
+  | keyof WatchHandlers
 > {
   async function submit(command: Command, { author, signal }: Asking): Promise<number> {
     return indexOf(await backend.submit(command, { author, signal }));
@@ -160,7 +169,10 @@ export function makeHandlers(
   }
 
   return {
-    status: async () => statusView(backend.facts()),
+    status: async (request) => ({
+      attention: await backend.attention(request),
+      ...statusView(backend.facts()),
+    }),
     removeNode: async (request) => {
       const { params, query } = request;
       const isForced = query.force === "true";

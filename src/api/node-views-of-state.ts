@@ -17,17 +17,21 @@ import { type Facts, isWanted, taskView } from "./views-of-state.ts";
 
 export function nodeViews(facts: Facts): NodeView[] {
   const { state } = facts;
+  const tasks = Map.groupBy(state.tasks.values().filter(isWanted), ({ nodeId }) => nodeId);
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
-    .map((node) => nodeView(facts, node.id));
+    .map((node) => nodeView(facts, node.id, tasks.get(node.id) ?? []));
 }
 
-function nodeView({ self, state, observations, log }: Facts, id: NodeId): NodeView {
+function nodeView(
+  { self, state, observations, log }: Facts,
+  id: NodeId,
+  tasks: readonly Task[],
+): NodeView {
   const node = state.nodes.get(id);
   if (node === undefined) throw new Error(`no node ${id}`);
   const report = observations.reports.get(id);
   const status = observations.members.get(id)?.status;
-  const tasks = [...state.tasks.values()].filter((task) => task.nodeId === id && isWanted(task));
   const reserved = reservedBy(state, tasks);
   const usage = report?.usage;
   return {
@@ -86,13 +90,12 @@ function roleOf({ leader, voters, learners }: LogStatus, id: NodeId): NodeView["
 /** One node with all that is known of it. */
 export function nodeDetail(facts: Facts, id: NodeId, nowMs: number): NodeDetail {
   const { self, state, observations, log } = facts;
-  const view = nodeView(facts, id);
+  const own = [...state.tasks.values()].filter((task) => task.nodeId === id);
+  const view = nodeView(facts, id, own.filter(isWanted));
   const report = observations.reports.get(id);
   const member = observations.members.get(id);
   const feeder = id === self ? log.feeder : report?.feeder;
-  const present = [...state.tasks.values()].filter(
-    (task) => task.nodeId === id && isPresent(observations, task),
-  );
+  const present = own.filter((task) => isPresent(observations, task));
   const lastSeenMs = member?.status === "alive" ? nowMs : member?.sinceMs;
   return {
     ...view,

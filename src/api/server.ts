@@ -8,10 +8,11 @@ export type {
   RouteRequest,
   SupplyHandlers,
   UpgradeHandlers,
+  WatchHandlers,
 } from "./contract.ts";
 export { type DeliveryCheck, deliveryCheckSchema } from "./delivery-routes.ts";
 export { obstaclesSchema } from "./delivery-views.ts";
-export type { EventsBackend } from "./event-handlers.ts";
+export { type EventsBackend, isCommonEvent } from "./event-handlers.ts";
 export { openPortSchema } from "./firewall-views.ts";
 export { type ApiBackend, makeHandlers } from "./handlers.ts";
 export type { imageRoutes } from "./image-routes.ts";
@@ -19,11 +20,14 @@ export { imageCopySchema, imageTransferSchema } from "./image-views.ts";
 export type { LogOptions } from "./log-handlers.ts";
 export { findInDirectory, type NamesBackend } from "./network-handlers.ts";
 export { targetSchema } from "./network-routes.ts";
+export { nodeViews } from "./node-views-of-state.ts";
 export type { PinImage, PinOptions } from "./pin-images.ts";
 export { isProblemCode, rejectionError } from "./problem.ts";
-export { rolloutText } from "./status-view.ts";
+export { quorumView, rolloutText } from "./status-view.ts";
 export { portTexts } from "./task-network.ts";
 export { tokenView } from "./token-view.ts";
 export { validationText } from "./validation-text.ts";
-export { type Facts, taskViews } from "./views-of-state.ts";
+export { type Facts, serviceView, taskView, taskViews } from "./views-of-state.ts";
 export { volumeViewSchema } from "./volume-views.ts";
+export { stalledReaderMs, topics } from "./watch-routes.ts";
+export { liveNodeSchema, liveServiceSchema, liveTaskSchema } from "./watch-views.ts";

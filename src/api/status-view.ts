@@ -1,6 +1,7 @@
 import {
   compareText,
   defaultMaxVoters,
+  fullDiskPercent,
   isAsleep,
   memberStatus,
   nodeName,
@@ -19,9 +20,6 @@ import {
   serviceViews,
   taskView,
 } from "./views-of-state.ts";
-
-/** A disk that is fuller than this is told of. */
-const fullDiskShare = 0.9;
 
 export function statusView(facts: Facts): StatusView {
   const closed = closedPorts(facts);
@@ -42,12 +40,7 @@ export function statusView(facts: Facts): StatusView {
     term: log.term,
     commitIndex: log.commitIndex,
     appliedIndex: log.appliedIndex,
-    quorum: {
-      hasQuorum: log.hasQuorum,
-      votersAlive: log.voters.filter(isAlive).length,
-      voters: log.voters.length,
-      maxVoters: state.maxVoters ?? defaultMaxVoters,
-    },
+    quorum: quorumView(facts),
     nodes: {
       total: nodes.length,
       alive: nodes.filter(isAlive).length,
@@ -78,6 +71,15 @@ export function statusView(facts: Facts): StatusView {
       desired: wanted.length,
       running: wanted.filter((task) => isServingNow(facts, task)).length,
     },
+  };
+}
+
+export function quorumView({ state, observations, log }: Facts): StatusView["quorum"] {
+  return {
+    hasQuorum: log.hasQuorum,
+    votersAlive: log.voters.filter((node) => memberStatus(observations, node) === "alive").length,
+    voters: log.voters.length,
+    maxVoters: state.maxVoters ?? defaultMaxVoters,
   };
 }
 
@@ -190,12 +192,11 @@ function silentEngines(facts: Facts): string[] {
 }
 
 function fullDisks(facts: Facts): string[] {
-  return reporting(facts).flatMap(({ name, report: { usage } }) => {
-    if (usage === undefined || usage.diskCapacityBytes === 0) return [];
-    const share = usage.diskBytes / usage.diskCapacityBytes;
-    if (share < fullDiskShare) return [];
+  return reporting(facts).flatMap(({ name, report }) => {
+    const percent = fullDiskPercent(report);
+    if (percent === undefined) return [];
     return [
-      `The disk of ${name} is ${Math.floor(share * 100)} % full. Free space there: a daemon whose log cannot be written ends.`,
+      `The disk of ${name} is ${percent} % full. Free space there: a daemon whose log cannot be written ends.`,
     ];
   });
 }

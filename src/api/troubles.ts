@@ -4,6 +4,7 @@ import {
   memberStatus,
   nodeName,
   type Observations,
+  ownEnds,
   type Service,
   statusOf,
   type Task,
@@ -45,7 +46,7 @@ export function troublesOf(
     const endsWell =
       service.spec.template.restart.condition === "any" &&
       status.exitCode === 0 &&
-      endsOf(status) > 1 &&
+      ownEnds(status) > 1 &&
       !status.startFailures &&
       status.health !== "unhealthy";
     troubles.push({
@@ -62,10 +63,5 @@ export function troublesOf(
 function isTroubled(status: TaskStatus, nowMs: number): boolean {
   const { phase, health, sinceMs } = status;
   if (phase !== "running") return phase !== "completed";
-  return health === "unhealthy" || (endsOf(status) > 1 && nowMs - sinceMs < calmMs);
-}
-
-/** Those that were not the engine's or the machine's. */
-function endsOf({ restarts, interruptions = 0 }: TaskStatus): number {
-  return restarts - interruptions;
+  return health === "unhealthy" || (ownEnds(status) > 1 && nowMs - sinceMs < calmMs);
 }

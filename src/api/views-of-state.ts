@@ -8,6 +8,7 @@ import {
   isAlike,
   isAsleep,
   isServing,
+  isWithinReach,
   type LogStatus,
   memberStatus,
   nodeName,
@@ -59,10 +60,14 @@ export function serviceViews(facts: Facts, namespace?: string): ServiceView[] {
     .map(([key, service]) => serviceView(facts, key, service));
 }
 
-export function serviceView(facts: Facts, key: ServiceKey, service: Service): ServiceView {
+export function serviceView(
+  facts: Facts,
+  key: ServiceKey,
+  service: Service,
+  tasks: readonly Task[] = tasksOf(facts.state, key),
+): ServiceView {
   const { state, observations } = facts;
   const { spec } = service;
-  const tasks = tasksOf(state, key);
   const wanted = tasks.filter(isWanted);
   const able = wanted.filter((task) => isServingNow(facts, task));
   const serving = able.filter((task) => getsTraffic(service, task.revision));
@@ -137,23 +142,12 @@ export function taskViews(
   );
 }
 
-/** A suspicion ends sooner. One that lasts is that of a node that itself hears nobody. */
-const unknownAfterMs = 15_000;
-
-/** Whether what a node said last is still worth telling. Without its engine it cannot know. */
-function isWithinReach({ observations, nowMs }: Facts, id: NodeId): boolean {
-  if (observations.reports.get(id)?.isEngineSilent === true) return false;
-  const member = observations.members.get(id);
-  if (member?.status === "suspect") return (nowMs ?? 0) - member.sinceMs <= unknownAfterMs;
-  return member?.status === "alive";
-}
-
 export function taskView(facts: Facts, task: Task): TaskView {
   const { state, observations } = facts;
   const { namespace, name } = splitServiceKey(task.service);
   const service = state.services.get(task.service);
   const status = statusOf(observations, task);
-  const isReachable = isWithinReach(facts, task.nodeId);
+  const isReachable = isWithinReach(facts.observations, task.nodeId, facts.nowMs ?? 0);
   return {
     id: task.id,
     name: taskName(state, task),
@@ -283,7 +277,11 @@ export function isWanted({ desired, run, result }: Task): boolean {
 /** A task that is shown as unknown is not counted as running either. */
 export function isServingNow(facts: Facts, task: Task): boolean {
   const status = statusOf(facts.observations, task);
-  return status !== undefined && isServing(status) && isWithinReach(facts, task.nodeId);
+  return (
+    status !== undefined &&
+    isServing(status) &&
+    isWithinReach(facts.observations, task.nodeId, facts.nowMs ?? 0)
+  );
 }
 
 /** Whether it ended well, and its restart policy leaves it so. */

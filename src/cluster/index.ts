@@ -75,6 +75,7 @@ export { attributeOf, describeUnmet, unmetConstraint } from "./node-attributes.t
 export { type Standing, splitAddress, standingOf, standings, wayToNode } from "./node-ways.ts";
 export {
   type ImageAhead,
+  isWithinReach,
   type MachineUsage,
   type Member,
   type MemberStatus,
@@ -89,11 +90,14 @@ export {
   type NodeReport,
   noObservations,
   type Observations,
+  type Onset,
   type PendingService,
   type PortProblem,
   type SoughtVolume,
   statusOf,
+  unknownAfterMs,
 } from "./observations.ts";
+export { fullDiskPercent, onsetKeys, onsetsOf, ownEnds, taskOnsetMemoryMs } from "./onsets.ts";
 export type { CommandLog, LogStatus, LogStatusCell, StateMachine, SubmitOptions } from "./ports.ts";
 export { type NamespaceUsage, usageOf } from "./quota.ts";
 export { withRealAddresses } from "./real-addresses.ts";

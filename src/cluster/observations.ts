@@ -58,6 +58,17 @@ export type NodeReport = {
   readonly warnings?: readonly string[];
   /** Of the leader: why services are not as they should be, in sentences. The first ones only. */
   readonly pending?: readonly PendingService[];
+  /** Since when all this is wrong, so that every machine tells the same time. The first ones only. */
+  readonly onsets?: readonly Onset[];
+};
+
+export type Onset = {
+  /** One of `onsetKeys`. */
+  readonly key: string;
+  /** By the node's own wall clock, ms. */
+  readonly sinceMs: number;
+  /** Of a task: how often it had ended before. */
+  readonly endsBefore?: number;
 };
 
 export type SoughtVolume = { readonly name: string; readonly isThere: boolean };
@@ -135,4 +146,15 @@ export function statusOf(
 
 export function memberStatus(observations: Observations, node: NodeId): MemberStatus {
   return observations.members.get(node)?.status ?? "failed";
+}
+
+/** A suspicion ends sooner. One that lasts is that of a node that itself hears nobody. */
+export const unknownAfterMs = 15_000;
+
+/** Whether what a node said last is still worth telling. Without its engine it cannot know. */
+export function isWithinReach(observations: Observations, id: NodeId, nowMs: number): boolean {
+  if (observations.reports.get(id)?.isEngineSilent === true) return false;
+  const member = observations.members.get(id);
+  if (member?.status === "suspect") return nowMs - member.sinceMs <= unknownAfterMs;
+  return member?.status === "alive";
 }

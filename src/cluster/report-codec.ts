@@ -11,6 +11,7 @@ import {
   maxWarnings,
   type NodeReport,
 } from "./observations.ts";
+import { maxOnsetKeyLength, maxOnsets } from "./onsets.ts";
 import { maxListeningPorts } from "./task.ts";
 import { maxSoughtNameLength, maxSoughtVolumes } from "./volume-uses.ts";
 
@@ -162,6 +163,16 @@ const reportSchema = z.object({
       }),
     )
     .max(maxPendingServices)
+    .optional(),
+  onsets: z
+    .array(
+      z.object({
+        key: z.string().max(maxOnsetKeyLength),
+        sinceMs: z.number(),
+        endsBefore: z.int().optional(),
+      }),
+    )
+    .max(maxOnsets)
     .optional(),
 });
 

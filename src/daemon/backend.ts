@@ -38,6 +38,7 @@ type BackendOptions = {
   };
   readonly submit: Submit;
   readonly explainScaling: ExplainScaling;
+  readonly attention: ApiBackend["attention"];
   readonly change: ApiBackend["change"];
   readonly intents: ApiBackend["intents"];
   readonly catchUp: ApiBackend["catchUp"];
@@ -71,6 +72,7 @@ export function makeBackend(options: BackendOptions): ApiBackend {
     subscribe: (listener) =>
       onChange([state, observations, pending], listener, { delayMs: coalesceMs, clock }),
     submit,
+    attention: options.attention,
     change: options.change,
     intents: options.intents,
     catchUp: options.catchUp,

@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { ApiError } from "../api/index.ts";
 import { startApiServer } from "../api/io/server.ts";
-import { makeHandlers } from "../api/server.ts";
+import { type ApiBackend, makeHandlers } from "../api/server.ts";
 import type { Observations, PortProblem } from "../cluster/index.ts";
 import type { ReadableCell, ServiceKey } from "../kernel/index.ts";
 import { systemClock as clock } from "../kernel/io/system.ts";
@@ -24,6 +24,7 @@ import { shareSocket } from "./operators.ts";
 import { pathsOf, systemDataDirectory } from "./paths.ts";
 import type { ExplainScaling } from "./scaling/start-scaling.ts";
 import { startIntents } from "./start-intents.ts";
+import { startLive } from "./start-live.ts";
 import type { Supplies } from "./start-supplies.ts";
 import { Consoles } from "./streams/consoles.ts";
 import { TaskLogs } from "./streams/task-logs.ts";
@@ -86,14 +87,21 @@ export async function startApi(
     clock,
   });
   const changes = startIntents(base, { raft, submit, events: parts.events, starting });
-  const backend = makeBackend({
+  const live = startLive(base, {
+    backend: () => backend,
+    observations,
+    log: raft.status,
+    warnings: () => [...parts.warnings(), ...changes.losses()],
+    starting,
+  });
+  const backend: ApiBackend = makeBackend({
     self,
     version,
     state: store.state,
     observations,
     log: raft.status,
     pending,
-    warnings: () => [...parts.warnings(), ...changes.warnings()],
+    warnings: () => [...parts.warnings(), ...supplies.warnings(), ...changes.warnings()],
     taskLogs: new TaskLogs({
       self,
       network,
@@ -110,6 +118,7 @@ export async function startApi(
     },
     submit,
     explainScaling: parts.explainScaling,
+    attention: live.attention,
     change: changes.change,
     intents: changes.intents,
     catchUp: async (wanted) => {
@@ -128,6 +137,7 @@ export async function startApi(
   const api = logger.child({ part: "api" });
   const handlers = {
     ...makeHandlers(backend),
+    ...live.handlers,
     ...supplies.handlers,
     ...parts.figures.handlers,
     ...parts.firewall.handlers,

@@ -270,7 +270,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     trust,
     tokenTime,
     pending,
-    warnings: () => [...digests.warnings(), ...warnings(), ...supplies.warnings()],
+    warnings: () => [...digests.warnings(), ...warnings()],
     troubles: () => [...gossip.warnings(), ...trust.warnings(), ...firewall.warnings()],
     portProblems: routes.problems,
     submit,

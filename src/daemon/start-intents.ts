@@ -26,7 +26,11 @@ export function startIntents(
     readonly events: EventRecorder;
     readonly starting: AsyncDisposableStack;
   },
-): Pick<ApiBackend, "change" | "intents"> & { readonly warnings: () => readonly string[] } {
+): Pick<ApiBackend, "change" | "intents"> & {
+  readonly warnings: () => readonly string[];
+  /** Of these, what `intents` does not show. */
+  readonly losses: () => readonly string[];
+} {
   const { raft, submit, events, starting } = parts;
   const log = logger.child({ part: "intents" });
   let damaged: string | undefined;
@@ -69,8 +73,10 @@ export function startIntents(
     state: intent.refusal === undefined ? "waiting" : "refused",
     message: messageOf(intent, queue.blockerOf(intent), raft.status.get().hasQuorum),
   });
+  const losses = () => (damaged === undefined ? [] : [damaged]);
   return {
-    warnings: () => [...(damaged === undefined ? [] : [damaged]), ...desk.warnings()],
+    losses,
+    warnings: () => [...losses(), ...desk.warnings()],
     change: async (command, options) => {
       if (!isIntentCommand(command)) return await submit(command, options);
       const outcome = await desk.change(command, options);

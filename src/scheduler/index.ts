@@ -3,7 +3,9 @@
  * Pure and without memory; only the leader acts on it. Also says why a replica is pending.
  */
 export {
+  cpus,
   type Explanations,
+  memory,
   type Pending,
   type Refusal,
   type RefusalCode,
@@ -24,4 +26,9 @@ export {
   whatIf,
   withoutLost,
 } from "./what-if.ts";
-export { explainService, type NodeVerdict, type ServiceExplanation } from "./why.ts";
+export {
+  explainPending,
+  explainService,
+  type NodeVerdict,
+  type ServiceExplanation,
+} from "./why.ts";

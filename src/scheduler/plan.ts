@@ -35,6 +35,8 @@ export type PlanInput = {
   readonly silentForMs?: ReadonlyMap<NodeId, number>;
   /** Of stopped tasks: for how long this leader has seen that, by its monotonic clock, ms. */
   readonly stoppedForMs?: ReadonlyMap<TaskId, number>;
+  /** For who only asks why these are pending: all others are left as they are. */
+  readonly only?: ReadonlySet<ServiceKey>;
 };
 
 export type Plan = {
@@ -62,8 +64,9 @@ export function plan(input: PlanInput): Plan {
   );
   for (const [key, service] of services) {
     if (draft.isFull) break;
-    planService(draft, key, service);
+    if (input.only?.has(key) ?? true) planService(draft, key, service);
   }
+  if (input.only !== undefined) return draft.outcome();
   for (const key of draft.serviceKeys()) {
     const service = input.state.services.get(key);
     if (service === undefined) stopOrphans(draft, key);

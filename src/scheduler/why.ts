@@ -5,7 +5,7 @@ import { countByNode, Draft } from "./draft.ts";
 import type { Pending } from "./explain.ts";
 import { defaultSchedulerSettings, Facts } from "./facts.ts";
 import { describeLoad } from "./placement.ts";
-import { plan } from "./plan.ts";
+import { type Plan, type PlanInput, plan } from "./plan.ts";
 import { refusalOf } from "./refusal.ts";
 
 /** What one node says to one more task of a service. */
@@ -63,4 +63,16 @@ export function explainService(
     return { nodeId: id, nodeName: name, fits: refusal === undefined, message };
   });
   return { pending: explanations.get(key) ?? [], nodes };
+}
+
+/** Why replicas of these services are pending, and when that may change by itself. */
+export function explainPending(
+  input: Pick<PlanInput, "state" | "observations" | "now" | "leaderSinceMs" | "only">,
+): Omit<Plan, "command"> {
+  let ids = 0;
+  const newTaskId = () => {
+    ids += 1;
+    return taskId(`nobody${ids}`);
+  };
+  return plan({ ...input, newTaskId });
 }

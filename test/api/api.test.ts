@@ -109,6 +109,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
       state.set(next);
       return outcome;
     },
+    attention: async () => [],
     change: (command, wanted) => backend.submit(command, wanted),
     intents: {
       concerns: () => false,

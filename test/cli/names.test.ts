@@ -52,6 +52,7 @@ async function run(
   const handlers = makeHandlers({
     facts,
     names: { reach },
+    attention: async () => [],
     intents: { views: () => [] },
   } as unknown as ApiBackend);
   const client = {

@@ -205,6 +205,7 @@ t.test("a report reads back with all that a node can say", async (t) => {
     exitCode: 1,
   } as const;
   const full: Required<NodeReport> = {
+    onsets: [{ key: "t1", sinceMs: 5, endsBefore: 2 }],
     ...report,
     isUpgrading: true,
     proxyPid: 4711,

@@ -171,7 +171,8 @@ function addRoute(
       const documents = (guard?.stream(name, checked, handler) ??
         handler(checked)) as AsyncIterable<unknown>;
       reply.type("application/x-ndjson");
-      const lines = linesOf(documents, signal);
+      const all = linesOf(documents, signal);
+      const lines = "stalledMs" in route ? unlessStalled(all, reply.raw, route.stalledMs) : all;
       return Readable.from(lines, { objectMode: false, highWaterMark: 64 * 1024 });
     },
   });
@@ -215,6 +216,22 @@ async function* linesOf(
   if (failure !== undefined) {
     const { code, message } = failure;
     yield `${JSON.stringify(problemOf(code, message))}\n`;
+  }
+}
+
+/** Hangs up on a client that leaves a line untaken for so long, once all buffers are full. */
+async function* unlessStalled(
+  lines: AsyncIterable<string>,
+  response: ServerResponse,
+  stalledMs: number,
+): AsyncIterable<string> {
+  for await (const line of lines) {
+    const timer = setTimeout(() => response.destroy(), stalledMs);
+    try {
+      yield line;
+    } finally {
+      clearTimeout(timer);
+    }
   }
 }
 

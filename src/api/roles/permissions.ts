@@ -202,6 +202,9 @@ export const permissions: { readonly [Name in RouteName]: Permission<Name> } = {
   },
   listEvents: listsEvents,
   watchEvents: listsEvents,
+  // Their rows are chosen by `within`, in `live/reader.ts`; so is `attention` of the status.
+  watch: { role: "viewer", admits: inQuery, shows: whole },
+  listAttention: { role: "viewer", admits: inQuery, shows: whole },
   listFigures: { role: "viewer", admits: inQuery, shows: shown.figures },
   figureHistory: { role: "viewer", admits: ownFigures, shows: whole },
   listIntents: { role: "viewer", admits: anybody, shows: shown.intents },

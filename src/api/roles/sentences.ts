@@ -9,13 +9,16 @@ const verbatim = new Set(["spec", "template", "mount", "keys", "text", "data", "
 /** `shop/web` or `shop/web.2`, where it is no part of a path or of an image's name. */
 const serviceKeys = /(?<![\w./:@-])([a-z0-9][\w-]*)\/[\w.-]*\w(?![\w/@-]|:\w)/g;
 
-/** Where the agent quotes a command, or what a probe or a hook has printed. The group stays. */
+/**
+ * Where the agent quotes a command, or what a probe or a hook has printed: also as a clause of what
+ * needs a person. The group stays.
+ */
 const quotations: readonly RegExp[] = [
-  /((?:The command|The check of the image) ended with exit code -?\d+\. ).+/s,
-  /(It ended with status -?\d+\. It printed last: ).+/s,
+  /((?:The command|The check of the image) ended with exit code -?\d+[.;] ).+/is,
+  /(It ended with status -?\d+[.;] It printed last: ).+/is,
   /(\bhook \d+ \()[^)]*/g,
   /(\bexec: ").*(?=": )/gs,
-  /(\bThe command ).*(?= is not an executable)/gs,
+  /(\bThe command ).*(?= is not an executable)/gis,
   /(\bGET [^\s?]*\?)\S+/g,
 ];
 

@@ -1,6 +1,7 @@
 import type { ClusterState } from "../../cluster/index.ts";
 import { covers } from "../../spec/index.ts";
 import type { RouteResponse as Answer } from "../answers.ts";
+import { isCommonEvent } from "../event-handlers.ts";
 import type { EventView } from "../event-views.ts";
 import type { RouteView } from "../ingress-views.ts";
 import { mask } from "../secret-looks.ts";
@@ -77,13 +78,8 @@ export function services(views: readonly ServiceView[], scope: Scope): ServiceVi
   return own(views, scope).map((view) => service(view, scope));
 }
 
-/** Events about machines and the quorum say why tasks move, and name nothing else. */
-const commonReasons = /^(?:Node|Quorum|LeaderChanged$|VotersChanged$|DaemonStarted$)/;
-
 export function isOwnEvent({ namespace, reason }: EventView, scope: Scope): boolean {
-  return namespace === null
-    ? scope.isWholeCluster || commonReasons.test(reason)
-    : scope.has(namespace);
+  return namespace === null ? scope.isWholeCluster || isCommonEvent(reason) : scope.has(namespace);
 }
 
 export function events(view: Answer<"listEvents">, scope: Scope): Answer<"listEvents"> {

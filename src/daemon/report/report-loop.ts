@@ -10,6 +10,7 @@ import {
   maxReasonLength,
   maxWarnings,
   type NodeReport,
+  onsetsOf,
   type PendingService,
   type PortProblem,
   sameValue,
@@ -109,10 +110,20 @@ export function startReportLoop(options: ReportOptions): Disposable {
     clock,
   } = options;
   let last: NodeReport | undefined;
+  /** Whether it was sent or not. */
+  let seen: NodeReport | undefined;
   let isProgressDue = false;
   const stopping = new AbortController();
 
   function current(): NodeReport {
+    const report = facts();
+    const isDraining = state.get().nodes.get(self)?.eligibility === "drain";
+    const onsets = onsetsOf(report, seen, { nowMs: clock.now(), isDraining });
+    seen = { ...report, ...optional("onsets", onsets) };
+    return seen;
+  }
+
+  function facts(): NodeReport {
     const digested = digest();
     const addresses = portAddresses.get();
     const used = usage.get();
@@ -276,7 +287,11 @@ function hasWoken(
 }
 
 function hasProgressed(report: NodeReport, last: NodeReport): boolean {
-  return report.eventsHead !== last.eventsHead || !sameValue(report.tasks, last.tasks);
+  return (
+    report.eventsHead !== last.eventsHead ||
+    !sameValue(report.tasks, last.tasks) ||
+    !sameValue(report.onsets, last.onsets)
+  );
 }
 
 /** Whether a task is waiting to be stopped until this node's proxy has confirmed its absence. */

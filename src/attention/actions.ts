@@ -1,0 +1,69 @@
+import type { ServiceKey } from "../kernel/index.ts";
+
+/** Something that would help, or tell more. Its command names all, so it works in any folder. */
+export type Action = {
+  readonly kind:
+    | "why"
+    | "logs"
+    | "rollback"
+    | "resume_rollout"
+    | "restart"
+    | "start"
+    | "scale"
+    | "resume_node"
+    | "remove_node"
+    | "doctor"
+    | "command";
+  readonly label: string;
+  readonly command: string;
+  readonly target: string;
+  readonly replicas?: number;
+};
+
+export function why(key: ServiceKey): Action {
+  return { kind: "why", label: "Why", command: `skein why ${key}`, target: key };
+}
+
+export function logs(key: ServiceKey): Action {
+  return { kind: "logs", label: "Logs", command: `skein logs ${key}`, target: key };
+}
+
+export function rollBack(key: ServiceKey): Action {
+  return { kind: "rollback", label: "Roll back", command: `skein rollback ${key}`, target: key };
+}
+
+export function resumeRollout(key: ServiceKey): Action {
+  const command = `skein rollout resume ${key}`;
+  return { kind: "resume_rollout", label: "Go on", command, target: key };
+}
+
+export function restart(key: ServiceKey): Action {
+  return { kind: "restart", label: "Restart", command: `skein restart ${key}`, target: key };
+}
+
+export function start(key: ServiceKey): Action {
+  return { kind: "start", label: "Start", command: `skein start ${key}`, target: key };
+}
+
+export function scale(key: ServiceKey, replicas: number): Action {
+  const command = `skein scale ${key}=${replicas}`;
+  return { kind: "scale", label: `Scale to ${replicas}`, command, target: key, replicas };
+}
+
+export function resumeNode(name: string): Action {
+  const command = `skein node resume ${name}`;
+  return { kind: "resume_node", label: "Resume", command, target: name };
+}
+
+export function removeNode(name: string): Action {
+  return { kind: "remove_node", label: "Remove", command: `skein node rm ${name}`, target: name };
+}
+
+export function doctor(target = ""): Action {
+  return { kind: "doctor", label: "Examine", command: "skein doctor", target };
+}
+
+/** What no view does by itself. */
+export function typed(label: string, command: string, target = ""): Action {
+  return { kind: "command", label, command, target };
+}

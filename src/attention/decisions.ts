@@ -1,0 +1,84 @@
+import { compareText, memberStatus, nodeName } from "../cluster/index.ts";
+import { counted } from "../kernel/index.ts";
+import { doctor, typed } from "./actions.ts";
+import { type Finding, ofCluster, ofNode } from "./concern.ts";
+import { type Scene, silentSinceMs } from "./scene.ts";
+import { byCount, clause, listed } from "./words.ts";
+
+/** An election is over sooner, and a daemon that starts has found its cluster. */
+const electionMs = 10_000;
+
+/** That nothing can be decided, and what was decided against. */
+export function decisionFindings(scene: Scene): readonly Finding[] {
+  return [...(scene.log.hasQuorum ? [] : [noQuorum(scene)]), ...refusedChanges(scene)];
+}
+
+function noQuorum(scene: Scene): Finding {
+  const { state, observations, log, self, intents } = scene;
+  const silent = log.voters.filter(
+    (id) => id !== self && memberStatus(observations, id) !== "alive",
+  );
+  const answering = log.voters.length - silent.length;
+  const waiting = intents.filter(({ state: is }) => is === "waiting").length;
+  const queued = waiting === 0 ? "" : ` (${counted(waiting, "change")} queued here)`;
+  const effect = `containers run and traffic flows, but changes have to wait${queued}`;
+  const common = {
+    ...ofCluster("no_quorum"),
+    severity: "broken",
+    tasks: 0,
+    sinceMs: scene.leaderlessSinceMs,
+  } as const;
+  if (answering > log.voters.length / 2 || log.voters.length === 0) {
+    const what =
+      log.voters.length === 0
+        ? `${nodeName(state, self)} has not heard from its cluster yet`
+        : `No leader is heard, though ${answering} of ${log.voters.length} voters answer`;
+    return {
+      ...common,
+      patienceMs: electionMs,
+      cause: `${what}: ${effect}.`,
+      remedy: "Examine the links between the machines, and their disks.",
+      actions: [doctor()],
+    };
+  }
+  const names = listed(silent.map((id) => nodeName(state, id)).sort(compareText));
+  // A daemon that has just started has heard of nobody yet.
+  const isSure = silent.every((id) => {
+    const node = state.nodes.get(id);
+    return observations.members.has(id) || (node && silentSinceMs(scene, node) !== undefined);
+  });
+  return {
+    ...common,
+    patienceMs: isSure ? 0 : electionMs,
+    cause: `There is no quorum, as ${names} ${byCount(silent.length, "does", "do")} not answer and only ${answering} of ${log.voters.length} voters ${byCount(answering, "is", "are")} left: ${effect}.`,
+    remedy: `Bring back ${names}; if ${byCount(silent.length, "it is", "they are")} gone for good, recover the cluster from the machines that are left.`,
+    actions: [doctor(), typed("Recover", "skein recover")],
+  };
+}
+
+function refusedChanges({ state, self, intents }: Scene): readonly Finding[] {
+  const name = nodeName(state, self);
+  return intents
+    .filter(({ state: is }) => is === "refused")
+    .map(({ number, change, services, message }) => {
+      const [namespace = null, other] = new Set(services.map((key) => key.split("/")[0]));
+      // It is shown to who may see one of its namespaces, and says nothing of the others.
+      const what =
+        other === undefined
+          ? `"${change}", queued on ${name}, was not made: ${clause(message.replace(/^\w+: /, ""))}`
+          : `A change of several namespaces, queued on ${name}, was not made`;
+      return {
+        ...ofNode(name, "change_refused", String(number)),
+        namespace,
+        severity: "warning",
+        tasks: 0,
+        sinceMs: undefined,
+        cause: `${what}.`,
+        remedy: `Ask ${name} to make it all the same, or to drop it.`,
+        actions: [
+          typed("Make it", `skein queue apply ${number}`, name),
+          typed("Drop it", `skein queue cancel ${number}`, name),
+        ],
+      };
+    });
+}

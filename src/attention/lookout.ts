@@ -1,0 +1,126 @@
+import { compareText } from "../cluster/index.ts";
+import type { ServiceKey } from "../kernel/index.ts";
+import { type Explanations, explainPending } from "../scheduler/index.ts";
+import type { Concern, Finding } from "./concern.ts";
+import { decisionFindings } from "./decisions.ts";
+import { certificateFindings } from "./host-names.ts";
+import { machineFindings } from "./machines.ts";
+import { dependencyFindings, mayBePending, unplacedFindings, vacancies } from "./pending.ts";
+import { type Case, type Circumstances, caseOf, type Scene } from "./scene.ts";
+import { serviceFindings } from "./services.ts";
+import { type Sightings, Survey } from "./survey.ts";
+
+/** The planner is asked again after this, or when something is agreed, or a machine comes or goes. */
+const replanMs = 5_000;
+/** Of what was wrong before a longer pause, nobody knows whether it was so all the time. */
+const memoryMs = 60_000;
+/** A time that a report brings a moment after the thing was seen here is that thing's. */
+const lagMs = 5_000;
+
+/** What one look finds. */
+export type Outlook = {
+  /** The worst first. */
+  readonly concerns: readonly Concern[];
+  readonly sightings: Sightings;
+  /** Of services that have any: how many places have no task, and fit no machine. */
+  readonly unplaced: ReadonlyMap<ServiceKey, number>;
+};
+
+type Planned = {
+  readonly from: readonly unknown[];
+  readonly untilMs: number;
+  readonly explanations: Explanations;
+};
+
+/**
+ * Finds what needs a person. What it says follows from the facts that it is given; it remembers
+ * only what spares it work, and when it first saw what the facts give no time for.
+ */
+export class Lookout {
+  #survey = new Survey();
+  #planned: Planned | undefined;
+  #sinceMs: ReadonlyMap<string, number> = new Map();
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
+
+  look(circumstances: Circumstances): Outlook {
+    const { state, observations, nowMs } = circumstances;
+    const sightings = this.#survey.look(state, observations, nowMs);
+    const scene = { ...circumstances, sightings };
+    const cases = [...state.services]
+      .filter(([, { spec }]) => spec.isStopped !== true)
+      .map(([key, service]) => caseOf(scene, key, service));
+    const unsure = cases.filter((each) => mayBePending(scene, each));
+    const explanations = this.#explain(scene, unsure);
+    const pendingOf = ({ key }: Case) => explanations.get(key) ?? [];
+    const findings = [
+      ...decisionFindings(scene),
+      ...state.nodes.values().flatMap((node) => machineFindings(scene, node)),
+      ...cases.flatMap((each) => serviceFindings(scene, each)),
+      ...unsure.flatMap((each) => unplacedFindings(scene, each, pendingOf(each))),
+      ...certificateFindings(scene),
+    ];
+    const broken = new Set(
+      this.#concerns(findings, nowMs).flatMap((each) =>
+        each.severity === "broken" ? each.object : [],
+      ),
+    );
+    findings.push(
+      ...unsure.flatMap((each) => dependencyFindings(scene, each, pendingOf(each), broken)),
+    );
+    const concerns = this.#concerns(findings, nowMs).sort(worstFirst);
+    this.#sinceMs = new Map(findings.map((each) => [each.id, this.#sinceOf(each, nowMs)]));
+    this.#lookedAtMs = nowMs;
+    const unplaced = new Map(
+      unsure.map((each) => [each.key, vacancies(scene, each, pendingOf(each))]),
+    );
+    return { concerns, sightings, unplaced };
+  }
+
+  /** Lets go of all that is as large as the cluster. */
+  rest(): void {
+    this.#survey = new Survey();
+    this.#planned = undefined;
+  }
+
+  #explain(scene: Scene, cases: readonly Case[]): Explanations {
+    if (cases.length === 0) return new Map();
+    const { state, observations, nowMs, startedAtMs } = scene;
+    const keys = cases.map(({ key }) => key);
+    const from = [state, observations.members, observations.reports.size, keys.join()];
+    const known = this.#planned;
+    if (known && nowMs < known.untilMs && from.every((each, i) => each === known.from[i])) {
+      return known.explanations;
+    }
+    const { explanations, nextWakeMs = Number.POSITIVE_INFINITY } = explainPending({
+      ...{ state, observations, now: nowMs, leaderSinceMs: startedAtMs },
+      only: new Set(keys),
+    });
+    this.#planned = { from, untilMs: Math.min(nextWakeMs, nowMs + replanMs), explanations };
+    return explanations;
+  }
+
+  /** Those that have lasted for long enough, each once. */
+  #concerns(findings: readonly Finding[], nowMs: number): Concern[] {
+    const concerns = new Map<string, Concern>();
+    for (const each of findings) {
+      const { patienceMs = 0, ...told } = each;
+      const sinceMs = this.#sinceOf(each, nowMs);
+      if (patienceMs === 0 || nowMs - sinceMs >= patienceMs) {
+        concerns.getOrInsert(each.id, { ...told, sinceMs });
+      }
+    }
+    return [...concerns.values()];
+  }
+
+  /** Facts forget: a new leader, or a new task at a place, begins to count anew. */
+  #sinceOf({ id, sinceMs }: Finding, nowMs: number): number {
+    const isRemembered = nowMs - this.#lookedAtMs <= memoryMs;
+    const seenMs = (isRemembered ? this.#sinceMs.get(id) : undefined) ?? nowMs;
+    return sinceMs !== undefined && sinceMs <= seenMs + lagMs ? sinceMs : seenMs;
+  }
+}
+
+/** What concerns the whole cluster, then a machine, is often the cause of what follows. */
+function worstFirst(a: Concern, b: Concern): number {
+  return compareText(a.severity, b.severity) || compareText(a.id, b.id);
+}

@@ -1,0 +1,137 @@
+import {
+  type ClusterNode,
+  fullDiskPercent,
+  maxReasonLength,
+  type NodeReport,
+  neededVolumesOn,
+  onsetKeys,
+  type PortProblem,
+} from "../cluster/index.ts";
+import { counted, splitServiceKey } from "../kernel/index.ts";
+import { runsPerNode } from "../spec/index.ts";
+import { doctor, removeNode, typed } from "./actions.ts";
+import { type Finding, ofNode, type Reason } from "./concern.ts";
+import { isWanted, onsetOf, type Scene, silentSinceMs } from "./scene.ts";
+import { byCount, clause, sentence, sentencesOf } from "./words.ts";
+
+/** What is wrong with a machine. What one said that is silent since may be true no more. */
+export function machineFindings(scene: Scene, node: ClusterNode): readonly Finding[] {
+  const sinceMs = silentSinceMs(scene, node);
+  // Without a quorum, they are what that is told by.
+  if (sinceMs !== undefined) return scene.log.hasQuorum ? [lost(scene, node, sinceMs)] : [];
+  const report = scene.observations.reports.get(node.id);
+  const warnings = node.id === scene.self ? scene.warnings : (report?.warnings ?? []);
+  return [
+    ...(report?.isEngineSilent === true ? [silentEngine(scene, node)] : []),
+    ...(report === undefined ? [] : fullDisk(scene, node, report)),
+    ...(report?.portProblems ?? []).map((problem) => closedPort(scene, node, problem)),
+    ...warnings.map((text) => warning(scene, node, text.slice(0, maxReasonLength))),
+  ];
+}
+
+function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
+  const { state, observations } = scene;
+  const { id, name, eligibility } = node;
+  const member = observations.members.get(id);
+  const left = [...state.tasks.values()].filter((task) => task.nodeId === id && isWanted(task));
+  const movable = left.filter(({ service }) => {
+    const mode = state.services.get(service)?.spec.mode;
+    return mode !== undefined && !runsPerNode(mode);
+  }).length;
+  const hasStopped = member?.status === "left";
+  const what = hasStopped
+    ? `The daemon of ${name} was stopped`
+    : member?.isGone === true
+      ? `The daemon of ${name} has ended, though its machine answers`
+      : `${name} does not answer`;
+  const rest = `, and ${counted(movable, "task")} of it ${byCount(movable, "is", "are")} not replaced yet`;
+  const back =
+    hasStopped || member?.isGone === true
+      ? `Start the daemon on ${name}`
+      : `See that ${name} is on, its daemon runs and ${node.address} can be reached`;
+  const hasData = neededVolumesOn(state, [id]).length > 0;
+  const forGood = hasData
+    ? "only it has the data of some volumes"
+    : "if it is gone for good, remove it";
+  const removal =
+    left.length === 0 ? removeNode(name) : typed("Remove", `skein node rm --force ${name}`, name);
+  return {
+    ...ofNode(name, "node_lost"),
+    severity: eligibility === "drain" && movable === 0 ? "warning" : "broken",
+    tasks: movable,
+    sinceMs,
+    cause: `${what}${movable === 0 ? "" : rest}.`,
+    remedy: `${back}; ${forGood}.`,
+    actions: [doctor(name), ...(hasData || movable > 0 ? [] : [removal])],
+  };
+}
+
+function silentEngine(scene: Scene, { id, name }: ClusterNode): Finding {
+  return {
+    ...ofNode(name, "engine_silent"),
+    severity: "broken",
+    tasks: 0,
+    sinceMs: onsetOf(scene, id, onsetKeys.engine)?.sinceMs,
+    cause: `The container engine of ${name} does not answer: nothing new is placed there, and what ran there starts elsewhere.`,
+    remedy: `Start the engine on ${name}.`,
+    actions: [typed(`On ${name}`, "systemctl start docker", name), doctor(name)],
+  };
+}
+
+function fullDisk(scene: Scene, { id, name }: ClusterNode, report: NodeReport): Finding[] {
+  const percent = fullDiskPercent(report);
+  if (percent === undefined) return [];
+  return [
+    {
+      ...ofNode(name, "disk_full"),
+      severity: "warning",
+      tasks: 0,
+      sinceMs: onsetOf(scene, id, onsetKeys.disk)?.sinceMs,
+      cause: `The disk of ${name} is ${percent} % full, and a daemon whose log cannot be written ends.`,
+      remedy: `Free space on ${name}, for example of images that no service needs any more.`,
+      actions: [typed("Prune images", "skein image prune", name)],
+    },
+  ];
+}
+
+function closedPort(scene: Scene, { id, name }: ClusterNode, problem: PortProblem): Finding {
+  const key = onsetKeys.port(problem);
+  const [cause = "", ...advice] = sentencesOf(problem.message);
+  const service = scene.state.services.keys().find((each) => cause.includes(`service ${each},`));
+  const namespace = service === undefined ? null : splitServiceKey(service).namespace;
+  return {
+    ...ofNode(name, "port_closed", service === undefined ? key : `${key}:${service}`),
+    namespace,
+    severity: "broken",
+    tasks: 0,
+    sinceMs: onsetOf(scene, id, key)?.sinceMs,
+    cause: `On ${name}, ${clause(cause).replace(" here:", ":")}.`,
+    remedy: sentence(advice.at(-1) ?? `free the port on ${name}, or publish another`),
+    actions: [doctor(name)],
+  };
+}
+
+const knownWarnings: readonly (readonly [RegExp, Reason])[] = [
+  [/^the clock of this machine/, "clock_wrong"],
+  [/^a copy of this node|^something was said in this node's name/, "node_copied"],
+];
+
+/** Machines send sentences, of which the last says what helps. */
+function warning(scene: Scene, { id, name }: ClusterNode, text: string): Finding {
+  const key = onsetKeys.warning(text);
+  const parts = sentencesOf(
+    text.replace(/: use /, ". Use ").replace(/\b[Tt]his (?:machine|node)\b/g, name),
+  );
+  const advice = parts.length > 1 && !parts.at(-1)?.startsWith("The ") ? parts.at(-1) : undefined;
+  const cause = clause(parts.slice(0, advice === undefined ? undefined : -1).join(". "));
+  const [remedy = `have ${name} examined`, command] = advice?.split(/: (?=skein )/) ?? [];
+  return {
+    ...ofNode(name, knownWarnings.find(([is]) => is.test(text))?.[1] ?? "node_warning", key),
+    severity: "warning",
+    tasks: 0,
+    sinceMs: onsetOf(scene, id, key)?.sinceMs,
+    cause: cause.startsWith(name) || cause.startsWith("-") ? `${cause}.` : sentence(cause),
+    remedy: sentence(remedy === "See" ? `have ${name} examined` : remedy),
+    actions: [command && remedy !== "See" ? typed(`On ${name}`, command, name) : doctor(name)],
+  };
+}

@@ -1,0 +1,203 @@
+import { type ClusterNode, unmetConstraint } from "../cluster/index.ts";
+import { counted } from "../kernel/index.ts";
+import { cpus, memory, type Refusal, type RefusalCode } from "../scheduler/index.ts";
+import { reservationOf } from "../spec/index.ts";
+import { type Action, doctor, resumeNode } from "./actions.ts";
+import { type Case, type Scene, silentSinceMs } from "./scene.ts";
+import { byCount, listed } from "./words.ts";
+
+/** The one thing that keeps a task from all machines. */
+export type Obstacle = {
+  /** Parts of sentences. */
+  readonly cause: string;
+  readonly remedy: string;
+  readonly actions?: readonly Action[];
+  /** It is likely to go by itself within seconds. */
+  readonly isPassing?: boolean;
+};
+
+/** In the order in which a machine is asked: one that fails a later test has passed the others. */
+const tests: readonly RefusalCode[] = [
+  "volume_elsewhere",
+  "constraint",
+  "not_alive",
+  "draining",
+  "engine_silent",
+  "max_replicas_per_node",
+  "equipment",
+  "insufficient_cpu",
+  "insufficient_memory",
+  "host_port_in_use",
+  "no_report",
+];
+
+type Refused = Refusal & { readonly node: ClusterNode };
+
+/** Tells of the machines that came nearest to taking it: why the others did not is beside the point. */
+export function obstacleOf(scene: Scene, found: Case, refusals: readonly Refusal[]): Obstacle {
+  const all = refusals
+    .flatMap((refusal) => refusedBy(scene, found, refusal))
+    .sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
+  const furthest = Math.max(...all.map(({ code }) => tests.indexOf(code)));
+  const nearest = all.filter(({ code }) => code === tests[furthest]);
+  const [first] = nearest;
+  if (first === undefined) {
+    return { cause: "the cluster has no machine", remedy: "add one", isPassing: true };
+  }
+  const data = all.find(({ code }) => code === "volume_elsewhere")?.message ?? "";
+  const volume = /^the data of volume (\S+) is on /.exec(data)?.[1];
+  const obstacle = obstacleAt(scene, found, { first, nearest, all, volume });
+  const away = all.filter(({ code }) => code === "not_alive");
+  if (away.some(({ node }) => silentSinceMs(scene, node) === undefined)) {
+    return { ...obstacle, isPassing: true };
+  }
+  if (away.length === 0 || first.code === "not_alive") return obstacle;
+  return { ...obstacle, remedy: `bring back ${namesOf(away)}, or ${obstacle.remedy}` };
+}
+
+/** A machine that is away and would be of no use anyway is not what is missing. */
+function refusedBy({ state, observations }: Scene, { service }: Case, refusal: Refusal): Refused[] {
+  const node = state.nodes.get(refusal.nodeId);
+  if (node === undefined) return [];
+  const isAway = refusal.code === "not_alive" || refusal.code === "draining";
+  const known = { node, report: observations.reports.get(node.id) };
+  const isUnfit = isAway && unmetConstraint(service.spec, known) !== undefined;
+  return [{ ...refusal, node, ...(isUnfit && { code: "constraint", message: "" }) }];
+}
+
+type Refusals = {
+  readonly first: Refused;
+  readonly nearest: readonly Refused[];
+  readonly all: readonly Refused[];
+  /** Whose data ties it to some machines. */
+  readonly volume: string | undefined;
+};
+
+function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
+  const { first, nearest, volume } = refusals;
+  const names = namesOf(nearest);
+  const count = nearest.length;
+  const only =
+    volume === undefined
+      ? `only ${names} could take it, which`
+      : `the data of volume ${volume} is on ${names}, which`;
+  const orAnother = volume === undefined ? ", or add a machine that fits" : "";
+  switch (first.code) {
+    case "volume_elsewhere":
+      return {
+        cause: first.message,
+        remedy: "wait for that, or bring the volume to one machine that the service may use",
+        isPassing: true,
+      };
+    case "constraint":
+      return unmet(scene, found, refusals);
+    case "not_alive":
+      return {
+        cause: `${only} ${byCount(count, "does", "do")} not answer`,
+        remedy: `bring back ${names}${orAnother}`,
+        actions: [doctor(first.nodeName)],
+      };
+    case "draining":
+      return {
+        cause: `${only} ${byCount(count, "is", "are")} drained`,
+        remedy: `resume ${first.nodeName}${orAnother || ", or copy the volume to another machine"}`,
+        actions: [resumeNode(first.nodeName)],
+      };
+    case "engine_silent":
+      return {
+        cause: `${only} ${byCount(count, "has", "have")} no container engine that answers`,
+        remedy: `start the engine on ${names}`,
+      };
+    case "max_replicas_per_node": {
+      const most = found.service.spec.placement.maxReplicasPerNode ?? 0;
+      return {
+        cause: `every machine that is open to it has the ${counted(most, "task")} that max_replicas_per_node allows`,
+        remedy: "raise max_replicas_per_node, run fewer replicas, or add a machine",
+      };
+    }
+    case "equipment":
+      return {
+        cause: `no machine has the devices that it asks for (${first.nodeName}: ${first.message})`,
+        remedy: "add a machine that has them, or take them out of the service's file",
+      };
+    case "insufficient_cpu":
+    case "insufficient_memory":
+      return shortage(found, refusals);
+    case "host_port_in_use":
+      return {
+        cause: `no machine has its host port free (${first.nodeName}: ${first.message})`,
+        remedy: "publish the port in mode ingress, which all replicas share, or add a machine",
+      };
+    case "no_report":
+      return {
+        cause: `${names} ${byCount(count, "has", "have")} not said yet how much room there is`,
+        remedy: `look at the daemon on ${names}`,
+        actions: [doctor(first.nodeName)],
+        isPassing: true,
+      };
+  }
+}
+
+function unmet(scene: Scene, { service }: Case, { first, nearest, volume }: Refusals): Obstacle {
+  const { spec } = service;
+  const isMet = (constraint: (typeof spec.placement.constraints)[number]) =>
+    nearest.some(({ node }) => {
+      const one = { ...spec, placement: { ...spec.placement, constraints: [constraint] } };
+      return !unmetConstraint(one, { node, report: scene.observations.reports.get(node.id) });
+    });
+  const address = /the address (\S+) of a host port/.exec(first.message)?.[1];
+  if (address !== undefined) {
+    return {
+      cause: `no machine that is open to it has the address ${address} of its host port`,
+      remedy: "name an address that a machine has, and deploy again",
+      isPassing: true,
+    };
+  }
+  const { constraints } = spec.placement;
+  const hopeless = constraints.find((each) => !isMet(each));
+  const texts = (hopeless ? [hopeless] : constraints).map(
+    ({ key, operator, value }) => `${key} ${operator} ${value}`,
+  );
+  const what = hopeless ? `the constraint ${texts[0]}` : `all of ${listed(texts)}`;
+  const isLabel = hopeless?.key.startsWith("node.labels.") === true && hopeless.operator === "==";
+  const label = isLabel ? `${hopeless.key.slice("node.labels.".length)}=${hopeless.value}` : "";
+  return {
+    cause:
+      volume === undefined
+        ? `no machine meets ${what}`
+        : `the data of volume ${volume} is on ${namesOf(nearest)}, which does not meet ${what}`,
+    remedy: isLabel
+      ? `give ${volume === undefined ? "a machine" : first.nodeName} the label ${label}, or change the constraint`
+      : "change the constraints in the service's file and deploy again, or add a machine that meets them",
+  };
+}
+
+function shortage({ service }: Case, { first, nearest, volume }: Refusals): Obstacle {
+  const what = first.code === "insufficient_cpu" ? "cpuMillis" : "memoryBytes";
+  const text = what === "cpuMillis" ? cpus : memory;
+  const needed = reservationOf(service.spec.template)[what] ?? 0;
+  const needs = `each reserves ${text(needed)}${what === "memoryBytes" ? " of memory" : ""}`;
+  const less = "reserve less in deploy.resources.reservations";
+  const tied = volume === undefined ? "" : `, where the data of volume ${volume} is`;
+  const [best] = nearest
+    .filter(({ tooSmall }) => (tooSmall?.capacity[what] ?? needed) >= needed)
+    .toSorted((a, b) => (a.missing?.[what] ?? 0) - (b.missing?.[what] ?? 0));
+  if (best === undefined) {
+    const most = Math.max(...nearest.map(({ tooSmall }) => tooSmall?.capacity[what] ?? 0));
+    const who =
+      tied === "" ? "the largest machine that is open to it" : `${namesOf(nearest)}${tied},`;
+    return {
+      cause: `${needs}, and ${who} has ${text(most)}`,
+      remedy: tied === "" ? `${less}, or add a larger machine` : less,
+    };
+  }
+  const missing = best.missing?.[what] ?? 0;
+  return {
+    cause: `${needs}, and the most that is free is ${text(Math.max(0, needed - missing))} on ${best.nodeName}${tied}`,
+    remedy: `free ${text(missing)} on ${best.nodeName}, ${tied === "" ? `${less}, or add a machine` : `or ${less}`}`,
+  };
+}
+
+function namesOf(refusals: readonly Refused[]): string {
+  return listed(refusals.map(({ nodeName }) => nodeName));
+}

@@ -1,0 +1,205 @@
+import { isAlike, nodeName, onsetKeys } from "../cluster/index.ts";
+import { counted, type ServiceKey, serviceKey } from "../kernel/index.ts";
+import type { Pending } from "../scheduler/index.ts";
+import { type Action, resumeNode, scale, start, why } from "./actions.ts";
+import { type Finding, ofNode, ofService } from "./concern.ts";
+import { type Obstacle, obstacleOf } from "./obstacle.ts";
+import { type Case, isWanted, onsetOf, type Scene, wayBack } from "./scene.ts";
+import type { Sighting } from "./survey.ts";
+import { byCount, sentence, tasksText } from "./words.ts";
+
+/** Room that stopping tasks still hold is free within their grace, which mostly is ten seconds. */
+const passingMs = 20_000;
+
+/** Whether the planner has to be asked about it: it may lack a task, or have one to replace. */
+export function mayBePending(scene: Scene, { key, service, sightings, places }: Case): boolean {
+  if (service.runs !== undefined) return service.runs.some(({ state }) => state === "active");
+  const { leader } = scene.log;
+  if (leader !== undefined && onsetOf(scene, leader, onsetKeys.pending(key))) return true;
+  let settled = 0;
+  for (const { task, isHeard, isWell } of sightings) {
+    if (task.desired !== "running") continue;
+    const isAtHome =
+      isWell || (isHeard && scene.state.nodes.get(task.nodeId)?.eligibility === "active");
+    if (!isAtHome || !isAlike(service, task.revision, service.revision)) return true;
+    settled += 1;
+  }
+  return settled < places;
+}
+
+/** Of the places that no machine takes, those without any task. */
+export function vacancies(scene: Scene, found: Case, pending: readonly Pending[]): number {
+  return pending.filter(
+    (each) => each.cause === "unplaceable" && tenantsOf(scene, found, each).length === 0,
+  ).length;
+}
+
+/** What the planner cannot place: for good, for an update, or away from a machine that drains. */
+export function unplacedFindings(
+  scene: Scene,
+  found: Case,
+  pending: readonly Pending[],
+): readonly Finding[] {
+  const groups = Map.groupBy(
+    pending.filter(({ cause }) => cause === "unplaceable"),
+    (each) => {
+      const tenant = tenantsOf(scene, found, each).find(({ isHeard }) => isHeard);
+      const node = tenant && scene.state.nodes.get(tenant.task.nodeId);
+      return node === undefined ? "empty" : node.eligibility === "drain" ? node : "held";
+    },
+  );
+  return [...groups].map(([kind, places]) => {
+    const obstacle = obstacleOf(scene, found, places[0]?.nodes ?? []);
+    const finding =
+      kind === "empty"
+        ? noPlace(scene, found, obstacle, places.length)
+        : kind === "held"
+          ? noSuccessor(scene, found, obstacle, places.length)
+          : blockedDrain(found, kind.name, obstacle, places.length);
+    const onset = typeof kind === "string" ? undefined : onsetOf(scene, kind.id, onsetKeys.drain);
+    const sinceMs = onset?.sinceMs ?? pendingSinceMs(scene, found);
+    const isPassing = obstacle.isPassing === true || isRoomComing(scene, places[0]);
+    return { ...finding, tasks: places.length, sinceMs, patienceMs: isPassing ? passingMs : 0 };
+  });
+}
+
+type Told = Omit<Finding, "tasks" | "sinceMs">;
+
+function noPlace(scene: Scene, found: Case, obstacle: Obstacle, count: number): Told {
+  const { key, service, places } = found;
+  const { mode, autoscale } = service.spec;
+  const fitting = places - count;
+  const mayScale = mode.kind === "replicated" && autoscale === undefined && fitting > 0;
+  const isWhole = count === places;
+  return {
+    ...ofService(key, "no_place"),
+    severity: "broken",
+    cause: sentence(
+      `${tasksText(count, places)} ${byCount(count, "has", "have")} no place: ${obstacle.cause}`,
+    ),
+    remedy: sentence(obstacle.remedy),
+    actions: [
+      why(key),
+      ...(obstacle.actions ?? []),
+      ...(mayScale ? [scale(key, fitting)] : []),
+      ...(isWhole && obstacle.actions === undefined ? wayBack(scene, key) : []),
+    ],
+  };
+}
+
+function noSuccessor(scene: Scene, found: Case, obstacle: Obstacle, count: number): Told {
+  const { key, service, sightings } = found;
+  const isUpdate = sightings.some(
+    ({ task }) => isWanted(task) && !isAlike(service, task.revision, service.revision),
+  );
+  const what = isUpdate
+    ? `The update to revision ${service.revision} finds no place for a new task`
+    : `${counted(count, "task")} should move and ${byCount(count, "finds", "find")} no place`;
+  return {
+    ...ofService(key, "no_place", "successor"),
+    severity: "warning",
+    cause: `${what}: ${obstacle.cause}.`,
+    remedy: sentence(obstacle.remedy),
+    actions: [why(key), ...(obstacle.actions ?? []), ...(isUpdate ? wayBack(scene, key) : [])],
+  };
+}
+
+function blockedDrain({ key }: Case, name: string, obstacle: Obstacle, count: number): Told {
+  const isOnlyOne = obstacle.actions?.[0]?.kind === "resume_node";
+  const cause = isOnlyOne
+    ? obstacle.cause.replace(/, which (?:is|are) drained$/, "")
+    : obstacle.cause;
+  const resume: Action = resumeNode(name);
+  return {
+    ...ofNode(name, "drain_blocked", key),
+    namespace: ofService(key, "drain_blocked").namespace,
+    severity: "warning",
+    cause: `${name} does not empty, as ${counted(count, "task")} of ${key} ${byCount(count, "has", "have")} no other place: ${cause}.`,
+    remedy: sentence(isOnlyOne ? obstacle.remedy : `${obstacle.remedy}; else resume ${name}`),
+    actions: [why(key), resume],
+  };
+}
+
+/** A service that waits for another is as it should be, unless the other will not get there. */
+export function dependencyFindings(
+  scene: Scene,
+  found: Case,
+  pending: readonly Pending[],
+  broken: ReadonlySet<string>,
+): readonly Finding[] {
+  const { key, service, sightings } = found;
+  const waiting = pending.filter(({ cause }) => cause === "waiting_for_dependency");
+  const awaited = / waits for (?<name>\S+) (?<condition>to run|to be healthy|to complete)/.exec(
+    waiting[0]?.message ?? "",
+  )?.groups;
+  if (awaited === undefined) return [];
+  const { name = "", condition } = awaited;
+  const other = serviceKey(service.spec.namespace, name);
+  const hindrance = hindranceOf(scene, other, broken);
+  if (hindrance === undefined) return [];
+  const isUpdate = sightings.some(({ task }) => isWanted(task));
+  return [
+    {
+      ...ofService(key, "dependency"),
+      severity: isUpdate ? "warning" : "broken",
+      tasks: waiting.length,
+      sinceMs: pendingSinceMs(scene, found),
+      cause: `${isUpdate ? "Its update" : "It"} waits for ${name} ${condition}, and ${hindrance.cause}.`,
+      remedy: sentence(hindrance.remedy),
+      actions: [why(key), ...(hindrance.actions ?? [])],
+    },
+  ];
+}
+
+function hindranceOf(
+  { state }: Scene,
+  key: ServiceKey,
+  broken: ReadonlySet<string>,
+): Obstacle | undefined {
+  const other = state.services.get(key);
+  if (other === undefined) {
+    const remedy = `deploy ${key}, or take it out of depends_on`;
+    return { cause: "there is no such service", remedy };
+  }
+  if (other.spec.isStopped === true) {
+    return { cause: "that is stopped", remedy: `start ${key}`, actions: [start(key)] };
+  }
+  if (!broken.has(`service/${key}`)) return undefined;
+  return { cause: "that is not well", remedy: `mend ${key}; this one then starts by itself` };
+}
+
+/** As the leader has noted. */
+function pendingSinceMs(scene: Scene, { key }: Case): number | undefined {
+  const { leader } = scene.log;
+  return leader && onsetOf(scene, leader, onsetKeys.pending(key))?.sinceMs;
+}
+
+function tenantsOf(
+  { state }: Scene,
+  { sightings }: Case,
+  { slot, nodeName: only }: Pending,
+): readonly Sighting[] {
+  return sightings.filter(
+    ({ task }) =>
+      isWanted(task) &&
+      (only === undefined ? task.slot === slot : nodeName(state, task.nodeId) === only),
+  );
+}
+
+/** Whether a machine that is short of something has tasks that are on their way out. */
+function isRoomComing({ sightings }: Scene, place: Pending | undefined): boolean {
+  const short = new Set(
+    place?.nodes
+      .filter(
+        ({ code, missing, tooSmall }) => code === "host_port_in_use" || (missing && !tooSmall),
+      )
+      .map(({ nodeId }) => nodeId),
+  );
+  if (short.size === 0) return false;
+  return sightings.values().some((list) =>
+    list.some(({ task, status }) => {
+      const isGoing = task.desired === "stopped" && status?.phase !== "failed";
+      return isGoing && task.result === undefined && short.has(task.nodeId);
+    }),
+  );
+}

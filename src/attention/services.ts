@@ -1,0 +1,221 @@
+import { imagesAhead, isAlike, isServing, nodeName, templateOf } from "../cluster/index.ts";
+import { counted } from "../kernel/index.ts";
+import { type Action, logs, restart, resumeRollout, typed, why } from "./actions.ts";
+import { type Finding, ofService, type Reason } from "./concern.ts";
+import { type FailingPlace, failingPlaces } from "./failing-places.ts";
+import { type Failure, failureOf, noImage } from "./failure.ts";
+import { type Case, isWanted, type Scene, wayBack } from "./scene.ts";
+import { byCount, sentence, tasksText } from "./words.ts";
+
+const rolledBackMs = 86_400_000;
+
+/** These have printed something, or may have. */
+const haveRun: ReadonlySet<Reason> = new Set([
+  "crash_loop",
+  "out_of_memory",
+  "unhealthy",
+  "not_listening",
+  "task_failed",
+]);
+
+/** What is wrong with the tasks that a service has, and with its update. */
+export function serviceFindings(scene: Scene, found: Case): readonly Finding[] {
+  const { service } = found;
+  const failing = failingPlaces(scene, found);
+  const hasFailed = service.rollout === "paused" && (service.pauseCause ?? "failed") === "failed";
+  const ofUpdate = failing.filter(({ isNew }) => hasFailed && isNew);
+  const others = failing.filter((each) => !ofUpdate.includes(each));
+  return [
+    ...Map.groupBy(others, ({ failure }) => failure.reason)
+      .values()
+      .flatMap((places) => failingTasks(scene, found, places)),
+    ...(hasFailed ? [failedUpdate(scene, found, ofUpdate)] : []),
+    ...(service.rollout === "paused" && !hasFailed ? [waitingUpdate(scene, found)] : []),
+    ...rolledBack(scene, found),
+    ...imageAhead(scene, found),
+    ...failedRun(found),
+  ];
+}
+
+function failingTasks(scene: Scene, found: Case, places: readonly FailingPlace[]): Finding[] {
+  const { key, service } = found;
+  const [first] = places;
+  if (first === undefined) return [];
+  const { failure } = first;
+  const count = places.length;
+  const isUpdating = found.sightings.some(
+    ({ task }) => isWanted(task) && !isAlike(service, task.revision, service.revision),
+  );
+  const who = isUpdating && first.isNew ? newTasks(count) : tasksText(count, found.places);
+  const isRevisionsFault = first.isNew && failure.reason !== "task_paused";
+  return [
+    {
+      ...ofService(key, failure.reason),
+      severity: places.every(({ isServed }) => isServed) ? "warning" : "broken",
+      tasks: count,
+      sinceMs: Math.min(...places.map(({ sinceMs }) => sinceMs)),
+      cause: sentence(`${who} ${failure.predicate(count)}`),
+      remedy: failure.remedy,
+      actions: [
+        ...lookingAt(found, failure),
+        ...(failure.reason === "task_failed" ? [restart(key)] : []),
+        ...(isRevisionsFault ? wayBack(scene, key) : []),
+      ],
+    },
+  ];
+}
+
+function failedUpdate(scene: Scene, found: Case, places: readonly FailingPlace[]): Finding {
+  const { key, service, sightings } = found;
+  const failure = places[0]?.failure ?? recalled(scene, found, service.revision);
+  const what = places[0]
+    ? `${newTasks(places.length)} ${places[0].failure.predicate(places.length)}`
+    : pastFailure(failure);
+  const old = sightings.filter(
+    ({ task, status, isHeard }) =>
+      isWanted(task) &&
+      isHeard &&
+      status !== undefined &&
+      isServing(status) &&
+      !isAlike(service, task.revision, service.revision),
+  ).length;
+  const back = wayBack(scene, key);
+  const meanwhile =
+    old === 0 ? "" : `${counted(old, "older task")} ${byCount(old, "serves", "serve")} meanwhile: `;
+  const ways =
+    places.length === 0 ? "let it go on if the cause is mended" : "mend that and deploy again";
+  return {
+    ...ofService(key, "update_failed"),
+    severity: places.every(({ isServed }) => isServed) ? "warning" : "broken",
+    tasks: places.length,
+    sinceMs: service.revisions?.at(-1)?.atMs ?? service.updatedAtMs,
+    cause: `The update to revision ${service.revision} is paused: ${what}.`,
+    remedy: sentence(`${meanwhile}${ways}${back.length === 0 ? "" : ", or roll back"}`),
+    actions: [
+      ...lookingAt(found, failure),
+      ...back,
+      ...(places.length === 0 ? [resumeRollout(key)] : []),
+    ],
+  };
+}
+
+function waitingUpdate(scene: Scene, { key, service }: Case): Finding {
+  const isCanary = service.pauseCause === "canary";
+  return {
+    ...ofService(key, "update_waits"),
+    severity: "warning",
+    tasks: 0,
+    sinceMs: service.updatedAtMs,
+    cause: `The update to revision ${service.revision} ${isCanary ? "waits after its canary" : "was paused by hand"}.`,
+    remedy: "Let it go on if the new tasks do well, else roll back.",
+    actions: [logs(key), resumeRollout(key), ...wayBack(scene, key)],
+  };
+}
+
+function rolledBack(scene: Scene, found: Case): Finding[] {
+  const { key, service } = found;
+  if (service.rollout !== "rolled_back") return [];
+  const { atMs = service.updatedAtMs, source } = service.revisions?.at(-1) ?? {};
+  if (scene.nowMs - atMs > rolledBackMs) return [];
+  const revision = service.revision - 1;
+  const failure = recalled(scene, found, revision);
+  const before = source === undefined ? "What ran before" : `What revision ${source} ran`;
+  return [
+    {
+      ...ofService(key, "update_rolled_back"),
+      severity: "warning",
+      tasks: 0,
+      sinceMs: atMs,
+      cause: `The update to revision ${revision} was rolled back: ${pastFailure(failure)}.`,
+      remedy: `${before} is in force again: mend the change, and deploy it anew.`,
+      actions: [
+        why(key),
+        ...(failure?.actions ?? []),
+        typed("What changed", `skein history ${key}`, key),
+      ],
+    },
+  ];
+}
+
+function recalled(scene: Scene, { key, service }: Case, revision: number): Failure | undefined {
+  const { atMs = service.createdAtMs } =
+    service.revisions?.find((each) => each.revision === revision) ?? {};
+  const message = scene.recall(key, { revision, atMs });
+  if (message === undefined) return undefined;
+  const template = service.templates.get(revision);
+  return failureOf({ message, template, node: "its machine", isRepeated: false });
+}
+
+function pastFailure(failure: Failure | undefined): string {
+  if (failure === undefined) return "its new tasks failed";
+  const what = failure
+    .predicate(1)
+    .replace(/^(?:fails|cannot|does)\b/, (verb) => pastTense[verb] ?? verb);
+  return `a new task ${what}`;
+}
+
+const pastTense: Readonly<Record<string, string>> = {
+  fails: "failed",
+  cannot: "could not",
+  does: "did",
+};
+
+/** An update that stops first has its image fetched before anything stops. */
+function imageAhead(scene: Scene, found: Case): Finding[] {
+  const { state, observations } = scene;
+  const { key, service } = found;
+  for (const { task, status, isHeard } of found.sightings) {
+    if (task.revision === service.revision || !isHeard || !templateOf(state, task)) continue;
+    const wanted = imagesAhead(state, task, status);
+    const missing = observations.reports
+      .get(task.nodeId)
+      ?.images?.find(({ image, isThere, failures }) => {
+        return !isThere && failures > 0 && wanted.includes(image);
+      });
+    if (missing === undefined) continue;
+    const failure = noImage({ message: missing.message ?? "" });
+    const where = `on ${nodeName(state, task.nodeId)}`;
+    return [
+      {
+        ...ofService(key, "image_unavailable", "ahead"),
+        severity: "warning",
+        tasks: 0,
+        sinceMs: service.updatedAtMs,
+        cause: `The update to revision ${service.revision} ${failure.predicate(1).replace(":", ` ${where}:`)}.`,
+        remedy: failure.remedy,
+        actions: [...lookingAt(found, failure), ...wayBack(scene, key)],
+      },
+    ];
+  }
+  return [];
+}
+
+function failedRun({ key, service }: Case): Finding[] {
+  const run = service.runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
+  // Who runs a command once is told its end there and then.
+  if (run?.state !== "failed" || service.spec.removedAtEnd) return [];
+  if (!isAlike(service, run.revision, service.revision)) return [];
+  const message = run.message.replace(/^.*? failed (?:once|\d+ times): /, "");
+  const template = service.spec.template;
+  const { predicate } = failureOf({ message, template, node: "its machine", isRepeated: false });
+  return [
+    {
+      ...ofService(key, "job_failed"),
+      severity: "broken",
+      tasks: 0,
+      sinceMs: run.endedAtMs,
+      cause: `Run ${run.number} of the job has failed: its last attempt ${predicate(1)}.`,
+      remedy: "Mend the cause, and run the job again.",
+      actions: [logs(key), typed("Run again", `skein job run ${key}`, key)],
+    },
+  ];
+}
+
+function lookingAt({ key }: Case, failure: Failure | undefined): readonly Action[] {
+  const hasRun = failure === undefined || haveRun.has(failure.reason);
+  return [why(key), ...(hasRun ? [logs(key)] : []), ...(failure?.actions ?? [])];
+}
+
+function newTasks(count: number): string {
+  return count === 1 ? "its new task" : `${count} of its new tasks`;
+}

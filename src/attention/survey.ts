@@ -1,0 +1,113 @@
+import {
+  type ClusterState,
+  isServing,
+  isWithinReach,
+  memberStatus,
+  type Observations,
+  sameValue,
+  type Task,
+  type TaskStatus,
+} from "../cluster/index.ts";
+import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
+
+/** A task with what is known of it. The very same object for as long as none of that changes. */
+export type Sighting = {
+  readonly task: Task;
+  /** As its node said last. */
+  readonly status: TaskStatus | undefined;
+  /** Whether that is still worth telling. */
+  readonly isHeard: boolean;
+  /** It should run, it serves, nothing went wrong with it, and it may stay where it is. */
+  readonly isWell: boolean;
+};
+
+/** The tasks of each service that has some. A list stays the very same while its tasks do. */
+export type Sightings = ReadonlyMap<ServiceKey, readonly Sighting[]>;
+
+type Machine = {
+  /** All about it that shows in its tasks. */
+  readonly standing: string;
+  readonly isHeard: boolean;
+  readonly isActive: boolean;
+  readonly reported: readonly TaskStatus[] | undefined;
+  readonly statuses: ReadonlyMap<TaskId, TaskStatus>;
+};
+
+/**
+ * Joins the two truths, again and again. Most reports say nothing new of any task, and the others
+ * of one or two: whoever keeps what was made of a sighting need not make it anew.
+ */
+export class Survey {
+  #tasks: ClusterState["tasks"] | undefined;
+  #machines = new Map<NodeId, Machine>();
+  #known = new Map<TaskId, { readonly sighting: Sighting; readonly standing: string }>();
+  #sightings: Sightings = new Map();
+
+  look(state: ClusterState, observations: Observations, nowMs: number): Sightings {
+    const haveChanged = this.#lookAtMachines(state, observations, nowMs);
+    if (!haveChanged && state.tasks === this.#tasks) return this.#sightings;
+    this.#tasks = state.tasks;
+    for (const id of this.#known.keys()) if (!state.tasks.has(id)) this.#known.delete(id);
+    const sightings = new Map<ServiceKey, Sighting[]>();
+    for (const task of state.tasks.values()) {
+      sightings.getOrInsertComputed(task.service, () => []).push(this.#sightingOf(task));
+    }
+    const kept = new Map<ServiceKey, readonly Sighting[]>();
+    for (const [key, list] of sightings) {
+      const before = this.#sightings.get(key);
+      const isSame = before?.length === list.length && list.every((each, i) => each === before[i]);
+      kept.set(key, isSame ? before : list);
+    }
+    this.#sightings = kept;
+    return kept;
+  }
+
+  #sightingOf(task: Task): Sighting {
+    const machine = this.#machines.get(task.nodeId);
+    const { standing = "", isHeard = false, isActive = false } = machine ?? {};
+    const status = machine?.statuses.get(task.id);
+    const known = this.#known.get(task.id);
+    if (known?.sighting.task === task && known.sighting.status === status) {
+      if (known.standing === standing) return known.sighting;
+    }
+    const isCalm = status !== undefined && isServing(status) && status.message === "";
+    const isWell = isCalm && isHeard && isActive && task.desired === "running";
+    const sighting = { task, status, isHeard, isWell };
+    this.#known.set(task.id, { sighting, standing });
+    return sighting;
+  }
+
+  /** Returns whether anything has changed that concerns tasks. */
+  #lookAtMachines({ nodes }: ClusterState, observations: Observations, nowMs: number): boolean {
+    const machines = new Map<NodeId, Machine>();
+    let haveChanged = nodes.size !== this.#machines.size;
+    for (const { id, name, eligibility } of nodes.values()) {
+      const before = this.#machines.get(id);
+      const isHeard = isWithinReach(observations, id, nowMs);
+      const standing = `${name} ${eligibility} ${memberStatus(observations, id)} ${isHeard}`;
+      const reported = observations.reports.get(id)?.tasks;
+      if (before?.standing === standing && before.reported === reported) {
+        machines.set(id, before);
+        continue;
+      }
+      const statuses = statusesOf(reported ?? [], before?.statuses);
+      const isActive = eligibility === "active";
+      machines.set(id, { standing, isHeard, isActive, reported, statuses });
+      haveChanged = true;
+    }
+    this.#machines = machines;
+    return haveChanged;
+  }
+}
+
+function statusesOf(
+  reported: readonly TaskStatus[],
+  before: Machine["statuses"] | undefined,
+): Machine["statuses"] {
+  return new Map(
+    reported.map((status) => {
+      const known = before?.get(status.taskId);
+      return [status.taskId, known !== undefined && sameValue(known, status) ? known : status];
+    }),
+  );
+}

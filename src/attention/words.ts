@@ -1,0 +1,40 @@
+const maxListed = 3;
+
+/** `n1`, `n1 and n2`, `n1, n2, n3 and 4 more`. */
+export function listed(names: readonly string[]): string {
+  const more = names.length - maxListed;
+  const parts = more > 1 ? [...names.slice(0, maxListed), `${more} more`] : names;
+  return parts.length < 2 ? parts.join("") : `${parts.slice(0, -1).join(", ")} and ${parts.at(-1)}`;
+}
+
+/** The form that goes with so many. */
+export function byCount(count: number, one: string, several: string): string {
+  return count === 1 ? one : several;
+}
+
+/** `its task`, `all 3 tasks`, `2 of 3 tasks`: what a verb follows that goes with `count`. */
+export function tasksText(count: number, of: number): string {
+  if (count < of) return `${count} of ${of} tasks`;
+  return count === 1 ? "its task" : count === 2 ? "both tasks" : `all ${count} tasks`;
+}
+
+/** With a capital and a full stop. For what begins with a word of ours, not with a name. */
+export function sentence(text: string): string {
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+}
+
+/** The sentences of a message, without their full stops. */
+export function sentencesOf(message: string): readonly string[] {
+  return message
+    .replace(/[\s\p{Cc}]+/gu, " ")
+    .trim()
+    .split(/(?<=\S)\.(?: (?=[A-Z])|$)/)
+    .filter((each) => each !== "");
+}
+
+/** A message as a part of another sentence. */
+export function clause(message: string): string {
+  return sentencesOf(message)
+    .map((each) => each.replace(/^(?:[A-Z][a-z]+|A)\b(?![-_.:/])/, (word) => word.toLowerCase()))
+    .join("; ");
+}

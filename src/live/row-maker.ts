@@ -1,0 +1,131 @@
+import {
+  type Attention,
+  type LiveNode,
+  type LiveService,
+  type LiveTask,
+  timeText,
+} from "../api/index.ts";
+import {
+  type Facts,
+  liveNodeSchema,
+  liveServiceSchema,
+  liveTaskSchema,
+  nodeViews,
+  quorumView,
+  serviceView,
+  taskView,
+} from "../api/server.ts";
+import type { Concern, Outlook, Sighting } from "../attention/index.ts";
+import { nodeName, type Service } from "../cluster/index.ts";
+import type { ServiceKey } from "../kernel/index.ts";
+import type { Contents } from "./tables.ts";
+
+const none: readonly Sighting[] = [];
+
+/** Makes the rows of the watch from the API's views; a row anew only when its facts have changed. */
+export class RowMaker {
+  readonly #services = new WeakMap<Service, Memo<LiveService>>();
+  readonly #tasks = new WeakMap<Sighting, Memo<LiveTask>>();
+  readonly #tasksOfService = new WeakMap<readonly Sighting[], Memo<readonly LiveTask[]>>();
+  readonly #allTasks = new Memo<readonly LiveTask[]>();
+  readonly #nodes = new Memo<readonly LiveNode[]>();
+
+  rows(facts: Facts, outlook: Outlook): Contents {
+    const { state, log } = facts;
+    const machines = machinesText(facts);
+    // Where it answers changes with machines, and with the time when a certificate ends.
+    const around = [machines, state.nodes, state.https, Math.floor((facts.nowMs ?? 0) / 60_000)];
+    const roles = [log.leader, log.voters.join(), log.learners.join()];
+    return {
+      cluster: [
+        {
+          id: state.clusterId,
+          name: state.name ?? null,
+          version: facts.version,
+          node: nodeName(state, facts.self),
+          leader: log.leader === undefined ? null : nodeName(state, log.leader),
+          quorum: quorumView(facts),
+        },
+      ],
+      attention: outlook.concerns.map(attentionRow),
+      services: [...state.services].map(([key, service]) => {
+        const sightings = outlook.sightings.get(key) ?? none;
+        const unplaced = outlook.unplaced.get(key) ?? 0;
+        return memoOf(this.#services, service).of([sightings, unplaced, ...around], () =>
+          serviceRow(facts, { key, service, sightings, unplaced }),
+        );
+      }),
+      tasks: this.#allTasks.of([outlook.sightings, state.services], () =>
+        [...outlook.sightings].flatMap(([key, list]) => this.#taskRows(facts, key, list)),
+      ),
+      nodes: this.#nodes.of([machines, state.nodes, state.tasks, ...roles], () =>
+        nodeViews(facts).map((view) => liveNodeSchema.parse(view)),
+      ),
+    };
+  }
+
+  #taskRows(facts: Facts, key: ServiceKey, list: readonly Sighting[]): readonly LiveTask[] {
+    const from = [facts.state.services.get(key)];
+    return memoOf(this.#tasksOfService, list).of(from, () =>
+      list.map((sighting) =>
+        memoOf(this.#tasks, sighting).of(from, () =>
+          liveTaskSchema.parse(taskView(facts, sighting.task)),
+        ),
+      ),
+    );
+  }
+}
+
+export function attentionRow({ sinceMs, actions, ...told }: Concern): Attention {
+  return { ...told, since: timeText(sinceMs), actions: [...actions] };
+}
+
+/** The schema lets through only its own fields: a view has the whole specification. */
+function serviceRow(
+  facts: Facts,
+  of: {
+    readonly key: ServiceKey;
+    readonly service: Service;
+    readonly sightings: readonly Sighting[];
+    readonly unplaced: number;
+  },
+): LiveService {
+  const { key, service, sightings, unplaced } = of;
+  const tasks = sightings.map(({ task }) => task);
+  const view = serviceView(facts, key, service, tasks);
+  const isStopped = service.spec.isStopped === true;
+  const nextDueAt = view.job?.nextDueAt ?? null;
+  return liveServiceSchema.parse({ ...view, id: key, isStopped, unplaced, nextDueAt });
+}
+
+/** All that machines say of themselves which shows in a row. Their reports change for much else. */
+function machinesText({ state, observations }: Facts): string {
+  let text = "";
+  for (const id of state.nodes.keys()) {
+    text += `${observations.members.get(id)?.status};`;
+    const report = observations.reports.get(id);
+    if (report === undefined) continue;
+    const { skeinVersion, capacity, platform, httpPort, httpsPort, portProblems } = report;
+    text += `${skeinVersion} ${capacity.cpuMillis} ${capacity.memoryBytes} ${platform.arch} ${httpPort} ${httpsPort} ${portProblems?.length};`;
+  }
+  return text;
+}
+
+/** A value, kept for as long as it is made from the very same things. */
+class Memo<Value> {
+  #kept: { readonly from: readonly unknown[]; readonly value: Value } | undefined;
+
+  of(from: readonly unknown[], make: () => Value): Value {
+    const kept = this.#kept;
+    if (kept !== undefined && from.every((each, i) => each === kept.from[i])) return kept.value;
+    this.#kept = { from, value: make() };
+    return this.#kept.value;
+  }
+}
+
+function memoOf<Key extends object, Value>(
+  memos: WeakMap<Key, Memo<Value>>,
+  key: Key,
+): Memo<Value> {
+  return memos.getOrInsertComputed(key, () => new Memo());
+}
