@@ -8,5 +8,5 @@ export type { ProbeResult, Probes } from "./health.ts";
 export { type ImagesAhead, startImagesAhead } from "./images-ahead.ts";
 export { Slots } from "./slots.ts";
 export type { Listener, SocketLook, SocketOwner } from "./sockets.ts";
-export { firstClientPort } from "./task-network.ts";
+export { firstClientPort, holderOf, ownerOf } from "./task-network.ts";
 export { raceAbort } from "./with-timeout.ts";

@@ -51,6 +51,8 @@ export function decodeConsoleFrame(frame: Uint8Array): ConsoleFrame {
     }
     case octetOf.input_end:
       return { kind: "input_end" };
+    case octetOf.output_end:
+      return { kind: "output_end" };
     case octetOf.alive:
       return { kind: "alive" };
     case octetOf.ready:

@@ -24,6 +24,8 @@ export type ConsoleFrame =
       readonly stream: "stdout" | "stderr";
       readonly bytes: Uint8Array;
     }
+  /** Of `connect` alone: the far end sends no more, and may still listen. */
+  | { readonly kind: "output_end" }
   | ConsoleEnd;
 
 /** The last frame of a console. */
@@ -53,6 +55,7 @@ export const octetOf = {
   exited: 0x14,
   detached: 0x15,
   error: 0x16,
+  output_end: 0x17,
 } as const;
 
 const utf8 = new TextEncoder();

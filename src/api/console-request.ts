@@ -30,7 +30,27 @@ export const requestSchema = z.discriminatedUnion("kind", [
   }),
   /** Joins with the process of a container, from its start where that waits for it. */
   z.object({ kind: z.literal("attach"), ...target }),
+  /**
+   * The files of a container, also of one that has ended. The output of `stat` is what lies at the
+   * path, and that of `download` a tar archive of it; `upload` unpacks its input into that folder.
+   */
+  z.object({
+    kind: z.enum(["stat", "download", "upload"]),
+    ...target,
+    path: z.string().min(1).max(4_096),
+  }),
+  /** A TCP connection to a port of the task. */
+  z.object({ kind: z.literal("connect"), ...target, port: z.number().int().min(1).max(65_535) }),
 ]);
+
+/** The output of `stat`, as JSON; null where nothing lies there. */
+export const pathFactsSchema = z
+  .object({
+    kind: z.enum(["file", "folder", "link", "other"]),
+    /** Of a link: the absolute path at which it ends. */
+    target: z.string().optional(),
+  })
+  .nullable();
 
 export type ConsoleSize = z.infer<typeof sizeSchema>;
 export type ConsoleRequest = z.infer<typeof requestSchema>;

@@ -15,4 +15,4 @@ export {
   encodeConsoleFrame,
   octetOf,
 } from "./console-octets.ts";
-export type { ConsoleRequest, ConsoleSize } from "./console-request.ts";
+export { type ConsoleRequest, type ConsoleSize, pathFactsSchema } from "./console-request.ts";

@@ -9,6 +9,15 @@ import { findService, type Session, servicesCalled } from "./session.ts";
  * or `/ID`. Of a service alone it is the first task that runs.
  */
 export async function findTask(session: Session, text: string): Promise<TaskView> {
+  return (await findTasks(session, text))[0];
+}
+
+/** Of a service alone all that run; where none does, with `orEnded`, the newest that has run. */
+export async function findTasks(
+  session: Session,
+  text: string,
+  { orEnded = false } = {},
+): Promise<readonly [TaskView, ...TaskView[]]> {
   const { client, signal } = session;
   const { service, task: asked } = await findNamed(session, text);
   const query = { namespace: service.namespace, service: service.name };
@@ -17,12 +26,21 @@ export async function findTask(session: Session, text: string): Promise<TaskView
   const isAsked = ({ id, name, slot }: TaskView) =>
     asked === undefined || [id, name, String(slot)].includes(asked);
   // What is asked for by name is found though it does not run: to say so is better.
-  const found =
-    running.find(isAsked) ?? (asked === undefined ? undefined : tasks.findLast(isAsked));
-  if (found !== undefined) return found;
+  const [first, ...others] = running.filter(isAsked);
+  const ended = orEnded ? newestAtRest(tasks) : undefined;
+  const found = first ?? (asked === undefined ? ended : tasks.findLast(isAsked));
+  if (found !== undefined) return [found, ...(asked === undefined ? others : [])];
   const what =
     asked === undefined ? `No task of ${service.name} runs.` : `There is no task ${text}.`;
   throw new CliError("not_found", `${what} See: skein ps ${service.namespace}/${service.name}`);
+}
+
+/** One that has ended, or that is between two of its starts. */
+function newestAtRest(tasks: readonly TaskView[]): TaskView | undefined {
+  return tasks
+    .filter(({ status, restarts }) => ["completed", "failed"].includes(status) || restarts > 0)
+    .toSorted((a, b) => a.createdAt.localeCompare(b.createdAt))
+    .at(-1);
 }
 
 /** The service that such a text names, and what it says of a task. */

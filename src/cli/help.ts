@@ -6,7 +6,7 @@ const groups: Readonly<Record<string, string>> = {
   "Change what runs:": "restart stop start scale rm rollback rollout promote job cron",
   "Find out why:": "why events history plan doctor",
   "Compose files and images:": "config lint convert export build pull image registry",
-  "Data and traffic:": "volume secret config-file ns route certificate ca",
+  "Data and traffic:": "cp port-forward volume secret config-file ns route certificate ca",
   "Machines:": "install upgrade uninstall daemon node token firewall",
   "The cluster's state:": "backup restore voters queue recover",
   "This command:": "completion version help",

@@ -23,7 +23,7 @@ import { addNamespaces } from "./groups/namespaces.ts";
 import { addNodes } from "./groups/nodes.ts";
 import { addRegistries } from "./groups/registries.ts";
 import { addPromotion, addRollouts } from "./groups/rollouts.ts";
-import { addRunning } from "./groups/running.ts";
+import { addReaching, addRunning } from "./groups/running.ts";
 import { addSeeing } from "./groups/seeing.ts";
 import { addTokens } from "./groups/tokens.ts";
 import { addUpgrade } from "./groups/upgrade.ts";
@@ -60,6 +60,7 @@ export function makeProgram(version: string): Command {
   addFirewall(program);
   addUpgrade(program);
   addRunning(program);
+  addReaching(program);
   addChanging(program);
   addQueue(program);
   addVolumes(program);

@@ -3,6 +3,7 @@ import type { TaskId } from "../kernel/index.ts";
 import type { Equipment, TaskTemplate } from "../spec/index.ts";
 import type { RegistryLogin } from "../spec/registry-login.ts";
 import type { ContainerConsole, ExecRequest } from "./container-console.ts";
+import type { ContainerFiles } from "./container-files.ts";
 import type { VolumeStore } from "./volume-store.ts";
 
 /** What a container is made of. Everything needed to adopt it again later goes into its labels. */
@@ -171,6 +172,8 @@ export type RemoveOptions = {
 export interface ContainerRuntime extends AsyncDisposable {
   /** Absent in runtimes that have none. */
   readonly volumes?: VolumeStore;
+  /** Absent in runtimes whose containers have no files of their own. */
+  readonly files?: ContainerFiles;
   info(options: { readonly signal: AbortSignal }): Promise<RuntimeInfo>;
   /** All of this node's containers, running or not. */
   list(options: { readonly signal: AbortSignal }): Promise<readonly Container[]>;

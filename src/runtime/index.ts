@@ -6,6 +6,7 @@ export type {
   ExecRequest,
   TerminalSize,
 } from "./container-console.ts";
+export type { ContainerFiles } from "./container-files.ts";
 export { containerLabels, engineNameOf, makeContainerLabels } from "./container-labels.ts";
 export type {
   Container,

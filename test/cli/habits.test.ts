@@ -106,6 +106,12 @@ t.test("So it is with each flag, in each spelling and on each of its commands", 
 t.test("A guess with one meaning does what our own words do", async (t) => {
   const cases = {
     "ps -aq": "ps -q",
+    "docker cp -L web:/etc/a.conf -": "cp -L web:/etc/a.conf -",
+    "compose cp a.conf web:/etc": "cp --here --all a.conf web:/etc",
+    "compose cp --index 2 a.conf web:/etc": "cp --here a.conf web.2:/etc",
+    "kubectl cp --retries 3 shop/web.1:/a a -c side": "cp -c side shop/web.1:/a a",
+    "kubectl port-forward --address 0.0.0.0 svc/db :5432 80":
+      "port-forward --address 0.0.0.0 svc/db :5432 80",
     "-p shop ps --format json": "ps -n shop --json",
     "get -n shop po -A -owide": "ps -n shop -A -o wide",
     "docker compose -f a.yml -p shop logs -ft --no-color web":
@@ -152,8 +158,6 @@ t.test("Flags of exec may follow the service; those of its command are left alon
 t.test("What is only near is offered with one's own arguments, and not run", async (t) => {
   const cases = {
     "--host n2 top web -n shop": "--host n2 exec -n shop web ps",
-    "cp web:/etc/a.conf .": "exec web cat /etc/a.conf > a.conf",
-    "port-forward svc/db 5432:5432": "inspect db",
     "compose run --rm -e A=1 web rake -T": "--here exec -e A=1 web rake -T",
     "service create -n shop -p 80:80 nginx": "up -n shop",
     "compose rm -f web": "--here rm web",

@@ -65,7 +65,7 @@ async function start(
 
 function exec(
   taskId: ConsoleRequest["taskId"],
-  more: Partial<ConsoleRequest> = {},
+  more: Partial<Extract<ConsoleRequest, { kind: "exec" }>> = {},
 ): ConsoleRequest {
   const streams = { stdin: true, tty: false, environment: {} };
   return { kind: "exec", taskId, command: ["do"], ...streams, ...more };
@@ -349,4 +349,25 @@ t.test("of a pod it is the main container, or the one that is named", async (t) 
   t.match(await client.next(), { code: "not_found", message: /only "app", "side"/ });
   await client.close();
   await serving;
+});
+
+t.test("a machine that is too old for files and ports is named", async (t) => {
+  const { hub, state, web, connect } = await start(t);
+  const old = hub.join(nodeId("n3"));
+  t.teardown(() => old[Symbol.asyncDispose]());
+  old.handleStream(
+    "/skein/console/1",
+    async () => void t.fail("it is not asked what it cannot read"),
+  );
+  state.set({ ...state.get(), tasks: new Map([[web.id, { ...web, nodeId: old.self }]]) });
+  for (const wanted of [
+    { kind: "stat", path: "/" },
+    { kind: "connect", port: 80 },
+  ] as const) {
+    const { client, done } = connect();
+    const serving = done({ ...wanted, taskId: web.id, stdin: false });
+    t.match(await client.next(), { kind: "error", message: /^Node n3 .* has to be upgraded/ });
+    await client.close();
+    await serving;
+  }
 });

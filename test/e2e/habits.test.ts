@@ -52,10 +52,10 @@ t.test(
     t.match(await printed("script -qec 'skein exec db busybox tty' /dev/null"), "/dev/pts/");
     t.match(await byHint("skein top db"), "sleep 999");
 
-    await byHint("skein cp compose.yaml db:/data/");
+    await printed("skein compose cp compose.yaml db:/data/");
     await printed("echo x | skein exec -T db -- sh -c 'grep x > /mark'");
     await printed("skein up --force-recreate db && skein exec db sh -c '! test -e /mark'");
-    await byHint("skein cp db:/data/compose.yaml 'a copy'");
+    await printed("skein kubectl cp db:/data/compose.yaml 'a copy'");
     await printed("cmp compose.yaml 'a copy'");
 
     await printed("echo a | skein secret create key -");

@@ -46,6 +46,8 @@ export const exceptions: readonly Exception[] = [
   runBy(/^skein install\b/, service),
   runBy(/^skein uninstall\b/, service),
   runBy(/^skein upgrade\b/, service),
+  runBy(/^skein cp\b/, "test/e2e/reaching.test.ts"),
+  runBy(/^skein port-forward\b/, "test/e2e/reaching.test.ts"),
   ...typedBy("test/cli/completion.test.ts", [
     "source <(skein completion bash)",
     "source <(skein completion zsh)",

@@ -32,7 +32,7 @@ export async function complete(
     const commands = operands.length === 0 ? help.visibleCommands(command) : [];
     return begun(commands.map((each) => `${each.name()}\t${help.subcommandDescription(each)}`));
   }
-  if (["FILE", "DIR", "PACKAGE", "PROGRAM"].includes(placeholder)) return [":files"];
+  if (["FILE", "DIR", "FROM", "TO", "PACKAGE", "PROGRAM"].includes(placeholder)) return [":files"];
   const names =
     slot.argChoices ?? (await namesFor(slot, { ...place, typed }, sessionOf).catch(() => []));
   const start = flag === undefined ? "" : `${flag}=`;

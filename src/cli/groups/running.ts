@@ -3,7 +3,9 @@ import { client } from "../client-command.ts";
 import { collect, noRegistryAuth, texts } from "./arguments.ts";
 
 const load = {
+  cp: () => import("../commands/cp.ts"),
   exec: () => import("../commands/exec.ts"),
+  portForward: () => import("../commands/port-forward.ts"),
   run: () => import("../commands/run.ts"),
 };
 
@@ -60,6 +62,36 @@ export function addRunning(program: Command): void {
       .option("--restart <POLICY>", "no, on-failure[:N], always or unless-stopped", "no"),
     async (session, [image, command], options) =>
       (await load.run()).run(session, String(image), texts(command), options),
+  );
+}
+
+/** What joins this machine's files and ports with those of a container. */
+export function addReaching(program: Command): void {
+  client(
+    program
+      .command("cp")
+      .summary("copy files to or from a container, wherever it is")
+      .description("copy files to or from a container, running or ended, as docker cp does")
+      .argument("<FROM>", "SERVICE:PATH, web.2:PATH, a path here, or - for a tar archive")
+      .argument("<TO>", "the same; one of the two is in a container")
+      .option("-a, --archive", "keep owners; else files are root's there, and yours here")
+      .option("-L, --follow-link", "where FROM is a link, copy what it points to")
+      .option("--all", "to every task of the service that runs, not only the first")
+      .option("-c, --container <NAME>", "which container of the task")
+      .option("--here", "only of the project in this folder")
+      .option("-q, --quiet", "do not say what was copied"),
+    async (session, [from, to], options) =>
+      (await load.cp()).cp(session, String(from), String(to), options),
+  );
+  client(
+    program
+      .command("port-forward")
+      .description("reach ports of a task from this machine, published or not")
+      .argument("<SERVICE[/TASK]>", "its first task that runs, or web.3; then what replaces it")
+      .argument("<PORT...>", "8080:80 is 8080 here and 80 there; 80 is both; :80 any free one here")
+      .option("--address <ADDR>", "where to listen, with commas between; default: localhost"),
+    async (session, [name, ports], options) =>
+      (await load.portForward()).portForward(session, String(name), texts(ports), options),
   );
 }
 

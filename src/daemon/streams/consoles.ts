@@ -9,13 +9,7 @@ import {
   consoleTiming,
 } from "../../api/console.ts";
 import { ApiError } from "../../api/index.ts";
-import {
-  type ClusterState,
-  nodeName,
-  type Task,
-  taskName,
-  templateOf,
-} from "../../cluster/index.ts";
+import { type ClusterState, nodeName, type Task, taskName } from "../../cluster/index.ts";
 import {
   type Clock,
   codeOf,
@@ -23,19 +17,24 @@ import {
   messageOf,
   type NodeId,
   type ReadableCell,
-  splitServiceKey,
 } from "../../kernel/index.ts";
-import type { PeerNetwork, PeerStream } from "../../network/index.ts";
-import {
-  type Container,
-  type ContainerConsole,
-  type ContainerRuntime,
-  containerLabels,
-} from "../../runtime/index.ts";
+import { NetworkError, type PeerNetwork, type PeerStream } from "../../network/index.ts";
+import type { ContainerConsole, ContainerRuntime } from "../../runtime/index.ts";
+import { containersOf, openOwnConsole, StartError } from "./own-consoles.ts";
 
-const protocol = "/skein/console/1";
+/** A node that is too old for a kind of request refuses its protocol. */
+const protocols: Readonly<Record<ConsoleRequest["kind"], string>> = {
+  exec: "/skein/console/1",
+  attach: "/skein/console/1",
+  stat: "/skein/console/2",
+  download: "/skein/console/2",
+  upload: "/skein/console/2",
+  connect: "/skein/console/2",
+};
 /** Commands with consoles that run on this node at a time. */
 const maxServed = 64;
+/** Forwarded connections to the tasks of this node at a time. */
+const maxConnected = 256;
 /** Consoles of this node's clients to other nodes at a time. */
 const maxRelayed = 256;
 const openStreamMs = 10_000;
@@ -57,12 +56,14 @@ type ConsolesOptions = {
 /** Brings clients and processes in containers together, wherever in the cluster they are. */
 export class Consoles {
   readonly #options: ConsolesOptions;
-  #served = 0;
+  readonly #served = { commands: 0, connections: 0 };
   #relayed = 0;
 
   constructor(options: ConsolesOptions) {
     this.#options = options;
-    options.network.handleStream(protocol, (_, stream) => this.#answer(stream));
+    for (const protocol of new Set(Object.values(protocols))) {
+      options.network.handleStream(protocol, (_, stream) => this.#answer(stream));
+    }
   }
 
   /** Serves a client until the process or the client ends, and says how it ended. Never rejects. */
@@ -120,13 +121,17 @@ export class Consoles {
   }
 
   async #serve(request: ConsoleRequest, client: ConsolePort, signal: AbortSignal): Promise<void> {
-    if (this.#served >= (this.#options.maxServed ?? maxServed)) {
+    const isConnection = request.kind === "connect";
+    const sort = isConnection ? "connections" : "commands";
+    if (
+      this.#served[sort] >= (isConnection ? maxConnected : (this.#options.maxServed ?? maxServed))
+    ) {
       throw new ApiError(
         "busy",
-        `${this.#ownName()} runs ${this.#served} commands for people already. Try again when one has ended.`,
+        `${this.#ownName()} runs ${this.#served[sort]} ${sort} for people already. Try again when one has ended.`,
       );
     }
-    this.#served += 1;
+    this.#served[sort] += 1;
     const gone = new AbortController();
     const either = AbortSignal.any([signal, gone.signal]);
     const opening = Promise.withResolvers<ContainerConsole>();
@@ -139,7 +144,8 @@ export class Consoles {
       })
       .finally(() => gone.abort(failure ?? new Error("The client has gone.")));
     try {
-      await using console = await this.#open(request, either);
+      const task = this.#findTask(request);
+      await using console = await openOwnConsole(this.#options, { task, request }, either);
       opening.resolve(console);
       await client.send({ kind: "ready" }, { signal: either });
       if (request.size !== undefined) void console.resize(request.size);
@@ -148,6 +154,7 @@ export class Consoles {
           await client.send({ kind: "output", stream, bytes: chunk }, { signal: either });
         }
       }
+      if (isConnection) await client.send({ kind: "output_end" }, { signal: either });
       await client.send(await console.outcome(), { signal: either });
     } catch (error) {
       opening.reject(error);
@@ -157,62 +164,7 @@ export class Consoles {
       // A client that is still there, but whose input could not be taken, hears why.
       if (failure !== undefined) throw failure;
     } finally {
-      this.#served -= 1;
-    }
-  }
-
-  async #open(request: ConsoleRequest, signal: AbortSignal): Promise<ContainerConsole> {
-    const { runtime } = this.#options;
-    const task = this.#findTask(request);
-    if (request.kind === "attach") return await this.#attach(task, signal);
-    const name = taskName(this.#options.state.get(), task);
-    const containers = await runtime.list({ signal });
-    const [main] = containersOf(task, this.#options.state.get());
-    const wanted = request.container ?? main;
-    // The container of a task that has only one is not labelled with a name.
-    const isWanted = ({ labels }: Container) =>
-      [undefined, wanted].includes(labels[containerLabels.container]);
-    const container = containers.find(
-      (each) => each.taskId === task.id && each.state.kind === "running" && isWanted(each),
-    );
-    if (container === undefined) {
-      const message = `Task ${name} has no container that runs on ${this.#ownName()} now. See: skein ps`;
-      throw new ApiError("conflict", message);
-    }
-    const { command: argv, environment, workingDirectory, user, tty, stdin } = request;
-    return await runtime.openExec(
-      container.id,
-      {
-        ...{ argv, environment, tty, stdin },
-        ...(workingDirectory === undefined ? {} : { workingDirectory }),
-        ...(user === undefined ? {} : { user }),
-      },
-      { signal },
-    );
-  }
-
-  /** Waits until the task's container starts, or is known not to. */
-  async #attach(task: Task, signal: AbortSignal): Promise<ContainerConsole> {
-    const { runtime, state } = this.#options;
-    const failed = new AbortController();
-    const look = () => {
-      const now = state.get().tasks.get(task.id);
-      if (now?.desired === "running" && now.result === undefined) return;
-      const why = now?.result?.message || now?.stopReason || "The task was removed.";
-      failed.abort(startFailure(why));
-    };
-    const stop = state.subscribe(look);
-    try {
-      look();
-      // The console lives longer than this wait: only the wait may end by what is agreed.
-      const { promise, reject } = Promise.withResolvers<never>();
-      failed.signal.addEventListener("abort", () => reject(failed.signal.reason), { once: true });
-      failed.signal.throwIfAborted();
-      return await Promise.race([runtime.attach(task.id, { signal }), promise]);
-    } catch (error) {
-      throw codeOf(error) === "invalid_request" ? startFailure(messageOf(error)) : error;
-    } finally {
-      stop();
+      this.#served[sort] -= 1;
     }
   }
 
@@ -233,7 +185,7 @@ export class Consoles {
     signal.addEventListener("abort", end, { once: true });
     try {
       const inTime = AbortSignal.any([signal, AbortSignal.timeout(openStreamMs)]);
-      const stream = await network.openStream(nodeId, protocol, { signal: inTime });
+      const stream = await network.openStream(nodeId, protocols[request.kind], { signal: inTime });
       peer = new ConsoleLink(stream, clock, timing);
       await peer.send({ kind: "request", request }, { signal: inTime });
       // A client that has gone ends the other half, too.
@@ -243,8 +195,13 @@ export class Consoles {
       const last = await carry(peer, client, signal);
       if (!isEnd(last)) throw new Error("it ended without a word");
     } catch (error) {
+      if (error instanceof NetworkError && error.remoteCode === "not_served") {
+        const message = `Node ${name} is starting, or is too old for this and has to be upgraded. See: skein node ls`;
+        throw new ApiError("unreachable", message, { cause: error });
+      }
       const why = messageOf(error).replace(/\.$/, "");
-      const message = `The connection to node ${name} was lost, or it does not answer (${why}). What became of the command is not known.`;
+      const unknown = request.kind === "connect" ? "" : " What became of the command is not known.";
+      const message = `The connection to node ${name} was lost, or it does not answer (${why}).${unknown}`;
       throw new ApiError("unreachable", message, { cause: error });
     } finally {
       this.#relayed -= 1;
@@ -257,13 +214,6 @@ export class Consoles {
     const { state, self } = this.#options;
     return `Node ${nodeName(state.get(), self)}`;
   }
-}
-
-/** The names of a task's containers, the main one first. */
-function containersOf(task: Task, state: ClusterState): readonly string[] {
-  const pod = templateOf(state, task)?.pod;
-  if (pod === undefined) return [splitServiceKey(task.service).name];
-  return [pod.main, ...pod.others.map(({ name }) => name)];
 }
 
 /** Hands on what comes from a client until it ends. */
@@ -304,22 +254,6 @@ async function carry(
 
 function isEnd(frame: ConsoleFrame | undefined): frame is ConsoleEnd {
   return frame !== undefined && ["exited", "detached", "error"].includes(frame.kind);
-}
-
-/** Why the process of a container never ran, with the exit code that shells have for it. */
-class StartError extends ApiError {
-  readonly exitCode: number | undefined;
-
-  constructor(message: string, exitCode: number | undefined) {
-    super("invalid", message);
-    this.exitCode = exitCode;
-  }
-}
-
-function startFailure(message: string): StartError {
-  if (/permission denied/i.test(message)) return new StartError(message, 126);
-  const isMissing = /executable file not found|exec: .*no such file or directory/i.test(message);
-  return new StartError(message, isMissing ? 127 : undefined);
 }
 
 function endOfFailure(error: unknown): ConsoleEnd {

@@ -26,6 +26,7 @@ import { DockerEngine, engineSocketPath } from "./docker-engine.ts";
 import { equipmentOf } from "./docker-equipment.ts";
 import { followEvents } from "./docker-events.ts";
 import { execInDocker } from "./docker-exec.ts";
+import { DockerFiles } from "./docker-files.ts";
 import { DockerImageStore } from "./docker-image-store.ts";
 import { DockerImages } from "./docker-images.ts";
 import { InspectionCache } from "./docker-inspections.ts";
@@ -91,6 +92,7 @@ type Settled = {
 
 class DockerRuntime implements ContainerRuntime {
   readonly volumes: DockerVolumeStore;
+  readonly files: DockerFiles;
   readonly images: DockerImageStore;
   readonly #engine: DockerEngine;
   readonly #containers: OwnDockerContainers;
@@ -123,6 +125,7 @@ class DockerRuntime implements ContainerRuntime {
     this.#images = new DockerImages(engine, options.clock);
     this.images = new DockerImageStore(engine, (name) => this.#images.forget(name));
     this.#containers = new OwnDockerContainers(engine, { nodeId, clusterId });
+    this.files = new DockerFiles(engine, this.#containers);
     this.#sign = options.sign;
     const owner = { nodeId, clusterId };
     this.volumes = new DockerVolumeStore(engine, owner);

@@ -11,18 +11,6 @@ export const noCordon = "A machine that gets no work also hands over what it has
 export const noFigures = "Use of CPU and memory is shown for machines, not yet for tasks.";
 export const wholeService = "Single tasks are not steered by hand, only all of a service.";
 
-const noCopy =
-  "There is no cp yet. One file goes through exec, and a folder with tar in the same way.";
-
-export const copying = [
-  near("cp SERVICE:DIR/NAME .", "exec SERVICE cat DIR/NAME > NAME", noCopy),
-  near("cp SERVICE:DIR/NAME TO/", "exec SERVICE cat DIR/NAME > TO/NAME", noCopy),
-  near("cp SERVICE:PATH FILE", "exec SERVICE cat PATH > FILE", noCopy),
-  near("cp FROM/NAME SERVICE:DIR/", "exec -i SERVICE dd of=DIR/NAME < FROM/NAME", noCopy),
-  near("cp FILE SERVICE:DIR/", "exec -i SERVICE dd of=DIR/FILE < FILE", noCopy),
-  near("cp FILE SERVICE:PATH", "exec -i SERVICE dd of=PATH < FILE", noCopy),
-];
-
 export const attaching = near(
   "attach SERVICE",
   "logs -f SERVICE",
@@ -56,5 +44,4 @@ export const ofContainers = [
     "What starts or changes a service waits for it, unless -d is given.",
   ),
   attaching,
-  ...copying,
 ];

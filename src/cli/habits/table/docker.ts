@@ -12,6 +12,7 @@ export const docker: Tool = {
     same("run IMAGE [COMMAND...]"),
     same("ps|ls|list", "ps"),
     same("logs SERVICE"),
+    same("cp FROM TO"),
     same("exec SERVICE COMMAND..."),
     same("inspect SERVICE"),
     same("restart SERVICE..."),

@@ -121,6 +121,8 @@ export const flagHabits: readonly FlagHabits[] = [
       near("--all-containers", "", "One container of a pod is shown at a time, by -c."),
     ],
   },
+  { commands: ["cp"], habits: [same("--no-preserve", ""), same("--retries=N", "")] },
+  { commands: ["port-forward"], habits: [same("--pod-running-timeout=TIME", "")] },
   {
     commands: ["events"],
     habits: [

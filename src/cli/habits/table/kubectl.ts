@@ -1,5 +1,5 @@
 import { near, none, same, type Tool } from "../habit.ts";
-import { attaching, byFile, byHost, copying, noCordon, noFigures, wholeService } from "./alike.ts";
+import { attaching, byFile, byHost, noCordon, noFigures, wholeService } from "./alike.ts";
 
 const pods = "pods|pod|po";
 const workloads =
@@ -130,11 +130,7 @@ export const kubectl: Tool = {
     near("edit|set|patch|annotate|label [ARGS...]", "up", byFile),
     near("expose [ARGS...]", "up", "Write `ports` or `x-ingress` in the Compose file."),
     near("autoscale [ARGS...]", "up", "Write `x-autoscale` in the Compose file."),
-    near(
-      `port-forward [${services}|${workloads}|${pods}] SERVICE [PORT...]`,
-      "inspect SERVICE",
-      "There is no port-forward yet. Publish the port with `ports` in the Compose file: it answers on every machine.",
-    ),
+    same("port-forward SERVICE PORT..."),
     near(
       "debug SERVICE [ARGS...]",
       "exec SERVICE sh",
@@ -160,6 +156,6 @@ export const kubectl: Tool = {
       `${byHost} The namespace is set by SKEIN_NAMESPACE.`,
     ),
     attaching,
-    ...copying,
+    same("cp FROM TO"),
   ],
 };
