@@ -158,7 +158,7 @@ t.test("renewal under load bears an outage, a closed port and a limit", options,
 
   await outside.call("fail", "away");
   await moveClock(4.1);
-  await warned(2, /shop\.test ends on .* The issuer cannot be reached/);
+  await warned(2, /shop\.test ends on .*: the issuer cannot be reached/);
   const closing =
     "table ip t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }";
   for (const number of numbers) t.match(machines.exec(number, ["nft", closing]), { status: 0 });
@@ -170,7 +170,7 @@ t.test("renewal under load bears an outage, a closed port and a limit", options,
 
   await outside.call("fail", "limit");
   await watch.skein(3, "certificate", "renew", "shop.test");
-  await warned(3, /A limit of the issuer is reached: too many orders/);
+  await warned(3, /a limit of the issuer is reached: too many orders/);
   await outside.call("fail", "none");
   await moveClock(5.15);
   t.match((await watch.skein(2, "certificate", "ls")).stdout, /Next try in 4\dm/);

@@ -7,6 +7,7 @@ import type {
 } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import { shortEndpoints } from "../addresses-text.ts";
+import { attentionText } from "../attention-text.ts";
 import { transfersNow, transferText } from "../images/transfer-watch.ts";
 import { findService, type Session, show, warnWithoutQuorum, withoutQuorum } from "../session.ts";
 import { age, bytes, cores, type Facts, factsText, shortImage, table } from "../table.ts";
@@ -22,6 +23,11 @@ export async function status(session: Session): Promise<void> {
 }
 
 function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs: number): string {
+  const { attention } = view;
+  const told = new Set(attention?.map(({ object }) => object));
+  // What is left is on its way. An older daemon has only these, and warnings.
+  const unsettled = view.unsettled.filter(({ service }) => !told.has(`service/${service}`));
+  const warnings = attention === undefined ? view.warnings : [];
   const rows: Facts = [
     ["cluster", view.clusterId],
     ["node", `${view.node.name} (skein ${view.version})`],
@@ -30,14 +36,15 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
     ...(view.feeder === null ? [] : [["follows", view.feeder] as const]),
     ["nodes", nodesText(view)],
     ["services", servicesText(view)],
-    ...view.unsettled.flatMap(unsettledRows),
+    ...unsettled.flatMap(unsettledRows),
     ...transfers.map((transfer) => ["fetching", transferText(transfer)] as const),
     ["tasks", `${view.tasks.running} of ${view.tasks.desired} running`],
     ...certificateRows(view, nowMs),
-    ...view.warnings.map((warning) => ["warning", warning] as const),
+    ...warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],
   ];
-  return factsText(rows, 12);
+  const facts = factsText(rows, 12);
+  return attention === undefined ? facts : `${facts}\n${attentionText(attention, nowMs)}`;
 }
 
 function healthText({ quorum }: StatusView): string {
