@@ -5,6 +5,7 @@ import { floodsBench } from "./bench/floods.ts";
 import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
 import { imagesBench } from "./bench/images.ts";
+import { liveBench } from "./bench/live.ts";
 import { namesBench } from "./bench/names.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
 import { planBench } from "./bench/plan.ts";
@@ -23,6 +24,7 @@ const benches: readonly Bench[] = [
   gossipBench,
   idleBench,
   imagesBench,
+  liveBench,
   namesBench,
   orchestrateBench,
   planBench,

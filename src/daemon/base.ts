@@ -1,4 +1,11 @@
-import { ClusterStore, type Command, type Outcome, type SubmitOptions } from "../cluster/index.ts";
+import {
+  ClusterStore,
+  type Command,
+  type CommandLog,
+  type Outcome,
+  type SubmitOptions,
+} from "../cluster/index.ts";
+import type { Gossip, GossipOptions } from "../gossip/index.ts";
 import { Cell, type Logger, type NodeId } from "../kernel/index.ts";
 import { systemClock as clock, systemRandom as random } from "../kernel/io/system.ts";
 import { type Credentials, loadCredentials } from "../network/io/credentials.ts";
@@ -24,6 +31,11 @@ export type DaemonOptions = {
   readonly logger: Logger;
   /** In place of the runtimes of this machine. */
   readonly openRuntime?: typeof chooseRuntime;
+  /** In place of gossip: for other machines that are only played. */
+  readonly openGossip?: (
+    options: GossipOptions,
+    cluster: { readonly store: ClusterStore; readonly log: CommandLog },
+  ) => Promise<Gossip>;
   /** Something broke that only a restart from disk can mend. */
   readonly onFatal: (error: unknown) => void;
   readonly print: (text: string) => void;

@@ -10,7 +10,7 @@ import { fileIncarnation } from "./incarnation.ts";
 import { observe } from "./observe.ts";
 
 export async function startObserving(
-  { settings, paths, store, self, identity, credentials, logger }: Base,
+  { settings, paths, store, self, identity, credentials, logger, openGossip = startGossip }: Base,
   parts: {
     readonly network: Libp2pNetwork;
     readonly raft: RaftRunner;
@@ -28,17 +28,20 @@ export async function startObserving(
   update();
   starting.defer(store.state.subscribe(update));
   const gossip = starting.use(
-    await startGossip({
-      network,
-      signer: nodeSigner(identity),
-      admitted,
-      incarnation: fileIncarnation(paths.data),
-      heardMs: (node) => raft.heardMs(node),
-      clock,
-      random,
-      logger: logger.child({ part: "gossip" }),
-      timing: gossipTimings[settings.timing],
-    }),
+    await openGossip(
+      {
+        network,
+        signer: nodeSigner(identity),
+        admitted,
+        incarnation: fileIncarnation(paths.data),
+        heardMs: (node) => raft.heardMs(node),
+        clock,
+        random,
+        logger: logger.child({ part: "gossip" }),
+        timing: gossipTimings[settings.timing],
+      },
+      { store, log: raft },
+    ),
   );
   const observing = observe(gossip);
   starting.defer(observing.stop);

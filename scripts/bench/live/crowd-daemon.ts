@@ -1,0 +1,107 @@
+import { Session } from "node:inspector/promises";
+import { join } from "node:path";
+import { setImmediate as turn } from "node:timers/promises";
+import { readSettings } from "../../../src/daemon/settings.ts";
+import { startDaemon } from "../../../src/daemon/start-daemon.ts";
+import { messageOf, silentLogger } from "../../../src/kernel/index.ts";
+import { systemClock } from "../../../src/kernel/io/system.ts";
+import { MemoryMachine, MemoryRuntime } from "../../../src/runtime/index.ts";
+import { root } from "../../run.ts";
+import { type CrowdSize, Players } from "./players.ts";
+import { watchShareOf } from "./profile.ts";
+
+/** The process of a crowd: a daemon with its played machines, which does what `crowd.ts` asks. */
+
+/** So often a machine reports that has nothing to tell but its load. */
+const reportMs = 5_000;
+
+const [directory = "", address = "", sizeText = ""] = process.argv.slice(2);
+const size = JSON.parse(sizeText) as CrowdSize;
+const made = Promise.withResolvers<Players>();
+const daemon = await startDaemon({
+  settings: readSettings(
+    {},
+    {
+      SKEIN_NAME: "n1",
+      SKEIN_DATA_DIR: directory,
+      SKEIN_LISTEN: `${address}:7946`,
+      SKEIN_HTTP_PORT: "8080",
+      SKEIN_VOTERS: "1",
+      SKEIN_NAMES: "off",
+      SKEIN_ISSUER: "local",
+    },
+  ),
+  version: "crowd",
+  mainPath: join(root, "src/main.mjs"),
+  openRuntime: async (_, { nodeId, clusterId }) => {
+    const machine = new MemoryMachine({ clock: systemClock });
+    const runtime = new MemoryRuntime({ machine, nodeId, clusterId });
+    return { runtime, kind: "docker", reason: "It runs nothing." };
+  },
+  openGossip: async (options, cluster) => {
+    made.resolve(new Players(options, cluster));
+    return await made.promise;
+  },
+  logger: silentLogger,
+  onFatal: (error) => console.error(error),
+  relaunch: () => undefined,
+  print: () => undefined,
+  isTerminal: false,
+  signal: new AbortController().signal,
+});
+const players = await made.promise;
+const inspector = new Session();
+inspector.connect();
+let timers: readonly NodeJS.Timeout[] = [];
+
+const orders = {
+  gather: () => players.gather(size, address),
+  /** From now on machines report by themselves, and so many containers a second start again. */
+  pace: async (restartsPerSecond: number) => {
+    for (const timer of timers) clearInterval(timer);
+    timers = [setInterval(() => players.reportNext(), reportMs / size.machines)];
+    if (restartsPerSecond === 0) return;
+    timers = [...timers, setInterval(() => players.restartOne(), 1_000 / restartsPerSecond)];
+  },
+  restartOne: async () => players.restartOne(),
+  replaceOne: () => players.replaceOne(),
+  /** All that happens in so many seconds, without the pauses: a restart each, a new task each tenth. */
+  hasten: async (seconds: number) => {
+    for (let second = 1; second <= seconds; second += 1) {
+      for (let i = 0; i < (size.machines * 1_000) / reportMs; i += 1) players.reportNext();
+      players.restartOne();
+      if (second % 10 === 0) await players.replaceOne();
+      await turn();
+    }
+  },
+  /** What the process holds once all garbage is collected. */
+  heldBytes: async () => {
+    await inspector.post("HeapProfiler.collectGarbage");
+    const { heapUsed, external } = process.memoryUsage();
+    return heapUsed + external;
+  },
+  startProfile: async () => {
+    await inspector.post("Profiler.enable");
+    await inspector.post("Profiler.start");
+  },
+  /** The share of the daemon's work since `startProfile` that was for the watch. */
+  stopProfile: async () => watchShareOf((await inspector.post("Profiler.stop")).profile),
+};
+
+export type Orders = typeof orders;
+export type Order = { readonly id: number; readonly name: keyof Orders; readonly value: number };
+export type Done = { readonly id: number; readonly result?: unknown; readonly error?: string };
+
+process.on("message", ({ id, name, value }: Order) => {
+  const answer = (done: Done) => process.send?.(done);
+  orders[name](value).then(
+    (result) => answer({ id, result }),
+    (error: unknown) => answer({ id, error: messageOf(error) }),
+  );
+});
+// Also when whoever started it has died.
+process.once("disconnect", () => {
+  for (const timer of timers) clearInterval(timer);
+  void daemon.stop({ keepProxy: false }).finally(() => process.exit(0));
+});
+process.send?.({ id: 0 });

@@ -1,0 +1,88 @@
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { ApiClient } from "../../../src/api/index.ts";
+import { socketTransport } from "../../../src/api/io/http-transport.ts";
+import type { Done, Order, Orders } from "./crowd-daemon.ts";
+import type { CrowdSize } from "./players.ts";
+
+export const fullSize: CrowdSize = { machines: 100, tasks: 5_000, services: 100 };
+
+/**
+ * A real daemon, in a process of its own, that leads a cluster of played machines: its log,
+ * scheduler, history, API and proxy are the product's, and the machines' reports are decoded as if
+ * gossip had brought them. Any command works against `socketPath`, as `SKEIN_HOST`.
+ *
+ *     await using crowd = await Crowd.start({ directory, address: "127.0.201.1" });
+ *     await crowd.ask("pace", 2); // two containers a second start again
+ *     const { taskId, restarts, atMs } = await crowd.ask("restartOne");
+ */
+export class Crowd implements AsyncDisposable {
+  readonly socketPath: string;
+  readonly client: ApiClient;
+  readonly #child: ChildProcess;
+  readonly #open = new Map<number, PromiseWithResolvers<unknown>>();
+  #orders = 0;
+
+  private constructor(directory: string, address: string, size: CrowdSize) {
+    this.socketPath = join(directory, "skein.sock");
+    this.client = new ApiClient(socketTransport(this.socketPath));
+    const args = [directory, address, JSON.stringify(size)];
+    // Detached: Ctrl-C is for whoever started it, and it ends with that one.
+    this.#child = fork(join(import.meta.dirname, "crowd-daemon.ts"), args, {
+      detached: true,
+      execArgv: [],
+    });
+    this.#child.on("message", ({ id, result, error }: Done) => {
+      if (error === undefined) this.#open.get(id)?.resolve(result);
+      else this.#open.get(id)?.reject(new Error(error));
+      this.#open.delete(id);
+    });
+    this.#child.once("exit", () => {
+      for (const { reject } of this.#open.values()) reject(new Error("The crowd has ended."));
+    });
+  }
+
+  /** Resolves when all tasks run. `directory` is the daemon's own; `address` one of loopback. */
+  static async start(options: {
+    readonly directory: string;
+    readonly address: string;
+    readonly size?: CrowdSize;
+  }): Promise<Crowd> {
+    await using starting = new AsyncDisposableStack();
+    const crowd = starting.use(
+      new Crowd(options.directory, options.address, options.size ?? fullSize),
+    );
+    await crowd.#answer(0);
+    await crowd.ask("gather");
+    await crowd.ask("pace", 0);
+    starting.move();
+    return crowd;
+  }
+
+  get pid(): number {
+    return this.#child.pid ?? 0;
+  }
+
+  /** See `orders` in `crowd-daemon.ts`. */
+  async ask<Name extends keyof Orders>(
+    name: Name,
+    ...[value = 0]: Parameters<Orders[Name]>
+  ): Promise<Awaited<ReturnType<Orders[Name]>>> {
+    this.#orders += 1;
+    const answer = this.#answer(this.#orders);
+    this.#child.send({ id: this.#orders, name, value } satisfies Order);
+    return (await answer) as Awaited<ReturnType<Orders[Name]>>;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
+    const ended = once(this.#child, "exit");
+    this.#child.disconnect();
+    await ended;
+  }
+
+  #answer(id: number): Promise<unknown> {
+    return this.#open.getOrInsertComputed(id, () => Promise.withResolvers()).promise;
+  }
+}

@@ -1,0 +1,110 @@
+import {
+  type ClusterState,
+  encodeReport,
+  knownRules,
+  type Task,
+  type TaskStatus,
+} from "../../../src/cluster/index.ts";
+import { EventExchange } from "../../../src/daemon/history/event-exchange.ts";
+import { aboutTask, type ClusterEvent, taskStatusEvents } from "../../../src/events/index.ts";
+import { eventOf } from "../../../src/events/event.ts";
+import type { EventJournal } from "../../../src/events/io/event-journal.ts";
+import { Cell, type NodeId, type TaskId } from "../../../src/kernel/index.ts";
+import type { PeerNetwork } from "../../../src/network/index.ts";
+
+const GiB = 2 ** 30;
+const maxEvents = 20;
+
+/** A machine on which every task runs at once. It reports, and answers for its events, as a daemon does. */
+export class PlayedMachine {
+  readonly id: NodeId;
+  readonly name: string;
+  #statuses: readonly TaskStatus[] = [];
+  #events: readonly ClusterEvent[] = [];
+  #reports = 0;
+  readonly #head = new Cell(0);
+
+  constructor(id: NodeId, name: string, network: PeerNetwork) {
+    this.id = id;
+    this.name = name;
+    const journal: Pick<EventJournal, "head" | "seenAfter"> = {
+      head: this.#head,
+      seenAfter: (sequence) => this.#events.filter((event) => event.sequence > sequence),
+    };
+    new EventExchange({ self: id, network, journal: journal as EventJournal });
+  }
+
+  /** Runs these tasks and no others. Returns whether that changes anything. */
+  run(state: ClusterState, tasks: readonly Task[]): boolean {
+    const known = new Map(this.#statuses.map((status) => [status.taskId, status]));
+    if (tasks.length === known.size && tasks.every(({ id }) => known.has(id))) return false;
+    this.#set(
+      state,
+      tasks.map(({ id }) => known.get(id) ?? running(id)),
+    );
+    return true;
+  }
+
+  /** The container of a task ends with its engine, and runs again. Returns its restarts. */
+  restart(state: ClusterState, id: TaskId): number {
+    const restarts = (this.#statuses.find(({ taskId }) => taskId === id)?.restarts ?? 0) + 1;
+    const message = "The container ended with the container engine or the machine (exit code 0).";
+    const again = { ...running(id), restarts, interruptions: restarts, exitCode: 0, message };
+    this.#set(
+      state,
+      this.#statuses.map((status) => (status.taskId === id ? again : status)),
+    );
+    return restarts;
+  }
+
+  /** Each differs from the one before in what the machine uses. */
+  report({ index }: ClusterState): Uint8Array {
+    this.#reports += 1;
+    return encodeReport({
+      nodeId: this.id,
+      skeinVersion: "played",
+      rules: knownRules,
+      runtime: "docker",
+      runtimeVersion: "played",
+      platform: { os: "linux", arch: "amd64" },
+      capacity: { cpuMillis: 16_000, memoryBytes: 64 * GiB },
+      usage: {
+        cpuMillis: 4_000 + (this.#reports % 1_000),
+        memoryBytes: 20 * GiB,
+        diskBytes: 100 * GiB,
+        diskCapacityBytes: 500 * GiB,
+      },
+      httpPort: 80,
+      routesIndex: index,
+      appliedIndex: index,
+      tasks: this.#statuses,
+      eventsHead: this.#head.get(),
+    });
+  }
+
+  #set(state: ClusterState, statuses: readonly TaskStatus[]): void {
+    const about = (id: TaskId) => ({ ...aboutTask(state, id), node: this.name });
+    const drafts = taskStatusEvents(this.#statuses, statuses, about, { startedAtMs: 0 });
+    const events = drafts.map((draft) => {
+      this.#head.set(this.#head.get() + 1);
+      const place = { by: this.id, sequence: this.#head.get(), index: state.index };
+      return eventOf(draft, { ...place, timeMs: Date.now() });
+    });
+    this.#events = [...this.#events, ...events].slice(-maxEvents);
+    this.#statuses = statuses;
+  }
+}
+
+function running(taskId: TaskId): TaskStatus {
+  return {
+    taskId,
+    phase: "running",
+    health: "none",
+    restarts: 0,
+    containerId: taskId.padEnd(64, "0"),
+    endpoints: [],
+    hostPorts: [],
+    message: "",
+    sinceMs: Date.now(),
+  };
+}

@@ -1,0 +1,178 @@
+import { generateKeyPair } from "@libp2p/crypto/keys";
+import { peerIdFromPrivateKey } from "@libp2p/peer-id";
+import type { ClusterStore, Command, CommandLog, Task } from "../../../src/cluster/index.ts";
+import type { Gossip, GossipOptions, KnownMember, StateRecord } from "../../../src/gossip/index.ts";
+import {
+  Cell,
+  type NodeId,
+  nodeId,
+  randomBelow,
+  seededRandom,
+  whenCell,
+} from "../../../src/kernel/index.ts";
+import { createMemoryNetwork } from "../../../src/network/index.ts";
+import { parseManifest } from "../../../src/spec/index.ts";
+import { PlayedMachine } from "./played-machine.ts";
+
+export type CrowdSize = {
+  readonly machines: number;
+  readonly tasks: number;
+  readonly services: number;
+};
+
+/** What a reader of the watch knows a restart by. */
+export type Restart = { readonly taskId: string; readonly restarts: number; readonly atMs: number };
+
+const { signal } = new AbortController();
+const servicesPerNamespace = 10;
+
+/** Stands in a real daemon for gossip, and plays the machines that it hears of. */
+export class Players implements Gossip {
+  readonly members = new Cell<ReadonlyMap<NodeId, KnownMember>>(new Map());
+  readonly records = new Cell<ReadonlyMap<NodeId, StateRecord>>(new Map());
+  readonly #self: NodeId;
+  readonly #store: ClusterStore;
+  readonly #log: CommandLog;
+  readonly #hub = createMemoryNetwork();
+  readonly #machines = new Map<NodeId, PlayedMachine>();
+  readonly #random = seededRandom(1);
+  #turn = 0;
+
+  constructor(
+    { network }: GossipOptions,
+    { store, log }: { readonly store: ClusterStore; readonly log: CommandLog },
+  ) {
+    this.#self = network.self;
+    this.#store = store;
+    this.#log = log;
+    this.#admit(this.#self);
+    // Only played machines are asked for anything.
+    const near = this.#hub.join(this.#self);
+    network.openStream = (...wanted) => near.openStream(...wanted);
+    store.state.subscribe(() => setImmediate(() => this.#obey()));
+  }
+
+  publish(body: Uint8Array): void {
+    this.#hear(this.#self, body);
+  }
+
+  warnings(): readonly string[] {
+    return [];
+  }
+
+  async leave(): Promise<void> {}
+
+  async [Symbol.asyncDispose](): Promise<void> {}
+
+  /** Resolves when all machines are members and all tasks are placed. */
+  async gather({ machines, tasks, services }: CrowdSize, host: string): Promise<void> {
+    const { state } = this.#store;
+    await whenCell(state, ({ nodes }) => nodes.size > 0, { signal });
+    const nowMs = Date.now();
+    const token = { id: "crowd", role: "node", secretHash: "0".repeat(64) } as const;
+    await this.#submit({
+      kind: "put_token",
+      token: { ...token, createdAtMs: nowMs, expiresAtMs: nowMs + 3_600_000 },
+    });
+    const joins = Array.from({ length: machines }, async (_, i) => {
+      const id = nodeId(peerIdFromPrivateKey(await generateKeyPair("Ed25519")).toString());
+      const name = `m${String(i + 1).padStart(3, "0")}`;
+      const machine = new PlayedMachine(id, name, this.#hub.join(id));
+      this.#machines.set(id, machine);
+      this.#admit(id);
+      this.#hear(id, machine.report(state.get()));
+      // Nothing listens there.
+      const place = { address: `${host}:${20_000 + i}`, labels: { played: "yes" } };
+      const node = { id, name, ...place, eligibility: "active", admittedAtMs: nowMs } as const;
+      await this.#submit({ kind: "admit_node", node, tokenId: token.id, nowMs });
+    });
+    await Promise.all(joins);
+    await this.#submit({ kind: "put_services", specs: specsOf(services, tasks / services), nowMs });
+    await whenCell(state, (now) => now.tasks.size >= tasks, { signal });
+    this.#obey();
+  }
+
+  /** The next machine in turn reports, and has nothing new to say of its tasks. */
+  reportNext(): void {
+    this.#turn += 1;
+    const machine = [...this.#machines.values()][this.#turn % this.#machines.size];
+    if (machine !== undefined) this.#hear(machine.id, machine.report(this.#store.state.get()));
+  }
+
+  /** Some container is started again: a change of what is observed. */
+  restartOne(): Restart {
+    const state = this.#store.state.get();
+    const { id, nodeId: on } = this.#anyTask();
+    const machine = this.#machines.get(on);
+    if (machine === undefined) throw new Error(`${id} is on no played machine.`);
+    const restarts = machine.restart(state, id);
+    const body = machine.report(state);
+    const atMs = Date.now();
+    this.#hear(on, body);
+    return { taskId: id, restarts, atMs };
+  }
+
+  /** Some task is stopped, and the daemon's scheduler makes another: a change of what is agreed. */
+  async replaceOne(): Promise<void> {
+    const stop = [{ id: this.#anyTask().id, reason: "Stopped by the benchmark." }];
+    const nothing = { basedOn: {}, create: [], forget: [], rollouts: [] };
+    await this.#submit({ kind: "update_tasks", ...nothing, stop });
+  }
+
+  #anyTask(): Task {
+    const wanted = [...this.#store.state.get().tasks.values()].filter(isWanted);
+    const task = wanted[randomBelow(this.#random, wanted.length)];
+    if (task === undefined) throw new Error("No task runs.");
+    return task;
+  }
+
+  #obey(): void {
+    const state = this.#store.state.get();
+    const tasks = Map.groupBy(state.tasks.values().filter(isWanted), (task) => task.nodeId);
+    for (const machine of this.#machines.values()) {
+      const hasChanged = machine.run(state, tasks.get(machine.id) ?? []);
+      if (hasChanged) this.#hear(machine.id, machine.report(state));
+    }
+  }
+
+  #admit(id: NodeId): void {
+    const member = { status: "alive", sinceMs: Date.now(), incarnation: 1 } as const;
+    this.members.set(new Map(this.members.get()).set(id, member));
+  }
+
+  #hear(owner: NodeId, body: Uint8Array): void {
+    const version = (this.records.get().get(owner)?.version ?? 0) + 1;
+    const record = { owner, epoch: 1, version, body, signature: new Uint8Array() };
+    this.records.set(new Map(this.records.get()).set(owner, record));
+  }
+
+  async #submit(command: Command): Promise<void> {
+    const outcome = await this.#store.submit(this.#log, command, { signal, atMs: Date.now() });
+    if (outcome.kind === "rejected") throw new Error(`${command.kind}: ${outcome.message}`);
+  }
+}
+
+function isWanted({ desired }: Task): boolean {
+  return desired === "running";
+}
+
+function specsOf(count: number, replicas: number) {
+  const service = {
+    image: "registry.example/shop/web:12.3.1",
+    environment: { DATABASE_URL: "postgres://db/shop" },
+    deploy: {
+      replicas,
+      placement: { constraints: ["node.labels.played == yes"] },
+      resources: { reservations: { cpus: "0.1", memory: "64M" } },
+    },
+  };
+  const numbers = Array.from({ length: count }, (_, i) => i);
+  const groups = Map.groupBy(numbers, (i) => Math.floor(i / servicesPerNamespace));
+  return [...groups].flatMap(([group, own]) => {
+    const services = Object.fromEntries(own.map((i) => [`service${i}`, service]));
+    const text = JSON.stringify({ name: `team${group}`, services });
+    const parsed = parseManifest({ files: [{ name: "crowd", text }], environment: {} });
+    if (parsed.kind === "invalid") throw new Error(JSON.stringify(parsed.problems));
+    return parsed.manifest.services;
+  });
+}
