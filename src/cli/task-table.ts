@@ -44,6 +44,11 @@ export function taskTable(
     namesakes.get(service)?.some((each) => each.namespace !== namespace)
       ? `${namespace}/${name}`
       : name;
+  const alike = Map.groupBy(tasks, ({ namespace, name }) => `${namespace}/${name}`);
+  const runText = ({ namespace, name, run }: TaskView) =>
+    alike.get(`${namespace}/${name}`)?.some((each) => each.run !== run) && run !== null
+      ? `Run ${run}.`
+      : "";
   const rows = tasks.map((task) => {
     const service = namesakes
       .get(task.service)
@@ -62,7 +67,7 @@ export function taskTable(
       age(task.createdAt, nowMs),
       transfer?.totalBytes || (transfer && task.message === "")
         ? transferText(transfer)
-        : messageText(task),
+        : `${runText(task)} ${messageText(task)}`.trim(),
     ];
   });
   return table(headings, [...rows, ...services.flatMap((each) => unplacedRows(each, tasks))], {

@@ -25,7 +25,11 @@ export function rollBackService(
   const template = wanted === undefined ? undefined : service.templates.get(wanted);
   if (wanted === undefined || template === undefined) {
     const which = wanted === undefined ? "earlier revision" : `revision ${wanted}`;
-    const message = `Service ${key} has no ${which} to go back to. See: skein history ${key}`;
+    const isAlike = wanted === undefined && templatesBefore(service).length > 0;
+    const what = isAlike
+      ? `The earlier revisions of ${key} are the same as what runs: a restart leaves nothing to undo.`
+      : `Service ${key} has no ${which} to go back to.`;
+    const message = `${what} See: skein history ${key}`;
     return rejected(state, "not_found", message);
   }
   if (sameValue(template, service.spec.template)) {

@@ -138,7 +138,14 @@ export class IntentDesk implements AsyncDisposable {
     const before = queue.preview(state.get());
     const { expected: _, ...bare } = command;
     const { outcome } = apply(before, before.index + 1, bare);
-    if (outcome.kind === "rejected") return outcome;
+    if (outcome.kind === "rejected") {
+      const agreed = state.get();
+      if (apply(agreed, agreed.index + 1, bare).outcome.kind === "rejected") return outcome;
+      // Its remedy is for a state that has not come yet.
+      const reason = outcome.message.replace(/\.(?: .*)?$/s, "");
+      const message = `There is no quorum, and after the changes that wait for one on this node, this would be refused ("${reason}"). See: skein queue ls`;
+      return { ...outcome, message };
+    }
     try {
       const intent = queue.take({ command, author, proposalId, takenAtMs: clock.now() });
       logger.info({ number: intent.number, author }, "no quorum: change queued");

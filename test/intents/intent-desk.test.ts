@@ -72,6 +72,20 @@ t.test("who may not wait, or asks for nonsense, is told so at once", async (t) =
   t.strictSame(node.queue.intents.get(), []);
 });
 
+t.test("what only a queued change stands against is not told as how things are", async (t) => {
+  await using ring = await Ring.start();
+  const node = ring.follower();
+  await ask(node, up("web:1"));
+  await ring.isolate(node);
+  const steer = { kind: "steer_service", service: web, nowMs: 0 } as const;
+  await ask(node, { ...steer, action: "stop" });
+  t.match(await ask(node, { ...steer, action: "restart" }), {
+    kind: "rejected",
+    message:
+      /changes that wait.*would be refused \("shop\/web is stopped"\)\. See: skein queue ls$/,
+  });
+});
+
 t.test("a service that others changed since is left alone, until a person decides", async (t) => {
   await using ring = await Ring.start();
   const node = ring.follower();

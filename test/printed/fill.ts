@@ -11,6 +11,8 @@ const ofJobs = /^skein (?:job|cron) |run-jobs/;
  */
 const holes: readonly Filling[] = [
   [/^(?:reasons|unless|lines\.join.*)$/, ""],
+  [/^ownSocket$/, "/run/stage/n1/skein.sock"],
+  [/^replicas$/, "1"],
   [/^valueCommands/, "secret|config-file"],
   [/(?:^|\.)namespace$|^only$|^project$/, "shop"],
   [/^(?:key|service)$/, "shop/backup", ofJobs],
@@ -109,7 +111,7 @@ const rests: readonly (readonly [end: RegExp, rest: string])[] = [
   [/^skein node label$/, "n2 disk=ssd zone=b"],
   [/^skein export$/, "NAMESPACE"],
   [/^skein scale$/, "SERVICE=N"],
-  [/^skein exec$/, "SERVICE COMMAND"],
+  [/^skein (?:exec|once)$/, "SERVICE COMMAND"],
   [/^skein run$/, "-d IMAGE"],
   [/^skein image push$/, "IMAGE"],
   [/^skein promote$/, "web --from staging --to prod"],

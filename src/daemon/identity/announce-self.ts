@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import type { ApiBackend } from "../../api/server.ts";
 import type { ClusterNode, ClusterState, Command, Outcome } from "../../cluster/index.ts";
 import { defaultMaxVoters, effectiveLabels, knownRules, sameValue } from "../../cluster/index.ts";
@@ -9,7 +10,9 @@ import {
   type ReadableCell,
   whenCell,
 } from "../../kernel/index.ts";
-import type { Settings } from "../settings.ts";
+import { shellWord } from "../../upgrade/index.ts";
+import { pathsOf } from "../paths.ts";
+import { defaultDataDirectory, type Settings } from "../settings.ts";
 import type { Entered } from "./enter-cluster.ts";
 import { ownAddress } from "./own-address.ts";
 
@@ -158,14 +161,23 @@ async function untilDone(
 
 class RefusedError extends Error {}
 
+/** A command finds only the usual socket by itself. */
+function tokenCommand({ dataDirectory }: Settings): string {
+  if (dataDirectory === defaultDataDirectory(process.env)) return "skein token create";
+  const path = resolve(pathsOf(dataDirectory).apiSocket);
+  const ownSocket = /^[\w./-]+$/.test(path) ? path : shellWord(path);
+  return `skein token create --host ${ownSocket}`;
+}
+
 async function printJoinCommand(options: AnnounceOptions): Promise<void> {
   const { createToken, print, isTerminal, signal } = options;
+  const command = tokenCommand(options.settings);
   if (!isTerminal) {
-    print("A new cluster. To join another machine, make a token with: skein token create\n");
+    print(`A new cluster. To join another machine, make a token with: ${command}\n`);
     return;
   }
   const token = await createToken({ role: "node", ttlMs: firstTokenTtlMs, uses: 1 }, { signal });
   print(
-    `A new cluster. Join another machine with:\n\n  ${token.joinCommand}\n\nThe token is good for one machine, within 24 hours; for the next one: skein token create\n`,
+    `A new cluster. Join another machine with:\n\n  ${token.joinCommand}\n\nThe token is good for one machine, within 24 hours; for the next one: ${command}\n`,
   );
 }

@@ -199,8 +199,9 @@ export class Consoles {
         const message = `Node ${name} is starting, or is too old for this and has to be upgraded. See: skein node ls`;
         throw new ApiError("unreachable", message, { cause: error });
       }
-      const why = messageOf(error).replace(/\.$/, "");
-      const unknown = request.kind === "connect" ? "" : " What became of the command is not known.";
+      const why = messageOf(error).replaceAll(nodeId, name).replace(/\.$/, "");
+      const fate = peer ? " What became of the command is not known." : " The command was not run.";
+      const unknown = request.kind === "connect" ? "" : fate;
       const message = `The connection to node ${name} was lost, or it does not answer (${why}).${unknown}`;
       throw new ApiError("unreachable", message, { cause: error });
     } finally {
