@@ -1,8 +1,11 @@
 import { type ClusterState, keyOf } from "../cluster/index.ts";
+import { serviceKey } from "../kernel/index.ts";
 import {
+  containersOf,
   fingerprintIn,
   isPinned,
   neverPulls,
+  originOf,
   type ServiceSpec,
   type TaskTemplate,
   withoutPin,
@@ -58,7 +61,7 @@ export async function withPinnedImages(
     specs.map(async (spec) => {
       const { template } = spec;
       const before = services.get(keyOf(spec))?.spec.template;
-      const image = await kept(spec, template, before?.image);
+      const image = await kept(spec, template, before?.image ?? imageOfOrigin(spec, services));
       const { pod } = template;
       if (pod === undefined) return { ...spec, template: { ...template, image } };
       const others = await Promise.all(
@@ -70,4 +73,13 @@ export async function withPinnedImages(
       return { ...spec, template: { ...template, image, pod: { ...pod, others } } };
     }),
   );
+}
+
+/** A one-off runs what the service that it was made of runs under that name. */
+function imageOfOrigin(spec: ServiceSpec, services: ClusterState["services"]): string | undefined {
+  const name = originOf(spec);
+  const origin = name === undefined ? undefined : services.get(serviceKey(spec.namespace, name));
+  return (origin ? containersOf(origin.spec.template) : [])
+    .map(({ template }) => template.image)
+    .find((image) => withoutPin(image) === spec.template.image);
 }

@@ -1,5 +1,5 @@
 import { agrees, type YesFlag } from "./confirm.ts";
-import { claimantOf, type Session, servicesCalled } from "./session.ts";
+import { claimantOf, findService, type Session, servicesCalled } from "./session.ts";
 
 /** For the history, which knows more than services: `web.2` is `shop/web.2` if the project has `web`. */
 export async function objectInProject(session: Session, text: string): Promise<string> {
@@ -10,9 +10,10 @@ export async function objectInProject(session: Session, text: string): Promise<s
     signal,
   });
   const service = services.some(({ name }) => name === text) ? text : text.replace(/\.[^.]*$/, "");
-  const [found] = servicesCalled(services, service);
-  if (found !== undefined && found.name !== service)
+  if (servicesCalled(services, service).some(({ name }) => name !== service)) {
+    const found = await findService(session, service);
     return `${found.namespace}/${found.name}${text.slice(service.length)}`;
+  }
   if (session.namespace !== undefined) return text;
   const project = await session.project?.();
   const isOwn =

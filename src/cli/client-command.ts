@@ -16,7 +16,7 @@ type Action = (
 export function client(command: Command, action: Action): void {
   addOptions(command, clientOptions);
   // There, people's -p is a port and a password.
-  if (!["run", "login"].includes(command.name())) addProjectName(command);
+  if (!["run", "once", "login"].includes(command.name())) addProjectName(command);
   if (["ls", "ps", "logs"].includes(command.name())) command.addOption(allNamespaces);
   withSession(command, action);
 }
@@ -34,7 +34,8 @@ export function local(command: Command, action: Action): void {
   });
 }
 
-function withSession(command: Command, action: Action): void {
+/** Also in the place of the action that the command has. */
+export function withSession(command: Command, action: Action): void {
   shared(command, async (args, own: Shared) => {
     const options = joined(givenBefore(command), own);
     const interrupted = new AbortController();

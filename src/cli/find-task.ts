@@ -1,38 +1,53 @@
 import type { ServiceView, TaskView } from "../api/index.ts";
 import { namespaceProblem } from "../cluster/names.ts";
 import { CliError } from "./cli-error.ts";
+import { companionCalled, namesOf } from "./companions.ts";
 import { withKind } from "./kinds.ts";
-import { findService, type Session, servicesCalled } from "./session.ts";
+import { findService, type Session } from "./session.ts";
+
+/** A service, and what a text says of its tasks and containers. */
+export type Named = {
+  readonly service: ServiceView;
+  readonly task: string | undefined;
+  /** Where it was called by a container of its pod that is not the main one. */
+  readonly companion: string | undefined;
+};
 
 /**
  * The task that a text means: `[NAMESPACE/]SERVICE`, then `.3` or `/3` for the third replica,
  * or `/ID`. Of a service alone it is the first task that runs.
  */
 export async function findTask(session: Session, text: string): Promise<TaskView> {
-  return (await findTasks(session, text))[0];
+  return await taskOf(session, await findNamed(session, text));
+}
+
+export async function taskOf(session: Session, named: Named): Promise<TaskView> {
+  return (await tasksOf(session, named))[0];
 }
 
 /** Of a service alone all that run; where none does, with `orEnded`, the newest that has run. */
-export async function findTasks(
+export async function tasksOf(
   session: Session,
-  text: string,
+  { service, task: asked }: Named,
   { orEnded = false } = {},
 ): Promise<readonly [TaskView, ...TaskView[]]> {
   const { client, signal } = session;
-  const { service, task: asked } = await findNamed(session, text);
   const query = { namespace: service.namespace, service: service.name };
   const tasks = await client.call("listTasks", { query, signal });
   const running = tasks.filter(({ status }) => status === "running");
-  const isAsked = ({ id, name, slot }: TaskView) =>
-    asked === undefined || [id, name, String(slot)].includes(asked);
+  const see = `See: skein ps ${service.namespace}/${service.name}`;
+  if (asked === undefined) {
+    const first =
+      (await firstInReach(session, running)) ?? (orEnded ? newestAtRest(tasks) : undefined);
+    if (first !== undefined) return [first, ...running.filter((task) => task !== first)];
+    throw new CliError("not_found", `No task of ${service.name} runs. ${see}`);
+  }
+  const isAsked = ({ id, name, slot }: TaskView) => [id, name, String(slot)].includes(asked);
   // What is asked for by name is found though it does not run: to say so is better.
-  const [first, ...others] = running.filter(isAsked);
-  const ended = orEnded ? newestAtRest(tasks) : undefined;
-  const found = first ?? (asked === undefined ? ended : tasks.findLast(isAsked));
-  if (found !== undefined) return [found, ...(asked === undefined ? others : [])];
-  const what =
-    asked === undefined ? `No task of ${service.name} runs.` : `There is no task ${text}.`;
-  throw new CliError("not_found", `${what} See: skein ps ${service.namespace}/${service.name}`);
+  const found = running.find(isAsked) ?? tasks.findLast(isAsked);
+  if (found !== undefined) return [found];
+  const name = asked.includes(".") ? asked : `${service.name}/${asked}`;
+  throw new CliError("not_found", `There is no task ${name}. ${see}`);
 }
 
 /** One that has ended, or that is between two of its starts. */
@@ -43,13 +58,37 @@ function newestAtRest(tasks: readonly TaskView[]): TaskView | undefined {
     .at(-1);
 }
 
+/** What a machine has said last of its tasks stands for a while after it has fallen silent. */
+async function firstInReach(
+  { client, signal, note }: Session,
+  running: readonly TaskView[],
+): Promise<TaskView | undefined> {
+  const [first] = running;
+  if (first === undefined || running.every(({ nodeId }) => nodeId === first.nodeId)) return first;
+  const [nodes, { quorum }] = await Promise.all([
+    client.call("listNodes", { signal }),
+    client.call("status", { signal }),
+  ]);
+  const inReach = nodes.filter(
+    ({ isSelf, status }) => isSelf || (quorum.hasQuorum && status === "ready"),
+  );
+  const task = running.find(({ nodeId }) => inReach.some(({ id }) => id === nodeId)) ?? first;
+  if (task !== first)
+    note(`notice: ${first.node} may be out of reach, so this is ${task.name}, not ${first.name}\n`);
+  return task;
+}
+
 /** The service that such a text names, and what it says of a task. */
-export async function findNamed(
-  session: Session,
-  text: string,
-): Promise<{ readonly service: ServiceView; readonly task: string | undefined }> {
-  const { service, task } = await splitTaskName(session, text);
-  return { service: await findService(session, service), task };
+export async function findNamed(session: Session, text: string): Promise<Named> {
+  const { service: called, task } = await splitTaskName(session, text);
+  const service = await findService(session, called);
+  const bare = called.slice(called.indexOf("/") + 1);
+  return {
+    service,
+    // The tasks of `shop_web`, and of a container of its pod, are called as those of `web`.
+    task: task?.startsWith(`${bare}.`) ? service.name + task.slice(bare.length) : task,
+    companion: companionCalled(service, called),
+  };
 }
 
 /** The service that the name of a task begins with, and the task; undefined: any of it. */
@@ -72,13 +111,8 @@ export async function splitTaskName(
     query: { namespace: second === undefined ? session.namespace : first },
     signal: session.signal,
   });
-  const names = new Set(services.map(({ name }) => name));
-  if (second === undefined) {
-    const { service, task } = withSlot(first, names);
-    // The tasks of `shop_web` are called as those of `web`.
-    const [{ name } = { name: service }] = servicesCalled(services, service);
-    return { service, task: task && name + task.slice(service.length) };
-  }
+  const names = new Set(services.flatMap(namesOf));
+  if (second === undefined) return withSlot(first, names);
   // `a/b` is a service of a namespace where there is such a one.
   const inNamespace = withSlot(second, names);
   if (names.has(inNamespace.service))

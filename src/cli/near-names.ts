@@ -3,6 +3,7 @@ import { messageOf } from "../kernel/index.ts";
 import { timeoutSignal } from "../kernel/io/system.ts";
 import { nearest, slips } from "../spec/nearest.ts";
 import { CliError } from "./cli-error.ts";
+import { namesOf } from "./companions.ts";
 import type { Session } from "./session.ts";
 import { aboutTask } from "./task-for-service.ts";
 
@@ -17,7 +18,9 @@ const keyOf = (each: { readonly namespace: string; readonly name: string }) =>
   `${each.namespace}/${each.name}`;
 
 const services: Lister = async ({ client, signal }) =>
-  (await client.call("listServices", { query: {}, signal })).map(keyOf);
+  (await client.call("listServices", { query: {}, signal })).flatMap((service) =>
+    namesOf(service).map((name) => keyOf({ ...service, name })),
+  );
 const tasks: Lister = async ({ client, signal }) =>
   (await client.call("listTasks", { query: {}, signal })).map(keyOf);
 const nodes: Lister = async ({ client, signal }) =>

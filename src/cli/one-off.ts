@@ -1,4 +1,9 @@
-import { type ParseManifestOptions, parseManifest, type ServiceSpec } from "../spec/index.ts";
+import {
+  type ManifestFile,
+  type ParseManifestOptions,
+  parseManifest,
+  type ServiceSpec,
+} from "../spec/index.ts";
 import { CliError } from "./cli-error.ts";
 import { deliverFiles } from "./deliveries/step.ts";
 import { fittedToDaemon } from "./first-daemons.ts";
@@ -66,17 +71,15 @@ export async function oneOffSpec(
       resources: limitsOf(options),
     },
   };
-  const volumes = Object.fromEntries((options.volume ?? []).flatMap(namedVolume));
+  const volumes = namedVolumes(options.volume ?? []);
   // As for `docker run`, a network goes by its whole name.
   const networks = Object.fromEntries(
     (options.network ?? []).map((each) => [each, { external: true }]),
   );
   const manifest = { name: namespace, services: { [name]: service }, volumes, networks };
-  // What is written on the command line stands for itself; in a manifest `$` begins a variable.
-  const text = JSON.stringify(manifest).replaceAll("$", "$$$$");
   const envFiles = await readGivenFiles(session, options.envFile ?? []);
   const files: ParseManifestOptions = {
-    files: [{ name: "skein run", text }],
+    files: [madeUpFile("skein run", manifest)],
     environment: {},
     projectName: namespace,
     readFile: (path) => envFiles.find(({ name }) => name === path)?.text,
@@ -137,8 +140,13 @@ function limitsOf({ cpus, memory }: RunOptions): object | undefined {
   return { limits: amounts, reservations: amounts };
 }
 
+/** What is written on the command line stands for itself; in a manifest `$` begins a variable. */
+export function madeUpFile(name: string, manifest: object): ManifestFile {
+  return { name, text: JSON.stringify(manifest).replaceAll("$", "$$$$") };
+}
+
 /** `data:/var/lib/data` names a volume; a path is a folder of the machine. */
-function namedVolume(text: string): readonly (readonly [string, object])[] {
-  const source = text.split(":")[0] ?? "";
-  return text.includes(":") && !/^[./~]/.test(source) ? [[source, {}]] : [];
+export function namedVolumes(mounts: readonly string[]): Record<string, object> {
+  const named = mounts.filter((text) => text.includes(":") && !/^[./~]/.test(text));
+  return Object.fromEntries(named.map((text) => [text.split(":")[0], {}]));
 }

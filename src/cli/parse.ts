@@ -30,7 +30,9 @@ export async function parseAndRun(program: Command, argv: readonly string[]): Pr
   const { translate } = await import("./habits/translate.ts");
   const meant = translate(program, argv);
   if (meant?.kind === "hint") {
-    throw new CommanderError(exitCode.usage, "skein.habit", `skein: ${meant.text}`);
+    const { offer } = meant;
+    const fitted = offer && (await (await import("./habits/offer.ts")).fittedOffer(program, offer));
+    throw new CommanderError(exitCode.usage, "skein.habit", `skein: ${fitted ?? meant.text}`);
   }
   // What the table does not know either fails as it did.
   await program.parseAsync(meant?.argv ?? argv, { from: "user" });

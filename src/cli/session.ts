@@ -1,5 +1,6 @@
 import type { ApiClient, ServiceView, StatusView } from "../api/index.ts";
 import { CliError } from "./cli-error.ts";
+import { namesOf } from "./companions.ts";
 
 /** What every command works with: where to ask, where to write, when to stop. */
 export type Session = {
@@ -63,7 +64,7 @@ export function withoutQuorum({ voters, votersAlive }: StatusView["quorum"]): st
 /**
  * The service that a name means: `NAMESPACE/NAME`, or a bare name in the asked namespace, else
  * in the project of this folder, else in the only one that has it. On a terminal, what the
- * project's file names is sought nowhere else.
+ * project's file names is sought nowhere else. A container of a pod stands for the pod.
  */
 export async function findService(session: Session, text: string): Promise<ServiceView> {
   const { client, signal } = session;
@@ -74,8 +75,9 @@ export async function findService(session: Session, text: string): Promise<Servi
   const found = servicesCalled(services, name);
   const [first, ...others] = found;
   if (namespace === undefined) {
-    const project = others.length > 0 ? await session.project?.() : undefined;
-    const own = found.find((service) => service.namespace === project);
+    const all = new Set([...found, ...services.filter((each) => namesOf(each).includes(name))]);
+    const project = all.size > 1 ? await session.project?.() : undefined;
+    const own = [...all].find((service) => service.namespace === project);
     if (own !== undefined) return own;
     const claimant = await claimantOf(session, name, first?.namespace);
     if (claimant !== undefined) throw notDeployed(name, claimant, found);
@@ -103,10 +105,14 @@ export async function claimantOf(
   return session.ask && (await session.projectWith?.(service, besides));
 }
 
-/** Those of this name; else those that Swarm calls so, as `shop_web`. */
+/** Those of this name; else those that Swarm calls so, as `shop_web`; else the pods that have such a container. */
 export function servicesCalled(all: readonly ServiceView[], text: string): readonly ServiceView[] {
-  const named = all.filter(({ name }) => name === text);
-  return named.length > 0 ? named : all.filter((each) => `${each.namespace}_${each.name}` === text);
+  const ways = [
+    all.filter(({ name }) => name === text),
+    all.filter((each) => `${each.namespace}_${each.name}` === text),
+    all.filter((each) => namesOf(each).includes(text)),
+  ];
+  return ways.find((found) => found.length > 0) ?? [];
 }
 
 function notDeployed(name: string, project: string, others: readonly ServiceView[]): CliError {

@@ -15,7 +15,8 @@ type Declared = FileSpec & Pick<ValueUse, "kind">;
  * Stages the configs and secrets that the services use, and writes their versions into these. They
  * take effect with the services, so that a service rolls once for all that has changed.
  */
-export const storeValues: SubmissionStep = async (session, manifest, { files, isDryRun }) => {
+export const storeValues: SubmissionStep = async (session, manifest, options) => {
+  const { files, isDryRun } = options;
   const used = new Set(
     manifest.services.flatMap(({ template }) => valueUsesOf(template)).map(valueKey),
   );
@@ -42,11 +43,22 @@ export const storeValues: SubmissionStep = async (session, manifest, { files, is
     const { kind, name, labels = {}, isTemplate = false } = file;
     const isStaged = used.has(valueKey(file));
     const data = bytes.toString("base64");
-    const { version, before } = await session.client.call("putValue", {
-      params: { kind, name },
-      body: { data, labels, isTemplate, isStaged, goesWithUsers: true, dryRun: isDryRun },
-      signal: session.signal,
-    });
+    const put = (dryRun: boolean) =>
+      session.client.call("putValue", {
+        params: { kind, name },
+        body: { data, labels, isTemplate, isStaged, goesWithUsers: true, dryRun },
+        signal: session.signal,
+      });
+    const tried = options.keepsValuesInUse ? await put(true) : undefined;
+    if (tried?.before?.usedBy.length) {
+      versions.set(valueKey(file), tried.before.version);
+      if (tried.version !== tried.before.version)
+        session.note(
+          `notice: the ${valueKey(file)} is taken as it is deployed, not as it is here\n`,
+        );
+      continue;
+    }
+    const { version, before } = await put(isDryRun);
     versions.set(valueKey(file), version);
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
     if (!isStaged || version === before?.version || others.length === 0) continue;

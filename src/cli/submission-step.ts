@@ -12,6 +12,8 @@ export type SubmissionOptions = {
   readonly pull?: string | undefined;
   /** False: the logins that Docker has here stay here. */
   readonly registryAuth?: boolean | undefined;
+  /** A config or secret that services use stays as it is, since a change would roll them. */
+  readonly keepsValuesInUse?: boolean | undefined;
   /** Those of the manifest that are submitted; absent: all. */
   readonly only?: readonly ServiceSpec[] | undefined;
   /** What the manifest was read from: its directory, its variables. */

@@ -55,9 +55,9 @@ export async function noteServiceAsImage(session: Session, image: string): Promi
   const project = namesakes.length === 0 ? undefined : await session.project?.();
   const own = namesakes.find(({ namespace }) => namespace === project);
   if (own === undefined) return;
-  session.note(
-    `notice: "${image}" is taken for an image. For a shell in the service: skein exec ${project}/${image} sh\n`,
-  );
+  const isInFile = (await session.projectWith?.(image)) === project;
+  const instead = isInFile ? ` For the service of the file: skein once -n ${project} ${image}` : "";
+  session.note(`notice: "${image}" is taken for an image, not for the service.${instead}\n`);
   if (own.image.split(/[:@]/)[0] === image) return;
   await confirm(session, { question: `Fetch and run an image that is called "${image}"?` });
 }

@@ -4,6 +4,7 @@ import {
   holdsSwarmTemplate,
   type NetworkSpec,
   networkName,
+  originOf,
   type ServiceSpec,
   usualAttachment,
 } from "../spec/index.ts";
@@ -24,6 +25,16 @@ export function describeServices(state: ClusterState): readonly Described[] {
   const internal = new Set(
     all.flatMap(({ attachments }) => attachments.flatMap((on) => (on.isInternal ? on.name : []))),
   );
+  const oneOffs = Map.groupBy(all, ({ key, spec }) => {
+    const origin = spec && originOf(spec);
+    return origin && serviceKey(splitServiceKey(key).namespace, origin);
+  });
+  /** A one-off may call whom the service that it was made of may, which includes that service. */
+  const callersOf = (key: ServiceKey, allow: readonly string[]) => {
+    const named = allow.map((name) => keyBeside(key, name));
+    const theirs = [key, ...named].flatMap((each) => oneOffs.get(each) ?? []);
+    return [...named, ...theirs.map((each) => each.key)];
+  };
   return all.map(
     ({ key, spec, network: { aliases = [], allow, links, externals }, attachments }) => {
       const everywhere = [...aliases, ...namesOfContainers(spec)];
@@ -36,7 +47,7 @@ export function describeServices(state: ClusterState): readonly Described[] {
           aliases: [...new Set([...there, ...everywhere].map(plainName))],
         })),
         ...(attachments.every(isClosed) && { isInternal: true }),
-        ...(allow && { allow: allow.map((name) => keyBeside(key, name)) }),
+        ...(allow && { allow: callersOf(key, allow) }),
         ...(links && { links: plainNames(links) }),
         ...(externals && { externals: plainNames(externals) }),
         ...(spec === undefined ? { isRemoved: true } : ofSpec(state, spec)),

@@ -48,6 +48,7 @@ export type { UnreadableFile } from "./named-file.ts";
 export { nearest } from "./nearest.ts";
 export { networkName, usualAttachment } from "./network-names.ts";
 export type { NetworkSpec } from "./network-spec.ts";
+export { oneOffOf, originOf } from "./one-off.ts";
 export {
   type Outline,
   outlineOfFiles,
@@ -115,6 +116,7 @@ export {
   valuePath,
   valueUsesOf,
 } from "./value-uses.ts";
+export { splitWords } from "./values.ts";
 export {
   driverText,
   isSharedVolume,

@@ -4,9 +4,11 @@ import { remove, scale, steer } from "../../src/cli/commands/change.ts";
 import { drainNode } from "../../src/cli/commands/node.ts";
 import { promote } from "../../src/cli/commands/promote.ts";
 import { listServices } from "../../src/cli/commands/see.ts";
+import { findNamed, findTask } from "../../src/cli/find-task.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { aboutTask } from "../../src/cli/task-for-service.ts";
+import { taskTable } from "../../src/cli/task-table.ts";
 import { noteServiceAsImage } from "../../src/cli/whole-project.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";
@@ -82,9 +84,9 @@ t.test("the name of a task or a container leads to what the command takes", asyn
   const program = makeProgram("0");
   const about = (command: string, text: string) =>
     aboutTask(sessionWith({}), commandAt(program, [command]), { text, message: "No." });
-  t.match(await about("restart", "web.1"), /is a task.*: skein restart shop\/web$/);
-  t.match(await about("rm", "shop/web.1"), /is a task.*: skein restart shop\/web$/);
-  t.match(await about("stop", "shop_web_1"), /is a task.*: skein stop shop\/web$/);
+  t.match(await about("restart", "web.1"), /is a task.*: skein restart shop\/web$/s);
+  t.match(await about("rm", "shop/web.1"), /is a task.*: skein restart shop\/web$/s);
+  t.match(await about("stop", "shop_web_1"), /is a task.*: skein stop shop\/web$/s);
   t.match(await about("history", "web.1"), /Did you mean shop\/web\?$/);
   t.equal(await about("exec", "shop-web-1"), "No.\nDid you mean shop/web.1?");
   t.equal(await about("stop", "web.2"), undefined);
@@ -109,13 +111,50 @@ t.test("the drain of a lost machine says that it lasts", async (t) => {
   await t.rejects(drainNode(session, "n1", {}), /stays drained.*skein node resume n1$/);
 });
 
-t.test("the name of a companion leads to its pod", async (t) => {
-  const pod = { main: "web", others: [{ ...template(), name: "exporter", role: "companion" }] };
+t.test("the name of a companion leads to its pod, which it does not stop", async (t) => {
+  const pod = { main: "app", others: [{ ...template(), name: "exporter", role: "companion" }] };
   const spec = serviceSpec({ template: Object.assign(template(), { pod }) });
-  const session = sessionWith({ listServices: [serviceView({ spec })] });
-  const asked = { text: "exporter", message: "No." };
-  const about = await aboutTask(session, commandAt(makeProgram("0"), ["logs"]), asked);
-  t.match(about, /in the pod of shop\/web.*-c exporter/);
+  const answers = { listServices: [serviceView({ spec })] };
+  const found = async (text: string) => {
+    const { service, task, companion } = await findNamed(sessionWith(answers), text);
+    return [service.name, task, companion];
+  };
+  t.strictSame(await found("exporter"), ["web", undefined, "exporter"]);
+  t.strictSame(await found("shop/exporter.2"), ["web", "web.2", "exporter"]);
+  t.strictSame(await found("app"), ["web", undefined, undefined]);
+  const steered = async (action: "restart" | "stop", ...names: readonly string[]) => {
+    const session = sessionWith(answers);
+    await steer(session, action, names, { detach: true });
+    return session.told.join("");
+  };
+  t.match(await steered("restart", "exporter"), /in the pod of shop\/web.*restarting shop\/web/s);
+  await t.rejects(steered("stop", "exporter"), { code: "usage", message: /skein stop shop\/web$/ });
+  t.equal(await steered("stop", "exporter", "web"), '{"action":"stop"}stopping shop/web\n');
+  await t.rejects(scale(sessionWith(answers), ["exporter=0"], {}), /skein scale shop\/web=0$/);
+});
+
+t.test("of a service's tasks, one that can be reached is taken", async (t) => {
+  const listTasks = [
+    taskView({ status: "running", nodeId: "n2", node: "n2" }),
+    taskView({ status: "running", name: "web.2" }),
+  ];
+  const taken = async (status: "ready" | "suspect", hasQuorum: boolean) => {
+    const listNodes = [
+      nodeDetail({ isSelf: true }),
+      nodeDetail({ id: "n2", status, isSelf: false }),
+    ];
+    const session = sessionWith({ listTasks, listNodes, status: statusWith({ hasQuorum }) });
+    return (await findTask(session, "web")).name;
+  };
+  t.equal(await taken("ready", true), "web.1");
+  t.equal(await taken("suspect", true), "web.2");
+  t.equal(await taken("ready", false), "web.2");
+});
+
+t.test("the tasks of two runs of a job are told apart", async (t) => {
+  const runs = [taskView({ run: 1 }), taskView({ run: 2, message: "It ended." })];
+  t.match(taskTable(runs, [], [], 0), /Run 1\.\n.*Run 2\. It ended\.\n$/);
+  t.notMatch(taskTable(runs.slice(1), [], [], 0), "Run");
 });
 
 t.test("a restart without replicas says so", async (t) => {

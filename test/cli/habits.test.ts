@@ -10,6 +10,11 @@ import { parseAndRun } from "../../src/cli/parse.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import { addDaemonCommand } from "../../src/daemon/command.ts";
 
+// An offer is fitted to what the cluster has. Here none answers, so it is the table's.
+const folder = t.testdir({ "compose.yaml": "services: {web: {image: web}}" });
+process.env["SKEIN_HOST"] = `${folder}/nobody.sock`;
+process.env["COMPOSE_FILE"] = `${folder}/compose.yaml`;
+
 const allOf = (command: Command): readonly Command[] => [
   command,
   ...command.commands.flatMap(allOf),
@@ -131,6 +136,9 @@ t.test("A guess with one meaning does what our own words do", async (t) => {
     "compose stop web": "--here stop web",
     "compose scale web=2 db=1": "--here scale web=2 db=1",
     "docker-compose events": "--here events -f",
+    "compose -p shop run --rm -iT --no-deps web rake -T":
+      "-n shop once --rm -T --no-deps web rake -T",
+    "compose run --interactive=false migrate": "once --no-stdin migrate",
     "compose down": "down --if-deployed",
     "status web": "inspect web",
     "compose exec -T db psql -c --format": "--here exec -i -T db psql -c --format",
@@ -157,8 +165,8 @@ t.test("Flags of exec may follow the service; those of its command are left alon
 
 t.test("What is only near is offered with one's own arguments, and not run", async (t) => {
   const cases = {
-    "--host n2 top web -n shop": "--host n2 exec -n shop web ps",
-    "compose run --rm -e A=1 web rake -T": "--here exec -e A=1 web rake -T",
+    "--host /none top web -n shop": "--host /none exec -n shop web ps",
+    "compose run --service-ports -e A=1 web rake -T": "once -e A=1 web rake -T",
     "service create -n shop -p 80:80 nginx": "up -n shop",
     "compose rm -f web": "--here rm web",
     "delete pod/web.2": "restart web",
@@ -174,21 +182,15 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
   }
 });
 
-t.test("For compose run, nothing is offered that might run nothing", async (t) => {
-  const told = String(await outcome("compose run --rm migrate"));
-  t.match(told, /by job run.*by start/);
-  t.notMatch(told, "The nearest here");
-});
-
 t.test("A shell reads an offer as the words that were typed", async (t) => {
   const words = ["it's", "$HOME; NAME", ">", ""];
-  const meant = translate(program, ["compose", "run", "web", ...words]);
+  const meant = translate(program, ["compose", "run", "-P", "web", ...words]);
   const offer = meant?.kind === "hint" ? meant.text.split("here: skein ")[1] : "";
   const read = execFileSync("sh", ["-c", `printf '%s\\n' ${offer}`], {
     encoding: "utf8",
     cwd: t.testdir(),
   });
-  t.strictSame(read.split("\n").slice(0, -1), ["--here", "exec", "web", ...words]);
+  t.strictSame(read.split("\n").slice(0, -1), ["once", "web", ...words]);
 });
 
 t.test("A flag that spares something is never dropped", async (t) => {

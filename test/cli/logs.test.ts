@@ -1,6 +1,7 @@
 import t from "tap";
 import { ApiClient, type LogEntry } from "../../src/api/index.ts";
 import { logs } from "../../src/cli/commands/logs.ts";
+import { together } from "../../src/cli/log-sources.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { quietSession, serviceView } from "./views.ts";
 
@@ -29,6 +30,7 @@ async function printedBy(
   let asked: Record<string, string> = {};
   let printed = "";
   let noted = "";
+  let status = 0;
   const client = new ApiClient({
     send: async ({ path }) => {
       const { pathname, searchParams } = new URL(path, "http://daemon");
@@ -46,12 +48,15 @@ async function printedBy(
   const note = (text: string) => {
     noted += text;
   };
+  const setExitCode = (code: number) => {
+    status = code;
+  };
   await logs(
-    quietSession(client, { print, note, namespace, output, now: () => 3_600_000 }),
+    quietSession(client, { print, note, setExitCode, namespace, output, now: () => 3_600_000 }),
     names,
     options,
   );
-  return { asked, printed, noted };
+  return { asked, printed, noted, status };
 }
 
 t.test("lines bear the names of their tasks where there are several", async (t) => {
@@ -79,6 +84,8 @@ t.test("a node whose lines are missing is named once, and not among the lines", 
   t.match(table, { printed: "db.1 (n1) | ready\n", noted });
   const json = await printedBy(["db"], {}, { entries, output: "json" });
   t.strictSame([JSON.parse(json.printed), json.noted], [[entry], noted]);
+  t.equal(table.status, 0);
+  t.equal((await printedBy(["db"], {}, { entries: [missing] })).status, 9, "nothing was shown");
 });
 
 t.test("the newest lines, and those since a time", async (t) => {
@@ -113,4 +120,20 @@ t.test("a search is left to the daemons, and done here for one that is too old",
   });
   await t.rejects(printedBy([], { grep: "x".repeat(257) }), /256 characters at most, not 257/);
   await t.rejects(printedBy([], { follow: true, until: "1980-01-01T00:00:00Z" }), /-f cannot end/);
+});
+
+t.test("of streams that are followed, a silent one holds no other back", async (t) => {
+  const failing = Promise.withResolvers<string>();
+  async function* silent() {
+    yield await failing.promise;
+  }
+  const lines = Array.from({ length: 100 }, String);
+  const seen: string[] = [];
+  const read = async () => {
+    const streams = [silent(), ReadableStream.from(lines)];
+    for await (const line of together(streams, { areEndless: true }))
+      if (seen.push(line) === lines.length) failing.reject(new Error("lost"));
+  };
+  await t.rejects(read(), /lost/);
+  t.strictSame(seen, lines);
 });

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { nameInProject, nameToFill, objectInProject } from "../../src/cli/bare-names.ts";
-import { splitTaskName } from "../../src/cli/find-task.ts";
+import { findNamed } from "../../src/cli/find-task.ts";
 import { findProject, findProjectWith } from "../../src/cli/project.ts";
 import { findService, type Session } from "../../src/cli/session.ts";
 import { quietSession, serviceView } from "./views.ts";
@@ -108,6 +108,6 @@ t.test("what the folder's file names is sought in no other project", async (t) =
 
 t.test("a service is found by the name that Swarm gives it", async (t) => {
   t.match(await findService(inShop, "blog_web"), { namespace: "blog", name: "web" });
-  t.strictSame(await splitTaskName(inShop, "blog_web.2"), { service: "blog_web", task: "web.2" });
+  t.match(await findNamed(inShop, "blog_web.2"), { service: { namespace: "blog" }, task: "web.2" });
   t.equal(await objectInProject(inShop, "blog_web.2"), "blog/web.2");
 });

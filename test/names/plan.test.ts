@@ -126,6 +126,17 @@ t.test("only ports on which somebody listens have a door", async (t) => {
   );
 });
 
+t.test("a one-off is let in where the service that it was made of is", async (t) => {
+  const madeOf = (name: string) => ({ labels: { "skein.one-off-of": name } });
+  const town = new Town()
+    .add("web")
+    .add("db", ["n1"], { network: { allow: ["web"] } })
+    .add("a", ["n1"], madeOf("web"))
+    .add("b", ["n1"], madeOf("db"))
+    .add("c", ["n1"], madeOf("other"));
+  t.strictSame(town.entry("db").service.allow, ["shop/web", "shop/b", "shop/a"]);
+});
+
 t.test("containers that may call the same share their rules [F14]", async (t) => {
   const town = new Town()
     .add("a")

@@ -23,15 +23,19 @@ export function whyNoStage(): string | false {
 }
 
 /** On a cluster in memory, from which nothing else can be reached. */
-export async function performIsolated(trials: readonly Trial[]): Promise<readonly Result[]> {
-  const child = spawn("setpriv", [
-    ...isolate,
-    process.execPath,
-    join(import.meta.dirname, "in-memory.ts"),
-  ]);
-  child.stdin.end(JSON.stringify(trials));
+export function performIsolated(trials: readonly Trial[]): Promise<readonly Result[]> {
+  return runIsolated("in-memory.ts", trials);
+}
+
+/** Gives a script of this folder its work, and reads a line for each piece. */
+export async function runIsolated<Answer>(
+  script: string,
+  work: readonly object[],
+): Promise<readonly Answer[]> {
+  const child = spawn("setpriv", [...isolate, process.execPath, join(import.meta.dirname, script)]);
+  child.stdin.end(JSON.stringify(work));
   const { status, stdout, stderr } = await collect(child);
   const lines = stdout.split("\n").slice(0, -1);
-  if (status === 0 && lines.length === trials.length) return lines.map((line) => JSON.parse(line));
-  throw new Error(`the stage ended at \`${trials[lines.length]?.line}\`: ${stderr}`);
+  if (status === 0 && lines.length === work.length) return lines.map((line) => JSON.parse(line));
+  throw new Error(`the stage ended at ${JSON.stringify(work[lines.length])}: ${stderr}`);
 }

@@ -34,6 +34,7 @@ const backup = "skein backup cluster.json --passphrase-file phrase.txt";
 const scaling =
   "services: {web: {image: web, ports: ['8080:80'], x-autoscale: {min: 1, max: 20, concurrency: 20}}}";
 const update = "skein up -d -f compose.yaml -f production.yaml";
+const oneShot = "services: {web: {image: example/once:1, restart: 'no'}}";
 const built = "services: {web: {build: ./web}}";
 
 const ofEngines: readonly Situation[] = (
@@ -47,6 +48,12 @@ const ofEngines: readonly Situation[] = (
       disturbs: true,
     },
     { fits: /^skein run --name /, disturbs: true },
+    {
+      fits: /^skein once (?!-d )/,
+      manifest: oneShot,
+      readsFile: true,
+      answer: "exit",
+    },
     { fits: /^skein run (?!-d)/, answer: "exit" },
     { fits: /^skein (?:build|up .*--(?:no-)?build)\b/, manifest: built, readsFile: true },
     {
@@ -218,6 +225,7 @@ const ofChanges: readonly Situation[] = (
       before: ["skein restart -d shop/web", "skein rollout pause shop/web"],
     },
     { fits: /^skein (?:scale|stop|rm|ns rm|run|promote)\b/, disturbs: true },
+    { fits: /^skein once -d /, manifest: smallShop, readsFile: true, disturbs: true },
     { fits: /^skein down\b/, readsFile: true, disturbs: true },
     // There is no registry to ask for the base of what the page builds.
     { fits: /^skein up --pull /, manifest: smallShop, readsFile: true },

@@ -1,7 +1,9 @@
 import type { ServiceView } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
+import { adviceOn, adviceText } from "../advice.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
+import { companionCalled, inPodText } from "../companions.ts";
 import type { YesFlag } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
@@ -26,6 +28,15 @@ export async function scale(
       replicas,
     })),
   );
+  for (const [index, { service, replicas }] of found.entries()) {
+    const companion = companionCalled(service, wanted[index]?.name ?? "");
+    if (companion === undefined) continue;
+    const why = inPodText(service, companion);
+    const key = `${service.namespace}/${service.name}`;
+    if (service.spec.mode.kind === "replicated" && replicas < service.desired)
+      throw new CliError("usage", `${why} For fewer of that: skein scale ${key}=${replicas}`);
+    session.note(`notice: ${why}\n`);
+  }
   // One that finds no place keeps no other from being scaled.
   const waits: (() => Promise<unknown>)[] = [];
   await eachEvenIfQueued(found, async ({ service, replicas }) => {
@@ -68,7 +79,7 @@ export async function steer(
   const found =
     names.length === 0
       ? await servicesToSteer(session, action)
-      : await Promise.all(names.map((name) => findService(session, name)));
+      : await findWhole(session, names, action);
   if (action === "stop" && names.length === 0)
     await confirmHarm(session, flags, "stops", () => found.map(serviceLoss));
   const waits: (() => Promise<unknown>)[] = [];
@@ -93,6 +104,35 @@ export async function steer(
   });
   if (!detach) for (const wait of waits) await wait();
   if (action === "stop") await warnOfSilentNodes(session, found);
+}
+
+/**
+ * Each service once. A companion stands for its pod; but who names only that has not said that
+ * the main container is to go.
+ */
+async function findWhole(
+  session: Session,
+  names: readonly string[],
+  action: "restart" | "stop" | "start" | "rm",
+): Promise<readonly ServiceView[]> {
+  const named = await Array.fromAsync(names, async (name) => {
+    const service = await findService(session, name);
+    return { service, companion: companionCalled(service, name) };
+  });
+  const byKey = Map.groupBy(named, ({ service }) => `${service.namespace}/${service.name}`);
+  const found: ServiceView[] = [];
+  for (const [first, ...others] of byKey.values()) {
+    if (first === undefined) continue;
+    const { service, companion } = first;
+    found.push(service);
+    if (companion === undefined || others.some((each) => each.companion === undefined)) continue;
+    if (action === "stop" || action === "rm") {
+      const advice = await adviceOn(session, action, first);
+      if (advice !== undefined) throw new CliError("usage", adviceText(advice));
+    }
+    session.note(`notice: ${inPodText(service, companion)}\n`);
+  }
+  return found;
 }
 
 /**
@@ -163,7 +203,7 @@ export async function remove(
   names: readonly string[],
   flags: QueueFlags & YesFlag,
 ): Promise<void> {
-  const found = await Promise.all(names.map((name) => findService(session, name)));
+  const found = await findWhole(session, names, "rm");
   await confirmHarm(session, flags, "removes", () => found.map(serviceLoss));
   await eachEvenIfQueued(found, async ({ namespace, name }) => {
     const done = await session.client.call("removeService", {

@@ -9,7 +9,7 @@ import { type End, landingOf, nameOf, namesFolder } from "../copying/landing.ts"
 import { packed } from "../copying/pack.ts";
 import { TaskFiles } from "../copying/task-files.ts";
 import { unpack } from "../copying/unpack.ts";
-import { findTasks } from "../find-task.ts";
+import { findNamed, tasksOf } from "../find-task.ts";
 import { type Session, show } from "../session.ts";
 
 type Flags = {
@@ -36,14 +36,15 @@ export async function cp(session: Session, from: string, to: string, flags: Flag
   if ((from === "-" && isatty(0)) || (to === "-" && isatty(1))) {
     throw new CliError("usage", "- stands for a tar archive, which is nothing for a terminal.");
   }
-  const tasks = await findTasks(session, remote.task, { orEnded: true });
+  const named = await findNamed(session, remote.task);
+  const tasks = await tasksOf(session, named, { orEnded: true });
   const chosen = flags.all && destination ? tasks : tasks.slice(0, 1);
   if (from === "-" && chosen.length > 1) {
     throw new CliError("usage", `Standard input goes to one task: name it, as ${chosen[0]?.name}`);
   }
   const copies: { readonly from: string; readonly to: string }[] = [];
   for (const task of chosen) {
-    const files = new TaskFiles(session, task, flags.container);
+    const files = new TaskFiles(session, task, flags.container ?? named.companion);
     if (source) await download(session, files, { from: remote.path, to, ...flags });
     else await upload(session, files, { from, to: remote.path, ...flags });
     const there = `${task.name}:${remote.path}`;

@@ -1,5 +1,5 @@
 import type { Removed, ServiceView, VolumeView } from "../../api/index.ts";
-import type { ServiceSpec } from "../../spec/index.ts";
+import { originOf, type ServiceSpec } from "../../spec/index.ts";
 import { namedServices } from "../chosen-services.ts";
 import { CliError } from "../cli-error.ts";
 import type { YesFlag } from "../confirm.ts";
@@ -103,7 +103,8 @@ async function ofFile(
   await tellWhereabouts(session, files, manifest);
   const query = { namespace: manifest.namespace };
   const all = await session.client.call("listServices", { query, signal: session.signal });
-  const orphans = options.removeOrphans ? orphansAmong(all, files) : [];
+  const oneOffs = all.filter(({ spec }) => specs.some(({ name }) => name === originOf(spec)));
+  const orphans = [...oneOffs, ...(options.removeOrphans ? orphansAmong(all, files) : [])];
   const described = all.filter(({ name }) => specs.some((each) => each.name === name));
   return { specs, present: [...described, ...orphans], orphans };
 }

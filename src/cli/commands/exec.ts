@@ -2,7 +2,7 @@ import { isatty } from "node:tty";
 import type { TaskView } from "../../api/index.ts";
 import { taskId } from "../../kernel/index.ts";
 import { noteUnreadInput, passExitCode, requireTerminal, runConsole } from "../console.ts";
-import { findTask } from "../find-task.ts";
+import { findNamed, taskOf } from "../find-task.ts";
 import type { Session } from "../session.ts";
 import { variablesOf } from "../variables.ts";
 
@@ -21,14 +21,16 @@ export async function exec(
     readonly container?: string;
   },
 ): Promise<void> {
-  const { terminal = true, interactive = false, workdir, user, container } = options;
+  const { terminal = true, interactive = false, workdir, user } = options;
   const isAtTerminal = [0, 1, 2].every(isatty);
   const stdin = interactive || !terminal || (isAtTerminal && options.tty === undefined);
   const environment = variablesOf(options.env ?? [], session);
   if (terminal && options.tty && stdin) requireTerminal(process);
   if (!stdin) noteUnreadInput(session);
   await passExitCode(session, async () => {
-    const task = await findTask(session, name);
+    const named = await findNamed(session, name);
+    const task = await taskOf(session, named);
+    const container = options.container ?? named.companion;
     const tty = terminal && (options.tty ?? (isAtTerminal && (await hasTerminals(session, task))));
     return await runConsole(
       session.client,

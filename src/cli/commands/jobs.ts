@@ -104,7 +104,9 @@ export async function triggerJob(
   if (onlyScheduled && service.job.schedule === null) {
     const key = `${namespace}/${service.name}`;
     const what = `Service ${key} has no schedule (x-schedule).`;
-    throw new CliError("usage", `${what} To start it now: skein job run ${key}`);
+    const isUnderWay = service.job.runs.some(({ state }) => state === "active");
+    const instead = isUnderWay ? "It runs now." : `To start it now: skein job run ${key}`;
+    throw new CliError("usage", `${what} ${instead}`);
   }
   const answer = await session.client.call("triggerJob", {
     params: { namespace, name: service.name },

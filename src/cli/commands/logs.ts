@@ -2,7 +2,7 @@ import { type LogEntry, lineMatcher, maxMatchLength } from "../../api/index.ts";
 import { CliError } from "../cli-error.ts";
 import { parseSinceMs } from "../clock-text.ts";
 import { exitCode } from "../exit-code.ts";
-import { findNamed } from "../find-task.ts";
+import { type Asked, askedFor, together } from "../log-sources.ts";
 import { refuseMixUp } from "../logs-mix-up.ts";
 import type { Session } from "../session.ts";
 import { projectAtTerminal } from "../whole-project.ts";
@@ -18,16 +18,14 @@ type LogsOptions = {
   readonly grep?: string;
   readonly tail?: string;
   readonly container?: string;
+  readonly allContainers?: boolean;
 };
 
 /** Of one task; the API refuses more. */
 const maxTail = 100_000;
 
-/** What is asked for, as the API has it, and how much of a task's name a line needs. */
-type Asked = {
-  readonly object: string;
-  readonly names: "none" | "task" | "namespace";
-};
+/** With the container of a pod that has printed it, unless that is the main one or `-c` has named it. */
+type Line = LogEntry & { readonly container?: string };
 
 type Search = { readonly match?: string; readonly until?: string };
 
@@ -50,18 +48,27 @@ export async function logs(
   await refuseMixUp(session, texts, options);
   const isOpen = texts.length === 0 && !options.allNamespaces;
   const namespace = session.namespace ?? (isOpen ? await projectAtTerminal(session) : undefined);
-  const { object, names } = await askedFor(session, texts, namespace);
+  const { allContainers = false } = options;
+  const { sources, names } = await askedFor(session, texts, { namespace, allContainers });
+  const over = new AbortController();
   const query = {
     follow: follow ? "true" : "false",
-    object,
     ...(namespace === undefined ? {} : { namespace }),
     ...(sinceMs === undefined ? {} : { since: new Date(sinceMs).toISOString() }),
     ...search,
     ...(tail === undefined ? {} : { tail }),
-    ...(container === undefined ? {} : { container }),
   } as const;
+  const streams = sources.map(async function* ({ object, companion }): AsyncIterable<Line> {
+    const chosen = container ?? companion;
+    const entries = client.stream("logs", {
+      query: { ...query, object, ...(chosen === undefined ? {} : { container: chosen }) },
+      signal: AbortSignal.any([signal, over.signal]),
+    });
+    if (container !== undefined || companion === undefined) yield* entries;
+    else for await (const entry of entries) yield { ...entry, container: companion };
+  });
   try {
-    const sent = withoutMissing(session, client.stream("logs", { query, signal }));
+    const sent = withoutMissing(session, together(streams, { areEndless: follow }));
     const entries = Object.keys(search).length === 0 ? sent : onlyFound(session, sent, search);
     if (session.output === "json" && !follow) await printList(session, entries);
     else {
@@ -72,6 +79,8 @@ export async function logs(
     }
   } catch (error) {
     if (!signal.aborted) throw error;
+  } finally {
+    over.abort();
   }
   // That is how one ends it, so there is nothing to say.
   if (signal.aborted) session.setExitCode(exitCode.interrupted);
@@ -81,22 +90,25 @@ export async function logs(
   }
 }
 
-/** Says on stderr once for each outage which node's lines are not there. */
+/** Says on stderr once for each outage which node's lines are not there. To show nothing for that reason is a failure. */
 async function* withoutMissing(
   session: Session,
   entries: AsyncIterable<LogEntry>,
 ): AsyncIterable<LogEntry> {
   const missing = new Set<string>();
+  let isEmpty = true;
   for await (const entry of entries) {
     const { node, stream } = entry;
     if (stream !== "missing") {
       missing.delete(node);
+      isEmpty = false;
       yield entry;
     } else if (!missing.has(node)) {
       missing.add(node);
       session.note(`not answering, so what its tasks printed is missing: ${node}\n`);
     }
   }
+  if (isEmpty && missing.size > 0) session.setExitCode(exitCode.unreachable);
 }
 
 /** A daemon that is too old to search sends every line. */
@@ -155,32 +167,13 @@ function tailOf({ tail }: LogsOptions): number | undefined {
   );
 }
 
-async function askedFor(
-  session: Session,
-  texts: readonly string[],
-  within: string | undefined,
-): Promise<Asked> {
-  if (texts.length === 0) {
-    return { object: "", names: within === undefined ? "namespace" : "task" };
-  }
-  const found = [];
-  for (const text of texts) found.push(await findNamed(session, text));
-  const objects = found.map(({ service: { namespace, name }, task }) => {
-    const key = `${namespace}/${name}`;
-    return task === undefined ? key : `${key}/${task.replace(`${name}.`, "")}`;
-  });
-  const namespaces = new Set(found.map(({ service }) => service.namespace));
-  const isOneTask = found.length === 1 && found[0]?.task !== undefined;
-  const names = isOneTask ? "none" : namespaces.size > 1 ? "namespace" : "task";
-  return { object: objects.join(","), names };
-}
-
 function lineOf(
-  entry: LogEntry,
+  entry: Line,
   names: Asked["names"],
   { timestamps, logPrefix = true }: LogsOptions,
 ): string {
-  const { namespace, task, node } = entry;
+  const { namespace, node, container } = entry;
+  const task = container === undefined ? entry.task : `${entry.task}/${container}`;
   const text = timestamps ? `${entry.time} ${entry.text}` : entry.text;
   if (names === "none" || !logPrefix) return `${text}\n`;
   const name = names === "namespace" ? `${namespace}/${task}` : task;

@@ -3,7 +3,7 @@ import { counted } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { clockText } from "../clock-text.ts";
-import { splitTaskName } from "../find-task.ts";
+import { findNamed } from "../find-task.ts";
 import { followRollout } from "../follow.ts";
 import { findService, type Session, show, warnWithoutQuorum } from "../session.ts";
 import { age, remaining, shortImage, table } from "../table.ts";
@@ -12,9 +12,8 @@ import { type QueueFlags, queueQuery } from "./queue.ts";
 
 /** `skein why NAME[.SLOT]` */
 export async function why(session: Session, name: string): Promise<void> {
-  const { service, task } = await splitTaskName(session, name);
+  const { service: found, task } = await findNamed(session, name);
   const slot = task?.slice(task.lastIndexOf(".") + 1);
-  const found = await findService(session, service);
   const view = await session.client.call("why", {
     params: { namespace: found.namespace, name: found.name },
     signal: session.signal,

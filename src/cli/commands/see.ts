@@ -206,7 +206,10 @@ export async function listTasks(
   { quiet }: Quiet = {},
 ): Promise<void> {
   const { client, namespace, signal } = session;
-  const found = await Promise.all([...new Set(names)].map((name) => findService(session, name)));
+  const named = await Promise.all(names.map((name) => findService(session, name)));
+  const found = [
+    ...new Map(named.map((each) => [`${each.namespace}/${each.name}`, each])).values(),
+  ];
   const queries =
     found.length === 0
       ? [{ namespace }]

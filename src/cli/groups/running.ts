@@ -1,11 +1,12 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
-import { collect, noRegistryAuth, texts } from "./arguments.ts";
+import { collect, files, noRegistryAuth, texts, yes } from "./arguments.ts";
 
 const load = {
   cp: () => import("../commands/cp.ts"),
   exec: () => import("../commands/exec.ts"),
   portForward: () => import("../commands/port-forward.ts"),
+  once: () => import("../commands/once.ts"),
   run: () => import("../commands/run.ts"),
 };
 
@@ -62,6 +63,37 @@ export function addRunning(program: Command): void {
       .option("--restart <POLICY>", "no, on-failure[:N], always or unless-stopped", "no"),
     async (session, [image, command], options) =>
       (await load.run()).run(session, String(image), texts(command), options),
+  );
+  addOnce(program);
+}
+
+function addOnce(program: Command): void {
+  client(
+    files(program.command("once"))
+      .summary("run a service of the Compose file once, or a command in it")
+      .description(
+        "run a command in a new container of a service of the Compose file, as Compose's run does",
+      )
+      .passThroughOptions()
+      .argument("<SERVICE>", "deployed or not, and of any profile")
+      .argument("[COMMAND...]", "default: the service's own")
+      .option("-d, --detach", "print its name once it runs; it stays for its logs")
+      .option("--rm", "remove it after it has ended, also with -d")
+      .option("-t, --tty", "give it a terminal; at a terminal, that is the default")
+      .option("-T, --no-terminal", "give it none")
+      .option("--no-stdin", "pass on nothing of what is typed or piped in here")
+      .option("--no-deps", "do not start, or wait for, what it depends on")
+      .option("--build", "build its image, also if there is one")
+      .option(...noRegistryAuth)
+      .option(...yes)
+      .option("--name <NAME>", "default: made from the service's")
+      .option("-e, --env <NAME[=VALUE]>", "set a variable; may be given several times", collect)
+      .option("-v, --volume <SOURCE:PATH>", "one more mount, as in the file", collect)
+      .option("-w, --workdir <DIR>", "the folder to run it in")
+      .option("-u, --user <USER[:GROUP]>", "the user to run it as")
+      .option("--entrypoint <PROGRAM>", "what to run instead of the service's own"),
+    async (session, [name, command], options) =>
+      (await load.once()).once(session, String(name), texts(command), options),
   );
 }
 

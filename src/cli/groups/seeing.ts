@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { client } from "../client-command.ts";
 import { collect, texts } from "./arguments.ts";
 
@@ -80,7 +80,10 @@ function addLogs(program: Command): void {
       .option("--until <TIME>", "not newer than this: 10m, 14:05, or RFC 3339")
       .option("--grep <TEXT>", "only lines that hold this text, in any letter case; no pattern")
       .option("--tail <N>", "only the last N lines of each task, of those that are left")
-      .option("-c, --container <NAME>", "of a pod: this container, not its main one"),
+      .option("-c, --container <NAME>", "of a pod: this container, not its main one")
+      .addOption(
+        new Option("--all-containers", "of a pod: all of its containers").conflicts("container"),
+      ),
     async (session, [names], options) => (await load.logs()).logs(session, texts(names), options),
   );
 }

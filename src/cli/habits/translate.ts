@@ -10,7 +10,20 @@ import { tools } from "./table/tools.ts";
 
 export type Translation =
   | { readonly kind: "run"; readonly argv: readonly string[] }
-  | { readonly kind: "hint"; readonly text: string };
+  | { readonly kind: "hint"; readonly text: string; readonly offer?: Offer };
+
+/** The nearest command by the table, which does not know what a name stands for. */
+export type Offer = {
+  readonly command: Command;
+  readonly argv: readonly string[];
+  readonly notes: readonly string[];
+  /** For a shell: all of it, */
+  readonly line: string;
+  /** what stands before its arguments, */
+  readonly start: string;
+  /** and how any command begins that is to reach the same cluster. */
+  readonly whom: string;
+};
 
 /** A command line, taken apart up to the name of the command. */
 type Line = {
@@ -22,6 +35,8 @@ type Line = {
 
 /** A flag or a kind of file in a row, by which it goes before our command of the same name. */
 const telltale = / -|\.[a-z]/;
+
+const ofCluster = /^(?:-H|--(?:host|token-file|context|kubeconfig))$/;
 
 /** What a command line of another tool is here. Undefined where the table does not know it. */
 export function translate(program: Command, argv: readonly string[]): Translation | undefined {
@@ -91,9 +106,18 @@ function translationOf(
   const start = [...wordsOf(before), ...path, ...wordsOf(kept)];
   const rest = habit.ours.split(" ").slice(path.length);
   const notes = [...(habit.kind === "near" ? [habit.note] : []), ...notesOf([...before, ...kept])];
-  if (notes.length === 0) return { kind: "run", argv: [...start, ...filled(rest, captured)] };
-  const offered = ["skein", ...start.map(quoted), ...filledForShell(rest, captured)];
-  return hint([...notes, `The nearest here: ${offered.join(" ")}`]);
+  const argv = [...start, ...filled(rest, captured)];
+  if (notes.length === 0) return { kind: "run", argv };
+  const typed = (words: readonly string[]) => ["skein", ...words.map(quoted)].join(" ");
+  const line = [typed(start), ...filledForShell(rest, captured)].join(" ");
+  const whom = typed(wordsOf([...before, ...kept].filter(({ name }) => ofCluster.test(name))));
+  const offer = { command, argv, notes, line, start: typed(start), whom };
+  return { kind: "hint", text: offerText(notes, [line]), offer };
+}
+
+export function offerText(notes: readonly string[], lines: readonly string[]): string {
+  const offered = lines.length === 0 ? [] : [`The nearest here: ${lines.join(" && ")}`];
+  return [...notes, ...offered].join("\n");
 }
 
 /** To another command than was meant most flags mean nothing, or something else. */

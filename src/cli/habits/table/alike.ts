@@ -31,11 +31,7 @@ export const ofContainers = [
     "exec SERVICE kill -s SIGNAL 1",
     "A signal is sent from inside, to one task.",
   ),
-  near(
-    "kill [SERVICE...]",
-    "stop [SERVICE...]",
-    "What is killed would be started again. A job is ended by rm, and a service by stop.",
-  ),
+  near("kill [SERVICE...]", "stop [SERVICE...]", "What is killed would be started again."),
   near("pause [SERVICE...]", "stop [SERVICE...]", "Services are stopped, not frozen."),
   near("unpause [SERVICE...]", "start [SERVICE...]", "Services are stopped, not frozen."),
   near(

@@ -1,7 +1,6 @@
-import { near, none, same, type Tool } from "../habit.ts";
+import { near, same, type Tool } from "../habit.ts";
 import { ofContainers } from "./alike.ts";
 
-const runsImages = "Here run takes an image, not a service of the file.";
 const removesRunning =
   "Stopped containers go by themselves. Here rm takes the names of services, and removes also those that run.";
 
@@ -20,6 +19,7 @@ export const compose: Tool = {
     same("cp --index=N SERVICE:PATH TO", "cp --here SERVICE.N:PATH TO"),
     same("cp --index=N FROM SERVICE:PATH", "cp --here FROM SERVICE.N:PATH"),
     same("cp FROM TO", "cp --here --all FROM TO"),
+    same("run SERVICE [COMMAND...]", "once SERVICE [COMMAND...]"),
     same("restart [SERVICE...]"),
     same("stop [SERVICE...]"),
     same("start [SERVICE...]"),
@@ -33,16 +33,6 @@ export const compose: Tool = {
     same("volumes", "volume ls"),
     same("ls", "ns ls"),
     same("version"),
-    near(
-      "run SERVICE COMMAND...",
-      "exec SERVICE COMMAND...",
-      `${runsImages} For a job, or a service that has ended, give run its image and the command. While a task runs, exec does it there.`,
-    ),
-    // Which of them it is only the cluster knows, and the wrong one would run nothing.
-    none(
-      "run SERVICE",
-      `${runsImages} What is not deployed yet is run by up. A job is run again by job run, and a service that has ended by start.`,
-    ),
     near("rm SERVICE...", "rm SERVICE...", removesRunning),
     near("rm -f|--force", "ls", removesRunning),
     near("rm", "ls", removesRunning),

@@ -2,6 +2,7 @@ import { type FlagHabits, near, none, same } from "../habit.ts";
 import { byHost } from "./alike.ts";
 
 const inFile = "That is said in a Compose file, by the key of much the same name.";
+const noTraffic = "Ports and names stay with the service: a one-off gets none of its traffic.";
 const lists = [
   "ps",
   "ls",
@@ -118,7 +119,6 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--raw", "--no-log-prefix"),
       near("--previous", "", "What a task printed before a restart is shown with the rest."),
       near("--stderr|--stdout|--details", "--json", "In JSON each line names its stream."),
-      near("--all-containers", "", "One container of a pod is shown at a time, by -c."),
     ],
   },
   { commands: ["cp"], habits: [same("--no-preserve", ""), same("--retries=N", "")] },
@@ -155,7 +155,7 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--restart=Never", ""),
       none(
         "-T|--no-deps|--service-ports|--build",
-        "Here run takes an image. A command in a service is run by exec.",
+        "Here run takes an image. A service of the file is run by once.",
       ),
       none("-P|--publish-all", "Name each port with -p."),
       none(
@@ -176,6 +176,18 @@ export const flagHabits: readonly FlagHabits[] = [
         "-l|--label|--platform|--pull|--log-driver|--log-opt|--health-cmd|--stop-signal=VALUE",
         inFile,
       ),
+    ],
+  },
+  {
+    commands: ["once"],
+    habits: [
+      same("-i|--interactive|-q|--quiet|--quiet-pull|--quiet-build", ""),
+      same("--interactive=false", "--no-stdin"),
+      same("--no-tty|--no-TTY", "-T"),
+      near("-p|--publish=PORT", "", noTraffic),
+      near("-P|--service-ports|--use-aliases", "", noTraffic),
+      near("--remove-orphans", "", "Services that the file lacks are removed by up and down."),
+      none("-l|--label|--pull|--cap-add|--cap-drop|--env-from-file=VALUE", inFile),
     ],
   },
   {

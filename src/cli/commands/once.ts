@@ -1,0 +1,235 @@
+import { randomBytes } from "node:crypto";
+import { relative, resolve } from "node:path";
+import { isatty } from "node:tty";
+import type { ServiceView } from "../../api/index.ts";
+import {
+  containersOf,
+  type Manifest,
+  oneOffOf,
+  type ParseManifestOptions,
+  runsPerNode,
+  type ServiceSpec,
+  splitWords,
+  type TaskTemplate,
+} from "../../spec/index.ts";
+import { namedServices, withDependencies } from "../chosen-services.ts";
+import { CliError } from "../cli-error.ts";
+import { confirm, type YesFlag } from "../confirm.ts";
+import { requireTerminal } from "../console.ts";
+import { followRollout } from "../follow.ts";
+import { launch } from "../launch.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
+import { madeUpFile, namedVolumes } from "../one-off.ts";
+import type { Session } from "../session.ts";
+import { servicesToSubmit } from "../submission.ts";
+import { variablesOf } from "../variables.ts";
+import { tellWhereabouts } from "../whereabouts.ts";
+
+type OnceOptions = ManifestFlags &
+  YesFlag & {
+    readonly detach?: boolean;
+    readonly rm?: boolean;
+    readonly tty?: boolean;
+    readonly terminal?: boolean;
+    readonly stdin?: boolean;
+    readonly deps?: boolean;
+    readonly build?: boolean;
+    readonly registryAuth?: boolean;
+    readonly name?: string;
+    readonly env?: readonly string[];
+    readonly volume?: readonly string[];
+    readonly workdir?: string;
+    readonly user?: string;
+    readonly entrypoint?: string;
+  };
+
+/** Leaves room for what tells one run from another. */
+const maxNameLength = 50;
+
+/** `skein once SERVICE [CMD...]`: what `run` is in Compose. */
+export async function once(
+  session: Session,
+  text: string,
+  command: readonly string[],
+  options: OnceOptions,
+): Promise<void> {
+  const { client, signal } = session;
+  const { detach = false, rm = !detach } = options;
+  const streams = streamsOf(options);
+  const changes = changesOf(session, command[0] === "--" ? command.slice(1) : command, options);
+  const { files, manifest } = await readProject(session, text, options);
+  const { namespace } = manifest;
+  const [own] = namedServices(manifest, [text]);
+  if (own === undefined) throw new CliError("failed", "There is nothing to run.");
+  const { isInDoubt } = await tellWhereabouts(session, files, manifest);
+  if (isInDoubt) await confirm(session, { yes: options.yes, question: "Run it all the same?" });
+
+  const deployed = await client.call("listServices", { query: { namespace }, signal });
+  const needs = needsOf(manifest, options.deps === false ? undefined : own, deployed);
+  // The passwords of its routes are the running service's business.
+  const services = manifest.services.map((each) => (each === own ? { ...own, ingress: [] } : each));
+  const specs = await servicesToSubmit(
+    session,
+    { ...manifest, services },
+    {
+      isDryRun: false,
+      only: [own, ...needs.missing],
+      keepsValuesInUse: true,
+      build: options.build,
+      registryAuth: options.registryAuth,
+      files,
+    },
+  );
+  const service = specs.find(({ name }) => name === own.name) ?? own;
+  const name =
+    options.name ?? `${text.replace(/.*\//, "").slice(0, maxNameLength)}-run-${uniqueEnd()}`;
+  const job = oneOffOf(service, { name, container: containerOf(session, service, text) });
+  const { dependsOn } = needs;
+  const running = deployed.find((each) => each.name === own.name);
+  const spec: ServiceSpec = {
+    ...job,
+    ...(rm && { removedAtEnd: true }),
+    ...(dependsOn.length > 0 && { dependsOn }),
+    placement: await placementOf(session, job, running),
+    template: {
+      ...job.template,
+      ...changes,
+      environment: { ...job.template.environment, ...changes.environment },
+      engine: { ...job.template.engine, tty: streams.tty, openStdin: streams.interactive },
+      ...(!detach && { startsAttached: true }),
+    },
+  };
+  const all = [...specs.filter((each) => each !== service), spec];
+  const submit = () => submitWith(session, all, needs);
+  const follow = (waiting: Session) =>
+    followRollout(waiting, needs.awaited, { namespace, isUpdate: false });
+  const dependencies = needs.awaited.size > 0 ? follow : undefined;
+  await launch(session, { namespace, name }, { ...streams, detach, rm, submit, dependencies });
+}
+
+type Needs = ReturnType<typeof needsOf>;
+
+/** What a service depends on, also by way of others. What is deployed of that is not updated. */
+function needsOf(
+  manifest: Manifest,
+  of: ServiceSpec | undefined,
+  deployed: readonly ServiceView[],
+) {
+  const needed = of === undefined ? [] : withDependencies(manifest, [of]).slice(1);
+  const isNeeded = (name: string) => needed.some((each) => each.name === name);
+  const dependsOn = (of?.dependsOn ?? []).map((on) => ({ ...on, restart: false }));
+  return {
+    dependsOn,
+    awaited: new Set(dependsOn.map(({ service }) => service).filter(isNeeded)),
+    missing: needed.filter(({ name }) => !deployed.some((each) => each.name === name)),
+    stopped: deployed.filter(({ name, spec }) => spec.isStopped && isNeeded(name)),
+  };
+}
+
+async function submitWith(
+  { client, signal, note }: Session,
+  services: ServiceSpec[],
+  { stopped, missing }: Needs,
+): Promise<void> {
+  // Nobody waits for it any more when there is a quorum again.
+  const query = { queue: "false" } as const;
+  for (const { namespace, name } of stopped) {
+    const params = { namespace, name };
+    await client.call("steerService", { params, query, body: { action: "start" }, signal });
+  }
+  const body = { services, dryRun: false, onlyNew: true };
+  const { notices } = await client.call("applyServices", { query, body, signal });
+  for (const notice of notices) note(`warning: ${notice}\n`);
+  for (const { namespace, name } of [...stopped, ...missing])
+    note(`starting ${namespace}/${name}, which it depends on\n`);
+}
+
+function uniqueEnd(): string {
+  return randomBytes(3).toString("hex");
+}
+
+/** As in Compose: input is passed on, and at a terminal it gets one. */
+function streamsOf({ detach, terminal = true, stdin = true, tty }: OnceOptions) {
+  if (detach) return { tty: false, interactive: false };
+  if (terminal && tty && stdin) requireTerminal(process);
+  return { tty: terminal && (tty ?? [0, 1, 2].every(isatty)), interactive: stdin };
+}
+
+/** What the command line says instead of the file. */
+function changesOf(
+  session: Session,
+  command: readonly string[],
+  { env = [], workdir, user, entrypoint }: OnceOptions,
+): Partial<TaskTemplate> {
+  const program = entrypoint === undefined ? undefined : splitWords(entrypoint);
+  if (entrypoint !== undefined && program === undefined) {
+    throw new CliError("usage", `--entrypoint has a quote that is not closed: ${entrypoint}`);
+  }
+  return {
+    environment: variablesOf(env, session),
+    // The file's command was written for the file's entrypoint.
+    ...((command.length > 0 || program !== undefined) && { command: [...command] }),
+    ...(program !== undefined && { entrypoint: [...program] }),
+    ...(workdir !== undefined && { workingDirectory: workdir }),
+    ...(user !== undefined && { user }),
+  };
+}
+
+/** With the profile of the service, and with what `-v` adds to it as one more file would. */
+async function readProject(
+  session: Session,
+  text: string,
+  options: OnceOptions,
+): Promise<{ readonly files: ParseManifestOptions; readonly manifest: Manifest }> {
+  const service = text.replace(/.*\//, "");
+  const files = { ...(await manifestOptions(session, options)), services: [service] };
+  const manifest = readManifest(session, options, files);
+  if (options.volume === undefined) return { files, manifest };
+  namedServices(manifest, [text]);
+  const here = session.workingDirectory;
+  const project = resolve(here, files.projectPath ?? ".");
+  const volumes = options.volume.map((mount) =>
+    mount.replace(/^\.[^:]*/, (path) => `./${relative(project, resolve(here, path))}`),
+  );
+  const more = madeUpFile("--volume", {
+    services: { [service]: { volumes } },
+    volumes: namedVolumes(volumes),
+  });
+  const all = { ...files, files: [...files.files, more] };
+  return { files, manifest: readManifest({ ...session, note: () => undefined }, options, all) };
+}
+
+/** The one of that name, else the main one. */
+function containerOf({ note }: Session, { name, template }: ServiceSpec, text: string) {
+  const all = containersOf(template);
+  const container =
+    all.find((each) => each.name === text) ?? all.find(({ role }) => role === "main");
+  if (container === undefined) throw new Error("Every task has a main container.");
+  if (all.length > 1) {
+    note(
+      `notice: ${container.name} runs without the other containers of its pod: it reaches them as ${name}, not as localhost\n`,
+    );
+  }
+  return container;
+}
+
+/**
+ * Beside the first replica, where that may have written files. The scheduler knows where named
+ * volumes lie, but not that a folder of the machine or a delivered one is meant to be the same.
+ */
+async function placementOf(
+  { client, signal }: Session,
+  { placement, template }: ServiceSpec,
+  deployed: ServiceView | undefined,
+): Promise<ServiceSpec["placement"]> {
+  const hasFiles = template.mounts.some(({ kind, delivery }) =>
+    delivery === undefined ? kind === "bind" : kind === "volume",
+  );
+  if (!hasFiles || deployed === undefined || runsPerNode(deployed.spec.mode)) return placement;
+  const query = { namespace: deployed.namespace, service: deployed.name };
+  const tasks = await client.call("listTasks", { query, signal });
+  const first = tasks.find(({ slot, status }) => slot === 1 && status === "running");
+  if (first === undefined) return placement;
+  const beside = { key: "node.id", operator: "==", value: first.nodeId } as const;
+  return { ...placement, constraints: [...placement.constraints, beside] };
+}

@@ -1,0 +1,88 @@
+import type { Command } from "commander";
+import { codeOf } from "../../kernel/index.ts";
+import { type Advice, adviceOn, type Subject } from "../advice.ts";
+import { withSession } from "../client-command.ts";
+import { optionOf, pathOf } from "../command-tree.ts";
+import { findNamed, taskOf } from "../find-task.ts";
+import type { Shared } from "../process-session.ts";
+import type { Session } from "../session.ts";
+import { type Offer, offerText } from "./translate.ts";
+
+/** A hint is not to wait long for a daemon. */
+const answerMs = 3_000;
+
+/**
+ * What to say for a habit, once the cluster was asked what its names stand for: a job is not
+ * stopped as a service is. Where nobody answers, it is what the table says.
+ * @throws CliError `not_found` for a name that stands for nothing
+ */
+export async function fittedOffer(program: Command, offer: Offer): Promise<string> {
+  let text = offerText(offer.notes, [offer.line]);
+  const { command } = offer;
+  const argument = command.registeredArguments[0]?.name() ?? "";
+  if (!/^SERVICE(?:\[|$)/.test(argument) && pathOf(command).join() !== "inspect") return text;
+  // The offer is read as if it were typed, and then only looked at.
+  withSession(command, async (session, [first], options: Shared) => {
+    const names = [first ?? []].flat().map(String);
+    const signal = AbortSignal.any([session.signal, AbortSignal.timeout(answerMs)]);
+    const asking = { ...session, signal, note: () => undefined };
+    if (names.length === 0) return;
+    if (optionOf(command, "--file") !== undefined) await checkInFile(asking, names, options);
+    else text = (await adviceText(asking, offer, names)) ?? text;
+  });
+  try {
+    await program.parseAsync(offer.argv, { from: "user" });
+  } catch (error) {
+    if (["not_found", "usage", "interrupted"].includes(codeOf(error) ?? "")) throw error;
+  }
+  return text;
+}
+
+async function checkInFile(session: Session, names: readonly string[], flags: Shared) {
+  const { manifestOptions, readManifest } = await import("../manifest-files.ts");
+  const { namedServices } = await import("../chosen-services.ts");
+  const files = { ...(await manifestOptions(session, flags)), services: names };
+  namedServices(readManifest(session, flags, files), names);
+}
+
+/** Undefined where the offer fits all names. */
+async function adviceText(
+  session: Session,
+  { command, notes, start, whom }: Offer,
+  names: readonly string[],
+): Promise<string | undefined> {
+  const path = pathOf(command).join(" ");
+  const takesTasks = /TASK|SLOT|OBJECT/.test(command.registeredArguments[0]?.name() ?? "");
+  const all: (Advice | undefined)[] = [];
+  for (const name of names) {
+    if (path === "inspect" && (await isNode(session, name))) return undefined;
+    const subject = await subjectOf(session, name);
+    const advice = await adviceOn(session, path, subject);
+    const { namespace, name: service } = subject.service;
+    const ofService = {
+      why: `${name} is a task of ${namespace}/${service}.`,
+      offer: `${start} ${namespace}/${service}`,
+    };
+    all.push(
+      advice?.offer === undefined
+        ? (advice ?? (subject.task && !takesTasks ? ofService : undefined))
+        : { ...advice, offer: advice.offer.replace(/^skein/, () => whom) },
+    );
+  }
+  if (all.every((advice) => advice === undefined)) return undefined;
+  const fitting = names.filter((_, index) => all[index] === undefined);
+  const offers = all.flatMap((advice) => advice?.offer ?? []);
+  if (fitting.length > 0) offers.unshift([start, ...fitting].join(" "));
+  const reasons = all.flatMap((advice) => advice?.why ?? []);
+  return offerText([...new Set([...notes, ...reasons])], [...new Set(offers)]);
+}
+
+async function subjectOf(session: Session, name: string): Promise<Subject> {
+  const named = await findNamed(session, name);
+  return { ...named, task: named.task === undefined ? undefined : await taskOf(session, named) };
+}
+
+async function isNode({ client, signal }: Session, text: string): Promise<boolean> {
+  const nodes = await client.call("listNodes", { signal });
+  return nodes.some(({ name, id }) => [name, id].includes(text.replace(/^node\//, "")));
+}
