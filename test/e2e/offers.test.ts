@@ -3,12 +3,17 @@ import { isLong } from "../long.ts";
 import { runIsolated, whyNoStage } from "../printed/isolated.ts";
 import { type Crossed, type Crossing, kinds } from "../printed/kinds.ts";
 
-/** `SKEIN_KINDS=PATTERN`: only such kinds. `--long` adds the habits that are run, for their refusals. */
+/**
+ * `SKEIN_KINDS=PATTERN`: only such kinds. `--long` takes all kinds, and adds the habits that are
+ * run, for what their refusals offer.
+ */
 
 const timeout = 600_000;
 t.setTimeout(timeout);
 
-const only = new RegExp(process.env["SKEIN_KINDS"] ?? "");
+const only = new RegExp(
+  process.env["SKEIN_KINDS"] ?? (isLong ? "" : "^(job|companion|stopped|task)$"),
+);
 const crossings = (Object.keys(kinds) as Crossing["kind"][])
   .filter((kind) => only.test(kind))
   .map((kind) => ({ kind, withRunRows: isLong }));
