@@ -3,7 +3,6 @@ import { voterCounts } from "../cluster/voter-counts.ts";
 import type { RouteResponse } from "./answers.ts";
 import { certificateRoutes } from "./certificate-routes.ts";
 import { contentRoutes } from "./content-routes.ts";
-import { debugRoutes } from "./debug-routes.ts";
 import { deliveryRoutes } from "./delivery-routes.ts";
 import type { RouteName } from "./endpoints.ts";
 import { eventRoutes } from "./event-routes.ts";
@@ -66,7 +65,6 @@ export const routes = {
     body: undefined,
   },
   ...nodeRoutes,
-  ...debugRoutes,
   ...figureRoutes,
   ...firewallRoutes,
   ...upgradeRoutes,
@@ -310,7 +308,6 @@ export type Handlers = {
   ) => AsyncIterable<RouteResponse<Name>>;
 };
 
-export type DebugHandlers = Pick<Handlers, keyof typeof debugRoutes>;
 export type FigureHandlers = Pick<Handlers, keyof typeof figureRoutes>;
 export type FirewallHandlers = Pick<Handlers, keyof typeof firewallRoutes>;
 export type UpgradeHandlers = Pick<Handlers, keyof typeof upgradeRoutes>;

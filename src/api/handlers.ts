@@ -17,7 +17,6 @@ import type { Change } from "./change-views.ts";
 import { changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
 import type { RecoveryView } from "./cluster-views.ts";
 import type {
-  DebugHandlers,
   FigureHandlers,
   FirewallHandlers,
   Handlers,
@@ -114,7 +113,6 @@ export function makeHandlers(
 ): Omit<
   Handlers,
   | keyof SupplyHandlers
-  | keyof DebugHandlers
   | keyof FigureHandlers
   | keyof FirewallHandlers
   | keyof UpgradeHandlers

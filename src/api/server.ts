@@ -3,7 +3,6 @@
 export type { ApiAccess } from "./access.ts";
 export { changeOf, withRevision } from "./changes.ts";
 export type {
-  DebugHandlers,
   FigureHandlers,
   FirewallHandlers,
   RouteRequest,
@@ -11,8 +10,6 @@ export type {
   UpgradeHandlers,
   WatchHandlers,
 } from "./contract.ts";
-export { levelChangeSchema } from "./debug-routes.ts";
-export { logLevelsViewSchema } from "./debug-views.ts";
 export { type DeliveryCheck, deliveryCheckSchema } from "./delivery-routes.ts";
 export { obstaclesSchema } from "./delivery-views.ts";
 export { type EventsBackend, isCommonEvent } from "./event-handlers.ts";
@@ -32,5 +29,4 @@ export { tokenView } from "./token-view.ts";
 export { validationText } from "./validation-text.ts";
 export { type Facts, serviceView, taskView, taskViews } from "./views-of-state.ts";
 export { volumeViewSchema } from "./volume-views.ts";
-export { stalledReaderMs, topics } from "./watch-routes.ts";
-export { liveNodeSchema, liveServiceSchema, liveTaskSchema } from "./watch-views.ts";
+export { topics } from "./watch-routes.ts";

@@ -1,5 +1,5 @@
 import { compareText, memberStatus, nodeName } from "../cluster/index.ts";
-import { counted } from "../kernel/index.ts";
+import { counted, type NodeId } from "../kernel/index.ts";
 import { doctor, typed } from "./actions.ts";
 import { type Finding, ofCluster, ofNode } from "./concern.ts";
 import { type Scene, silentSinceMs } from "./scene.ts";
@@ -13,11 +13,23 @@ export function decisionFindings(scene: Scene): readonly Finding[] {
   return [...(scene.log.hasQuorum ? [] : [noQuorum(scene)]), ...refusedChanges(scene)];
 }
 
+/** Whether that a machine is silent is what takes the quorum, or this one hears nobody at all. */
+export function isToldOfByQuorum(scene: Scene, id: NodeId): boolean {
+  const { log, observations, self } = scene;
+  if (log.hasQuorum || silentVoters(scene).length < log.voters.length / 2) return false;
+  const isAlone = observations.members
+    .entries()
+    .every(([each, { status }]) => each === self || status !== "alive");
+  return isAlone || log.voters.includes(id);
+}
+
+function silentVoters({ log, observations, self }: Scene): readonly NodeId[] {
+  return log.voters.filter((id) => id !== self && memberStatus(observations, id) !== "alive");
+}
+
 function noQuorum(scene: Scene): Finding {
   const { state, observations, log, self, intents } = scene;
-  const silent = log.voters.filter(
-    (id) => id !== self && memberStatus(observations, id) !== "alive",
-  );
+  const silent = silentVoters(scene);
   const answering = log.voters.length - silent.length;
   const waiting = intents.filter(({ state: is }) => is === "waiting").length;
   const queued = waiting === 0 ? "" : ` (${counted(waiting, "change")} queued here)`;

@@ -41,10 +41,12 @@ type Ailment = Pick<FailingPlace, "failure" | "sinceMs"> & { readonly isMild?: b
 
 /** In the order of their slots. */
 export function failingPlaces(scene: Scene, { service, sightings }: Case): readonly FailingPlace[] {
-  if (sightings.every(({ isWell }) => isWell)) return [];
-  const inOrder = sightings.toSorted(
-    ({ task: a }, { task: b }) => a.slot - b.slot || b.createdAtMs - a.createdAtMs,
-  );
+  const unwell = sightings.filter(({ isWell }) => !isWell);
+  if (unwell.length === 0) return [];
+  const inDoubt = new Set(unwell.map(({ task }) => placeOf(service, task)));
+  const inOrder = sightings
+    .filter(({ task }) => inDoubt.has(placeOf(service, task)))
+    .sort(({ task: a }, { task: b }) => a.slot - b.slot || b.createdAtMs - a.createdAtMs);
   const places = Map.groupBy(inOrder, ({ task }) => placeOf(service, task));
   return [...places.values()].flatMap((place) => {
     const given = place.filter(

@@ -1,12 +1,12 @@
-import { compareText } from "../cluster/index.ts";
-import type { ServiceKey } from "../kernel/index.ts";
+import { compareText, onsetKeys } from "../cluster/index.ts";
+import type { NodeId, ServiceKey } from "../kernel/index.ts";
 import { type Explanations, explainPending } from "../scheduler/index.ts";
 import type { Concern, Finding } from "./concern.ts";
 import { decisionFindings } from "./decisions.ts";
 import { certificateFindings } from "./host-names.ts";
 import { machineFindings } from "./machines.ts";
 import { dependencyFindings, mayBePending, unplacedFindings, vacancies } from "./pending.ts";
-import { type Case, type Circumstances, caseOf, type Scene } from "./scene.ts";
+import { type Case, type Circumstances, caseOf, onsetOf, type Scene } from "./scene.ts";
 import { serviceFindings } from "./services.ts";
 import { type Sightings, Survey } from "./survey.ts";
 
@@ -28,6 +28,7 @@ export type Outlook = {
 
 type Planned = {
   readonly from: readonly unknown[];
+  readonly atMs: number;
   readonly untilMs: number;
   readonly explanations: Explanations;
 };
@@ -88,14 +89,21 @@ export class Lookout {
     const keys = cases.map(({ key }) => key);
     const from = [state, observations.members, observations.reports.size, keys.join()];
     const known = this.#planned;
-    if (known && nowMs < known.untilMs && from.every((each, i) => each === known.from[i])) {
+    const isFresh = known !== undefined && known.atMs <= nowMs && nowMs < known.untilMs;
+    if (isFresh && from.every((each, i) => each === known.from[i])) {
       return known.explanations;
     }
     const { explanations, nextWakeMs = Number.POSITIVE_INFINITY } = explainPending({
       ...{ state, observations, now: nowMs, leaderSinceMs: startedAtMs },
+      silentForMs: silentEngines(scene),
       only: new Set(keys),
     });
-    this.#planned = { from, untilMs: Math.min(nextWakeMs, nowMs + replanMs), explanations };
+    this.#planned = {
+      from,
+      atMs: nowMs,
+      untilMs: Math.min(nextWakeMs, nowMs + replanMs),
+      explanations,
+    };
     return explanations;
   }
 
@@ -118,6 +126,14 @@ export class Lookout {
     const seenMs = (isRemembered ? this.#sinceMs.get(id) : undefined) ?? nowMs;
     return sinceMs !== undefined && sinceMs <= seenMs + lagMs ? sinceMs : seenMs;
   }
+}
+
+/** For how long each has not answered. The leader counts that by itself. */
+function silentEngines(scene: Scene): ReadonlyMap<NodeId, number> {
+  const silent = [...scene.observations.reports].filter(([, report]) => report.isEngineSilent);
+  return new Map(
+    silent.map(([id]) => [id, scene.nowMs - (onsetOf(scene, id, onsetKeys.engine)?.sinceMs ?? 0)]),
+  );
 }
 
 /** What concerns the whole cluster, then a machine, is often the cause of what follows. */

@@ -7,18 +7,19 @@ import {
   onsetKeys,
   type PortProblem,
 } from "../cluster/index.ts";
-import { counted, splitServiceKey } from "../kernel/index.ts";
+import { counted } from "../kernel/index.ts";
 import { runsPerNode } from "../spec/index.ts";
 import { doctor, removeNode, typed } from "./actions.ts";
 import { type Finding, ofNode, type Reason } from "./concern.ts";
+import { isToldOfByQuorum } from "./decisions.ts";
 import { isWanted, onsetOf, type Scene, silentSinceMs } from "./scene.ts";
 import { byCount, clause, sentence, sentencesOf } from "./words.ts";
 
 /** What is wrong with a machine. What one said that is silent since may be true no more. */
 export function machineFindings(scene: Scene, node: ClusterNode): readonly Finding[] {
   const sinceMs = silentSinceMs(scene, node);
-  // Without a quorum, they are what that is told by.
-  if (sinceMs !== undefined) return scene.log.hasQuorum ? [lost(scene, node, sinceMs)] : [];
+  if (sinceMs !== undefined)
+    return isToldOfByQuorum(scene, node.id) ? [] : [lost(scene, node, sinceMs)];
   const report = scene.observations.reports.get(node.id);
   const warnings = node.id === scene.self ? scene.warnings : (report?.warnings ?? []);
   return [
@@ -62,7 +63,7 @@ function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
     sinceMs,
     cause: `${what}${movable === 0 ? "" : rest}.`,
     remedy: `${back}; ${forGood}.`,
-    actions: [doctor(name), ...(hasData || movable > 0 ? [] : [removal])],
+    actions: [doctor(name), ...(hasData || movable > 0 || !scene.log.hasQuorum ? [] : [removal])],
   };
 }
 
@@ -97,8 +98,8 @@ function fullDisk(scene: Scene, { id, name }: ClusterNode, report: NodeReport): 
 function closedPort(scene: Scene, { id, name }: ClusterNode, problem: PortProblem): Finding {
   const key = onsetKeys.port(problem);
   const [cause = "", ...advice] = sentencesOf(problem.message);
-  const service = scene.state.services.keys().find((each) => cause.includes(`service ${each},`));
-  const namespace = service === undefined ? null : splitServiceKey(service).namespace;
+  const service = /\bservice (\S+\/[\w.-]*\w)/.exec(cause)?.[1];
+  const namespace = service?.split("/")[0] ?? null;
   return {
     ...ofNode(name, "port_closed", service === undefined ? key : `${key}:${service}`),
     namespace,

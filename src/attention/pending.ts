@@ -1,7 +1,8 @@
 import { isAlike, nodeName, onsetKeys } from "../cluster/index.ts";
 import { counted, type ServiceKey, serviceKey } from "../kernel/index.ts";
 import type { Pending } from "../scheduler/index.ts";
-import { type Action, resumeNode, scale, start, why } from "./actions.ts";
+import { isJobMode } from "../spec/index.ts";
+import { resumeNode, scale, start, why } from "./actions.ts";
 import { type Finding, ofNode, ofService } from "./concern.ts";
 import { type Obstacle, obstacleOf } from "./obstacle.ts";
 import { type Case, isWanted, onsetOf, type Scene, wayBack } from "./scene.ts";
@@ -13,9 +14,11 @@ const passingMs = 20_000;
 
 /** Whether the planner has to be asked about it: it may lack a task, or have one to replace. */
 export function mayBePending(scene: Scene, { key, service, sightings, places }: Case): boolean {
-  if (service.runs !== undefined) return service.runs.some(({ state }) => state === "active");
   const { leader } = scene.log;
-  if (leader !== undefined && onsetOf(scene, leader, onsetKeys.pending(key))) return true;
+  const said = leader === undefined ? undefined : scene.observations.reports.get(leader)?.pending;
+  if (said?.some((each) => each.service === key)) return true;
+  if (isJobMode(service.spec.mode))
+    return (service.runs ?? []).some(({ state }) => state === "active");
   let settled = 0;
   for (const { task, isHeard, isWell } of sightings) {
     if (task.desired !== "running") continue;
@@ -109,14 +112,13 @@ function blockedDrain({ key }: Case, name: string, obstacle: Obstacle, count: nu
   const cause = isOnlyOne
     ? obstacle.cause.replace(/, which (?:is|are) drained$/, "")
     : obstacle.cause;
-  const resume: Action = resumeNode(name);
   return {
     ...ofNode(name, "drain_blocked", key),
     namespace: ofService(key, "drain_blocked").namespace,
     severity: "warning",
     cause: `${name} does not empty, as ${counted(count, "task")} of ${key} ${byCount(count, "has", "have")} no other place: ${cause}.`,
     remedy: sentence(isOnlyOne ? obstacle.remedy : `${obstacle.remedy}; else resume ${name}`),
-    actions: [why(key), resume],
+    actions: [why(key), resumeNode(name)],
   };
 }
 

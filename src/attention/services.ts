@@ -1,5 +1,6 @@
 import { imagesAhead, isAlike, isServing, nodeName, templateOf } from "../cluster/index.ts";
 import { counted } from "../kernel/index.ts";
+import { isJobMode } from "../spec/index.ts";
 import { type Action, logs, restart, resumeRollout, typed, why } from "./actions.ts";
 import { type Finding, ofService, type Reason } from "./concern.ts";
 import { type FailingPlace, failingPlaces } from "./failing-places.ts";
@@ -82,15 +83,14 @@ function failedUpdate(scene: Scene, found: Case, places: readonly FailingPlace[]
   const back = wayBack(scene, key);
   const meanwhile =
     old === 0 ? "" : `${counted(old, "older task")} ${byCount(old, "serves", "serve")} meanwhile: `;
-  const ways =
-    places.length === 0 ? "let it go on if the cause is mended" : "mend that and deploy again";
+  const ways = `mend the cause and deploy again${places.length === 0 ? " or let it go on" : ""}`;
   return {
     ...ofService(key, "update_failed"),
     severity: places.every(({ isServed }) => isServed) ? "warning" : "broken",
     tasks: places.length,
     sinceMs: service.revisions?.at(-1)?.atMs ?? service.updatedAtMs,
     cause: `The update to revision ${service.revision} is paused: ${what}.`,
-    remedy: sentence(`${meanwhile}${ways}${back.length === 0 ? "" : ", or roll back"}`),
+    remedy: sentence(`${meanwhile}${ways}${back.length === 0 ? "" : "; else roll back"}`),
     actions: [
       ...lookingAt(found, failure),
       ...back,
@@ -194,7 +194,7 @@ function failedRun({ key, service }: Case): Finding[] {
   const run = service.runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
   // Who runs a command once is told its end there and then.
   if (run?.state !== "failed" || service.spec.removedAtEnd) return [];
-  if (!isAlike(service, run.revision, service.revision)) return [];
+  if (!isJobMode(service.spec.mode) || !isAlike(service, run.revision, service.revision)) return [];
   const message = run.message.replace(/^.*? failed (?:once|\d+ times): /, "");
   const template = service.spec.template;
   const { predicate } = failureOf({ message, template, node: "its machine", isRepeated: false });

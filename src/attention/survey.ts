@@ -39,27 +39,53 @@ type Machine = {
  */
 export class Survey {
   #tasks: ClusterState["tasks"] | undefined;
-  #machines = new Map<NodeId, Machine>();
-  #known = new Map<TaskId, { readonly sighting: Sighting; readonly standing: string }>();
+  #machines: ReadonlyMap<NodeId, Machine> = new Map();
+  #tasksByNode: ReadonlyMap<NodeId, readonly Task[]> = new Map();
+  readonly #known = new Map<TaskId, { readonly sighting: Sighting; readonly standing: string }>();
   #sightings: Sightings = new Map();
 
   look(state: ClusterState, observations: Observations, nowMs: number): Sightings {
-    const haveChanged = this.#lookAtMachines(state, observations, nowMs);
-    if (!haveChanged && state.tasks === this.#tasks) return this.#sightings;
-    this.#tasks = state.tasks;
-    for (const id of this.#known.keys()) if (!state.tasks.has(id)) this.#known.delete(id);
-    const sightings = new Map<ServiceKey, Sighting[]>();
-    for (const task of state.tasks.values()) {
-      sightings.getOrInsertComputed(task.service, () => []).push(this.#sightingOf(task));
+    const before = this.#machines;
+    this.#machines = machinesOf(state, observations, nowMs, before);
+    if (state.tasks !== this.#tasks) this.#lookAtAll(state.tasks);
+    else {
+      for (const [id, tasks] of this.#tasksByNode) {
+        if (this.#machines.get(id) !== before.get(id)) this.#lookAt(tasks);
+      }
     }
-    const kept = new Map<ServiceKey, readonly Sighting[]>();
-    for (const [key, list] of sightings) {
+    return this.#sightings;
+  }
+
+  #lookAtAll(tasks: ClusterState["tasks"]): void {
+    this.#tasks = tasks;
+    const all = [...tasks.values()];
+    this.#tasksByNode = Map.groupBy(all, ({ nodeId }) => nodeId);
+    const sightings = new Map<ServiceKey, readonly Sighting[]>();
+    for (const [key, own] of Map.groupBy(all, ({ service }) => service)) {
+      const list = own.map((task) => this.#sightingOf(task));
       const before = this.#sightings.get(key);
       const isSame = before?.length === list.length && list.every((each, i) => each === before[i]);
-      kept.set(key, isSame ? before : list);
+      sightings.set(key, isSame ? before : list);
     }
-    this.#sightings = kept;
-    return kept;
+    this.#sightings = sightings;
+    if (this.#known.size === tasks.size) return;
+    for (const id of this.#known.keys()) if (!tasks.has(id)) this.#known.delete(id);
+  }
+
+  #lookAt(tasks: readonly Task[]): void {
+    const changed = tasks.filter(
+      (task) => this.#known.get(task.id)?.sighting !== this.#sightingOf(task),
+    );
+    if (changed.length === 0) return;
+    const sightings = new Map(this.#sightings);
+    for (const key of new Set(changed.map(({ service }) => service))) {
+      const list = sightings.get(key) ?? [];
+      sightings.set(
+        key,
+        list.map(({ task }) => this.#sightingOf(task)),
+      );
+    }
+    this.#sightings = sightings;
   }
 
   #sightingOf(task: Task): Sighting {
@@ -76,28 +102,29 @@ export class Survey {
     this.#known.set(task.id, { sighting, standing });
     return sighting;
   }
+}
 
-  /** Returns whether anything has changed that concerns tasks. */
-  #lookAtMachines({ nodes }: ClusterState, observations: Observations, nowMs: number): boolean {
-    const machines = new Map<NodeId, Machine>();
-    let haveChanged = nodes.size !== this.#machines.size;
-    for (const { id, name, eligibility } of nodes.values()) {
-      const before = this.#machines.get(id);
-      const isHeard = isWithinReach(observations, id, nowMs);
-      const standing = `${name} ${eligibility} ${memberStatus(observations, id)} ${isHeard}`;
-      const reported = observations.reports.get(id)?.tasks;
-      if (before?.standing === standing && before.reported === reported) {
-        machines.set(id, before);
-        continue;
-      }
+/** Each is the very same as before where nothing of it has changed that concerns tasks. */
+function machinesOf(
+  { nodes }: ClusterState,
+  observations: Observations,
+  nowMs: number,
+  known: ReadonlyMap<NodeId, Machine>,
+): ReadonlyMap<NodeId, Machine> {
+  const machines = new Map<NodeId, Machine>();
+  for (const { id, name, eligibility } of nodes.values()) {
+    const before = known.get(id);
+    const isHeard = isWithinReach(observations, id, nowMs);
+    const standing = `${name} ${eligibility} ${memberStatus(observations, id)} ${isHeard}`;
+    const reported = observations.reports.get(id)?.tasks;
+    if (before?.standing === standing && before.reported === reported) machines.set(id, before);
+    else {
       const statuses = statusesOf(reported ?? [], before?.statuses);
       const isActive = eligibility === "active";
       machines.set(id, { standing, isHeard, isActive, reported, statuses });
-      haveChanged = true;
     }
-    this.#machines = machines;
-    return haveChanged;
   }
+  return machines;
 }
 
 function statusesOf(

@@ -23,7 +23,7 @@ export const onsetKeys = {
     `port:${address && `${address}:`}${port}/${protocol ?? "tcp"}`,
   /** The same while only its figures change. */
   warning: (text: string): string =>
-    `warning:${text.replace(/[^A-Za-z]+/g, "-").slice(0, 40)}`.toLowerCase(),
+    `warning:${text.replace(/(?:\d+ (?:ms|s|min|h|days)\b|[^A-Za-z])+/g, "-").slice(0, 40)}`.toLowerCase(),
 } as const;
 
 /** How many percent of its disk are used, where that is too many. */

@@ -63,7 +63,10 @@ export function makeBackend(options: BackendOptions): ApiBackend {
     observations: observations.get(),
     log: log.get(),
     pending: pendingOf(options),
-    warnings: options.warnings(),
+    // Few ask for them, and they take a look at every task.
+    get warnings() {
+      return options.warnings();
+    },
     nowMs: clock.now(),
     certificateExpiresAtMs: options.certificateExpiresAtMs(),
   });

@@ -105,6 +105,7 @@ export class Live {
     this.#keeping?.abort();
     this.#keeping = new AbortController();
     const drop = () => {
+      if (this.#feed?.hasReaders) return;
       this.#feed = undefined;
       this.#lookout.rest();
     };

@@ -3,18 +3,11 @@ import {
   type LiveNode,
   type LiveService,
   type LiveTask,
+  type NodeView,
+  type TaskView,
   timeText,
 } from "../api/index.ts";
-import {
-  type Facts,
-  liveNodeSchema,
-  liveServiceSchema,
-  liveTaskSchema,
-  nodeViews,
-  quorumView,
-  serviceView,
-  taskView,
-} from "../api/server.ts";
+import { type Facts, nodeViews, quorumView, serviceView, taskView } from "../api/server.ts";
 import type { Concern, Outlook, Sighting } from "../attention/index.ts";
 import { nodeName, type Service } from "../cluster/index.ts";
 import type { ServiceKey } from "../kernel/index.ts";
@@ -56,10 +49,13 @@ export class RowMaker {
         );
       }),
       tasks: this.#allTasks.of([outlook.sightings, state.services], () =>
-        [...outlook.sightings].flatMap(([key, list]) => this.#taskRows(facts, key, list)),
+        // Many times as fast as `flatMap`, which looks at every element.
+        ([] as LiveTask[]).concat(
+          ...[...outlook.sightings].map(([key, list]) => this.#taskRows(facts, key, list)),
+        ),
       ),
       nodes: this.#nodes.of([machines, state.nodes, state.tasks, ...roles], () =>
-        nodeViews(facts).map((view) => liveNodeSchema.parse(view)),
+        nodeViews(facts).map(nodeRow),
       ),
     };
   }
@@ -68,9 +64,7 @@ export class RowMaker {
     const from = [facts.state.services.get(key)];
     return memoOf(this.#tasksOfService, list).of(from, () =>
       list.map((sighting) =>
-        memoOf(this.#tasks, sighting).of(from, () =>
-          liveTaskSchema.parse(taskView(facts, sighting.task)),
-        ),
+        memoOf(this.#tasks, sighting).of(from, () => taskRow(taskView(facts, sighting.task))),
       ),
     );
   }
@@ -80,7 +74,6 @@ export function attentionRow({ sinceMs, actions, ...told }: Concern): Attention 
   return { ...told, since: timeText(sinceMs), actions: [...actions] };
 }
 
-/** The schema lets through only its own fields: a view has the whole specification. */
 function serviceRow(
   facts: Facts,
   of: {
@@ -95,7 +88,36 @@ function serviceRow(
   const view = serviceView(facts, key, service, tasks);
   const isStopped = service.spec.isStopped === true;
   const nextDueAt = view.job?.nextDueAt ?? null;
-  return liveServiceSchema.parse({ ...view, id: key, isStopped, unplaced, nextDueAt });
+  return {
+    id: key,
+    ...pick(view, ["namespace", "name", "mode", "image", "endpoints", "updatedAt"]),
+    ...pick(view, ["desired", "running", "updated", "completed", "stopping"]),
+    ...pick(view, ["revision", "version", "rollout", "pauseCause"]),
+    ...(view.isAsleep && { isAsleep: true }),
+    ...{ isStopped, unplaced, nextDueAt },
+  };
+}
+
+function taskRow(view: TaskView): LiveTask {
+  return {
+    ...pick(view, ["id", "name", "namespace", "service", "slot", "revision", "run", "node"]),
+    ...pick(view, ["desired", "status", "health", "isStandby", "restarts", "exitCode"]),
+    ...pick(view, ["message", "createdAt"]),
+  };
+}
+
+function nodeRow(view: NodeView): LiveNode {
+  return {
+    ...pick(view, ["id", "name", "status", "eligibility", "role", "tasks"]),
+    ...pick(view, ["address", "labels", "version"]),
+    cpu: pick(view.cpu, ["capacityMillis", "reservedMillis"]),
+    memory: pick(view.memory, ["capacityBytes", "reservedBytes"]),
+  };
+}
+
+/** A row has only what is named: a view may have a whole specification. */
+function pick<View, Key extends keyof View>(view: View, keys: readonly Key[]): Pick<View, Key> {
+  return Object.fromEntries(keys.map((key) => [key, view[key]])) as Pick<View, Key>;
 }
 
 /** All that machines say of themselves which shows in a row. Their reports change for much else. */

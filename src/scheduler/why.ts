@@ -67,7 +67,10 @@ export function explainService(
 
 /** Why replicas of these services are pending, and when that may change by itself. */
 export function explainPending(
-  input: Pick<PlanInput, "state" | "observations" | "now" | "leaderSinceMs" | "only">,
+  input: Pick<
+    PlanInput,
+    "state" | "observations" | "now" | "leaderSinceMs" | "silentForMs" | "only"
+  >,
 ): Omit<Plan, "command"> {
   let ids = 0;
   const newTaskId = () => {

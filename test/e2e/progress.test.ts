@@ -23,6 +23,14 @@ const reasons = [
   /write: restart: "no"/,
 ];
 
+const reasonsInStatus = [
+  ...reasons.slice(0, 1),
+  /gone:1 cannot be pulled/,
+  /reserves 1000 CPUs/,
+  /exit code 3/,
+  /write restart: "no"/,
+];
+
 t.test(
   "[M5] up, status, ps and inspect tell what each service waits for",
   { skip: await whyNoNode(), timeout: 3 * patienceMs },
@@ -73,8 +81,8 @@ t.test(
     const followed = await said((session) =>
       up({ ...session, now: () => startedAt }, { file: [file], registryAuth: false }),
     );
-    for (const reason of reasons) {
-      t.match(followed, reason);
+    for (const reason of reasons) t.match(followed, reason);
+    for (const reason of reasonsInStatus) {
       // A task that has just taken the place of a failed one has nothing to tell yet.
       await one.until(`status says ${reason}`, patienceMs, async () =>
         reason.test(await said(status)),

@@ -75,12 +75,14 @@ export function unenforced(
   prefix = "",
 ): readonly string[] {
   if (runtime !== "process" && hasFirewall(names)) return [];
-  const apart = state.tasks.values().flatMap(({ nodeId, desired, result, service }) => {
-    if (nodeId !== self || desired !== "running" || result !== undefined) return [];
-    const { attachments = [], allow } = state.services.get(service)?.spec.network ?? {};
-    const hasOwn = attachments.some(({ key, isInternal }) => key !== "default" || isInternal);
-    return hasOwn || allow !== undefined ? [service] : [];
-  });
+  const apart = [...state.tasks.values()]
+    .filter(({ nodeId }) => nodeId === self)
+    .flatMap(({ desired, result, service }) => {
+      if (desired !== "running" || result !== undefined) return [];
+      const { attachments = [], allow } = state.services.get(service)?.spec.network ?? {};
+      const hasOwn = attachments.some(({ key, isInternal }) => key !== "default" || isInternal);
+      return hasOwn || allow !== undefined ? [service] : [];
+    });
   const services = [...new Set(apart)].filter((key) => key.startsWith(prefix)).sort(compareText);
   if (services.length === 0) return [];
   const why =

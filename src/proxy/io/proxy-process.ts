@@ -2,7 +2,6 @@ import { existsSync } from "node:fs";
 import { pino } from "pino";
 import { type Logger, messageOf } from "../../kernel/index.ts";
 import { logDestination } from "../../kernel/io/log-destination.ts";
-import { LevelSwitch } from "../../kernel/io/log-level.ts";
 import { outliveHabitualSignals } from "../../kernel/io/signals.ts";
 import { systemRandom } from "../../kernel/io/system.ts";
 import {
@@ -11,7 +10,6 @@ import {
   controlProtocolVersion,
   proxyRevision,
 } from "../control-protocol.ts";
-import type { RouteTable } from "../route-table.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { type InheritedPort, inheritPorts } from "./inherited-ports.ts";
 import { isSuccessor, startSuccessor, succeed } from "./succession.ts";
@@ -31,11 +29,10 @@ export type ProxyProcessOptions = {
  * or by SIGTERM. It outlives daemons: it goes on with what the last one told it.
  */
 export async function runProxyProcess({ socketPath, logger }: ProxyProcessOptions): Promise<void> {
-  const levels = new LevelSwitch("info");
-  const log = levels.gate(logger ?? pino({ name: "proxy", level: "debug" }, logDestination(1)));
+  const log: Logger = logger ?? pino({ name: "proxy" }, logDestination(1));
   outliveHabitualSignals(log);
   const inherited = isSuccessor() ? new Map() : await inheritPorts();
-  await using proxy = await startProxyServer({ socketPath, logger: log, levels, inherited });
+  await using proxy = await startProxyServer({ socketPath, logger: log, inherited });
   process.on("SIGTERM", proxy.requestStop);
   process.on("SIGINT", proxy.requestStop);
   log.info({ socketPath, pid: process.pid }, "proxy started");
@@ -52,8 +49,6 @@ type ProxyServer = AsyncDisposable & {
 };
 
 type ProxyServerOptions = Required<ProxyProcessOptions> & {
-  /** What `logger` goes by. */
-  readonly levels?: LevelSwitch;
   readonly inherited?: Map<string, InheritedPort>;
 };
 
@@ -61,7 +56,6 @@ type ProxyServerOptions = Required<ProxyProcessOptions> & {
 export async function startProxyServer({
   socketPath,
   logger,
-  levels = new LevelSwitch("info"),
   inherited,
 }: ProxyServerOptions): Promise<ProxyServer> {
   const { promise: stopped, resolve } = Promise.withResolvers<void>();
@@ -90,7 +84,7 @@ export async function startProxyServer({
     });
   };
   const obey = (request: ControlRequest) =>
-    answer(crew, request, { requestStop: stopAskedBy(1), handOver, logger, levels });
+    answer(crew, request, { requestStop: stopAskedBy(1), handOver, logger });
   const openControl = () =>
     ControlSocket.open({
       path: socketPath,
@@ -135,12 +129,10 @@ async function answer(
     requestStop,
     handOver,
     logger,
-    levels,
   }: {
     readonly requestStop: () => void;
     readonly handOver: (command: readonly string[]) => Promise<void>;
     readonly logger: Logger;
-    readonly levels: LevelSwitch;
   },
 ): Promise<ControlAnswer> {
   const { engine } = crew;
@@ -165,7 +157,6 @@ async function answer(
       return { kind: "configure", problems: engine.problems };
     case "table":
       await engine.apply(request.table);
-      logger.debug(summaryOf(request.table), "table applied");
       return {
         kind: "table",
         version: engine.tableVersion,
@@ -193,9 +184,6 @@ async function answer(
         refusals: await switchboard.takeRefusals(),
         status: switchboard.status,
       };
-    case "logLevel":
-      if (request.change !== undefined) levels.set(request.change);
-      return { kind: "logLevel", ...levels.inForce };
     case "handOver":
       await handOver(request.command);
       return { kind: "handOver" };
@@ -204,16 +192,4 @@ async function answer(
       setImmediate(requestStop);
       return { kind: "stop" };
   }
-}
-
-function summaryOf({
-  version,
-  stateIndex,
-  publishedPorts,
-  hostRoutes,
-  local,
-  silentNodes,
-}: RouteTable) {
-  const counts = { ports: publishedPorts.length, hosts: hostRoutes.length, local: local.length };
-  return { version, stateIndex, ...counts, silentNodes };
 }
