@@ -24,7 +24,7 @@ if (unknown !== undefined) {
 /** Their files share nothing but code, so one process runs all of a folder. */
 const together = [
   ...["agent", "api", "cluster", "daemon", "docs", "events", "fuzz", "gossip", "intents"],
-  ...["certificates", "kernel", "raft", "raft-log", "scheduler", "spec"],
+  ...["attention", "certificates", "kernel", "live", "raft", "raft-log", "scheduler", "spec"],
 ].map((name) => `test/${name}`);
 
 /** They hold the product to what it may use and to short times: nothing may run beside them. */

@@ -1,11 +1,10 @@
 import t from "tap";
-import { ApiClient } from "../../src/api/index.ts";
+import { ApiClient, type Attention } from "../../src/api/index.ts";
 import { status } from "../../src/cli/commands/see.ts";
 import { quietSession, statusWith } from "./views.ts";
 
-t.test("a certificate with a short life is no reason to restart a daemon", async (t) => {
-  const certificateExpiresAt = new Date(2 * 86_400_000).toISOString();
-  const view = { ...statusWith({ hasQuorum: true }), certificateExpiresAt };
+async function shown(overrides: object): Promise<string> {
+  const view = { ...statusWith({ hasQuorum: true }), ...overrides };
   const client = new ApiClient({
     send: async ({ path }) => ({
       status: 200,
@@ -16,6 +15,49 @@ t.test("a certificate with a short life is no reason to restart a daemon", async
   });
   const printed: string[] = [];
   await status(quietSession(client, { print: (text) => printed.push(text) }));
-  t.match(printed.join(""), /^certificate +ends in 2 days$/m);
-  t.notMatch(printed.join(""), "warning");
+  return printed.join("");
+}
+
+t.test("a certificate with a short life is no reason to restart a daemon", async (t) => {
+  const text = await shown({ certificateExpiresAt: new Date(2 * 86_400_000).toISOString() });
+  t.match(text, /^certificate +ends in 2 days$/m);
+  t.notMatch(text, "warning");
+});
+
+const older = {
+  warnings: ["n2: Port 80 is taken."],
+  unsettled: ["shop/big", "shop/web"].map((service) => ({
+    service,
+    running: 0,
+    desired: 1,
+    reasons: [`${service}.1 is pending`],
+  })),
+};
+
+t.test("what needs a person is told once, in the daemon's words", async (t) => {
+  const item: Attention = {
+    ...{ id: "1", severity: "broken", reason: "no_place", tasks: 1 },
+    ...{ object: "service/shop/big", namespace: "shop", since: new Date(-180_000).toISOString() },
+    cause: "Its task has no place.",
+    remedy: "Add a machine.",
+    actions: [{ kind: "why", label: "Why", command: "skein why shop/big", target: "shop/big" }],
+  };
+  const [facts, ...rest] = (await shown({ ...older, attention: [item] })).split("\n\n");
+  t.match(facts, "shop/web 0/1", "what is only on its way");
+  t.notMatch(facts, /shop\/big|Port 80/);
+  t.strictSame(rest, [
+    "1 thing needs you:",
+    `broken      shop/big, for 3m
+            Its task has no place.
+            Add a machine.
+            Why: skein why shop/big
+`,
+  ]);
+  t.match(await shown({ attention: [] }), /\n\nNothing needs you\.\n$/);
+});
+
+t.test("an older daemon's warnings are shown, and nothing is promised for it", async (t) => {
+  const text = await shown(older);
+  t.match(text, /shop\/big\.1 is pending.*^warning +n2: Port 80 is taken\.$/ms);
+  t.notMatch(text, "you");
 });

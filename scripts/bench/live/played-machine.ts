@@ -6,8 +6,8 @@ import {
   type TaskStatus,
 } from "../../../src/cluster/index.ts";
 import { EventExchange } from "../../../src/daemon/history/event-exchange.ts";
-import { aboutTask, type ClusterEvent, taskStatusEvents } from "../../../src/events/index.ts";
 import { eventOf } from "../../../src/events/event.ts";
+import { aboutTask, type ClusterEvent, taskStatusEvents } from "../../../src/events/index.ts";
 import type { EventJournal } from "../../../src/events/io/event-journal.ts";
 import { Cell, type NodeId, type TaskId } from "../../../src/kernel/index.ts";
 import type { PeerNetwork } from "../../../src/network/index.ts";

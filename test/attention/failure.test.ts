@@ -1,0 +1,84 @@
+import t from "tap";
+import { endOfExited, newTaskRecord } from "../../src/agent/task-record.ts";
+import type { Scope } from "../../src/api/roles/scope.ts";
+import { sentenceFor } from "../../src/api/roles/sentences.ts";
+import { failureOf, isInterruption } from "../../src/attention/failure.ts";
+import { notFound } from "../../src/runtime/io/docker-images.ts";
+import { template } from "../builders.ts";
+
+/** In the agent's own words, so that a change of them shows here. */
+function ended(how: Partial<Parameters<typeof endOfExited>[2]>, name = ""): string {
+  const state = { kind: "exited", exitCode: 1, isOomKilled: false, error: "" } as const;
+  const end = { ...state, finishedAtMs: 0, lastOutput: "", ...how };
+  return endOfExited(newTaskRecord, { name, role: "main" }, end).message;
+}
+
+function told(message: string): readonly string[] {
+  const said = { message, template: template(), node: "n2", isRepeated: true };
+  const { reason, predicate, remedy, actions = [] } = failureOf(said);
+  return [reason, predicate(2), remedy, ...actions.map(({ command }) => command)];
+}
+
+t.test("what a node says of a task becomes a cause and a remedy", async (t) => {
+  const cases: readonly (readonly [message: string, ...start: string[]])[] = [
+    [
+      ended({ lastOutput: 'Cannot read "a". Giving up.' }, "cache"),
+      "crash_loop",
+      'keep ending with exit code 1 in the container cache, after printing "Cannot read "a". Giving up."',
+    ],
+    [ended({ exitCode: 137 }), "crash_loop", "keep being killed from outside"],
+    [
+      ended({ exitCode: 137, isOomKilled: true }),
+      "out_of_memory",
+      "keep being killed because n2 ran out of memory",
+    ],
+    [
+      notFound("registry.test/web:1", "unauthorized", undefined).message,
+      "image_unavailable",
+      "cannot start: the image registry.test/web:1 cannot be pulled: unauthorized",
+      "Correct the image's name, or, if it is private, give the cluster a login for its registry.",
+      "skein registry login registry.test",
+    ],
+    [
+      "The container is unhealthy: GET /up answered with status 500.",
+      "unhealthy",
+      "fail the health check: GET /up answered with status 500",
+    ],
+    [
+      "It does not listen yet on port 80, or only on its own localhost. It listens on port 3000: if that is meant, name it in the Compose file.",
+      "not_listening",
+      "do not listen on port 80, but on 3000",
+    ],
+    [
+      "The port 53 of this machine is taken, so the container shop-dns-1 cannot start: free it, or publish another.",
+      "start_failed",
+      "cannot start: the port 53 of n2 is taken",
+      "Free it, or publish another.",
+    ],
+    [
+      "Something new of a later version.",
+      "start_failed",
+      "cannot start: something new of a later version",
+    ],
+  ];
+  for (const [message, ...start] of cases) {
+    t.strictSame(told(message).slice(0, start.length), start);
+  }
+  t.ok(isInterruption(ended({ isInterrupted: true })), "the engine's end is not the task's fault");
+});
+
+t.test("what is hidden from a viewer in a task's message is hidden in a cause", async (t) => {
+  const viewer = { seesValues: false, isWholeCluster: true } as Scope;
+  for (const message of [
+    "The container is unhealthy: The command ended with exit code 1. Bad login. Tried hunter2",
+    "The container is unhealthy: The check of the image ended with exit code 1. Tried hunter2",
+    "The container is unhealthy: Its post_start hook 1 (login hunter2) failed: no",
+    "The container is unhealthy: GET /up?key=hunter2 answered with status 500.",
+    'The container c cannot be started: exec: "run. With hunter2": not found',
+    "The command run. With hunter2 is not an executable file of this machine.",
+  ]) {
+    const words = told(message);
+    t.match(words.join(), "hunter2");
+    t.notMatch(words.map((each) => sentenceFor(viewer, each)).join(), "hunter2");
+  }
+});

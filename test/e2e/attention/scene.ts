@@ -1,0 +1,211 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Test } from "tap";
+import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
+import { ApiClient, type Attention, type StatusView } from "../../../src/api/index.ts";
+import { socketTransport } from "../../../src/api/io/http-transport.ts";
+import { Mirror } from "../../live/mirror.ts";
+
+const patienceMs = 150_000;
+
+/** A fault, as somebody is to be told of it. */
+export type Expected = {
+  readonly object: string;
+  readonly reason: string;
+  readonly severity?: Attention["severity"];
+  readonly cause: RegExp;
+  readonly remedy?: RegExp;
+  /** Whose `skein status` is read; by default the last machine's, which is not the one watched. */
+  readonly askedOn?: DemoNode;
+  /** The facts hold no time for it, so that each machine has its own. */
+  readonly hasOwnTime?: true;
+};
+
+/** Real daemons on loopback, of which the first is watched all the time. */
+export class Scene implements AsyncDisposable {
+  readonly directory: string;
+  readonly nodes: DemoNode[] = [];
+  /** Every thing that the watch has ever shown. */
+  readonly shown: Attention[] = [];
+  readonly #mirror = new Mirror();
+  readonly #ending = new AbortController();
+  readonly #namespaces = new Set<string>();
+  readonly #subnet: string;
+  #watching: Promise<void> | undefined;
+
+  constructor(directory: string, subnet: string) {
+    this.directory = directory;
+    this.#subnet = subnet;
+  }
+
+  node(number: number): DemoNode {
+    const node = this.nodes[number - 1];
+    if (node === undefined) throw new Error(`There is no n${number}.`);
+    return node;
+  }
+
+  /** `variables` are those of its daemon alone. */
+  async add({
+    runtime = "process",
+    flags = [],
+    variables = [],
+  }: {
+    readonly runtime?: string;
+    readonly flags?: readonly string[];
+    readonly variables?: readonly string[];
+  } = {}): Promise<DemoNode> {
+    const [first] = this.nodes;
+    const number = this.nodes.length + 1;
+    const node = new DemoNode({
+      name: `n${number}`,
+      address: `${this.#subnet}.${number}`,
+      directory: this.directory,
+      runtime,
+      flags: ["--timing=lan", "--names=off", ...flags],
+      program: ["env", ...variables, skein],
+    });
+    this.nodes.push(node);
+    const token = (await first?.skein("token", "create"))?.stdout.trim() ?? "";
+    await node.start(first && { seed: `${first.address}:7946`, token });
+    this.#watching ??= this.#watch(node);
+    await this.until(`n${number} is ready`, () =>
+      this.#mirror.rows("nodes").some(({ name, cpu }) => name === node.name && cpu.capacityMillis),
+    );
+    return node;
+  }
+
+  get mirror(): Pick<Mirror, "rows"> {
+    return this.#mirror;
+  }
+
+  /** Deploys a project, and returns when that is accepted. */
+  async up(name: string, services: object, rest: object = {}): Promise<void> {
+    this.#namespaces.add(name);
+    const file = join(this.directory, `${name}.yaml`);
+    writeFileSync(file, JSON.stringify({ name, services, ...rest }));
+    await this.type(`skein up -d -f ${file}`);
+  }
+
+  /** In a folder that has no project. @throws unless it ends with one of `statuses`. */
+  async type(line: string, { on = this.node(1), statuses = [0] } = {}): Promise<string> {
+    const folder = join(this.directory, "elsewhere");
+    mkdirSync(folder, { recursive: true });
+    const script = `skein() { "${skein}" "$@"; }; cd ${folder}; ${line}`;
+    const env = { SKEIN_HOST: on.socketPath };
+    const { status, stdout, stderr } = await capture("sh", ["-c", script], { env });
+    if (statuses.includes(status)) return stdout;
+    throw new Error(`\`${line}\` ends with ${status}: ${stdout}${stderr}`);
+  }
+
+  /** Types the command of one of its actions. */
+  async act({ actions }: Attention, label: RegExp): Promise<void> {
+    const action = actions.find((each) => label.test(each.label));
+    if (action === undefined) throw new Error(`no ${label} among ${JSON.stringify(actions)}`);
+    await this.type(action.command);
+  }
+
+  async serves(id: string, count = 1): Promise<void> {
+    await this.until(`${count} of ${id} serve`, () =>
+      this.#mirror
+        .rows("services")
+        .some((row) => row.id === id && row.updated === count && row.running === count),
+    );
+  }
+
+  /** The watch tells of it, and `skein status` in the same words; what only looks can be typed. */
+  async tells(t: Test, expected: Expected): Promise<Attention> {
+    const { object, cause, remedy = /./, askedOn = this.node(this.nodes.length) } = expected;
+    const item = await this.until(`${object} is told of as ${cause}, also by status`, async () => {
+      const found = this.#find(expected).find((each) => cause.test(each.cause));
+      if (found === undefined) return undefined;
+      const other = (await askedOn.get<StatusView>("/v1/status"))?.attention ?? [];
+      const isAlike = other.some(
+        ({ id, since }) => id === found.id && (expected.hasOwnTime || since === found.since),
+      );
+      if (!isAlike) return undefined;
+      const text = await this.type("skein status", { on: askedOn });
+      const lines = [found.cause, found.remedy, ...found.actions.map(({ command }) => command)];
+      return lines.every((line) => text.includes(line)) && found;
+    });
+    t.comment(`${item.cause} ${item.remedy} [${item.actions.map(({ label }) => label)}]`);
+    t.equal(item.severity, expected.severity ?? "broken");
+    t.match(item.remedy, remedy);
+    for (const { kind, command } of item.actions) {
+      if (kind === "why" || kind === "logs") await this.type(command);
+    }
+    return item;
+  }
+
+  async isOver(t: Test, item: Pick<Attention, "object" | "reason">): Promise<void> {
+    await this.until(`${item.object} is well`, () => this.#find(item).length === 0);
+    t.pass("and it goes when it is over");
+  }
+
+  async until<Value>(
+    what: string,
+    look: () => Value | Promise<Value>,
+  ): Promise<Exclude<Value, false | undefined>> {
+    for (const deadline = performance.now() + patienceMs; ; await sleep(100)) {
+      const value = await look();
+      if (value !== false && value !== undefined) return value as Exclude<Value, false | undefined>;
+      if (performance.now() < deadline) continue;
+      const shown = this.#mirror.rows("attention").map(({ id, cause }) => `${id}: ${cause}`);
+      throw new Error(`Still not: ${what}. The watch shows:\n${shown.join("\n")}`);
+    }
+  }
+
+  /** Removes what was deployed, and waits until it has ended. */
+  async clear(): Promise<void> {
+    const client = new ApiClient(socketTransport(this.node(1).socketPath));
+    const { signal } = this.#ending;
+    for (const namespace of this.#namespaces) {
+      await client.call("removeNamespace", { params: { namespace }, signal });
+    }
+    this.#namespaces.clear();
+    await this.until("no task is left", () =>
+      this.#mirror.rows("tasks").every(({ status }) => status === "unknown"),
+    );
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    try {
+      await this.clear();
+    } finally {
+      this.#ending.abort();
+      await this.#watching;
+      await Promise.all(this.nodes.map((node) => node.remove()));
+    }
+  }
+
+  #find({ object, reason }: Pick<Attention, "object" | "reason">): readonly Attention[] {
+    return this.#mirror
+      .rows("attention")
+      .filter((each) => each.object === object && each.reason === reason);
+  }
+
+  /** Also across a restart of the daemon. */
+  async #watch({ socketPath }: DemoNode): Promise<void> {
+    const client = new ApiClient(socketTransport(socketPath));
+    const { signal } = this.#ending;
+    while (!signal.aborted) {
+      try {
+        const query = { after: this.#mirror.index };
+        for await (const document of client.stream("watch", { query, signal })) {
+          this.#mirror.take(document);
+          this.shown.push(...(document.attention?.put ?? []));
+        }
+      } catch {
+        await sleep(100);
+      }
+    }
+  }
+}
+
+/** A service of the process runtime that runs a line of shell. */
+export function program(line: string, rest: object = {}): object {
+  const command = ["-c", line.replaceAll("$", "$$$$")];
+  return { image: "/bin/sh", command, stop_grace_period: "1s", ...rest };
+}
+
+export const rests = "exec sleep 3600";
