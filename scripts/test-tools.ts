@@ -14,6 +14,7 @@ const packages: readonly Package[] = [
   { name: "tcpdump", file: "/usr/bin/tcpdump" },
   { name: "nftables", file: "/usr/sbin/nft" },
   { name: "pebble", file: "/usr/bin/pebble" },
+  { name: "prometheus", file: "/usr/bin/prometheus" },
   { name: "curl", file: "/usr/bin/curl" },
   { name: "openssl", file: "/usr/bin/openssl" },
   { name: "gcc", file: "/usr/bin/gcc" },

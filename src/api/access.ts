@@ -1,9 +1,12 @@
 import type { Grant } from "../cluster/index.ts";
 
+/** At the metrics, and only there, a proof counts that was made for those of all machines. */
+export type TokenUse = { readonly isForMetrics: boolean };
+
 /** Who may use the API from other machines, and until when. */
 export interface ApiAccess {
   /** Why this bearer token does not allow it now; undefined when it does. */
-  refusalOf(bearer: string | undefined): string | undefined;
+  refusalOf(bearer: string | undefined, use?: TokenUse): string | undefined;
   /** What the token of this id allows; undefined where it is gone. */
   grantOf(tokenId: string): Grant | undefined;
   /**

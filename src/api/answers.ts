@@ -82,6 +82,7 @@ export const answers = {
   watchEvents: async () => (await event()).eventsViewSchema,
   listFigures: async () => (await import("./figure-views.ts")).figuresViewSchema,
   figureHistory: async () => (await import("./figure-views.ts")).figureHistorySchema,
+  scraping: async () => (await import("./figure-views.ts")).scrapingSchema,
   watch: async () => (await import("./watch-views.ts")).watchDocumentSchema,
   listAttention: async () => z.array((await import("./attention-views.ts")).attentionSchema),
   listIntents: async () => z.array((await intent()).intentViewSchema),

@@ -7,7 +7,7 @@ import { deliveryRoutes } from "./delivery-routes.ts";
 import type { RouteName } from "./endpoints.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { seenVersion, seenVersions } from "./expecting.ts";
-import { figureRoutes } from "./figure-routes.ts";
+import { figureRoutes, metricsRoutes } from "./figure-routes.ts";
 import { firewallRoutes } from "./firewall-routes.ts";
 import { imageRoutes } from "./image-routes.ts";
 import { intentRoutes, queueQuery } from "./intent-routes.ts";
@@ -66,6 +66,7 @@ export const routes = {
   },
   ...nodeRoutes,
   ...figureRoutes,
+  ...metricsRoutes,
   ...firewallRoutes,
   ...upgradeRoutes,
   ...eventRoutes,
@@ -309,6 +310,7 @@ export type Handlers = {
 };
 
 export type FigureHandlers = Pick<Handlers, keyof typeof figureRoutes>;
+export type MetricsHandlers = Pick<Handlers, keyof typeof metricsRoutes>;
 export type FirewallHandlers = Pick<Handlers, keyof typeof firewallRoutes>;
 export type UpgradeHandlers = Pick<Handlers, keyof typeof upgradeRoutes>;
 export type WatchHandlers = Pick<Handlers, keyof typeof watchRoutes>;

@@ -63,6 +63,7 @@ const endpoints = {
   watchEvents: "GET /v1/watch/events",
   listFigures: "GET /v1/figures",
   figureHistory: "GET /v1/figures/history",
+  scraping: "GET /v1/scraping",
   watch: "GET /v1/watch",
   listAttention: "GET /v1/attention",
   listIntents: "GET /v1/intents",
@@ -104,6 +105,9 @@ export const routeNames: readonly RouteName[] = Object.keys(endpoints) as RouteN
 
 /** `PUT` and `GET` of `/DIGEST?size=BYTES` below it carry the bytes of a piece. */
 export const piecesPath = "/v1/content/pieces";
+
+/** For Prometheus: the metrics of the machine that is asked, and where all machines are. */
+export const metricsPaths = { own: "/metrics", targets: "/metrics/targets" } as const;
 
 /** Where a console begins: a request that asks for an `Upgrade` to this protocol. */
 export const consolePath = "/v1/console";

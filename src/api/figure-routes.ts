@@ -41,3 +41,8 @@ export const figureRoutes = {
     body: undefined,
   },
 } as const;
+
+export const metricsRoutes = {
+  /** What a Prometheus has to be told to trust the machines. */
+  scraping: { params: nothing, query: nothing, body: undefined },
+} as const;

@@ -30,7 +30,9 @@ export const figuresViewSchema = z.object({
       /** Of a task. */
       taskId: z.string().optional(),
       node: z.string().optional(),
-      /** Of a route: those that it leads to. */
+      cpuLimitMillis: z.number().optional(),
+      memoryLimitBytes: z.number().optional(),
+      /** Of a task, its own; of a route, those that it leads to. Without their namespace. */
       services: z.array(z.string()).optional(),
     }),
   ),
@@ -48,6 +50,14 @@ export const figureHistorySchema = z.object({
   /** A figure that was never known is absent. */
   series: z.partialRecord(figuresSchema.keyof(), z.array(figure)),
   unreachable: z.array(z.string()),
+});
+
+export const scrapingSchema = z.object({
+  /** The cluster's CA, and the name that it has put into the certificate of every machine. */
+  caPem: z.string(),
+  serverName: z.string(),
+  /** Of all machines, the voters first. */
+  addresses: z.array(z.string()),
 });
 
 export type Figures = z.infer<typeof figuresSchema>;

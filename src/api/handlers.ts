@@ -20,6 +20,7 @@ import type {
   FigureHandlers,
   FirewallHandlers,
   Handlers,
+  MetricsHandlers,
   RouteRequest,
   SupplyHandlers,
   UpgradeHandlers,
@@ -114,6 +115,7 @@ export function makeHandlers(
   Handlers,
   | keyof SupplyHandlers
   | keyof FigureHandlers
+  | keyof MetricsHandlers
   | keyof FirewallHandlers
   | keyof UpgradeHandlers
   | keyof WatchHandlers

@@ -19,7 +19,7 @@ export { ApiClient, type ApiTransport, BareClient } from "./client.ts";
 export type { CreatedToken, RecoveryView, StatusView, TokenView, Whoami } from "./cluster-views.ts";
 export type { Handlers, RouteName } from "./contract.ts";
 export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
-export { consolePath, maxConsoleFrameBytes, maxRequestBytes } from "./endpoints.ts";
+export { consolePath, maxConsoleFrameBytes, maxRequestBytes, metricsPaths } from "./endpoints.ts";
 export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
 export type { FigureHistory, Figures, FiguresView } from "./figure-views.ts";
 export type { FirewallView, OpenPort } from "./firewall-views.ts";

@@ -1,10 +1,11 @@
 /** The side of the HTTP contract that answers: only a daemon needs it. */
 
-export type { ApiAccess } from "./access.ts";
+export type { ApiAccess, TokenUse } from "./access.ts";
 export { changeOf, withRevision } from "./changes.ts";
 export type {
   FigureHandlers,
   FirewallHandlers,
+  MetricsHandlers,
   RouteRequest,
   SupplyHandlers,
   UpgradeHandlers,
@@ -27,6 +28,6 @@ export { quorumView, rolloutText } from "./status-view.ts";
 export { portTexts } from "./task-network.ts";
 export { tokenView } from "./token-view.ts";
 export { validationText } from "./validation-text.ts";
-export { type Facts, serviceView, taskView, taskViews } from "./views-of-state.ts";
+export { type Facts, serviceView, serviceViews, taskView, taskViews } from "./views-of-state.ts";
 export { volumeViewSchema } from "./volume-views.ts";
 export { topics } from "./watch-routes.ts";

@@ -2,12 +2,12 @@ import { type Command, Help, type HelpConfiguration } from "commander";
 
 /** The commands under their headings, in the order in which help lists them. */
 const groups: Readonly<Record<string, string>> = {
-  "Every day:": "up down ls ps logs exec run once inspect status ui",
+  "Every day:": "up down ls ps top logs exec run once inspect status ui",
   "Change what runs:": "restart stop start scale rm rollback rollout promote job cron",
   "Find out why:": "why events history plan doctor",
   "Compose files and images:": "config lint convert export build pull image registry",
   "Data and traffic:": "cp port-forward volume secret config-file ns route certificate ca",
-  "Machines:": "install upgrade uninstall daemon node token firewall",
+  "Machines:": "install upgrade uninstall daemon node token firewall prometheus",
   "The cluster's state:": "backup restore voters queue recover",
   "This command:": "completion version help",
 };

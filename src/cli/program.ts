@@ -19,6 +19,7 @@ import { addImages } from "./groups/images.ts";
 import { addJobs } from "./groups/jobs.ts";
 import { addKeeping } from "./groups/keeping.ts";
 import { addManifests } from "./groups/manifests.ts";
+import { addMeasuring } from "./groups/measuring.ts";
 import { addNamespaces } from "./groups/namespaces.ts";
 import { addNodes } from "./groups/nodes.ts";
 import { addRegistries } from "./groups/registries.ts";
@@ -56,6 +57,7 @@ export function makeProgram(version: string): Command {
   program.option("--here", "keep names and lists to the project in this folder");
   addSeeing(program);
   addViewing(program);
+  addMeasuring(program);
   addNodes(program);
   addFirewall(program);
   addUpgrade(program);

@@ -19,6 +19,7 @@ import type { Measuring } from "./figures/start-figures.ts";
 import type { Firewall } from "./firewall/start-firewall.ts";
 import { ClusterEvents } from "./history/cluster-events.ts";
 import type { EventRecorder } from "./history/event-recorder.ts";
+import { startMetrics } from "./metrics/start-metrics.ts";
 import { startInquiries } from "./names/start-inquiries.ts";
 import { shareSocket } from "./operators.ts";
 import { pathsOf, systemDataDirectory } from "./paths.ts";
@@ -135,11 +136,17 @@ export async function startApi(
     clock,
   });
   const api = logger.child({ part: "api" });
+  const metrics = startMetrics({
+    facts: backend.facts,
+    figures: parts.figures,
+    caPem: credentials.caPem,
+  });
   const handlers = {
     ...makeHandlers(backend),
     ...live.handlers,
     ...supplies.handlers,
     ...parts.figures.handlers,
+    ...metrics.handlers,
     ...parts.firewall.handlers,
     ...parts.upgrades.handlers,
   };
@@ -155,6 +162,7 @@ export async function startApi(
     handlers,
     surroundings: { facts: backend.facts, intents: changes.intents.views },
     content: supplies.content,
+    metrics,
     consoles: { open: consoles.open, clock },
     ending,
     logger: api,

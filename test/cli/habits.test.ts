@@ -117,6 +117,9 @@ t.test("A guess with one meaning does what our own words do", async (t) => {
     "kubectl cp --retries 3 shop/web.1:/a a -c side": "cp -c side shop/web.1:/a a",
     "kubectl port-forward --address 0.0.0.0 svc/db :5432 80":
       "port-forward --address 0.0.0.0 svc/db :5432 80",
+    "docker stats --no-stream web": "top --once web",
+    "compose stats": "--here top",
+    "kubectl top po -A --sort-by=memory": "top -A --sort memory --once tasks",
     "-p shop ps --format json": "ps -n shop --json",
     "get -n shop po -A -owide": "ps -n shop -A -o wide",
     "docker compose -f a.yml -p shop logs -ft --no-color web":
@@ -165,7 +168,7 @@ t.test("Flags of exec may follow the service; those of its command are left alon
 
 t.test("What is only near is offered with one's own arguments, and not run", async (t) => {
   const cases = {
-    "--host /none top web -n shop": "--host /none exec -n shop web ps",
+    "--host /none docker top web -n shop": "--host /none top -n shop --once web",
     "compose run --service-ports -e A=1 web rake -T": "once -e A=1 web rake -T",
     "service create -n shop -p 80:80 nginx": "up -n shop",
     "compose rm -f web": "--here rm web",

@@ -6,9 +6,12 @@ import type { ClusterKey } from "../../src/network/io/cluster-key.ts";
 import {
   type Credentials,
   createCluster,
+  hasAnyNodeName,
   issue,
+  newTlsKey,
   validityOf,
 } from "../../src/network/io/credentials.ts";
+import { createAuthority, createNodeCertificate } from "../../src/network/io/x509.ts";
 import type { RaftStatus } from "../../src/raft/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { matchWhole } from "../match-whole.ts";
@@ -121,7 +124,7 @@ t.test("a vote that comes back in time keeps the key", async (t) => {
 const hourMs = 3_600_000;
 const lifetimeMs = 90 * hourMs;
 
-async function startCertificates(aheadMs = 0) {
+async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
   const real = new VirtualClock(Date.UTC(2026, 0, 1));
   /** How far the machine's wall clock is ahead. */
   const wall = { aheadMs };
@@ -137,7 +140,7 @@ async function startCertificates(aheadMs = 0) {
     nowMs: clock.now(),
     lifetimeMs,
   });
-  const credentials = new Cell<Credentials>(cluster);
+  const credentials = new Cell<Credentials>({ ...cluster, ...own });
   const voters = {
     answer: true,
     asked: 0,
@@ -183,6 +186,25 @@ async function startCertificates(aheadMs = 0) {
   };
   return { clock, wall, credentials, voters, saved, inProxy, proxy, loop, hours, moment };
 }
+
+t.test("a certificate without the name for Prometheus is renewed after a minute", async (t) => {
+  const { caPem, caKeyPem } = await createAuthority("CN=earlier");
+  const tlsCertificatePem = await createNodeCertificate({
+    ...{ caPem, caKeyPem, nodeId: n1, publicKeyPem: newTlsKey().publicKeyPem },
+    hostName: "other.invalid",
+    untilMs: Date.UTC(2027, 0, 1),
+  });
+  const { credentials, voters, loop, hours, moment } = await startCertificates(0, {
+    tlsCertificatePem,
+  });
+  await moment();
+  t.equal(voters.asked, 0);
+  for (let look = 0; look < 6; look += 1) await moment();
+  t.ok(hasAnyNodeName(credentials.get()));
+  await hours(2);
+  t.equal(voters.asked, 1, "once");
+  await loop[Symbol.asyncDispose]();
+});
 
 t.test("certificates are renewed when a third of their time is over, the key too", async (t) => {
   const { clock, credentials, voters, saved, inProxy, loop, hours } = await startCertificates();

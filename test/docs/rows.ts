@@ -14,6 +14,7 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
       A6: "A daemon that stops leaves its containers running, and adopts them again",
       A7: "What was acknowledged survives the death of all daemons at once",
       A9: "The same on one machine and on a hundred",
+      A11: "What each machine has, what is reserved of it, and what is used",
       A12: "From two bare machines to a page over HTTPS in four commands",
     },
   ],
@@ -137,6 +138,13 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
       M10: "Image, manifest, one command, done",
       M12: "Projects run as they were written for Compose or Swarm",
       O5: "Applications are kept apart: safe by default, stricter or looser on request",
+    },
+  ],
+  [
+    "Figures",
+    {
+      N1: "Use of containers and machines, by `top` and for Prometheus",
+      N4: "Rate, errors and latency of each route; ids of traces are passed on",
     },
   ],
   [

@@ -50,7 +50,7 @@ t.test(
     t.equal(await printed("skein ps -aq web db"), "kinds/web.1\nkinds/web.2\nkinds/db.1\n");
     t.match(await printed("skein logs -t --no-log-prefix deploy/db"), /^\d{4}-\S+Z hello\n$/);
     t.match(await printed("script -qec 'skein exec db busybox tty' /dev/null"), "/dev/pts/");
-    t.match(await byHint("skein top db"), "sleep 999");
+    t.match(await byHint("skein compose top db"), /^kinds\/db\.1 +n1 /m);
 
     await printed("skein compose cp compose.yaml db:/data/");
     await printed("echo x | skein exec -T db -- sh -c 'grep x > /mark'");

@@ -155,6 +155,8 @@ const ofServices: readonly Situation[] = [
   { fits: /^skein (?:secret|config-file) create /, after: [steps.dropFresh] },
   { fits: /^skein registry logout$/, before: [login.replace(" registry.example.com", "")] },
   { fits: /^skein (?:logs|events) (?:.* )?(?:-f|--follow)\b/, isEndless: true },
+  { fits: /^skein (?:--here )?top\b/, shows: /CPU|REQ|cpuMillis/ },
+  { fits: /^skein prometheus /, shows: /skein-token/ },
   { fits: /^skein why .*--at /, before: [steps.aDayLater], shows: /at [\d -]*14:05:00 .*Placed/s },
   {
     fits: /^skein (?:help|completion|version|--version|--help|status|ls|ps|top|inspect|describe|logs|events|why|history|exec|export|ca|backup)\b/,

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { createServer } from "node:net";
 import t, { type Test } from "tap";
+import { sumOfTraffic, trafficFigures } from "../../src/figures/index.ts";
 import { seededRandom, silentLogger, taskId } from "../../src/kernel/index.ts";
 import type { RoutePlan } from "../../src/proxy/index.ts";
 import { Crew } from "../../src/proxy/io/workers/crew.ts";
@@ -75,6 +76,16 @@ t.test("uses and load are counted over all workers, and all follow a table", asy
     many(async () => (await shakeHands(httpsPort)).destroy()),
     "all have the keys",
   );
+});
+
+t.test("the requests of a route are counted over all workers, and told once", async (t) => {
+  await route({ hostRoutes: [hostRoute("a.test", quick)] });
+  await crew.traffic();
+  await many(visit);
+  const { routes } = await crew.traffic();
+  t.equal(routes.length, 2, "each has some");
+  t.equal(trafficFigures(sumOfTraffic(routes.map(({ row }) => row))).requestsPerSecond, crowd);
+  t.strictSame((await crew.traffic()).routes, []);
 });
 
 t.test("a rate limit is one for all workers, and each route has its own", async (t) => {

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { authorOf } from "../../cluster/index.ts";
-import type { ApiAccess } from "../access.ts";
+import type { ApiAccess, TokenUse } from "../access.ts";
 import { ApiError } from "../problem.ts";
 import type { Guard, Surroundings } from "../roles/guard.ts";
 
@@ -15,8 +15,8 @@ export class Gate {
     this.#surroundings = options.surroundings;
   }
 
-  whyUnauthorized({ headers }: IncomingMessage): string | undefined {
-    return this.#access?.refusalOf(/^Bearer (\S+)$/.exec(headers.authorization ?? "")?.[1]);
+  whyUnauthorized({ headers }: IncomingMessage, use?: TokenUse): string | undefined {
+    return this.#access?.refusalOf(/^Bearer (\S+)$/.exec(headers.authorization ?? "")?.[1], use);
   }
 
   /** Only of one that was checked. */

@@ -17,6 +17,7 @@ import type { DoorName } from "../roles/permissions.ts";
 import { validationText } from "../validation-text.ts";
 import { type LifeOf, type OpenConsole, serveConsoles } from "./console-upgrade.ts";
 import { Gate } from "./gate.ts";
+import { type Metrics, serveMetrics } from "./metrics-routes.ts";
 import { servePieceRoutes } from "./piece-routes.ts";
 
 declare module "fastify" {
@@ -50,6 +51,7 @@ type ServerOptions = {
   /** Absent where nothing runs that a console could be opened to. */
   readonly consoles?: { readonly open: OpenConsole; readonly clock: Clock };
   readonly content?: Content;
+  readonly metrics?: Metrics;
   readonly front?: Front;
   readonly logger: Logger;
 };
@@ -89,10 +91,10 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
     return AbortSignal.any([over.signal, ending]);
   };
   app.addHook("onRequest", async (request) => {
-    const refusal = gate.whyUnauthorized(request.raw);
+    const { way } = request.routeOptions.config;
+    const refusal = gate.whyUnauthorized(request.raw, { isForMetrics: way === "metrics" });
     if (refusal !== undefined) throw new ApiError("unauthorized", refusal);
-    if (!request.is404)
-      (await gate.guardOf(request.raw))?.checkWay(request.routeOptions.config.way);
+    if (!request.is404) (await gate.guardOf(request.raw))?.checkWay(way);
   });
   if (consoles !== undefined) {
     serveConsoles(app.server, { ...consoles, gate, lifeOf, signal });
@@ -111,6 +113,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   });
 
   if (options.content !== undefined) servePieceRoutes(app, options.content, lifeOf);
+  if (options.metrics !== undefined) serveMetrics(app, options.metrics, lifeOf);
 
   await rm(socketPath, { force: true });
   app.addHook("preClose", async () => app.server.closeAllConnections());

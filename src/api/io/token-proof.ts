@@ -34,6 +34,14 @@ export function prove(secret: string, proof: Proof): string {
   return sign(null, textOf(proof), privateKeyOf(secret)).toString("base64url");
 }
 
+/** Stands in a proof where a machine is named. No machine is called so. */
+export const forMetrics = "metrics";
+
+/** Proves it to every machine, for its metrics alone: Prometheus sends all of them the same. */
+export function proveForMetrics(secret: string, tokenId: string): string {
+  return prove(secret, { tokenId, nodeId: forMetrics });
+}
+
 export function isProved(publicKey: string, proof: Proof, signature: string): boolean {
   if (signature.length !== signatureLength) return false;
   const { createPublicKey, verify } = process.getBuiltinModule("node:crypto");

@@ -206,6 +206,7 @@ export const permissions: { readonly [Name in RouteName]: Permission<Name> } = {
   watch: { role: "viewer", admits: inQuery, shows: whole },
   listAttention: { role: "viewer", admits: inQuery, shows: whole },
   listFigures: { role: "viewer", admits: inQuery, shows: shown.figures },
+  scraping: { role: "viewer", admits: wholeCluster, shows: whole },
   figureHistory: { role: "viewer", admits: ownFigures, shows: whole },
   listIntents: { role: "viewer", admits: anybody, shows: shown.intents },
   cancelIntent: { role: "deploy", admits: ownIntent, shows: whole },

@@ -30,10 +30,7 @@ export async function createToken(
       "--uses counts machines that join. A token for clients is good until it ends: give it a short --ttl";
     throw new CliError("usage", message);
   }
-  const ttlMs = parseDurationMs(options.ttl);
-  if (ttlMs < minTtlMs || ttlMs > maxTtlMs) {
-    throw new CliError("usage", `--ttl takes a duration from 1s to 365d, not "${options.ttl}"`);
-  }
+  const ttlMs = ttlOf(options.ttl);
   const created = await session.client.call("createToken", {
     body: { role, ttlMs, ...(uses === undefined ? {} : { uses }) },
     signal: session.signal,
@@ -45,6 +42,12 @@ export async function createToken(
   session.note(`join another machine with (good for ${machines}):\n  ${created.joinCommand}\n`);
   const flags = `--join ${created.joinCommand.split(" ").at(-1)} --token ${created.token}`;
   session.note(`or, to run it as a service, add to its install command:\n  ${flags}\n`);
+}
+
+export function ttlOf(text: string): number {
+  const ttlMs = parseDurationMs(text);
+  if (ttlMs >= minTtlMs && ttlMs <= maxTtlMs) return ttlMs;
+  throw new CliError("usage", `--ttl takes a duration from 1s to 365d, not "${text}"`);
 }
 
 /** Undefined where it may admit any number. */

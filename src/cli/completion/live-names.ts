@@ -33,6 +33,7 @@ export const liveNames: Readonly<Record<string, Names>> = {
   SERVICE: services,
   OBJECT: services,
   NODE: async ({ client, signal }) => namesOf(await client.call("listNodes", { signal })),
+  LIST: async () => ["tasks", "services", "nodes", "routes"],
   VOLUME: async ({ client, signal }) =>
     namesOf((await client.call("listVolumes", { signal })).volumes),
   NAMESPACE: namespaces,

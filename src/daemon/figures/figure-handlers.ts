@@ -79,7 +79,7 @@ function nodesMeant({ nodes }: ClusterState, wanted: string | undefined): readon
   if (wanted === undefined) return [...nodes.keys()];
   const found = nodes.values().find(({ id, name }) => name === wanted || id === wanted);
   if (found !== undefined) return [found.id];
-  throw new ApiError("not_found", `There is no machine ${wanted}. See: skein nodes`);
+  throw new ApiError("not_found", `There is no machine "${wanted}". See: skein node ls`);
 }
 
 function hasRoutes(

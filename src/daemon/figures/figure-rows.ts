@@ -18,6 +18,7 @@ import {
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../kernel/index.ts";
 import { countedRoutesOf } from "../../proxy/index.ts";
 import type { Present } from "./recorder.ts";
+import { limitsOf } from "./task-limits.ts";
 
 type Row = FiguresView["rows"][number];
 
@@ -48,6 +49,8 @@ export const rowsOf: Readonly<Record<string, (facts: RowFacts) => Row[]>> = {
       namespace: splitServiceKey(task.service).namespace,
       taskId: task.id,
       node: nodeName(facts.state, task.nodeId),
+      services: [splitServiceKey(task.service).name],
+      ...limitsOf(facts.state, task),
       ...figuresOf(usage, undefined),
     })),
 

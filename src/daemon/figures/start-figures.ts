@@ -1,9 +1,15 @@
 import type { Agent } from "../../agent/index.ts";
 import type { FigureHandlers } from "../../api/server.ts";
-import type { Observations } from "../../cluster/index.ts";
-import { TaskMeter } from "../../figures/index.ts";
+import type { MachineUsage, Observations } from "../../cluster/index.ts";
+import {
+  type Entry,
+  TaskMeter,
+  type TaskTotals,
+  type Traffic,
+  type Transferred,
+} from "../../figures/index.ts";
 import { kernelCounters } from "../../figures/io/control-groups.ts";
-import type { ReadableCell } from "../../kernel/index.ts";
+import type { ReadableCell, TaskId } from "../../kernel/index.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
 import type { PeerNetwork } from "../../network/index.ts";
 import { countedRoutesOf } from "../../proxy/index.ts";
@@ -15,7 +21,17 @@ import { TrafficLedger } from "./traffic-ledger.ts";
 
 const protocol = "/skein/usage/1";
 
+/** The counters as they stand. */
+export type Readings = {
+  readonly machine: MachineUsage | undefined;
+  readonly transferred: Transferred | undefined;
+  readonly totals: ReadonlyMap<TaskId, TaskTotals>;
+  readonly routes: readonly Entry<Traffic>[];
+  readonly isProxyUp: boolean;
+};
+
 export type Measuring = {
+  read(options: { readonly signal: AbortSignal }): Promise<Readings>;
   readonly taskMeter: TaskMeter;
   /** Whoever reads it at its own pace feeds the history too. */
   readonly machineMeter: MachineMeter;
@@ -47,7 +63,7 @@ export function startFigures(
       const spec = state.get().services.get(service)?.spec;
       return spec !== undefined && countedRoutesOf(spec).includes(name);
     },
-    sleep: clock.sleep,
+    clock,
   });
   const recorder = new Recorder({
     state,
@@ -85,6 +101,13 @@ export function startFigures(
 
   const machine = machineMeter(base.paths.data);
   return {
+    read: async (wanted) => ({
+      routes: await traffic.totals(wanted),
+      machine: recorder.machine,
+      transferred: kernelCounters.transferredByMachine(),
+      totals: taskMeter.read(),
+      isProxyUp: proxy.isAttached,
+    }),
     taskMeter,
     machineMeter: {
       read: async () => {

@@ -1,4 +1,5 @@
 import { type Entry, type Subject, sumOfTraffic, type Traffic } from "../../figures/index.ts";
+import type { Clock } from "../../kernel/index.ts";
 import type { ProxyClient } from "../../proxy/io/proxy-client.ts";
 
 /** A proxy that is silent for longer holds up no sample. What it tells later goes into the next. */
@@ -11,7 +12,7 @@ type LedgerOptions = {
   readonly proxy: Pick<ProxyClient, "takeTraffic">;
   /** Whether the route still leads to that service. */
   readonly exists: (route: Subject) => boolean;
-  readonly sleep: (ms: number, options: Cancellable) => Promise<void>;
+  readonly clock: Pick<Clock, "sleep">;
 };
 
 /** The one who takes the proxy's counts: for the step that is under way, and for all time. */
@@ -62,7 +63,7 @@ export class TrafficLedger {
         this.#taking = undefined;
       });
     const over = new AbortController();
-    const waited = this.#options.sleep(patienceMs, {
+    const waited = this.#options.clock.sleep(patienceMs, {
       signal: AbortSignal.any([signal, over.signal]),
     });
     await Promise.race([this.#taking, waited.catch(() => undefined)]);

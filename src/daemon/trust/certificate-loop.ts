@@ -8,7 +8,12 @@ import {
   Wakeup,
 } from "../../kernel/index.ts";
 import type { AdmissionDesk } from "../../network/io/admission.ts";
-import { type Credentials, newTlsKey, validityOf } from "../../network/io/credentials.ts";
+import {
+  type Credentials,
+  hasAnyNodeName,
+  newTlsKey,
+  validityOf,
+} from "../../network/io/credentials.ts";
 
 /** Renewed when a third of the time has passed: two thirds are left for another try. */
 const renewAfter = 1 / 3;
@@ -21,6 +26,8 @@ const clockSetMs = 60_000;
 /** Clocks are set while a daemon runs: that is seen so soon, and costs a comparison. */
 const lookMaxMs = 5_000;
 const renewAgainMaxMs = 3_600_000;
+/** A certificate that only lacks a name is not worth a request while the daemon finds its feet. */
+const settleMs = 60_000;
 const retryMaxMs = 300_000;
 const attemptMs = 30_000;
 
@@ -50,6 +57,8 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
   let inProxy = credentials.get();
   let problem: string | undefined;
   let renewed: { readonly atMs: number; readonly clockSetTo: number } | undefined;
+  let isNamed = hasAnyNodeName(inProxy);
+  const startedAtMs = clock.monotonic();
   const { fromMs, untilMs } = validityOf(credentials.get());
   /** Often enough, however short-lived certificates are. */
   const share = Math.max(1_000, (untilMs - fromMs) / 20);
@@ -57,10 +66,12 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
 
   /**
    * Where the clocks of this machine and of the one that certifies it differ, no certificate is
-   * ever in its time: another is asked for when the clock was set, and now and then.
+   * ever in its time: another is asked for when the clock was set, and now and then. So it is
+   * where a voter of an earlier version leaves out the name by which Prometheus knows a node.
    */
   function isDue(): boolean {
-    if (isInItsTime(validityOf(credentials.get()), clock.now())) return false;
+    const lacksName = !isNamed && clock.monotonic() - startedAtMs >= settleMs;
+    if (!lacksName && isInItsTime(validityOf(credentials.get()), clock.now())) return false;
     if (renewed === undefined || clock.monotonic() - renewed.atMs >= renewAgainMs) return true;
     return Math.abs(clockSetTo(clock) - renewed.clockSetTo) > clockSetMs;
   }
@@ -73,6 +84,7 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
       const latest = { ...credentials.get(), ...issued, tlsKeyPem: privateKeyPem };
       options.save(latest);
       credentials.set(latest);
+      isNamed = hasAnyNodeName(latest);
       renewed = { atMs: clock.monotonic(), clockSetTo: clockSetTo(clock) };
       const { untilMs } = validityOf(latest);
       logger.info({ until: new Date(untilMs).toISOString() }, "certificates renewed");

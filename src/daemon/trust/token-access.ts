@@ -1,4 +1,4 @@
-import type { ApiAccess } from "../../api/server.ts";
+import type { ApiAccess, TokenUse } from "../../api/server.ts";
 import { type ClusterState, endOfAccess, type Grant, grantOf } from "../../cluster/index.ts";
 import type { Clock, NodeId, ReadableCell } from "../../kernel/index.ts";
 import { apiRefusal } from "./tokens.ts";
@@ -22,10 +22,10 @@ export class TokenAccess implements ApiAccess {
     this.#options = options;
   }
 
-  refusalOf(bearer: string | undefined): string | undefined {
+  refusalOf(bearer: string | undefined, use?: TokenUse): string | undefined {
     const { self, state, now } = this.#options;
     const [tokenId = ""] = bearer?.split(".") ?? [];
-    return apiRefusal(state.get(), bearer, { self, nowMs: now(tokenId) });
+    return apiRefusal(state.get(), bearer, { self, nowMs: now(tokenId), ...use });
   }
 
   grantOf(tokenId: string): Grant | undefined {

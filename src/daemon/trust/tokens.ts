@@ -1,5 +1,6 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
-import { isProved, publicKeyOf } from "../../api/io/token-proof.ts";
+import { forMetrics, isProved, publicKeyOf } from "../../api/io/token-proof.ts";
+import type { TokenUse } from "../../api/server.ts";
 import { type ClusterState, endOfAccess, refusalOf, type Token } from "../../cluster/index.ts";
 import type { NodeId } from "../../kernel/index.ts";
 
@@ -28,8 +29,8 @@ function isSecretOf(token: Token, secretHash: string): boolean {
   return given.length === wanted.length && timingSafeEqual(given, wanted);
 }
 
-function isProof({ id, publicKey }: Token, given: string, self: NodeId): boolean {
-  return publicKey !== undefined && isProved(publicKey, { tokenId: id, nodeId: self }, given);
+function isProof({ id, publicKey }: Token, given: string, nodeId: string): boolean {
+  return publicKey !== undefined && isProved(publicKey, { tokenId: id, nodeId }, given);
 }
 
 /** Why a machine with this token is refused; undefined when it may join. */
@@ -58,13 +59,20 @@ const adminRemedy = "Set SKEIN_TOKEN to one made on a member with: skein token c
 export function apiRefusal(
   state: ClusterState,
   bearer: string | undefined,
-  { self, nowMs }: { readonly self: NodeId; readonly nowMs: number },
+  {
+    self,
+    nowMs,
+    isForMetrics,
+  }: { readonly self: NodeId; readonly nowMs: number } & Partial<TokenUse>,
 ): string | undefined {
   if (bearer === undefined) return `The API of another machine takes a token. ${adminRemedy}`;
   const [id = "", secret = ""] = bearer.split(".");
   const token = state.tokens.get(id);
   // Nothing is told of a token to who does not have its secret.
-  const isHolder = (of: Token) => isSecretOf(of, hashSecret(secret)) || isProof(of, secret, self);
+  const isHolder = (of: Token) =>
+    isSecretOf(of, hashSecret(secret)) ||
+    (isForMetrics && isProof(of, secret, forMetrics)) ||
+    isProof(of, secret, self);
   if (token === undefined || !isHolder(token)) {
     return `The token is not known to this cluster, or was revoked. ${adminRemedy}`;
   }

@@ -26,6 +26,9 @@ const formerLifetimeMs = 365 * dayMs;
 /** Clocks of machines differ: what ends now is taken a little longer. */
 const clockSkewMs = 3_600_000;
 
+/** In the certificate of every node, for clients that cannot do without a host name. Nothing resolves it. */
+export const anyNodeName = "node.skein.invalid";
+
 /** What makes a machine a member. Kept in one file, mode 0600. */
 const credentialsSchema = z.object({
   clusterId: z.string(),
@@ -117,6 +120,7 @@ export async function issue(
     caKeyPem: trust.caKeyPem,
     publicKeyPem: of.publicKeyPem,
     nodeId: of.nodeId,
+    hostName: anyNodeName,
     untilMs: expiresAtMs,
   });
   return {
@@ -140,6 +144,11 @@ export function validityOf(credentials: Credentials): Validity {
   const validity = { fromMs: issuedAtMs, untilMs: Math.min(expiresAtMs, tlsUntilMs) };
   validities.set(credentials, validity);
   return validity;
+}
+
+/** Certificates of earlier versions do not. */
+export function hasAnyNodeName({ tlsCertificatePem }: Credentials): boolean {
+  return new NodeX509(tlsCertificatePem).checkHost(anyNodeName) !== undefined;
 }
 
 /** A TLS key of one's own: only its public half leaves the machine. */

@@ -40,12 +40,13 @@ export async function createAuthority(name: string): Promise<{
   return { caPem: certificate.toString("pem"), caKeyPem: await exportPem(keys.privateKey) };
 }
 
-/** The certificate of a node, PEM: for both ends of TLS, and for the node's name only. */
+/** The certificate of a node, PEM: for both ends of TLS, and for the node's names only. */
 export async function createNodeCertificate(of: {
   readonly caPem: string;
   readonly caKeyPem: string;
   readonly publicKeyPem: string;
   readonly nodeId: NodeId;
+  readonly hostName: string;
   readonly untilMs: number;
 }): Promise<string> {
   const signingKey = await webcrypto.subtle.importKey(
@@ -80,6 +81,7 @@ export async function createNodeCertificate(of: {
       ]),
       new x509.SubjectAlternativeNameExtension([
         { type: "url", value: `skein://node/${of.nodeId}` },
+        { type: "dns", value: of.hostName },
       ]),
     ],
   });

@@ -1,4 +1,4 @@
-import { near } from "../habit.ts";
+import { near, same } from "../habit.ts";
 
 // What is to be said to the users of several tools.
 
@@ -8,7 +8,6 @@ export const byHost =
   "Another cluster is named by --host or SKEIN_HOST, with its token in SKEIN_TOKEN.";
 export const byToken = "A machine joins with a token, which comes with the line to run there.";
 export const noCordon = "A machine that gets no work also hands over what it has.";
-export const noFigures = "Use of CPU and memory is shown for machines, not yet for tasks.";
 export const wholeService = "Single tasks are not steered by hand, only all of a service.";
 
 export const attaching = near(
@@ -20,11 +19,11 @@ export const attaching = near(
 /** Docker says these of containers, Compose of services. */
 export const ofContainers = [
   near(
-    "top SERVICE",
-    "exec SERVICE ps",
-    "There is no top yet. Most images can list their own processes.",
+    "top [SERVICE...]",
+    "top --once [SERVICE...]",
+    "Single processes are not listed: what all of a task use is shown together.",
   ),
-  near("stats [SERVICE...]", "node ls", noFigures),
+  same("stats [SERVICE...]", "top [SERVICE...]"),
   near("port SERVICE [PORT]", "inspect SERVICE", "A published port answers on every machine."),
   near(
     "kill -s|--signal=SIGNAL SERVICE",

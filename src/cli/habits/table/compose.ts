@@ -51,7 +51,6 @@ export const compose: Tool = {
       "up --build [SERVICE...]",
       "Files are not watched: submit them after a change.",
     ),
-    near("top", "ps --here", "Processes are listed for one service at a time: add its name."),
     ...ofContainers,
   ],
 };

@@ -112,6 +112,17 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   { commands: ["ps", "ls"], habits: [same("-o|--output=name", "-q")] },
   {
+    commands: ["top"],
+    habits: [
+      same("--no-stream", "--once"),
+      same("--sort-by=cpu", "--sort cpu"),
+      same("--sort-by=memory", "--sort memory"),
+      same("-a|--all|--show-capacity", ""),
+      near("--containers", "", "The containers of a pod are shown together."),
+      near("--no-headers", "--json", "Scripts read JSON."),
+    ],
+  },
+  {
     commands: ["logs"],
     habits: [
       same("--since-time=TIME", "--since TIME"),

@@ -1,5 +1,5 @@
 import { near, none, same, type Tool } from "../habit.ts";
-import { attaching, byFile, byHost, noCordon, noFigures, wholeService } from "./alike.ts";
+import { attaching, byFile, byHost, noCordon, wholeService } from "./alike.ts";
 
 const pods = "pods|pod|po";
 const workloads =
@@ -99,8 +99,8 @@ export const kubectl: Tool = {
       "taint [ARGS...]",
       "Label the machine, and keep services off it by `deploy.placement.constraints`.",
     ),
-    same(`top ${nodes}`, "node ls"),
-    near(`top ${pods} [SERVICE]`, "node ls", noFigures),
+    same(`top ${nodes} [NODE]`, "top --once nodes [NODE]"),
+    same(`top ${pods} [SERVICE]`, "top --once tasks [SERVICE]"),
     near(
       "run NAME --image=IMAGE [ARGS...]",
       "run --name NAME IMAGE [ARGS...]",

@@ -1,0 +1,147 @@
+# Alerts for a cluster that the job "skein" scrapes. Name this file under `rule_files`.
+# What the leader alone tells passes from one instance to another, hence `max by`.
+groups:
+  - name: skein-machines
+    rules:
+      - alert: SkeinNoQuorum
+        expr: max by (job) (skein_node_has_quorum) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster has no quorum. What runs goes on, but nothing is replaced or changed.
+          description: Bring the missing voters back. See `skein status`.
+      - alert: SkeinMachineDown
+        expr: up{job="skein"} == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not give its metrics."
+          description: If all machines fail at once, the token has ended. Else see `skein node ls`.
+      - alert: SkeinMachineCutOff
+        expr: skein_node_has_quorum == 0 and on (job) max by (job) (skein_node_has_quorum) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} runs, but hears no leader."
+          description: See `skein doctor`.
+      - alert: SkeinVoterMissing
+        expr: min by (job) (skein_cluster_voters - skein_cluster_voters_alive) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A voter is missing, and no other machine has taken its place.
+          description: The cluster survives fewer losses than it should. See `skein node ls`.
+      - alert: SkeinEngineDown
+        expr: skein_node_engine_up == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The container engine of {{ $labels.node }} does not answer.
+          description: Nothing can start or stop there. Start the engine.
+      - alert: SkeinProxyDown
+        expr: skein_node_proxy_up == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The daemon of {{ $labels.node }} has lost its proxy.
+          description: The proxy's log is beside its socket.
+      - alert: SkeinMachineMemoryLow
+        expr: skein_node_memory_used_bytes / skein_node_memory_capacity_bytes > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} uses {{ $value | humanizePercentage }} of its memory."
+          description: See `skein top --sort memory {{ $labels.node }}`.
+      - alert: SkeinDiskFull
+        expr: skein_node_disk_used_bytes / skein_node_disk_capacity_bytes > 0.9
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of {{ $labels.node }} is {{ $value | humanizePercentage }} full.
+          description: A daemon whose log cannot be written ends. Free space there.
+      - alert: SkeinMembershipEnding
+        expr: skein_node_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The certificates of {{ $labels.node }} are not renewed, and end within two weeks.
+          description: See `skein status`.
+
+  - name: skein-services
+    rules:
+      - alert: SkeinServiceDown
+        expr: |
+          max by (job, namespace, service) (skein_service_replicas_running) == 0
+            and max by (job, namespace, service) (skein_service_replicas_desired) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: No task of {{ $labels.namespace }}/{{ $labels.service }} serves.
+          description: See `skein why {{ $labels.namespace }}/{{ $labels.service }}`.
+      - alert: SkeinServiceDegraded
+        expr: |
+          (max by (job, namespace, service) (skein_service_replicas_running) > 0)
+            < max by (job, namespace, service) (skein_service_replicas_desired)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Fewer tasks of {{ $labels.namespace }}/{{ $labels.service }} serve than should.
+          description: See `skein why {{ $labels.namespace }}/{{ $labels.service }}`.
+      - alert: SkeinUpdateFailed
+        expr: max by (job, namespace, service) (skein_service_update_failed) == 1
+        labels: { severity: warning }
+        annotations:
+          summary: The last update of {{ $labels.namespace }}/{{ $labels.service }} has failed.
+          description: See `skein history {{ $labels.namespace }}/{{ $labels.service }}`.
+      - alert: SkeinTaskRestarting
+        expr: sum by (job, namespace, service, task) (increase(skein_task_restarts_total[15m])) >= 3
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.task }} ends again and again."
+          description: See `skein logs {{ $labels.namespace }}/{{ $labels.task }}`.
+      - alert: SkeinTaskNearMemoryLimit
+        expr: skein_task_memory_working_set_bytes / skein_task_memory_limit_bytes > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.task }} uses {{ $value | humanizePercentage }} of its memory limit."
+          description: At the limit the kernel kills one of its processes.
+      - alert: SkeinTaskThrottled
+        expr: rate(skein_task_cpu_throttled_seconds_total[5m]) > 0.25
+        for: 15m
+        labels: { severity: info }
+        annotations:
+          summary: Its CPU limit holds {{ $labels.namespace }}/{{ $labels.task }} back.
+          description: Raise the limit, or add replicas.
+
+  - name: skein-traffic
+    rules:
+      # At least one failure in ten seconds: of three requests a night, one is no news.
+      - alert: SkeinRequestsFailing
+        expr: |
+          (
+            sum by (job, namespace, service) (rate(skein_http_requests_total{code="5xx"}[5m]))
+              + sum by (job, namespace, service) (rate(skein_http_broken_responses_total[5m])) >= 0.1
+          ) / sum by (job, namespace, service) (rate(skein_http_requests_total[5m])) > 0.05
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }}/{{ $labels.service }} fail."
+          description: See `skein top routes {{ $labels.namespace }}/{{ $labels.service }}`.
+      - alert: SkeinRequestsSlow
+        expr: |
+          histogram_quantile(0.95,
+            sum by (job, namespace, service, le) (rate(skein_http_request_duration_seconds_bucket[5m]))
+          ) > 2.5
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: One request in twenty for {{ $labels.namespace }}/{{ $labels.service }} waits more than 2.5 s.
+          description: See `skein top {{ $labels.namespace }}/{{ $labels.service }}`.
+      - alert: SkeinCertificateEnding
+        expr: max by (job, host) (skein_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate of {{ $labels.host }} ends within a week.
+          description: See `skein certificate ls`.

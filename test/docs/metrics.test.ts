@@ -1,0 +1,61 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import t from "tap";
+import { parse } from "yaml";
+import { durations } from "../../src/daemon/metrics/exposition.ts";
+import { families } from "../../src/daemon/metrics/families.ts";
+
+const page = new URL("../../docs/reference/metrics.md", import.meta.url);
+const alerts = new URL("../../deploy/prometheus/alerts.yaml", import.meta.url);
+
+type Rule = {
+  readonly alert: string;
+  readonly for?: string;
+  readonly labels: { readonly severity: string };
+  readonly annotations: { readonly summary: string };
+};
+
+function metricsPage(): string {
+  const buckets = durations.boundsMs.map((ms) => ms / 1_000).join(", ");
+  const histogram = { ...durations, help: `${durations.help} Buckets: ${buckets}.` };
+  const after = families.findLastIndex(({ name }) => name.startsWith("skein_http_")) + 1;
+  const rows = [...families.slice(0, after), histogram, ...families.slice(after)].map((each) => {
+    const type = each === histogram ? "histogram" : /_total$/.test(each.name) ? "counter" : "gauge";
+    return `| \`${each.name}\` | ${type} | ${each.labelNames.join(", ")} | ${each.help} |`;
+  });
+  const { groups } = parse(readFileSync(alerts, "utf8")) as { groups: { rules: Rule[] }[] };
+  const rules = groups
+    .flatMap((group) => group.rules)
+    .map(({ alert, for: wait = "at once", labels, annotations: { summary } }) => {
+      const plain = summary
+        .replace(/\{\{ \$labels\.(\w+) \}\}/g, (_, name: string) => name.toUpperCase())
+        .replace(/\{\{ \$value.*?\}\}/, "N %");
+      return `| ${alert} | ${labels.severity} | ${wait} | ${plain} |`;
+    });
+  return `# Metrics
+
+What \`/metrics\` of a daemon has. [Measure use and requests](../how-to/measure.md) says how Prometheus gets there.
+This page is generated: \`SKEIN_WRITE_DOCS=1 npm test -- test/docs\` writes it anew.
+
+A machine tells of itself, of its tasks, and of the requests that entered the cluster there: sum over \`node\` for a service or a route. What is not known has no series. A route has its series from its first request on, and they begin at 0 again with the daemon.
+
+| Name | Type | Labels | |
+|---|---|---|---|
+${rows.join("\n")}
+
+## Alerts
+
+Those of [\`deploy/prometheus/alerts.yaml\`](../../deploy/prometheus/alerts.yaml), which has their thresholds.
+
+| Alert | Severity | After | Says |
+|---|---|---|---|
+${rules.join("\n")}
+`;
+}
+
+// `SKEIN_WRITE_DOCS=1` writes the page anew instead of comparing it.
+if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, metricsPage());
+
+t.test("The reference page of metrics is the one that their table makes", async (t) => {
+  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/metrics.test.ts` to write it anew.";
+  t.equal(readFileSync(page, "utf8"), metricsPage(), hint);
+});
