@@ -40,10 +40,17 @@ export type FailingPlace = {
 type Ailment = Pick<FailingPlace, "failure" | "sinceMs"> & { readonly isMild?: boolean };
 
 /** In the order of their slots. */
-export function failingPlaces(scene: Scene, { service, sightings }: Case): readonly FailingPlace[] {
+export function failingPlaces(scene: Scene, found: Case): readonly FailingPlace[] {
+  const { service, sightings } = found;
   const unwell = sightings.filter(({ isWell }) => !isWell);
   if (unwell.length === 0) return [];
-  const inDoubt = new Set(unwell.map(({ task }) => placeOf(service, task)));
+  const placesOf = (some: readonly Sighting[]) =>
+    new Set(some.map(({ task }) => placeOf(service, task)));
+  const filled = placesOf(sightings.filter(({ task }) => isWanted(task)));
+  // What failed at a place is remembered also after the place was scaled away.
+  const empty = placesOf(unwell).difference(filled).values();
+  const vacant = new Set(empty.take(Math.max(0, found.places - filled.size)));
+  const inDoubt = placesOf(unwell).intersection(filled.union(vacant));
   const inOrder = sightings
     .filter(({ task }) => inDoubt.has(placeOf(service, task)))
     .sort(({ task: a }, { task: b }) => a.slot - b.slot || b.createdAtMs - a.createdAtMs);

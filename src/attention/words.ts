@@ -35,6 +35,6 @@ export function sentencesOf(message: string): readonly string[] {
 /** A message as a part of another sentence. */
 export function clause(message: string): string {
   return sentencesOf(message)
-    .map((each) => each.replace(/^(?:[A-Z][a-z]+|A)\b(?![-_.:/])/, (word) => word.toLowerCase()))
+    .map((each) => each.replace(/^(?:[A-Z][a-z]+|A)\b(?![-_./]|:\S)/, (word) => word.toLowerCase()))
     .join("; ");
 }

@@ -1,6 +1,6 @@
 import t from "tap";
 import { Lookout } from "../../src/attention/index.ts";
-import type { TaskStatus } from "../../src/cluster/index.ts";
+import type { Task, TaskStatus } from "../../src/cluster/index.ts";
 import { clockWarnings } from "../../src/daemon/doctor/clock-warning.ts";
 import { nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
@@ -141,6 +141,15 @@ t.test("one end is an accident; a loop is told without a pause until it is over"
   t.strictSame(looking.run(8_000), ["service/shop/web:crash_loop"], "nor when it is replaced");
   t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs);
   t.strictSame(looking.run(10_000), ["service/shop/web:crash_loop", ""]);
+});
+
+t.test("what failed at a place that was scaled away is told no more", async (t) => {
+  const behaviourOf = (_: string, { slot }: Task) => (slot === 1 ? "serves" : "fails");
+  const { world, looking } = running({}, { behaviourOf });
+  t.equal(looking.concerns()[0]?.tasks, 2);
+  world.scale(1);
+  t.equal(looking.run(3_000).at(-1), "");
+  t.ok(world.tasks().length > 1, "though its tasks are remembered");
 });
 
 t.test("ends of long ago do not make a loop of one more, but a slow loop is one", async (t) => {

@@ -77,7 +77,7 @@ t.test("cut off by a daemon, it goes on from its last index without a gap", long
   const response = await ask(crowd.socketPath);
   // More than the buffers hold, and less than the backlog.
   for (let i = 0; i < 50; i += 1) {
-    await crowd.ask("hasten", 30);
+    await Promise.all(Array.from({ length: 30 }, () => crowd.ask("restartOne")));
     await sleep(300);
   }
   // That it was cut off shows only by reading, which would prevent it.
