@@ -12,7 +12,7 @@ export function steerService(
   const service = state.services.get(key);
   if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
   if (isJobMode(service.spec.mode)) {
-    return rejected(state, "invalid", `${key} is a job. ${adviceOnJob(key, service.spec, action)}`);
+    return rejected(state, "invalid", `${key} is a job. ${adviceOnJob(key, service, action)}`);
   }
   const changed = unexpectedChange(state, key, expected);
   if (changed !== undefined) return rejected(state, "conflict", changed);
@@ -27,10 +27,13 @@ export function steerService(
 
 function adviceOnJob(
   key: string,
-  { schedule }: ServiceSpec,
+  { spec: { schedule }, runs = [] }: Service,
   action: CommandOf<"steer_service">["action"],
 ): string {
-  if (action !== "stop") return `Run it with: skein job run ${key}`;
+  if (action !== "stop") {
+    const isUnderWay = runs.some(({ state }) => state === "active");
+    return isUnderWay ? "It runs now." : `Run it with: skein job run ${key}`;
+  }
   return schedule === undefined
     ? `It ends by itself. To end it now, and remove it: skein rm ${key}`
     : `Stop its schedule with: skein cron suspend ${key}`;
