@@ -5,6 +5,7 @@ import type { RouteName } from "./endpoints.ts";
 const backup = () => import("./backup-views.ts");
 const change = () => import("./change-views.ts");
 const cluster = () => import("./cluster-views.ts");
+const debug = () => import("./debug-views.ts");
 const event = () => import("./event-views.ts");
 const image = () => import("./image-views.ts");
 const intent = () => import("./intent-views.ts");
@@ -38,6 +39,9 @@ export const answers = {
   labelNode: async () => (await node()).nodeDetailSchema,
   setMaxVoters: decided,
   doctor: async () => (await node()).doctorViewSchema,
+  debugBundle: async () => (await debug()).bundleFileSchema,
+  listLogLevels: async () => z.array((await debug()).logLevelsViewSchema),
+  setLogLevel: async () => z.array((await debug()).logLevelsViewSchema),
   listNamespaces: async () => z.array((await namespace()).namespaceViewSchema),
   setQuota: async () => (await namespace()).namespaceViewSchema,
   removeNamespace: removed,

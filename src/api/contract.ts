@@ -3,6 +3,7 @@ import { voterCounts } from "../cluster/voter-counts.ts";
 import type { RouteResponse } from "./answers.ts";
 import { certificateRoutes } from "./certificate-routes.ts";
 import { contentRoutes } from "./content-routes.ts";
+import { debugRoutes } from "./debug-routes.ts";
 import { deliveryRoutes } from "./delivery-routes.ts";
 import type { RouteName } from "./endpoints.ts";
 import { eventRoutes } from "./event-routes.ts";
@@ -65,6 +66,7 @@ export const routes = {
     body: undefined,
   },
   ...nodeRoutes,
+  ...debugRoutes,
   ...figureRoutes,
   ...metricsRoutes,
   ...firewallRoutes,
@@ -309,6 +311,7 @@ export type Handlers = {
   ) => AsyncIterable<RouteResponse<Name>>;
 };
 
+export type DebugHandlers = Pick<Handlers, keyof typeof debugRoutes>;
 export type FigureHandlers = Pick<Handlers, keyof typeof figureRoutes>;
 export type MetricsHandlers = Pick<Handlers, keyof typeof metricsRoutes>;
 export type FirewallHandlers = Pick<Handlers, keyof typeof firewallRoutes>;

@@ -17,6 +17,7 @@ import type { Change } from "./change-views.ts";
 import { changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
 import type { RecoveryView } from "./cluster-views.ts";
 import type {
+  DebugHandlers,
   FigureHandlers,
   FirewallHandlers,
   Handlers,
@@ -114,6 +115,7 @@ export function makeHandlers(
 ): Omit<
   Handlers,
   | keyof SupplyHandlers
+  | keyof DebugHandlers
   | keyof FigureHandlers
   | keyof MetricsHandlers
   | keyof FirewallHandlers

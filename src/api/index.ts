@@ -18,6 +18,7 @@ export type { AppliedChanges, Change } from "./change-views.ts";
 export { ApiClient, type ApiTransport, BareClient } from "./client.ts";
 export type { CreatedToken, RecoveryView, StatusView, TokenView, Whoami } from "./cluster-views.ts";
 export type { Handlers, RouteName } from "./contract.ts";
+export type { BundleFile, LogLevelsView } from "./debug-views.ts";
 export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
 export { consolePath, maxConsoleFrameBytes, maxRequestBytes, metricsPaths } from "./endpoints.ts";
 export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";

@@ -3,6 +3,7 @@
 export type { ApiAccess, TokenUse } from "./access.ts";
 export { changeOf, withRevision } from "./changes.ts";
 export type {
+  DebugHandlers,
   FigureHandlers,
   FirewallHandlers,
   MetricsHandlers,
@@ -11,6 +12,8 @@ export type {
   UpgradeHandlers,
   WatchHandlers,
 } from "./contract.ts";
+export { levelChangeSchema } from "./debug-routes.ts";
+export { logLevelsViewSchema } from "./debug-views.ts";
 export { type DeliveryCheck, deliveryCheckSchema } from "./delivery-routes.ts";
 export { obstaclesSchema } from "./delivery-views.ts";
 export { type EventsBackend, isCommonEvent } from "./event-handlers.ts";

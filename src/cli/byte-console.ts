@@ -1,7 +1,7 @@
 import { ConsoleLink, type ConsoleRequest, consoleChunks } from "../api/console.ts";
 import { type ApiClient, ApiError } from "../api/index.ts";
 import { systemClock } from "../kernel/io/system.ts";
-import { CliError } from "./cli-error.ts";
+import { refuseOldDaemon } from "./too-old.ts";
 
 /** A console that carries files or a connection: no terminal, and no exit code. */
 export class ByteConsole implements AsyncDisposable {
@@ -30,12 +30,7 @@ export class ByteConsole implements AsyncDisposable {
       return console;
     } catch (error) {
       await console[Symbol.asyncDispose]();
-      // So says a daemon that knows no such kind of request.
-      if (!(error instanceof ApiError && error.message.startsWith("kind: "))) throw error;
-      throw new CliError(
-        "failed",
-        "The daemon that was asked is too old for this. Ask another, or upgrade it: skein upgrade",
-      );
+      return refuseOldDaemon(error);
     }
   }
 

@@ -4,7 +4,7 @@ import { type Command, Help, type HelpConfiguration } from "commander";
 const groups: Readonly<Record<string, string>> = {
   "Every day:": "up down ls ps top logs exec run once inspect status ui",
   "Change what runs:": "restart stop start scale rm rollback rollout promote job cron",
-  "Find out why:": "why events history plan doctor",
+  "Find out why:": "why events history plan doctor debug",
   "Compose files and images:": "config lint convert export build pull image registry",
   "Data and traffic:": "cp port-forward volume secret config-file ns route certificate ca",
   "Machines:": "install upgrade uninstall daemon node token firewall prometheus",

@@ -13,6 +13,7 @@ import { projectFiles } from "./groups/arguments.ts";
 import { addCertificates } from "./groups/certificates.ts";
 import { addChanging, addQueue } from "./groups/changing.ts";
 import { addCompletion } from "./groups/completion.ts";
+import { addDebugging } from "./groups/debugging.ts";
 import { addExplaining } from "./groups/explaining.ts";
 import { addFirewall } from "./groups/firewall.ts";
 import { addImages } from "./groups/images.ts";
@@ -78,6 +79,7 @@ export function makeProgram(version: string): Command {
   addPromotion(program);
   addJobs(program);
   addKeeping(program);
+  addDebugging(program, version);
   addCompletion(program);
   addVersion(program, version);
   return program;

@@ -16,6 +16,7 @@ import { type Entered, enterCluster } from "./identity/enter-cluster.ts";
 import { ownDirectory } from "./identity/own-directory.ts";
 import { refuseRemoved } from "./identity/removal.ts";
 import { refuseTwin } from "./identity/twin.ts";
+import type { OwnLog } from "./log-output.ts";
 import { type Paths, pathsOf } from "./paths.ts";
 import { type Settings, SettingsError } from "./settings.ts";
 
@@ -29,6 +30,7 @@ export type DaemonOptions = {
   /** Stops the daemon as SIGTERM does, and launches it again in this process. */
   readonly relaunch: () => void;
   readonly logger: Logger;
+  readonly ownLog: OwnLog;
   /** In place of the runtimes of this machine. */
   readonly openRuntime?: typeof chooseRuntime;
   /** In place of gossip: for other machines that are only played. */

@@ -1,7 +1,8 @@
 import pino, { type DestinationStream } from "pino";
 import { z } from "zod";
-import type { Logger } from "../kernel/index.ts";
+import type { Logger, LogLevel } from "../kernel/index.ts";
 import { logDestination } from "../kernel/io/log-destination.ts";
+import { LevelSwitch } from "../kernel/io/log-level.ts";
 
 const lineSchema = z.looseObject({ time: z.number(), level: z.number(), msg: z.string() });
 
@@ -14,21 +15,49 @@ const levels: Readonly<Record<number, string>> = {
 /** Said by every line, or in the line's own place already. */
 const hidden = new Set(["time", "level", "msg", "node", "part"]);
 
+/** Characters of the last lines that are kept. */
+const maxRecentLength = 200_000;
+
+/** The daemon's hold on its own log, which otherwise goes wherever its stderr does. */
+export class OwnLog {
+  readonly levels: LevelSwitch;
+  readonly #recent: string[] = [];
+  #length = 0;
+
+  constructor(level: LogLevel) {
+    this.levels = new LevelSwitch(level);
+  }
+
+  /** As JSON, the oldest first. */
+  get recent(): readonly string[] {
+    return this.#recent;
+  }
+
+  keep(line: string): void {
+    this.#recent.push(line);
+    this.#length += line.length;
+    while (this.#length > maxRecentLength) this.#length -= this.#recent.shift()?.length ?? 0;
+  }
+}
+
 /**
  * The daemon's log on stderr: one JSON document a line for machines, plain lines where a
  * person looks on.
  */
 export function makeLogger(options: {
-  readonly level: string;
+  readonly ownLog: OwnLog;
   readonly node: string;
   readonly isTerminal: boolean;
 }): Logger {
   const stderr = logDestination(2);
-  const readable: DestinationStream = { write: (line) => stderr.write(plainLine(line)) };
-  return pino(
-    { level: options.level, base: { node: options.node } },
-    options.isTerminal ? readable : stderr,
-  );
+  const { ownLog, node, isTerminal } = options;
+  const destination: DestinationStream = {
+    write: (line) => {
+      ownLog.keep(line);
+      stderr.write(isTerminal ? plainLine(line) : line);
+    },
+  };
+  return ownLog.levels.gate(pino({ level: "debug", base: { node } }, destination));
 }
 
 /** `12:30:05 info  raft: leader changed term=3` */

@@ -4,7 +4,7 @@ import { outliveHabitualSignals } from "../kernel/io/signals.ts";
 import { become } from "../upgrade/io/launch.ts";
 import { programIn } from "../upgrade/io/package.ts";
 import type { DaemonOptions } from "./base.ts";
-import { makeLogger } from "./log-output.ts";
+import { makeLogger, OwnLog } from "./log-output.ts";
 import type { Settings } from "./settings.ts";
 import { startDaemon } from "./start-daemon.ts";
 import { rootOf } from "./upgrade/launch-daemon.ts";
@@ -19,8 +19,9 @@ export type Launched = Pick<DaemonOptions, "version" | "mainPath" | "trial">;
  * containers and the proxy running, for a restart or an upgrade; SIGINT stops the proxy too.
  */
 export async function runDaemon(settings: Settings, launched: Launched): Promise<number> {
+  const ownLog = new OwnLog(settings.logLevel);
   const logger = makeLogger({
-    level: settings.logLevel,
+    ownLog,
     node: settings.name,
     isTerminal: process.stderr.isTTY === true,
   });
@@ -60,6 +61,7 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
       ...launched,
       relaunch,
       logger,
+      ownLog,
       onFatal: fatal.reject,
       print: (text) => process.stdout.write(text),
       isTerminal: process.stdout.isTTY === true,

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { validationText } from "../api/server.ts";
 import { rangeProblem, voterCounts } from "../cluster/index.ts";
-import { CodedError } from "../kernel/index.ts";
+import { CodedError, logLevels } from "../kernel/index.ts";
 import { nameWays } from "../names/index.ts";
 import { proxyWorkersMax } from "../proxy/index.ts";
 import { isAddressRange, rangeShapes } from "../spec/index.ts";
@@ -80,7 +80,7 @@ const settingsSchema = z.strictObject({
     .string()
     .regex(accountPattern, "--operator-group: the name of a group")
     .optional(),
-  logLevel: z.enum(["debug", "info", "warn", "error"]),
+  logLevel: z.enum(logLevels),
 });
 
 export type Settings = Readonly<z.infer<typeof settingsSchema>>;

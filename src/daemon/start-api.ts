@@ -14,6 +14,7 @@ import { BrowserDoor } from "../web/io/browser-door.ts";
 import { Recovery } from "./agreement/recovery.ts";
 import { makeBackend } from "./backend.ts";
 import type { Base, Submit } from "./base.ts";
+import { startDebugging } from "./debug/start-debugging.ts";
 import { Doctor } from "./doctor/doctor.ts";
 import type { Measuring } from "./figures/start-figures.ts";
 import type { Firewall } from "./firewall/start-firewall.ts";
@@ -159,7 +160,7 @@ export async function startApi(
   const consoles = new Consoles({ self, network, runtime, state: store.state, clock, logger: api });
   const ending = endOfMembership(base, starting);
   const serving = {
-    handlers,
+    handlers: { ...handlers, ...startDebugging(base, { ...parts, handlers }) },
     surroundings: { facts: backend.facts, intents: changes.intents.views },
     content: supplies.content,
     metrics,

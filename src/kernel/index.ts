@@ -15,7 +15,7 @@ export {
   type TaskId,
   taskId,
 } from "./ids.ts";
-export { type Logger, silentLogger } from "./logger.ts";
+export { type Logger, type LogLevel, logLevels, silentLogger } from "./logger.ts";
 export { type Random, randomBelow, randomName, seededRandom } from "./random.ts";
 export { type ReconcileLoopOptions, runReconcileLoop } from "./reconcile-loop.ts";
 export { Wakeup } from "./wakeup.ts";

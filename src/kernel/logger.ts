@@ -1,5 +1,10 @@
 type Fields = Readonly<Record<string, unknown>>;
 
+/** From the one that says most. */
+export const logLevels = ["debug", "info", "warn", "error"] as const;
+
+export type LogLevel = (typeof logLevels)[number];
+
 /** Events with fields; the message is lower-case and never interpolated. pino fits. */
 export interface Logger {
   debug(fields: Fields, message: string): void;

@@ -1,6 +1,6 @@
 import { Packr } from "msgpackr";
 import { z } from "zod";
-import { nodeId, serviceKey, taskId } from "../kernel/index.ts";
+import { logLevels, nodeId, serviceKey, taskId } from "../kernel/index.ts";
 import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "../names/index.ts";
 import { balanceSpec } from "../spec/balance-spec.ts";
 import { routeOptionsSpec } from "../spec/ingress-spec.ts";
@@ -25,6 +25,7 @@ export const controlFrameMaxBytes = 32 * 1024 * 1024;
 
 const port = z.number().int().min(1).max(65_535);
 const text = z.string().max(1024);
+const level = z.enum(logLevels);
 const node = z.string().min(1).max(128).transform(nodeId);
 const task = z.string().min(1).max(64).transform(taskId);
 const service = text.transform((key) => {
@@ -161,6 +162,11 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("traffic") }),
   /** How names are, and what was refused since the last such question. */
   z.object({ kind: z.literal("names") }),
+  /** Without a change it only asks. Unknown to older proxies, which refuse. */
+  z.object({
+    kind: z.literal("logLevel"),
+    change: z.object({ level: level.nullable(), forMs: z.number().optional() }).optional(),
+  }),
   /** To the proxy that this command starts. Refused where that fails, and then all goes on. */
   z.object({ kind: z.literal("handOver"), command: z.array(z.string()).readonly() }),
   z.object({ kind: z.literal("stop") }),
@@ -242,6 +248,7 @@ export const controlAnswerSchema = z.discriminatedUnion("kind", [
   }),
   z.object({ kind: z.literal("stop") }),
   z.object({ kind: z.literal("handOver") }),
+  z.object({ kind: z.literal("logLevel"), level, usual: level, untilMs: z.number().optional() }),
   z.object({ kind: z.literal("refused"), message: z.string() }),
 ]);
 

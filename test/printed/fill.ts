@@ -63,6 +63,7 @@ const blanks: readonly Filling[] = [
   [/^NEW$/, "n7"],
   [/^VOLUME$/, "shop_data"],
   [/^FILE$/, "data.tgz", /^skein volume /],
+  [/^FILE$/, "debug.tar.gz", /^skein debug /],
   [/^FILE$/, "cluster.json", /^skein (?:backup|restore) /],
   [/^FILE$/, "compose.yaml", /-f FILE/],
   [/^FILE$/, "copy", /> FILE/],

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { root, skein } from "../../scripts/run.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import { addDaemonCommand } from "../../src/daemon/command.ts";
+import { OwnLog } from "../../src/daemon/log-output.ts";
 import { type DaemonFlags, readSettings } from "../../src/daemon/settings.ts";
 import { type Daemon, startDaemon } from "../../src/daemon/start-daemon.ts";
 import { silentLogger } from "../../src/kernel/index.ts";
@@ -99,6 +100,7 @@ export class MemoryStage implements Stage {
       settings,
       openRuntime: this.#engines.getOrInsertComputed(machine, memoryEngine),
       logger: silentLogger,
+      ownLog: new OwnLog(settings.logLevel),
       // As when it was removed; whoever did that stops it.
       onFatal: () => undefined,
       relaunch: () => undefined,

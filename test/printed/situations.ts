@@ -161,6 +161,8 @@ const ofServices: readonly Situation[] = [
   {
     fits: /^skein (?:help|completion|version|--version|--help|status|ls|ps|top|inspect|describe|logs|events|why|history|exec|export|ca|backup)\b/,
   },
+  { fits: /^skein debug log-level\b/, after: ["skein debug log-level usual"] },
+  { fits: /^skein debug bundle\b/, before: ["rm -f ../*/*debug*.tar.gz"], shows: /wrote / },
   { fits: /^skein \S+ (?:ls|inspect|status|runs|history)\b/ },
   { fits: /^(?:token=\$\()?skein (?:token create|(?:secret|config-file) set|certificate renew)\b/ },
   {

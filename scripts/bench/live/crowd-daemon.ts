@@ -1,6 +1,7 @@
 import { Session } from "node:inspector/promises";
 import { join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
+import { OwnLog } from "../../../src/daemon/log-output.ts";
 import { readSettings } from "../../../src/daemon/settings.ts";
 import { startDaemon } from "../../../src/daemon/start-daemon.ts";
 import { messageOf, silentLogger } from "../../../src/kernel/index.ts";
@@ -43,6 +44,7 @@ const daemon = await startDaemon({
     return await made.promise;
   },
   logger: silentLogger,
+  ownLog: new OwnLog("info"),
   onFatal: (error) => console.error(error),
   relaunch: () => undefined,
   print: () => undefined,

@@ -22,10 +22,12 @@ const quotations: readonly RegExp[] = [
   /(\bGET [^\s?]*\?)\S+/g,
 ];
 
+export function withoutQuotations(sentence: string): string {
+  return quotations.reduce((rest, quotation) => rest.replace(quotation, `$1${mask}`), sentence);
+}
+
 export function sentenceFor(scope: Scope, sentence: string): string {
-  const told = scope.seesValues
-    ? sentence
-    : quotations.reduce((rest, quotation) => rest.replace(quotation, `$1${mask}`), sentence);
+  const told = scope.seesValues ? sentence : withoutQuotations(sentence);
   if (scope.isWholeCluster) return told;
   return told.replace(serviceKeys, (key, namespace: string) =>
     scope.has(namespace) || !scope.knownNamespaces.has(namespace) ? key : "(another namespace)",

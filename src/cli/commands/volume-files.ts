@@ -1,10 +1,9 @@
 import { hash } from "node:crypto";
-import { createReadStream, createWriteStream, existsSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
+import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
-import { addAbortSignal, PassThrough } from "node:stream";
+import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { createGunzip, createGzip } from "node:zlib";
+import { createGunzip } from "node:zlib";
 import type { VolumeStep } from "../../api/index.ts";
 import type { Piece } from "../../content/piece.ts";
 import { portions } from "../../content/portions.ts";
@@ -17,6 +16,7 @@ import { confirmHarm } from "../harm.ts";
 import { openPipe } from "../pipe.ts";
 import { type Session, show } from "../session.ts";
 import { bytes } from "../table.ts";
+import { saveArchive } from "../whole-file.ts";
 import { knownVolumes } from "./volume.ts";
 
 const pieceBytes = 32 * 2 ** 20;
@@ -87,25 +87,8 @@ export async function exportVolume(
       );
     }
   }
-  if (file === "-") {
-    if (process.stdout.isTTY)
-      throw new CliError("usage", "An archive is nothing for a terminal. Name a file.");
-    return await pipeline(archive(), process.stdout, { end: false });
-  }
-  const path = resolve(session.workingDirectory, file);
-  if (existsSync(path)) throw new CliError("conflict", `${file} exists already. Name a new file.`);
-  const part = `${path}.${process.pid}.part`;
-  try {
-    const packing = /\.t?gz$/.test(file) ? createGzip({ level: 1 }) : new PassThrough();
-    await pipeline(
-      archive(),
-      packing,
-      createWriteStream(part, { flags: "wx", mode: 0o600, flush: true }),
-    );
-    await rename(part, path);
-  } finally {
-    await rm(part, { force: true });
-  }
+  await saveArchive(session, archive(), { file, isPacked: /\.t?gz$/.test(file) });
+  if (file === "-") return;
   show(
     session,
     { volume, file, bytes: size },

@@ -21,7 +21,10 @@ export class FailureLog {
     if (kind === undefined) {
       this.#kinds.set(reason, { sinceMs: nowMs, repeats: 0 });
       this.#logger.warn({ reason: message, task }, "request failed");
-    } else kind.repeats += 1;
+    } else {
+      kind.repeats += 1;
+      this.#logger.debug({ reason: message, task }, "request failed again");
+    }
   }
 
   sweep(nowMs: number): void {

@@ -7,6 +7,7 @@ import {
   type TaskId,
   whenCell,
 } from "../../kernel/index.ts";
+import type { LevelChange } from "../../kernel/io/log-level.ts";
 import type { NamesStatus, Refusal } from "../../names/index.ts";
 import { type DemandFigures, proxyRevision } from "../control-protocol.ts";
 import { ProxyError } from "../errors.ts";
@@ -194,6 +195,11 @@ export class ProxyClient implements AsyncDisposable {
       { signal },
     );
     return stats;
+  }
+
+  /** How much the process logs, after the change if there is one. */
+  async logLevel(change: LevelChange | undefined, options: { readonly signal: AbortSignal }) {
+    return await this.#attached().connection.request({ kind: "logLevel", change }, options);
   }
 
   /** Ports that cannot be served at the moment; the proxy tries them again by itself. */

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { pino } from "pino";
 import { type Logger, messageOf } from "../../kernel/index.ts";
 import { logDestination } from "../../kernel/io/log-destination.ts";
+import { LevelSwitch } from "../../kernel/io/log-level.ts";
 import { outliveHabitualSignals } from "../../kernel/io/signals.ts";
 import { systemRandom } from "../../kernel/io/system.ts";
 import {
@@ -10,6 +11,7 @@ import {
   controlProtocolVersion,
   proxyRevision,
 } from "../control-protocol.ts";
+import type { RouteTable } from "../route-table.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { type InheritedPort, inheritPorts } from "./inherited-ports.ts";
 import { isSuccessor, startSuccessor, succeed } from "./succession.ts";
@@ -29,10 +31,11 @@ export type ProxyProcessOptions = {
  * or by SIGTERM. It outlives daemons: it goes on with what the last one told it.
  */
 export async function runProxyProcess({ socketPath, logger }: ProxyProcessOptions): Promise<void> {
-  const log: Logger = logger ?? pino({ name: "proxy" }, logDestination(1));
+  const levels = new LevelSwitch("info");
+  const log = levels.gate(logger ?? pino({ name: "proxy", level: "debug" }, logDestination(1)));
   outliveHabitualSignals(log);
   const inherited = isSuccessor() ? new Map() : await inheritPorts();
-  await using proxy = await startProxyServer({ socketPath, logger: log, inherited });
+  await using proxy = await startProxyServer({ socketPath, logger: log, levels, inherited });
   process.on("SIGTERM", proxy.requestStop);
   process.on("SIGINT", proxy.requestStop);
   log.info({ socketPath, pid: process.pid }, "proxy started");
@@ -49,6 +52,8 @@ type ProxyServer = AsyncDisposable & {
 };
 
 type ProxyServerOptions = Required<ProxyProcessOptions> & {
+  /** What `logger` goes by. */
+  readonly levels?: LevelSwitch;
   readonly inherited?: Map<string, InheritedPort>;
 };
 
@@ -56,6 +61,7 @@ type ProxyServerOptions = Required<ProxyProcessOptions> & {
 export async function startProxyServer({
   socketPath,
   logger,
+  levels = new LevelSwitch("info"),
   inherited,
 }: ProxyServerOptions): Promise<ProxyServer> {
   const { promise: stopped, resolve } = Promise.withResolvers<void>();
@@ -84,7 +90,7 @@ export async function startProxyServer({
     });
   };
   const obey = (request: ControlRequest) =>
-    answer(crew, request, { requestStop: stopAskedBy(1), handOver, logger });
+    answer(crew, request, { requestStop: stopAskedBy(1), handOver, logger, levels });
   const openControl = () =>
     ControlSocket.open({
       path: socketPath,
@@ -129,10 +135,12 @@ async function answer(
     requestStop,
     handOver,
     logger,
+    levels,
   }: {
     readonly requestStop: () => void;
     readonly handOver: (command: readonly string[]) => Promise<void>;
     readonly logger: Logger;
+    readonly levels: LevelSwitch;
   },
 ): Promise<ControlAnswer> {
   const { engine } = crew;
@@ -157,6 +165,7 @@ async function answer(
       return { kind: "configure", problems: engine.problems };
     case "table":
       await engine.apply(request.table);
+      logger.debug(summaryOf(request.table), "table applied");
       return {
         kind: "table",
         version: engine.tableVersion,
@@ -184,6 +193,9 @@ async function answer(
         refusals: await switchboard.takeRefusals(),
         status: switchboard.status,
       };
+    case "logLevel":
+      if (request.change !== undefined) levels.set(request.change);
+      return { kind: "logLevel", ...levels.inForce };
     case "handOver":
       await handOver(request.command);
       return { kind: "handOver" };
@@ -192,4 +204,16 @@ async function answer(
       setImmediate(requestStop);
       return { kind: "stop" };
   }
+}
+
+function summaryOf({
+  version,
+  stateIndex,
+  publishedPorts,
+  hostRoutes,
+  local,
+  silentNodes,
+}: RouteTable) {
+  const counts = { ports: publishedPorts.length, hosts: hostRoutes.length, local: local.length };
+  return { version, stateIndex, ...counts, silentNodes };
 }

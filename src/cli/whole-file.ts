@@ -1,0 +1,35 @@
+import { createWriteStream, existsSync } from "node:fs";
+import { rename, rm } from "node:fs/promises";
+import { resolve } from "node:path";
+import { PassThrough } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createGzip } from "node:zlib";
+import { CliError } from "./cli-error.ts";
+import type { Session } from "./session.ts";
+
+/** Writes an archive to a new file, which is there only once it is whole, or (`-`) to stdout. */
+export async function saveArchive(
+  session: Session,
+  archive: AsyncIterable<Uint8Array>,
+  { file, isPacked }: { readonly file: string; readonly isPacked: boolean },
+): Promise<void> {
+  const packing = isPacked ? createGzip({ level: 1 }) : new PassThrough();
+  if (file === "-") {
+    if (process.stdout.isTTY)
+      throw new CliError("usage", "An archive is nothing for a terminal. Name a file.");
+    return await pipeline(archive, packing, process.stdout, { end: false });
+  }
+  const path = resolve(session.workingDirectory, file);
+  if (existsSync(path)) throw new CliError("conflict", `${file} exists already. Name a new file.`);
+  const part = `${path}.${process.pid}.part`;
+  try {
+    await pipeline(
+      archive,
+      packing,
+      createWriteStream(part, { flags: "wx", mode: 0o600, flush: true }),
+    );
+    await rename(part, path);
+  } finally {
+    await rm(part, { force: true });
+  }
+}
