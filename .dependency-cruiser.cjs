@@ -88,7 +88,7 @@ const leaves =
   "api/quota|api/saved-https|cluster/names|cluster/voter-counts|content/piece|content/portions|network/token|spec/autoscale-spec|spec/balance-spec|spec/build-spec|spec/ingress-spec|spec/limits|spec/login-schema|spec/nearest|spec/network-spec|spec/port-address|spec/registry-login|spec/route-texts|spec/service-name|spec/service-spec|spec/value-spec|spec/values";
 // The proxy process is where the adapters of names run: it plugs them in, and carries their calls.
 // Secrets are sealed as the cluster key is. An engine and its command describe an image alike.
-const doors = `([^/]+/index|images/io/inspection|api/io/accept-console|names/io/(carrier|switchboard)|network/io/seal|api/(console|for-strangers|server)|${leaves})\\.ts$`;
+const doors = `([^/]+/index|images/io/inspection|api/io/accept-console|names/io/(carrier|switchboard)|network/io/seal|api/(console|for-strangers|server)|terminal/text-width|${leaves})\\.ts$`;
 
 // Commands for people that take a daemon's settings and undo its work: they know both sides.
 const installing = "^src/daemon/(command\\.ts$|install/)";

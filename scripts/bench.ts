@@ -12,6 +12,7 @@ import { planBench } from "./bench/plan.ts";
 import { proxyBench } from "./bench/proxy.ts";
 import { raftBench } from "./bench/raft.ts";
 import { asText, type Bench, type BenchOptions } from "./bench/report.ts";
+import { uiBench } from "./bench/ui.ts";
 
 /**
  * `npm run bench -- NAME`: a part of Skein against the program that people would use in its
@@ -30,6 +31,7 @@ const benches: readonly Bench[] = [
   planBench,
   proxyBench,
   raftBench,
+  uiBench,
 ];
 
 const usage = `usage: npm run bench -- NAME [--json] [--rounds N] [--seconds N] [--only LOAD,LOAD]

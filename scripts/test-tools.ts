@@ -17,6 +17,7 @@ const packages: readonly Package[] = [
   { name: "prometheus", file: "/usr/bin/prometheus" },
   { name: "curl", file: "/usr/bin/curl" },
   { name: "openssl", file: "/usr/bin/openssl" },
+  { name: "tmux", file: "/usr/bin/tmux" },
   { name: "gcc", file: "/usr/bin/gcc" },
   { name: "libc6-dev", file: "/usr/include/netdb.h" },
   { name: "musl-tools", file: "/usr/bin/musl-gcc" },

@@ -17,7 +17,7 @@ export function client(command: Command, action: Action): void {
   addOptions(command, clientOptions);
   // There, people's -p is a port and a password.
   if (!["run", "once", "login"].includes(command.name())) addProjectName(command);
-  if (["ls", "ps", "logs"].includes(command.name())) command.addOption(allNamespaces);
+  if (["ls", "ps", "logs", "ui"].includes(command.name())) command.addOption(allNamespaces);
   withSession(command, action);
 }
 

@@ -173,7 +173,7 @@ function sizeOf(stdout: Writable): ConsoleSize | undefined {
 }
 
 /** Every key goes to the process, Ctrl-C too; the undo gives the keys back. */
-function makeRaw(stdin: Readable): () => void {
+export function makeRaw(stdin: Readable): () => void {
   if (!(stdin instanceof ReadStream)) return () => undefined;
   stdin.setRawMode(true);
   // Node leaves a line feed to be made into two characters, which draws screens askew.

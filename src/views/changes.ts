@@ -1,4 +1,4 @@
-import type { Action, LiveIntent, LiveNode, LiveService } from "../api/index.ts";
+import type { Action, LiveIntent, LiveNode, LiveService, Whoami } from "../api/index.ts";
 import type { Verb } from "./keys.ts";
 import type { Place } from "./places.ts";
 
@@ -33,6 +33,11 @@ export const changeKinds: Readonly<
   cancel_waiting: { label: "Take back", verb: "remove" },
   apply_waiting: { label: "Apply", verb: "goOn" },
 };
+
+/** Whether the cluster would let them; what they see is of their own namespaces. */
+export function mayChange({ role }: Pick<Whoami, "role">, change: Change): boolean {
+  return role === "admin" || (role === "deploy" && !("node" in change));
+}
 
 /** What makes sense for it as it is. A scale starts from the present number. */
 export function changesOfService(live: LiveService): readonly Change[] {

@@ -5,8 +5,14 @@ import type { Phrase } from "./words.ts";
 export const plain = (text: string): Phrase => ({ text, tone: "plain" });
 export const warning = (text: string): Phrase => ({ text, tone: "warning" });
 
-/** What the scheduler would do, in sentences: one for each kind of move of each service. */
-export function effectOf({ services, pending, isComplete }: WhatIfView): readonly Phrase[] {
+/**
+ * What the scheduler would do, in sentences: one for each kind of move of each service. What would
+ * have no place is told of the services concerned only: others may have none as it is.
+ */
+export function effectOf(
+  { services, pending, isComplete }: WhatIfView,
+  isConcerned: (service: string) => boolean,
+): readonly Phrase[] {
   const moves = services.flatMap(({ service, moves: all }) => {
     const starts = all.flatMap(({ from, to }) => (from === null && to !== null ? [to] : []));
     const stops = all.flatMap(({ from, to }) => (to === null && from !== null ? [from] : []));
@@ -23,7 +29,7 @@ export function effectOf({ services, pending, isComplete }: WhatIfView): readonl
     ];
   });
   return [
-    ...homeless(pending),
+    ...homeless(pending.filter(({ service }) => isConcerned(service))),
     ...moves,
     ...(isComplete ? [] : [warning("More would follow than could be played through.")]),
   ];

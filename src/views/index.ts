@@ -9,6 +9,7 @@ export {
   changesOfMachine,
   changesOfService,
   changesOfWaiting,
+  mayChange,
   meaningOf,
   mostReplicas,
 } from "./changes.ts";
@@ -40,6 +41,7 @@ export { crumbsOf, type Place, placeOfObject, placeOfTask, taskAt } from "./plac
 export { FigureIndex, figuresEveryMs, type Polled, poll, pollFigures } from "./polling.ts";
 export { type Question, questionOf } from "./questions.ts";
 export { keepTrying, type Lasting } from "./retry.ts";
+export { SortedRows } from "./sorted-rows.ts";
 export {
   clusterName,
   firstService,

@@ -15,7 +15,13 @@ export type Place =
   /** `shop/web`, `shop/web.2` or `node/n1`. */
   | { readonly kind: "events"; readonly object?: string }
   /** `shop/web` or `shop/web/2` each; none: all of the namespace, or of the cluster. */
-  | { readonly kind: "logs"; readonly objects: readonly string[]; readonly namespace?: string }
+  | {
+      readonly kind: "logs";
+      readonly objects: readonly string[];
+      readonly namespace?: string;
+      /** Of a pod; absent: its main one. */
+      readonly container?: string;
+    }
   | { readonly kind: "history"; readonly service: string }
   /** `task`: only of `web.2`. `at`: as it was then. */
   | { readonly kind: "why"; readonly service: string; readonly task?: string; readonly at?: string }
@@ -61,7 +67,7 @@ export function crumbsOf(place: Place): readonly string[] {
     case "events":
       return some("events", place.object);
     case "logs":
-      return some("logs", place.objects.join(", ") || place.namespace);
+      return some("logs", place.objects.join(", ") || place.namespace, place.container);
     case "history":
       return ["services", place.service, "history"];
     case "why":

@@ -3,7 +3,7 @@ import { CodedError, codeOf, counted, messageOf } from "../kernel/index.ts";
 import { type Change, changeKinds, mostReplicas } from "./changes.ts";
 import { effectOf, plain, some, warning } from "./effects.ts";
 import type { Mirror } from "./mirror.ts";
-import { paramsOf } from "./objects.ts";
+import { paramsOf, serviceOf } from "./objects.ts";
 import type { Phrase } from "./words.ts";
 
 /** A change with all that somebody should know before saying yes. */
@@ -35,7 +35,11 @@ type Draft = Omit<Question, "label" | "perform"> & {
 const query = { queue: "true" } as const;
 const nothingSupposed = { services: [], scale: [], kill: [], addNodes: [] };
 
-/** Finds out what a change would do; changes nothing. @throws CodedError where it cannot be made. */
+/**
+ * Finds out what a change would do; changes nothing. It is made only while the service is as it is
+ * now: else the cluster refuses it, and says what has changed.
+ * @throws CodedError where it cannot be made.
+ */
 export async function questionOf(change: Change, asking: Asking): Promise<Question> {
   const { done, send, ...question } = await draftOf(change, asking);
   const isKept = "service" in change && change.kind !== "resume_rollout";
@@ -66,7 +70,7 @@ function gone(what: string): never {
 }
 
 async function scaling(
-  { id, desired, completed }: LiveService,
+  { id, desired, completed, version }: LiveService,
   replicas: number,
   { client, signal }: Asking,
 ): Promise<Draft> {
@@ -75,18 +79,19 @@ async function scaling(
   }
   const params = paramsOf(id);
   const body = { ...nothingSupposed, scale: [{ ...params, replicas }] };
-  const effect = effectOf(await client.call("whatIf", { body, signal }));
+  const effect = effectOf(await client.call("whatIf", { body, signal }), (each) => each === id);
   return {
     title: `Scale ${id} from ${desired + completed} to ${replicas}?`,
     effect: effect.length > 0 ? effect : [plain("No task starts or stops.")],
     command: `skein scale ${id}=${replicas}`,
     done: `Scaled ${id} to ${replicas}.`,
-    send: (signal) => client.call("scaleService", { params, query, body: { replicas }, signal }),
+    send: (signal) =>
+      client.call("scaleService", { params, query, body: { replicas, version }, signal }),
   };
 }
 
 async function goingBack(
-  { id, revision: current }: LiveService,
+  { id, revision: current, version }: LiveService,
   wanted: number | undefined,
   { client, signal }: Asking,
 ): Promise<Draft> {
@@ -111,12 +116,13 @@ async function goingBack(
     ],
     command: `skein rollback ${id} --to ${revision}`,
     done: `Rolling ${id} back to revision ${revision}.`,
-    send: (signal) => client.call("rollBackService", { params, query, body: { revision }, signal }),
+    send: (signal) =>
+      client.call("rollBackService", { params, query, body: { revision, version }, signal }),
   };
 }
 
 function steering(
-  { id, name, running, revision, updated, endpoints }: LiveService,
+  { id, name, running, revision, updated, endpoints, version }: LiveService,
   kind: "restart" | "stop" | "start" | "resume_rollout" | "remove",
   { client }: Asking,
 ): Draft {
@@ -129,7 +135,8 @@ function steering(
       effect: [plain(`It replaces ${counted(running - updated, "task")} of older revisions.`)],
       command: `skein rollout resume ${id}`,
       done: `The update of ${id} goes on.`,
-      send: (signal) => client.call("steerRollout", { params, body: { action: "resume" }, signal }),
+      send: (signal) =>
+        client.call("steerRollout", { params, body: { action: "resume", version }, signal }),
     };
   }
   if (kind === "remove") {
@@ -139,21 +146,32 @@ function steering(
       command: `skein rm ${id}`,
       nameToType: name,
       done: `Removed ${id}.`,
-      send: (signal) => client.call("removeService", { params, query, signal }),
+      send: (signal) =>
+        client.call("removeService", { params, query: { ...query, version }, signal }),
     };
   }
-  const effects = {
-    restart: [plain(`It replaces ${tasks} by new ones, as an update does.`)],
-    stop: [warning(`It ends ${tasks}. The service stays, and can be started again.`), ...silent],
-    start: [plain(`It starts the tasks of revision ${revision}.`)],
+  const steps = {
+    restart: {
+      effect: [plain(`It replaces ${tasks} by new ones, as an update does.`)],
+      command: `skein restart ${id}`,
+      done: `Restarting ${id}.`,
+    },
+    stop: {
+      effect: [warning(`It ends ${tasks}. The service stays, and can be started again.`), ...silent],
+      command: `skein stop ${id}`,
+      done: `Stopping ${id}.`,
+    },
+    start: {
+      effect: [plain(`It starts the tasks of revision ${revision}.`)],
+      command: `skein start ${id}`,
+      done: `Starting ${id}.`,
+    },
   };
   return {
+    ...steps[kind],
     title: `${changeKinds[kind].label} ${id}?`,
-    effect: effects[kind],
-    command: `skein ${kind} ${id}`,
-    done: `${{ restart: "Restarting", stop: "Stopping", start: "Starting" }[kind]} ${id}.`,
     send: (signal) =>
-      client.call("steerService", { params, query, body: { action: kind }, signal }),
+      client.call("steerService", { params, query, body: { action: kind, version }, signal }),
   };
 }
 
@@ -180,13 +198,14 @@ async function aboutMachine(
   }
   const eligibility = kind === "drain" ? "drain" : "active";
   const body = { ...nothingSupposed, [kind === "drain" ? "drain" : "resume"]: [id] };
-  const effect = effectOf(await client.call("whatIf", { body, signal }));
+  const there = new Set(mirror.tasksOn(node).map(serviceOf));
+  const effect = effectOf(await client.call("whatIf", { body, signal }), (each) => there.has(each));
   const then =
     kind === "drain" ? `${node} gets no work until it is resumed.` : `${node} gets work again.`;
   return {
     title: `${changeKinds[kind].label} machine ${node}?`,
     effect: [...effect, plain(then)],
-    command: `skein node ${kind === "drain" ? "drain" : "resume"} ${node}`,
+    command: kind === "drain" ? `skein node drain ${node}` : `skein node resume ${node}`,
     done: kind === "drain" ? `Draining ${node}.` : then,
     send: (signal) => client.call("setEligibility", { params, body: { eligibility }, signal }),
   };

@@ -133,7 +133,10 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
   [
     "Applications and people",
     {
+      M3: "A shell in a container from any machine, with resize, Ctrl-C and its exit code",
+      M4: "The logs of all replicas in one stream, through their replacement",
       M5: "Specification, state, recent events and reasons on one screen",
+      M7: "A live terminal view with the keys of k9s; k9s itself does not work with Skein",
       M9: "What is built reaches the machines without a registry",
       M10: "Image, manifest, one command, done",
       M12: "Projects run as they were written for Compose or Swarm",

@@ -105,7 +105,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
 
   const noPython = existsSync(python) ? false : `${python} is not installed`;
   await t.test(
-    "[D8] a shell in a terminal: its size, Ctrl-C, exit code",
+    "[D8] [M3] a shell in a terminal: its size, Ctrl-C, exit code",
     { skip: noPython },
     async (t) => {
       const steps = [

@@ -46,6 +46,7 @@ export const exceptions: readonly Exception[] = [
   runBy(/^skein install\b/, service),
   runBy(/^skein uninstall\b/, service),
   runBy(/^skein upgrade\b/, service),
+  runBy(/^skein ui\b(?!.* --web)/, "test/e2e/ui.test.ts", /\bskein ui\b/),
   runBy(/^skein cp\b/, "test/e2e/reaching.test.ts"),
   runBy(/^skein port-forward\b/, "test/e2e/reaching.test.ts"),
   ...typedBy("test/cli/completion.test.ts", [

@@ -13,6 +13,8 @@ const holes: readonly Filling[] = [
   [/^(?:reasons|unless|lines\.join.*)$/, ""],
   [/^ownSocket$/, "/run/stage/n1/skein.sock"],
   [/^replicas$/, "1"],
+  [/^revision$/, "1", /@src\/views/],
+  [/^id$/, "shop/web", /@src\/views/],
   [/^valueCommands/, "secret|config-file"],
   [/(?:^|\.)namespace$|^only$|^project$/, "shop"],
   [/^(?:key|service)$/, "shop/backup", ofJobs],

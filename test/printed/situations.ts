@@ -215,7 +215,7 @@ const ofChanges: readonly Situation[] = (
     { fits: /^skein start\b/, before: ["skein stop shop/web"] },
     { fits: /^skein restart\b/ },
     {
-      fits: /^skein rollback --to /,
+      fits: /^skein rollback (?:shop\/web )?--to /,
       isFirst: true,
       before: ["skein up -d", steps.settle, update, steps.settle],
     },

@@ -32,6 +32,7 @@ const values =
 export const liveNames: Readonly<Record<string, Names>> = {
   SERVICE: services,
   OBJECT: services,
+  PLACE: services,
   NODE: async ({ client, signal }) => namesOf(await client.call("listNodes", { signal })),
   LIST: async () => ["tasks", "services", "nodes", "routes"],
   VOLUME: async ({ client, signal }) =>

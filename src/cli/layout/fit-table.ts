@@ -1,4 +1,4 @@
-import { widestWord, widthOf, wrapped } from "./text-width.ts";
+import { widestWord, widthOf, wrapped } from "../../terminal/text-width.ts";
 
 /** Its first cell is the heading. */
 type Column = { readonly cells: readonly string[]; readonly width: number };

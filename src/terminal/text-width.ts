@@ -1,6 +1,7 @@
 import { eastAsianWidth } from "get-east-asian-width";
 
-const plain = /^[ -~]*$/;
+/** One column each: ASCII, dashes and dots, arrows, and what bars and marks are drawn with. */
+const plain = /^[ -~\u00b7\u2010-\u2027\u203a\u2190-\u2193\u2500-\u25fc\u2717]*$/;
 /**
  * A command that a message gives is one word, so that it can be copied. A list breaks at commas,
  * and an image before its digest.
@@ -9,7 +10,8 @@ const words = /\(?skein [a-z-](?:(?![,;.)] ).)*\S? *|.[^ ,@]*,* */g;
 
 let segmenter: Intl.Segmenter | undefined;
 
-function signsOf(text: string): readonly string[] {
+/** What a reader takes for one character each. */
+export function signsOf(text: string): readonly string[] {
   if (plain.test(text)) return [...text];
   segmenter ??= new Intl.Segmenter();
   return Array.from(segmenter.segment(text), ({ segment }) => segment);

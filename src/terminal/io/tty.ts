@@ -1,0 +1,168 @@
+import { PassThrough, type Readable } from "node:stream";
+import { StringDecoder } from "node:string_decoder";
+import { type Input, KeyReader } from "../key-reader.ts";
+import type { Display } from "../run.ts";
+import type { Abilities, Size } from "../screen.ts";
+import { startGuardian } from "./guardian.ts";
+
+/** The other screen, no cursor, no wrapping, pasted text in brackets. The mouse stays the user's. */
+const enter = "\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?2004h";
+const leave = "\x1b[?2026l\x1b[0m\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[?1049l";
+/** "Are you well?", which a terminal answers when it has come so far. */
+const askForReceipt = "\x1b[5n";
+
+/** Frames that may be under way. SSH takes megabytes before a write has to wait. */
+const mostUnderWay = 2;
+/** A receipt that takes longer is taken to be lost. */
+const receiptMs = 10_000;
+/** How long the rest of a sequence may be behind its escape. */
+const escapeMs = 50;
+const endingSignals = ["SIGTERM", "SIGHUP", "SIGQUIT"] as const;
+
+export function abilitiesOf(environment: NodeJS.ProcessEnv): Abilities {
+  const locale = environment["LC_ALL"] || environment["LC_CTYPE"] || environment["LANG"] || "";
+  return { hasColour: !environment["NO_COLOR"], hasUnicode: /utf-?8/i.test(locale) };
+}
+
+/** This process's terminal, taken over until {@link close} or any end of the process. */
+export class Tty implements Display {
+  readonly abilities: Abilities = abilitiesOf(process.env);
+  /** The signal that asks this process to end, once one has come. */
+  endedBy: NodeJS.Signals | undefined;
+  readonly #ended = new AbortController();
+  readonly ended: AbortSignal = this.#ended.signal;
+  readonly #keys = new KeyReader();
+  readonly #decoder = new StringDecoder("utf8");
+  readonly #dismissGuardian = startGuardian(leave);
+  readonly #listening = new DisposableStack();
+  #listener: Parameters<Display["listen"]>[0] | undefined;
+  #isTaken = false;
+  #escapeTimer: NodeJS.Timeout | undefined;
+  /** Gets the keys while the terminal is lent. */
+  #borrower: PassThrough | undefined;
+  #givesReceipts = false;
+  #underWay = 0;
+  #askedAtMs = 0;
+  #onReceipts: (() => void) | undefined;
+
+  constructor() {
+    const on = (emitter: NodeJS.EventEmitter, event: string, listener: (data: Buffer) => void) => {
+      emitter.prependListener(event, listener);
+      this.#listening.defer(() => emitter.off(event, listener));
+    };
+    for (const name of endingSignals) on(process, name, () => this.#end(name));
+    // Before Node tells of a crash: on the other screen nobody would read it.
+    for (const event of ["uncaughtExceptionMonitor", "exit"])
+      on(process, event, () => this.#giveForGood());
+    on(process, "SIGCONT", () => this.#isTaken && this.#take());
+    on(process.stdout, "resize", () => this.#listener?.onLost());
+    for (const event of ["end", "error"]) on(process.stdin, event, () => this.#end("SIGHUP"));
+    on(process.stdin, "data", (bytes) => this.#read(bytes));
+    this.#take();
+  }
+
+  size(): Size {
+    // A terminal that was never given a size says 0.
+    return { columns: process.stdout.columns || 80, rows: process.stdout.rows || 24 };
+  }
+
+  listen(listener: Parameters<Display["listen"]>[0]): void {
+    this.#listener = listener;
+  }
+
+  isReady(): boolean {
+    if (this.#givesReceipts && performance.now() - this.#askedAtMs > receiptMs) this.#underWay = 0;
+    return !this.#givesReceipts || this.#underWay < mostUnderWay;
+  }
+
+  show(frame: string): void {
+    if (frame === "") return;
+    // One that never answers is not asked for ever; its writes wait when its line is full.
+    const asks = this.#underWay < mostUnderWay;
+    if (asks) [this.#underWay, this.#askedAtMs] = [this.#underWay + 1, performance.now()];
+    process.stdout.write(asks ? frame + askForReceipt : frame);
+  }
+
+  /** Gives the ordinary screen and every key to `use`, and takes them back afterwards. */
+  async lend<T>(use: (keys: Readable) => Promise<T>): Promise<T> {
+    await this.#receipts();
+    this.#give();
+    this.#borrower = new PassThrough();
+    try {
+      return await use(this.#borrower);
+    } finally {
+      this.#borrower = undefined;
+      if (!this.ended.aborted) this.#take();
+    }
+  }
+
+  async close(): Promise<void> {
+    if (this.endedBy !== "SIGHUP") await this.#receipts();
+    clearTimeout(this.#escapeTimer);
+    this.#giveForGood();
+    process.stdin.pause();
+    this.#listening.dispose();
+  }
+
+  #take(): void {
+    this.#isTaken = true;
+    // Off first: Node does nothing where it believes it to be on, but a shell may have been here.
+    process.stdin.setRawMode(false).setRawMode(true).resume();
+    process.stdout.write(enter);
+    this.#listener?.onLost();
+  }
+
+  #give(): void {
+    if (!this.#isTaken) return;
+    this.#isTaken = false;
+    process.stdout.write(leave);
+    process.stdin.setRawMode(false);
+  }
+
+  #giveForGood(): void {
+    this.#give();
+    this.#dismissGuardian();
+  }
+
+  #end(signal: NodeJS.Signals): void {
+    this.endedBy ??= signal;
+    this.#ended.abort();
+  }
+
+  #read(bytes: Buffer): void {
+    if (this.#borrower !== undefined) {
+      if (this.#borrower.writable && !this.#borrower.write(bytes)) {
+        process.stdin.pause();
+        this.#borrower.once("drain", () => process.stdin.resume());
+      }
+      return;
+    }
+    clearTimeout(this.#escapeTimer);
+    this.#tell(this.#keys.read(this.#decoder.write(bytes)));
+    if (this.#keys.isUndecided) {
+      this.#escapeTimer = setTimeout(() => this.#tell(this.#keys.decide()), escapeMs);
+    }
+  }
+
+  #tell(inputs: readonly Input[]): void {
+    for (const input of inputs) {
+      if (input.kind === "receipt") {
+        this.#givesReceipts = true;
+        this.#underWay = Math.max(0, this.#underWay - 1);
+        if (this.#underWay === 0) this.#onReceipts?.();
+      }
+      if (this.#onReceipts === undefined) this.#listener?.onInput(input);
+    }
+  }
+
+  /** Waits for those under way: else whoever has the terminal next would get them as keys. */
+  async #receipts(): Promise<void> {
+    if (this.#underWay === 0) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#onReceipts = resolve;
+    const timer = setTimeout(resolve, this.#givesReceipts ? 3_000 : 500);
+    await promise;
+    clearTimeout(timer);
+    this.#onReceipts = undefined;
+  }
+}

@@ -1,0 +1,103 @@
+export type Input =
+  /** A character as it is typed, or a name: `enter`, `ctrl-d`. */
+  | { readonly kind: "key"; readonly key: string }
+  /** Text for a prompt, and never keys: pasted by accident it would do anything. */
+  | { readonly kind: "paste"; readonly text: string }
+  /** The terminal has shown all that was sent before it was asked. */
+  | { readonly kind: "receipt" };
+
+const named: Readonly<Record<string, string>> = {
+  "\r": "enter",
+  "\n": "enter",
+  "\t": "tab",
+  " ": "space",
+  "\x7f": "backspace",
+  "\b": "backspace",
+  "\x1b": "esc",
+};
+
+/** By what follows `ESC [` or `ESC O`. */
+const sequences: Readonly<Record<string, string>> = {
+  ...{ A: "up", B: "down", C: "right", D: "left", H: "home", F: "end" },
+  ...{ "1~": "home", "7~": "home", "4~": "end", "8~": "end", "5~": "pageup", "6~": "pagedown" },
+};
+
+const [pasteStart, pasteEnd] = ["\x1b[200~", "\x1b[201~"];
+const longestPaste = 1_000;
+
+/** Makes keys of what a terminal sends, in whatever parts that arrives. */
+export class KeyReader {
+  #rest = "";
+  #pasted: string | undefined;
+
+  /** Whether an escape has come that may be the key, or the start of a sequence. */
+  get isUndecided(): boolean {
+    return this.#rest !== "" && this.#pasted === undefined;
+  }
+
+  read(text: string): readonly Input[] {
+    this.#rest += text;
+    const inputs: Input[] = [];
+    for (let length = -1; this.#rest !== "" && this.#rest.length !== length; ) {
+      length = this.#rest.length;
+      const input = this.#pasted === undefined ? this.#key() : this.#paste(this.#pasted);
+      if (input !== undefined) inputs.push(input);
+    }
+    return inputs;
+  }
+
+  /** Nothing more has come: a lone escape was the key. A sequence that has begun is waited for. */
+  decide(): readonly Input[] {
+    if (!this.isUndecided || this.#rest !== "\x1b") return [];
+    this.#rest = "";
+    return [{ kind: "key", key: "esc" }];
+  }
+
+  #key(): Input | undefined {
+    if (this.#rest.startsWith("\x1b")) {
+      const after = this.#rest.slice(1);
+      if (/^(?:\[[0-?]{0,32}[ -/]?|O)?$/.test(after)) return undefined;
+      const [sequence] = /^(?:\[[0-?]*[ -/]*[@-~]|O[@-~])/.exec(after) ?? [];
+      if (sequence !== undefined) return this.#sequence(sequence);
+    }
+    const sign = String.fromCodePoint(this.#rest.codePointAt(0) ?? 0);
+    this.#rest = this.#rest.slice(sign.length);
+    const control = `ctrl-${String.fromCharCode(sign.charCodeAt(0) + 96)}`;
+    return { kind: "key", key: named[sign] ?? (sign < " " ? control : sign) };
+  }
+
+  /** One that is not known, such as a report of the mouse, is dropped whole. */
+  #sequence(sequence: string): Input | undefined {
+    if (this.#rest.startsWith(pasteStart)) this.#pasted = "";
+    this.#rest = this.#rest.slice(1 + sequence.length);
+    if (sequence === "[0n") return { kind: "receipt" };
+    const key = sequences[sequence.slice(1)];
+    return key === undefined ? undefined : { kind: "key", key };
+  }
+
+  #paste(before: string): Input | undefined {
+    const end = this.#rest.indexOf(pasteEnd);
+    // Its end may have come in part.
+    const taken = end < 0 ? Math.max(0, this.#rest.length - pasteEnd.length) : end;
+    const text = (before + this.#rest.slice(0, taken)).slice(0, longestPaste);
+    this.#rest = this.#rest.slice(end < 0 ? taken : end + pasteEnd.length);
+    this.#pasted = end < 0 ? text : undefined;
+    return end < 0 ? undefined : { kind: "paste", text };
+  }
+}
+
+const longestText = 200;
+
+/** The text of a prompt after a key, with the ways to erase that a shell has. */
+export function edited(text: string, input: Input): string {
+  if (input.kind === "receipt") return text;
+  if (input.kind === "paste") {
+    return (text + input.text.replace(/\s+/g, " ").trim()).slice(0, longestText).toWellFormed();
+  }
+  const { key } = input;
+  if (key === "backspace") return [...text].slice(0, -1).join("");
+  if (key === "ctrl-u") return "";
+  if (key === "ctrl-w") return text.replace(/\S*\s*$/, "");
+  const sign = key === "space" ? " " : key;
+  return [...sign].length === 1 && text.length + sign.length <= longestText ? text + sign : text;
+}

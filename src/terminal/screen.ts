@@ -1,0 +1,109 @@
+import { inAscii } from "./glyphs.ts";
+import type { Colour, Line, Span } from "./line.ts";
+import { signsOf, widthOf } from "./text-width.ts";
+
+export type Size = { readonly columns: number; readonly rows: number };
+export type Abilities = { readonly hasColour: boolean; readonly hasUnicode: boolean };
+
+/** `sign` is empty in the second column of a wide character. */
+type Cell = { readonly sign: string; readonly style: string };
+
+/** Of the terminal's own palette, which its user has chosen to be read on its background. */
+const colours: Readonly<Record<Colour, string>> = {
+  plain: "",
+  quiet: ";2",
+  good: ";32",
+  warning: ";33",
+  broken: ";31",
+  cyan: ";36",
+  magenta: ";35",
+  blue: ";94",
+};
+const emphases: Readonly<Record<Span["emphasis"], string>> = {
+  none: "",
+  bold: ";1",
+  reverse: ";7",
+};
+
+const empty: Cell = { sign: " ", style: "" };
+/** Fewer cells than this are written again sooner than jumped over. */
+const shortestJump = 6;
+
+/** A terminal as a grid of cells: of a frame only those are written that differ from the last. */
+export class Screen {
+  readonly #abilities: Abilities;
+  #shown: readonly (readonly Cell[])[] | undefined;
+  #style = "";
+
+  constructor(abilities: Abilities) {
+    this.#abilities = abilities;
+  }
+
+  /** Nobody knows what the terminal shows: the next frame is written whole. */
+  forget(): void {
+    this.#shown = undefined;
+  }
+
+  /** What makes the terminal show these lines, as one synchronized update; empty if it does. */
+  update(lines: readonly Line[], { columns, rows }: Size): string {
+    const next = Array.from({ length: rows }, (_, y) => this.#cellsOf(lines[y] ?? [], columns));
+    const shown = this.#shown?.length === rows && this.#shown[0]?.length === columns && this.#shown;
+    if (!shown) this.#style = "";
+    const changes = next.map((cells, y) => this.#changesOf(cells, (shown || [])[y] ?? [], y));
+    const text = (shown ? "" : "\x1b[0m\x1b[2J") + changes.join("");
+    this.#shown = next;
+    return text === "" ? "" : `\x1b[?2026h${text}\x1b[?2026l`;
+  }
+
+  #cellsOf(line: Line, columns: number): readonly Cell[] {
+    const { hasColour, hasUnicode } = this.#abilities;
+    const cells: Cell[] = [];
+    for (const { text, colour, emphasis } of line) {
+      const style = (hasColour || colour === "quiet" ? colours[colour] : "") + emphases[emphasis];
+      for (const sign of signsOf(text)) {
+        const width = widthOf(sign);
+        if (cells.length + width > columns) return filled(cells, columns);
+        if (width === 0) continue;
+        if (sign === " " && emphasis !== "reverse") cells.push(empty);
+        else cells.push({ sign: hasUnicode ? sign : inAscii(sign, width), style });
+        if (width === 2) cells.push({ sign: "", style });
+      }
+    }
+    return filled(cells, columns);
+  }
+
+  #changesOf(cells: readonly Cell[], before: readonly Cell[], y: number): string {
+    const differs = (x: number) => {
+      const [cell, old] = [cells[x] ?? empty, before[x] ?? empty];
+      return cell.sign !== old.sign || cell.style !== old.style;
+    };
+    const end = cells.findLastIndex((cell) => cell !== empty) + 1;
+    let text = "";
+    /** Where the cursor is known to be. */
+    let at: number | undefined;
+    const moveTo = (x: number) => (at === x ? "" : `\x1b[${y + 1};${x + 1}H`);
+    for (let x = 0; x < end; x += 1) {
+      const cell = cells[x] ?? empty;
+      const isOnTheWay =
+        at === x && Array.from({ length: shortestJump }, (_, i) => x + i).some(differs);
+      if (cell.sign === "" || !(differs(x) || isOnTheWay)) continue;
+      // A space looks the same in any colour.
+      const style = cell === empty && !this.#style.endsWith(";7") ? this.#style : cell.style;
+      text += moveTo(x) + this.#switchTo(style) + cell.sign;
+      // Terminals differ on the width of emoji: an error must not move what follows.
+      at = cell.sign.length === 1 && cells[x + 1]?.sign !== "" ? x + 1 : undefined;
+    }
+    const isLonger = before.some((cell, x) => x >= end && cell !== empty);
+    return isLonger ? `${text}${moveTo(end)}${this.#switchTo("")}\x1b[K` : text;
+  }
+
+  #switchTo(style: string): string {
+    if (style === this.#style) return "";
+    this.#style = style;
+    return `\x1b[0${style}m`;
+  }
+}
+
+function filled(cells: readonly Cell[], columns: number): readonly Cell[] {
+  return [...cells, ...Array<Cell>(columns - cells.length).fill(empty)];
+}

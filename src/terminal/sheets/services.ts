@@ -1,0 +1,142 @@
+import type { LiveService } from "../../api/index.ts";
+import { counted } from "../../kernel/index.ts";
+import {
+  ageText,
+  cpuText,
+  type FigureIndex,
+  imageText,
+  isServiceTroubled,
+  marksOf,
+  rateText,
+  searched,
+  serviceState,
+  sizeText,
+} from "../../views/index.ts";
+import { marksLine, severityMark } from "../glyphs.ts";
+import { blank, type Line, quiet, said, span } from "../line.ts";
+import { leadsTo, offersOfService } from "../offers.ts";
+import type { Row, Sheet } from "../sheet.ts";
+import { table } from "../table.ts";
+import type { Scene } from "../visit.ts";
+
+export function keptServices(all: readonly LiveService[], { visit, mirror }: Scene) {
+  return visit.kept(all, searched.service, (service) => isServiceTroubled(service, mirror));
+}
+
+/** `■✗◌ 1 of 3` */
+export function tasksLine(service: LiveService, { mirror, nowMs }: Scene, room?: number): Line {
+  const { count } = serviceState(service, nowMs);
+  return [...marksLine(marksOf(service, mirror.tasksOf(service.id)), room), blank(1), said(count)];
+}
+
+export function serviceRows(
+  services: readonly LiveService[],
+  figures: FigureIndex,
+  scene: Scene,
+): readonly Row[] {
+  const { mirror, nowMs, visit, width } = scene;
+  const of = ({ id }: LiveService) => figures.of(`service/${id}`);
+  const name = ({ id, namespace, name }: LiveService): Line => {
+    const [worst] = mirror.attentionOf(`service/${id}`);
+    return [worst ? severityMark(worst.severity) : blank(1), quiet(` ${namespace}/`), span(name)];
+  };
+  const requests = (service: LiveService): Line => {
+    const { requestsPerSecond: rate = null, failuresPerSecond: failures } = of(service) ?? {};
+    return rate === null ? [] : [span(rateText(rate), failures ? "broken" : "plain")];
+  };
+  return table(visit.sorted(services, of), {
+    width,
+    widths: visit.widthsOf("services"),
+    columns: [
+      { heading: "  SERVICE", cell: name },
+      { heading: "TASKS", cell: (each) => tasksLine(each, scene, width < 100 ? 8 : 16) },
+      { heading: "STATE", least: 20, cell: (each) => [said(serviceState(each, nowMs).note)] },
+      { heading: "IMAGE", spare: 3, least: 20, cell: ({ image }) => [span(imageText(image))] },
+      {
+        heading: "REACHED AT",
+        spare: 2,
+        least: 16,
+        cell: (each) => [quiet(each.endpoints.join(" "))],
+      },
+      { heading: "REQ/S", spare: 4, side: "right", cell: requests },
+      {
+        heading: "CPU",
+        spare: 6,
+        side: "right",
+        cell: (each) => [span(cpuText(of(each)?.cpuMillis))],
+      },
+      {
+        heading: "MEMORY",
+        spare: 5,
+        side: "right",
+        cell: (each) => [span(sizeText(of(each)?.memoryBytes))],
+      },
+      {
+        heading: "CHANGED",
+        spare: 1,
+        side: "right",
+        cell: (each) => [quiet(ageText(each.updatedAt, nowMs))],
+      },
+    ],
+    about: ({ id }) => ({
+      key: `service ${id}`,
+      logs: id,
+      offers: () => offersOfService(id, mirror),
+    }),
+  });
+}
+
+export function servicesSheet(namespace: string | undefined, scene: Scene): Sheet {
+  const all = scene.mirror.services.all.filter(
+    (each) => each.namespace === (namespace ?? each.namespace),
+  );
+  const shown = keptServices(all, scene);
+  const figures = scene.visit.feeds.figures({ of: ["services"], namespace });
+  return {
+    rows: serviceRows(shown, figures, scene),
+    count: { shown: shown.length, all: all.length },
+  };
+}
+
+export function namespacesSheet({ mirror, visit, width }: Scene): Sheet {
+  const all = [...Map.groupBy(mirror.services.all, ({ namespace }) => namespace)].map(
+    ([namespace, services]) => ({
+      namespace,
+      services: services.length,
+      running: services.reduce((sum, { running, desired }) => sum + Math.min(running, desired), 0),
+      desired: services.reduce((sum, { desired }) => sum + desired, 0),
+      needs: mirror.attention.all.filter((each) => each.namespace === namespace),
+    }),
+  );
+  const shown = visit.kept(
+    all,
+    ({ namespace }) => namespace,
+    ({ needs }) => needs.length > 0,
+  );
+  const rows = table(shown, {
+    width,
+    widths: visit.widthsOf("namespaces"),
+    columns: [
+      { heading: "NAMESPACE", cell: ({ namespace }) => [span(namespace)] },
+      { heading: "SERVICES", side: "right", cell: ({ services }) => [span(String(services))] },
+      {
+        heading: "TASKS",
+        side: "right",
+        cell: (each) => [span(`${each.running} of ${each.desired}`)],
+      },
+      {
+        heading: "NEEDS YOU",
+        cell: ({ needs }) =>
+          needs[0] ? [span(counted(needs.length, "thing"), needs[0].severity)] : [],
+      },
+    ],
+    about: ({ namespace }) => ({
+      key: namespace,
+      offers: () => [
+        leadsTo("open", { kind: "services", namespace }),
+        leadsTo("logs", { kind: "logs", objects: [], namespace }),
+      ],
+    }),
+  });
+  return { rows, count: { shown: shown.length, all: all.length } };
+}
