@@ -41,11 +41,20 @@ async function run({ rounds, signal, say }: BenchOptions): Promise<readonly Case
   const common = { unit: "ms", better: "less", peer, peerName: "limit" } as const;
   return [
     toCase({ ...common, name: "first frame", ours: starts.map(([first]) => first), bar: 1 }),
-    toCase({ ...common, name: "first answer", ours: starts.map(([, answer]) => answer), bar: null }),
+    toCase({
+      ...common,
+      name: "first answer",
+      ours: starts.map(([, answer]) => answer),
+      bar: null,
+    }),
   ];
 }
 
-async function start(program: string, host: string, signal: AbortSignal): Promise<[number, number]> {
+async function start(
+  program: string,
+  host: string,
+  signal: AbortSignal,
+): Promise<[number, number]> {
   const fromMs = performance.now();
   const terminal = spawn("script", ["-qec", `exec '${program}' ui`, "/dev/null"], {
     env: { ...process.env, SKEIN_HOST: host, TERM: "xterm", LANG: "C.UTF-8", SHELL: "/bin/sh" },

@@ -157,7 +157,10 @@ function steering(
       done: `Restarting ${id}.`,
     },
     stop: {
-      effect: [warning(`It ends ${tasks}. The service stays, and can be started again.`), ...silent],
+      effect: [
+        warning(`It ends ${tasks}. The service stays, and can be started again.`),
+        ...silent,
+      ],
       command: `skein stop ${id}`,
       done: `Stopping ${id}.`,
     },

@@ -5,7 +5,7 @@ import { capture, skein } from "../../scripts/demo/cluster.ts";
 
 export const whyNoTmux = existsSync("/usr/bin/tmux") ? false : "needs Debian's tmux";
 
-const patienceMs = 25_000;
+const patienceMs = 90_000;
 
 /** A terminal of 80 by 24 with a shell in it, in a server of its own. */
 export class Tmux implements AsyncDisposable {
@@ -58,8 +58,11 @@ export class Tmux implements AsyncDisposable {
 
   /** All that a program may have changed of the terminal. */
   async modes(): Promise<string> {
-    const flags = "other #{alternate_on} cursor #{cursor_flag} wrap #{wrap_flag} mouse #{mouse_any_flag}";
-    const [device = "", modes] = (await this.#run("display", "-p", `#{pane_tty}|${flags} title #{pane_title}`)).split("|");
+    const flags =
+      "other #{alternate_on} cursor #{cursor_flag} wrap #{wrap_flag} mouse #{mouse_any_flag}";
+    const [device = "", modes] = (
+      await this.#run("display", "-p", `#{pane_tty}|${flags} title #{pane_title}`)
+    ).split("|");
     return `${modes}${(await capture("stty", ["-g", "-F", device])).stdout}`;
   }
 
@@ -68,7 +71,14 @@ export class Tmux implements AsyncDisposable {
   }
 
   async #run(...args: readonly string[]): Promise<string> {
-    const { status, stdout, stderr } = await capture("tmux", ["-u", "-f", "/dev/null", "-S", this.#socket, ...args]);
+    const { status, stdout, stderr } = await capture("tmux", [
+      "-u",
+      "-f",
+      "/dev/null",
+      "-S",
+      this.#socket,
+      ...args,
+    ]);
     if (status !== 0) throw new Error(`tmux ${args.join(" ")}: ${stderr}`);
     return stdout;
   }

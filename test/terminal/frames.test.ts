@@ -82,7 +82,9 @@ const changes = ({ daemon }: Viewer) =>
 
 t.test("the overview begins with what needs you", async (t) => {
   const viewer = await before(t);
-  t.equal(await viewer.look(), `prod  1 thing needs you   3 of 5 tasks run                          live from n1
+  t.equal(
+    await viewer.look(),
+    `prod  1 thing needs you   3 of 5 tasks run                          live from n1
 overview           1 overview  2 services  3 tasks  4 machines  5 events  6 logs
 
 ✗ shop/search  for 5m   w why   = scale to 1…
@@ -99,14 +101,17 @@ overview           1 overview  2 services  3 tasks  4 machines  5 events  6 logs
   n1 leads  ready      2  ██▒▒▒· 1.30    3 of 4  ███···   4G   1G of 8G  leader
   n2        ready      1  ▒▒▒▒▒·    -    3 of 4  ▒·····    -   1G of 8G  voter
 
-w why  = scale to 1…  enter open  l logs  s shell  h history  r restart…  ? keys`);
+w why  = scale to 1…  enter open  l logs  s shell  h history  r restart…  ? keys`,
+  );
 });
 
 t.test(
   "a narrow terminal drops figures first and WHY last; what is cut is told below",
   async (t) => {
     const viewer = await before(t);
-    t.equal(await viewer.type(":po\rG"), `prod  1 thing needs you   3 of 5 tasks run                          live from n1
+    t.equal(
+      await viewer.type(":po\rG"),
+      `prod  1 thing needs you   3 of 5 tasks run                          live from n1
 tasks              1 overview  2 services  3 tasks  4 machines  5 events  6 logs
 
   TASK             STATE      MACHINE  AGE  RESTARTS   CPU  WHY
@@ -117,7 +122,8 @@ tasks              1 overview  2 services  3 tasks  4 machines  5 events  6 logs
 
 ${"─".repeat(80)}
 GET /health answered 500, three times in a row
-enter open  w why  l logs  s shell  e events  d details  h history        ? keys`);
+enter open  w why  l logs  s shell  e events  d details  h history        ? keys`,
+    );
     viewer.size = { columns: 50, rows: 24 };
     t.match(await viewer.look(), /^ {2}TASK +STATE +WHY$/m);
   },
@@ -131,11 +137,14 @@ t.test("a service shows its past as sparklines, with the moment of its change", 
     throttledPercent: [0, 0],
   };
   viewer.daemon.answers["figureHistory"] = { from: ago(7_240), stepMs: 10_000, series };
-  t.match(await viewer.type(":web\r"), `The last 50s
+  t.match(
+    await viewer.type(":web\r"),
+    `The last 50s
   requests/s      70  ▂▃▅██  max 80
   failures/s       0  ▁▁▁█▁  max 4
                          ↑ changed
-`);
+`,
+  );
 });
 
 t.test("before an answer, without one, and cut off, the view says so", async (t) => {

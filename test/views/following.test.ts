@@ -1,6 +1,14 @@
 import t, { type Test } from "tap";
 import type { FiguresView, LogEntry, WatchDocument } from "../../src/api/index.ts";
-import { followLogs, Live, LogLines, type LogsPort, linkText, pollFigures, titleOf } from "../../src/views/index.ts";
+import {
+  followLogs,
+  Live,
+  LogLines,
+  type LogsPort,
+  linkText,
+  pollFigures,
+  titleOf,
+} from "../../src/views/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { ago, attention, cluster, document, logged, now, Pipe, put, service } from "./rows.ts";
 

@@ -10,7 +10,11 @@ t.test("after any changes a mirror is that of a snapshot of their outcome", asyn
   const truth = new Map<string, LiveTask>();
   for (let step = 0; step < 2_000; step += 1) {
     const id = `t${below(60)}`;
-    const row = task(`${"abc"[below(3)]}.${below(12)}`, { id, node: `n${below(3)}`, restarts: step });
+    const row = task(`${"abc"[below(3)]}.${below(12)}`, {
+      id,
+      node: `n${below(3)}`,
+      restarts: step,
+    });
     const isGone = below(4) === 0;
     if (isGone) truth.delete(id);
     else truth.set(id, row);
@@ -19,8 +23,14 @@ t.test("after any changes a mirror is that of a snapshot of their outcome", asyn
   const { all } = mirrorOf({ tasks: put(...truth.values()) }).tasks;
   t.equal(all.length, truth.size);
   t.strictSame(mirror.tasks.all, all);
-  t.strictSame(mirror.tasksOf("shop/b"), all.filter(({ service }) => service === "b"));
-  t.strictSame(mirror.tasksOn("n2"), all.filter(({ node }) => node === "n2"));
+  t.strictSame(
+    mirror.tasksOf("shop/b"),
+    all.filter(({ service }) => service === "b"),
+  );
+  t.strictSame(
+    mirror.tasksOn("n2"),
+    all.filter(({ node }) => node === "n2"),
+  );
 });
 
 t.test("a change looks at a few of 5,000 tasks", async (t) => {
@@ -42,7 +52,9 @@ t.test("rows are in the order in which people count, the broken first", async (t
     tasks: put(task("web.10"), task("web.2")),
     attention: put(attention("node/a", { severity: "warning" }), attention("node/z")),
   });
-  const ids = [mirror.nodes, mirror.tasks, mirror.attention].map(({ all }) => all.map(({ id }) => id).join(" "));
+  const ids = [mirror.nodes, mirror.tasks, mirror.attention].map(({ all }) =>
+    all.map(({ id }) => id).join(" "),
+  );
   t.strictSame(ids, ["id-n2 id-n10", "id-web.2 id-web.10", "node/z node/a"]);
 });
 

@@ -13,7 +13,10 @@ const mirror = mirrorOf({
 function asking(answers: Readonly<Record<string, unknown>>) {
   const daemon = new ScriptedDaemon();
   Object.assign(daemon.answers, answers);
-  return { daemon, ask: (change: Change) => questionOf(change, { client: daemon.client, mirror, signal }) };
+  return {
+    daemon,
+    ask: (change: Change) => questionOf(change, { client: daemon.client, mirror, signal }),
+  };
 }
 
 const history = [
@@ -34,7 +37,11 @@ t.test("a question changes nothing, and its yes names the version that was seen"
     [{ kind: "remove", ...web }, "removeService", "skein rm shop/web"],
   ];
   for (const [change, route, command] of cases) {
-    const { daemon, ask } = asking({ whatIf: nothingWouldChange, serviceHistory: history, [route]: {} });
+    const { daemon, ask } = asking({
+      whatIf: nothingWouldChange,
+      serviceHistory: history,
+      [route]: {},
+    });
     const question = await ask(change);
     t.equal(question.command, command);
     t.equal(question.nameToType, change.kind === "remove" ? "web" : undefined);
@@ -49,14 +56,19 @@ t.test("the effect tells where tasks go, and of others' troubles nothing", async
   const homeless = (of: string) => ({ service: of, cause: "unplaceable", wouldHelp: "a machine" });
   const moves = ["n2", "n3", null].map((to) => ({ from: "n1", to }));
   const pending = [homeless("shop/web"), homeless("blog/db")];
-  const { ask } = asking({ whatIf: { services: [{ service: "shop/web", moves }], pending, isComplete: true } });
+  const { ask } = asking({
+    whatIf: { services: [{ service: "shop/web", moves }], pending, isComplete: true },
+  });
   const { effect } = await ask({ kind: "drain", node: "n1" });
-  t.strictSame(effect.map(({ text }) => text), [
-    "shop/web: 1 task would have no place. Would be placed by: a machine.",
-    "shop/web: 1 task stops on n1.",
-    "shop/web: 2 tasks move to n2, n3.",
-    "n1 gets no work until it is resumed.",
-  ]);
+  t.strictSame(
+    effect.map(({ text }) => text),
+    [
+      "shop/web: 1 task would have no place. Would be placed by: a machine.",
+      "shop/web: 1 task stops on n1.",
+      "shop/web: 2 tasks move to n2, n3.",
+      "n1 gets no work until it is resumed.",
+    ],
+  );
 });
 
 t.test("what cannot be done is refused before it is asked", async (t) => {
@@ -69,7 +81,10 @@ t.test("what cannot be done is refused before it is asked", async (t) => {
 
 t.test("a change that is kept for a quorum is no failure; a conflict is one", async (t) => {
   const performed = async (error: ApiError) => {
-    const question = await asking({ steerService: error }).ask({ kind: "stop", service: "shop/web" });
+    const question = await asking({ steerService: error }).ask({
+      kind: "stop",
+      service: "shop/web",
+    });
     return await question.perform(signal);
   };
   t.equal(await performed(new ApiError("queued", "It is kept.")), "It is kept.");

@@ -67,7 +67,10 @@ export const cluster = {
 
 export const put = <T>(...rows: T[]) => ({ put: rows, gone: [] as string[] });
 
-export function document(kind: WatchDocument["kind"], more: Partial<WatchDocument> = {}): WatchDocument {
+export function document(
+  kind: WatchDocument["kind"],
+  more: Partial<WatchDocument> = {},
+): WatchDocument {
   return { kind, index: "1", time: now, ...(kind === "snapshot" && { cluster }), ...more };
 }
 

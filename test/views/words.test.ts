@@ -1,6 +1,19 @@
 import t from "tap";
 import type { LiveService, LiveTask } from "../../src/api/index.ts";
-import { bindings, cpuText, destinations, filterOf, imageText, marksOf, placeOfObject, rateText, serviceState, sizeText, taskState, verbOf } from "../../src/views/index.ts";
+import {
+  bindings,
+  cpuText,
+  destinations,
+  filterOf,
+  imageText,
+  marksOf,
+  placeOfObject,
+  rateText,
+  serviceState,
+  sizeText,
+  taskState,
+  verbOf,
+} from "../../src/views/index.ts";
 import { mirrorOf, node, put, service, task } from "./rows.ts";
 
 t.test("figures are short, and what is not known is a dash", async (t) => {
@@ -84,12 +97,19 @@ t.test("go to takes the words of k9s, and names", async (t) => {
   for (const [typed, place] of Object.entries(cases)) {
     t.strictSame(destinations(typed, mirror)[0]?.place, place, typed);
   }
-  t.strictSame(placeOfObject("task/shop/a.b.2"), { kind: "task", service: "shop/a.b", name: "a.b.2" });
+  t.strictSame(placeOfObject("task/shop/a.b.2"), {
+    kind: "task",
+    service: "shop/a.b",
+    name: "a.b.2",
+  });
 });
 
 t.test("no key has two meanings, but for w in logs", async (t) => {
   const keys = Object.values(bindings).flatMap((binding) => binding.keys);
-  t.strictSame(keys.filter((key, index) => keys.indexOf(key) !== index), ["w"]);
+  t.strictSame(
+    keys.filter((key, index) => keys.indexOf(key) !== index),
+    ["w"],
+  );
   t.equal(verbOf("w", { kind: "tasks" }), "why");
   t.equal(verbOf("w", { kind: "logs", objects: [] }), "wrap");
 });

@@ -1,8 +1,8 @@
 import { codeOf, messageOf } from "../../kernel/index.ts";
 import { systemClock } from "../../kernel/io/system.ts";
+import { wrapped } from "../../terminal/text-width.ts";
 import { clockText } from "../../views/index.ts";
 import { CliError } from "../cli-error.ts";
-import { wrapped } from "../layout/text-width.ts";
 import { type Session, show } from "../session.ts";
 import { type Choice, choiceOf } from "../top/choice.ts";
 import { nameOf, type Row, sorted, topTable } from "../top/columns.ts";
