@@ -133,6 +133,7 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
   [
     "Applications and people",
     {
+      M2: "Tasks are listed, of all namespaces or of one",
       M3: "A shell in a container from any machine, with resize, Ctrl-C and its exit code",
       M4: "The logs of all replicas in one stream, through their replacement",
       M5: "Specification, state, recent events and reasons on one screen",
@@ -147,6 +148,8 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
     "Figures",
     {
       N1: "Use of containers and machines, by `top` and for Prometheus",
+      N2: "The state of any container, by one command on any machine",
+      N3: "Events are kept for days, and found by object, time and reason",
       N4: "Rate, errors and latency of each route; ids of traces are passed on",
     },
   ],
