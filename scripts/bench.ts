@@ -8,6 +8,7 @@ import { imagesBench } from "./bench/images.ts";
 import { liveBench } from "./bench/live.ts";
 import { namesBench } from "./bench/names.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
+import { pageBench } from "./bench/page.ts";
 import { planBench } from "./bench/plan.ts";
 import { proxyBench } from "./bench/proxy.ts";
 import { raftBench } from "./bench/raft.ts";
@@ -28,6 +29,7 @@ const benches: readonly Bench[] = [
   liveBench,
   namesBench,
   orchestrateBench,
+  pageBench,
   planBench,
   proxyBench,
   raftBench,

@@ -15,6 +15,7 @@ const packages: readonly Package[] = [
   { name: "nftables", file: "/usr/sbin/nft" },
   { name: "pebble", file: "/usr/bin/pebble" },
   { name: "prometheus", file: "/usr/bin/prometheus" },
+  { name: "chromium", file: "/usr/bin/chromium" },
   { name: "curl", file: "/usr/bin/curl" },
   { name: "openssl", file: "/usr/bin/openssl" },
   { name: "tmux", file: "/usr/bin/tmux" },
@@ -27,7 +28,6 @@ const packages: readonly Package[] = [
 const longPackages: readonly Package[] = [
   { name: "apache2-utils", file: "/usr/bin/htpasswd" },
   { name: "bind9-dnsutils", file: "/usr/bin/dig" },
-  { name: "chromium", file: "/usr/bin/chromium" },
   { name: "fish", file: "/usr/bin/fish" },
   { name: "git", file: "/usr/bin/git" },
   { name: "gnupg", file: "/usr/bin/gpg-agent" },

@@ -25,6 +25,7 @@ if (unknown !== undefined) {
 const together = [
   ...["agent", "api", "cluster", "daemon", "docs", "events", "fuzz", "gossip", "intents"],
   ...["attention", "certificates", "kernel", "live", "raft", "raft-log", "scheduler", "spec"],
+  "page",
 ].map((name) => `test/${name}`);
 
 /** They hold the product to what it may use and to short times: nothing may run beside them. */

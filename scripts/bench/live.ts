@@ -6,7 +6,7 @@ import type { WatchDocument } from "../../src/api/index.ts";
 import { Cell, whenCell } from "../../src/kernel/index.ts";
 import { Crowd, fullSize } from "./live/crowd.ts";
 import { cpuSeconds } from "./processes.ts";
-import { type Bench, type BenchOptions, type Case, describeLoad, toCase } from "./report.ts";
+import { against, type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 
 type Load = (crowd: Crowd, options: BenchOptions) => Promise<readonly Case[]>;
 
@@ -34,12 +34,6 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
-}
-
-function against(name: string, unit: string, ours: readonly number[], limit?: number): Case {
-  const peer = ours.map((own) => limit ?? own);
-  const [peerName, bar] = limit === undefined ? ["", null] : ["the limit", 1];
-  return toCase({ name, unit, better: "less", ours, peer, peerName, bar });
 }
 
 /** Reads all topics, as an open page does. */

@@ -71,6 +71,13 @@ export function toCase({ name, unit, better, ours, peer, peerName, bar }: Measur
   };
 }
 
+/** Of what has no peer, and of which less is better. Without a limit it is for information. */
+export function against(name: string, unit: string, ours: readonly number[], limit?: number): Case {
+  const peer = ours.map((own) => limit ?? own);
+  const [peerName, bar] = limit === undefined ? ["", null] : ["the limit", 1];
+  return toCase({ name, unit, better: "less", ours, peer, peerName, bar });
+}
+
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((left, right) => left - right);
   const upper = sorted[sorted.length >> 1] ?? Number.NaN;

@@ -17,7 +17,7 @@ export type Door =
   /** A daemon: a token, proved for this machine. */
   | { readonly takes: "token"; readonly nodeId: string }
   /** `skein ui --web`: what ends the address that it has printed. */
-  | { readonly takes: "ticket" };
+  | { readonly takes: "ticket"; readonly isReadOnly: boolean };
 
 /** What the holder of a token signs, to show one machine that it is his. */
 export function proofText(tokenId: string, nodeId: string): string {

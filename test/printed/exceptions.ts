@@ -47,6 +47,7 @@ export const exceptions: readonly Exception[] = [
   runBy(/^skein uninstall\b/, service),
   runBy(/^skein upgrade\b/, service),
   runBy(/^skein ui\b(?!.* --web)/, "test/e2e/ui.test.ts", /\bskein ui\b/),
+  runBy(/^skein ui --web\b/, "test/e2e/page.test.ts"),
   runBy(/^skein cp\b/, "test/e2e/reaching.test.ts"),
   runBy(/^skein port-forward\b/, "test/e2e/reaching.test.ts"),
   ...typedBy("test/cli/completion.test.ts", [

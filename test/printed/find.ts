@@ -31,7 +31,7 @@ export function findPrinted(): readonly Printed[] {
       .flatMap((file) => find(file, readFileSync(join(root, file), "utf8")));
   return [
     ...each(["README.md", "CHANGELOG.md", "docs/**/*.md"], inPage),
-    ...each(["src/**/*.{ts,mjs}", "scripts/demo.ts"], inSource),
+    ...each(["src/**/*.{ts,tsx,mjs}", "scripts/demo.ts"], inSource),
     ...each(["bin/skein"], (file, text) =>
       inSource(file, text.replace(/^.*?("[^"\n]*: [^"\n]*").*$|^.+$/gm, "$1;")),
     ),

@@ -96,11 +96,12 @@ async function atDaemon(t: Test) {
   return { ...visitor({ socketPath }, "https://n1.test:7946", url), good, pass: () => "a1.proof" };
 }
 
-async function atRelay(t: Test) {
+async function atRelay(t: Test, isReadOnly = false) {
   const { socketPath } = await startApi(t, { hasDoor: false });
   const addresses: URL[] = [];
   const onAddress = (address: string) => addresses.push(new URL(address));
-  const relay = await startRelay({ transport: socketTransport(socketPath), port: 0, onAddress });
+  const transport = socketTransport(socketPath);
+  const relay = await startRelay({ transport, port: 0, isReadOnly, onAddress });
   t.teardown(() => relay[Symbol.asyncDispose]());
   const [{ origin, port, host }] = addresses as [URL];
   const pass = () => addresses.at(-1)?.hash.slice("#ticket=".length) ?? "";
@@ -168,6 +169,14 @@ t.test("the relay takes a ticket once, and answers to no name but loopback's", a
     const host = origin.replace("http://127.0.0.1", "other.test");
     t.equal((await ask("GET", path, { ...session, host })).status, 403, path);
   }
+});
+
+t.test("a relay that only reads passes on no change and no console", async (t) => {
+  const { ask, signIn, echo, origin, pass } = await atRelay(t, true);
+  const { session } = await signIn(pass());
+  t.equal((await ask("GET", "/v1/tokens", session)).status, 200);
+  t.match(await ask("DELETE", "/v1/tokens/a1", session), { status: 403, text: /--read-only/ });
+  await t.rejects(echo({ ...session, origin }), /403/);
 });
 
 t.test("the page's files need no token, are compressed, and can be kept", async (t) => {

@@ -4,6 +4,7 @@ import { texts } from "./arguments.ts";
 
 const load = {
   ui: () => import("../commands/ui.ts"),
+  web: () => import("../commands/ui-web.ts"),
 };
 
 /** The cluster as it changes. */
@@ -13,7 +14,12 @@ export function addViewing(program: Command): void {
       .command("ui")
       .description("see it live: what needs you, and why")
       .argument("[PLACE...]", "where to begin: a view such as tasks, a service, or a machine")
-      .option("--read-only", "offer no change and no shell"),
-    async (session, [place], options) => (await load.ui()).ui(session, texts(place), options),
+      .option("--read-only", "offer no change and no shell")
+      .option("--web", "as a page: print an address for a browser on this machine")
+      .option("--port <PORT>", "of that address (default: any that is free)"),
+    async (session, [place], options) =>
+      options.web || options.port !== undefined
+        ? (await load.web()).uiWeb(session, texts(place), options)
+        : (await load.ui()).ui(session, texts(place), options),
   );
 }

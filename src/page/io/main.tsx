@@ -1,12 +1,116 @@
 import { render } from "preact";
 import { BareClient } from "../../api/index.ts";
-import { messageOf } from "../../kernel/index.ts";
+import { Cell, codeOf, messageOf } from "../../kernel/index.ts";
+import { FigureIndex, Live } from "../../views/index.ts";
+import { addressOf, placeOf } from "../address.ts";
+import { App } from "../app.tsx";
+import { type Page, PageContext, type Screen, unchosen, update } from "../page.ts";
+import { SignIn } from "../sign-in.tsx";
+import { browserClock as clock } from "./browser-clock.ts";
 import { fetchTransport } from "./fetch-transport.ts";
-import { signInWithTicket, storedKey } from "./session.ts";
+import { findDoor, signInWithTicket, signInWithToken, signOut, storedKey } from "./session.ts";
 
-await signInWithTicket();
-const client = new BareClient(fetchTransport(storedKey() ?? ""));
-const text = await client
-  .call("status", { signal: AbortSignal.timeout(10_000) })
-  .then(({ tasks }) => `${tasks.running} of ${tasks.desired} tasks run`, messageOf);
-render(<h1>{text}</h1>, document.body);
+/** Where the page begins: plugs the browser into the views. */
+
+const isSeen = new Cell(!document.hidden);
+document.addEventListener("visibilitychange", () => isSeen.set(!document.hidden));
+
+const screen = new Cell<Screen>({
+  ...unchosen,
+  place: placeOf(location.hash),
+  shell: undefined,
+  said: "",
+  wraps: true,
+  hasTimes: true,
+  hasKeys: localStorage.getItem("skein-keys") !== "off",
+});
+screen.subscribe(() => localStorage.setItem("skein-keys", screen.get().hasKeys ? "on" : "off"));
+
+history.replaceState(history.state ?? "first", "");
+addEventListener("hashchange", () => {
+  if (location.hash.startsWith("#ticket=")) location.reload();
+  if (history.state === null) {
+    history.replaceState("inner", "");
+    scrollTo(0, 0);
+  }
+  update({ screen }, { ...unchosen, place: placeOf(location.hash) });
+});
+addEventListener("click", ({ target }) => {
+  for (const menu of document.querySelectorAll("details.menu[open]")) {
+    if (!menu.firstElementChild?.contains(target as Node)) menu.removeAttribute("open");
+  }
+});
+// Another tab has signed in, or out.
+addEventListener("storage", ({ key }) => key === "skein-key" && location.reload());
+
+async function start(): Promise<void> {
+  const key = storedKey();
+  if (key === undefined) return await askToSignIn("");
+  const client = new BareClient(fetchTransport(key));
+  const live = new Live(
+    ({ after, signal }) => client.stream("watch", { query: { after }, signal }),
+    clock,
+  );
+  const stop = live.changes.subscribe(() => {
+    if (live.link.kind !== "cut_off" || live.link.code !== "unauthorized") return;
+    stop();
+    askToSignIn(sessionEnded).catch(showFailure);
+  });
+  const [door, { role: granted, namespaces }] = await Promise.all([
+    findDoor(),
+    client.call("whoami", { signal: AbortSignal.timeout(30_000) }),
+  ]);
+  const role = door.takes === "ticket" && door.isReadOnly ? "viewer" : granted;
+  const page: Page = {
+    ...{ client, clock, live, isSeen, screen, role },
+    figures: new Cell(new FigureIndex()),
+    seesAll: namespaces === null,
+    go: (place) => {
+      location.hash = addressOf(place);
+    },
+    runShell: async (...asked) => await (await import("./terminal.ts")).runShell(key, ...asked),
+    signOut: () => void signOut().then(() => location.reload()),
+  };
+  render(
+    <PageContext.Provider value={page}>
+      <App />
+    </PageContext.Provider>,
+    document.body,
+  );
+}
+
+const sessionEnded = "The session is over: its token has ended, or what served it was restarted.";
+
+async function askToSignIn(reason: string): Promise<void> {
+  document.title = "Sign in · Skein";
+  update({ screen }, { overlay: undefined, shell: undefined });
+  const door = await findDoor();
+  // What has ended a session may have been an upgrade, with another page.
+  const goOn = reason === "" ? start : () => location.reload();
+  const signIn =
+    door.takes === "token"
+      ? (token: string) => signInWithToken(token, door.nodeId).then(goOn)
+      : undefined;
+  render(<SignIn reason={reason} signIn={signIn} />, document.body);
+}
+
+function showFailure(error: unknown): void {
+  render(
+    <main class="sign-in">
+      <h1>No answer</h1>
+      <p role="alert">{messageOf(error)}</p>
+      <button type="button" class="act" onClick={() => location.reload()}>
+        Try again
+      </button>
+    </main>,
+    document.body,
+  );
+}
+
+signInWithTicket()
+  // An address that is opened twice does not sign anybody out.
+  .then(start, (error) => (storedKey() === undefined ? askToSignIn(messageOf(error)) : start()))
+  .catch((error) =>
+    codeOf(error) === "unauthorized" ? askToSignIn(sessionEnded) : Promise.reject(error),
+  )
+  .catch(showFailure);

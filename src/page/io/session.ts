@@ -22,7 +22,7 @@ export async function findDoor(): Promise<Door> {
 export async function signInWithTicket(): Promise<void> {
   const ticket = /^#ticket=([\w-]+)$/.exec(location.hash)?.[1];
   if (ticket === undefined) return;
-  history.replaceState(null, "", "/");
+  history.replaceState(history.state, "", "/");
   await signIn(ticket);
 }
 

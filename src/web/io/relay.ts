@@ -16,15 +16,17 @@ type RelayOptions = {
   readonly transport: ApiTransport;
   /** 0: any that is free. */
   readonly port: number;
+  /** Passes on no change and no console, whatever the connection would allow. */
+  readonly isReadOnly: boolean;
   /** Told the address with which one browser can sign in; and the next, when one has. */
   readonly onAddress: (address: string) => void;
 };
 
-const signInAgain = "Open the newest address that `skein ui --web` has printed.";
+const signInAgain = "Open the newest address that the command has printed.";
 
 /** Serves the page on loopback, and passes what it asks on over a command's own connection. */
 export async function startRelay(options: RelayOptions): Promise<AsyncDisposable> {
-  const { transport, onAddress } = options;
+  const { transport, isReadOnly, onAddress } = options;
   let ticketDigest = "";
   const nextTicket = () => {
     const ticket = randomBytes(16).toString("base64url");
@@ -32,7 +34,7 @@ export async function startRelay(options: RelayOptions): Promise<AsyncDisposable
     onAddress(`http://127.0.0.1:${(server.address() as AddressInfo).port}/#ticket=${ticket}`);
   };
   const door = new BrowserDoor({
-    door: { takes: "ticket" },
+    door: { takes: "ticket", isReadOnly },
     refusalOf: (ticket = "") =>
       hash("sha256", ticket) === ticketDigest
         ? undefined
@@ -41,6 +43,9 @@ export async function startRelay(options: RelayOptions): Promise<AsyncDisposable
   });
   const admit = (request: IncomingMessage) => {
     if (door.sessionOf(request) === undefined) throw new ApiError("unauthorized", signInAgain);
+    if (isReadOnly && !isReading(request)) {
+      throw new ApiError("forbidden", "This page was opened with --read-only.");
+    }
   };
   const answer = async (request: IncomingMessage, response: ServerResponse) => {
     checkHost(request);
@@ -81,6 +86,12 @@ export async function startRelay(options: RelayOptions): Promise<AsyncDisposable
 function checkHost({ headers: { host = "" } }: IncomingMessage): void {
   if (/^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/.test(host)) return;
   throw new ApiError("forbidden", `This page is served as 127.0.0.1, not as "${host}".`);
+}
+
+/** A plan and the doctor are asked by POST, and change nothing. */
+function isReading({ method, url = "", headers }: IncomingMessage): boolean {
+  if (headers.upgrade !== undefined) return false;
+  return method === "GET" || /^\/v1\/(plan|doctor)(\?|$)/.test(url);
 }
 
 function problemFor(error: unknown): readonly [ProblemCode, string] {

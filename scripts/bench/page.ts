@@ -1,0 +1,140 @@
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { CDPSession, Page } from "playwright-core";
+import { launchBrowser, type Relay, startRelay, visit, whyNoBrowser } from "../page/browser.ts";
+import { UnableToRun } from "./errors.ts";
+import { Crowd } from "./live/crowd.ts";
+import { against, type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
+
+type Watched = {
+  readonly crowd: Crowd;
+  readonly relay: Relay;
+  readonly page: Page;
+  readonly inside: CDPSession;
+};
+
+const ofTheCrowd = { crowd: firstOfCrowd, change, hour };
+
+/** The page in Debian's chromium, by way of `skein ui --web`, against limits. */
+export const pageBench: Bench = {
+  name: "page",
+  summary: "the page in a browser: its first view, and what 5,000 tasks cost it",
+  loads: ["first", ...Object.keys(ofTheCrowd)],
+  defaults: { rounds: 3, seconds: 8 },
+  run,
+};
+
+async function run(options: BenchOptions): Promise<readonly Case[]> {
+  if (whyNoBrowser) throw new UnableToRun(`This benchmark ${whyNoBrowser}.`);
+  options.say(describeLoad());
+  const cases = options.loads.includes("first") ? [...(await first(options))] : [];
+  const loads = Object.entries(ofTheCrowd).filter(([name]) => options.loads.includes(name));
+  if (loads.length === 0) return cases;
+  await using directory = await mkdtempDisposable(join(tmpdir(), "skein-page-"));
+  await using crowd = await Crowd.start({ directory: directory.path, address: "127.0.223.1" });
+  await using relay = startRelay(crowd.socketPath);
+  await using browser = await launchBrowser();
+  const page = await browser.newPage({ viewport: { width: 1_440, height: 900 } });
+  await page.goto(await relay.address());
+  await visit(page, "#/");
+  const inside = await page.context().newCDPSession(page);
+  await inside.send("Performance.enable", { timeDomain: "threadTicks" });
+  for (const [, load] of loads)
+    cases.push(...(await load({ crowd, relay, page, inside }, options)));
+  return cases;
+}
+
+/** In a browser that has just started, with an empty profile: until the services are on the screen. */
+async function coldView(relay: Relay) {
+  const address = await relay.address();
+  const launchMs = performance.now();
+  await using browser = await launchBrowser();
+  const page = await browser.newPage({ viewport: { width: 1_440, height: 900 } });
+  await page.addInitScript(`window.shown = new Promise((resolve) => new MutationObserver(() => {
+    if (document.querySelector("tr[data-row]")) requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
+  }).observe(document, { childList: true, subtree: true }))`);
+  await page.goto(address, { waitUntil: "commit" });
+  const ms = await page.evaluate<number>("shown");
+  const withLaunchMs = performance.now() - launchMs;
+  const bytes = await page.evaluate<number>(`performance.getEntries()
+    .filter(({ name }) => /\\/assets\\/|#/.test(name)).reduce((sum, it) => sum + it.encodedBodySize, 0)`);
+  return { ms, withLaunchMs, kB: bytes / 1_000 };
+}
+
+async function coldViews(relay: Relay, rounds: number) {
+  const views: Awaited<ReturnType<typeof coldView>>[] = [];
+  for (let round = 0; round < rounds; round += 1) views.push(await coldView(relay));
+  return (figure: keyof (typeof views)[number]) => views.map((view) => view[figure]);
+}
+
+async function first({ rounds }: BenchOptions): Promise<readonly Case[]> {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "skein-page-"));
+  const size = { machines: 5, tasks: 100, services: 20 };
+  await using crowd = await Crowd.start({
+    directory: directory.path,
+    address: "127.0.223.2",
+    size,
+  });
+  await using relay = startRelay(crowd.socketPath);
+  // In a checkout, the first request has the page bundled.
+  await coldView(relay);
+  const all = await coldViews(relay, rounds);
+  return [
+    against("first view of 100 tasks, from the address on", "ms", all("ms"), 1_000),
+    against("the same from the start of the browser's process", "ms", all("withLaunchMs")),
+    against("its files, compressed", "kB", all("kB"), 60),
+  ];
+}
+
+async function firstOfCrowd({ relay }: Watched, { rounds }: BenchOptions) {
+  return [against("first view of 5,000 tasks", "ms", (await coldViews(relay, rounds))("ms"))];
+}
+
+/** All CPU time of the page's thread: reading, script, style, layout and paint. */
+async function busyMs(inside: CDPSession): Promise<number> {
+  const { metrics } = await inside.send("Performance.getMetrics");
+  return 1_000 * (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN);
+}
+
+const changesASecond = 3;
+
+/** A container starts again, with its events. What ages and figures cost meanwhile is counted too. */
+async function change({ crowd, page, inside }: Watched, options: BenchOptions) {
+  const { rounds, seconds, signal, say } = options;
+  const cases: Case[] = [];
+  for (const [name, address] of Object.entries({ overview: "#/", tasks: "#/tasks" })) {
+    await visit(page, address);
+    const samples: number[] = [];
+    // The first round warms up.
+    for (let round = 0; round <= rounds; round += 1) {
+      const before = await busyMs(inside);
+      for (let count = 0; count < changesASecond * seconds; count += 1) {
+        await Promise.all([crowd.ask("restartOne"), sleep(1_000 / changesASecond, 0, { signal })]);
+      }
+      samples.push(((await busyMs(inside)) - before) / (changesASecond * seconds));
+    }
+    if (!(await page.getByText(/^live from/).isVisible())) throw new Error("The page is not live.");
+    say(`change, ${name}: ${samples.map((ms) => ms.toFixed(1)).join(", ")} ms`);
+    cases.push(against(`a change, seen in the view ${name}`, "ms", samples.slice(1), 5));
+  }
+  return cases;
+}
+
+/** An hour's changes as fast as they go; each ten minutes another view, and back. */
+async function hour({ crowd, page, inside }: Watched, { say }: BenchOptions) {
+  const heldMb: number[] = [];
+  for (let minute = 1; minute <= 60; minute += 1) {
+    if (minute % 10 === 5) await visit(page, "#/tasks");
+    await crowd.ask("hasten", 60);
+    if (minute % 10 !== 0) continue;
+    await visit(page, "#/");
+    await inside.send("HeapProfiler.collectGarbage");
+    heldMb.push((await inside.send("Runtime.getHeapUsage")).usedSize / 1e6);
+  }
+  say(`hour: ${heldMb.map((mb) => mb.toFixed(1)).join(", ")} MB after each ten minutes`);
+  const [, early = Number.NaN] = heldMb;
+  const percent = (100 * Math.max(...heldMb.slice(2))) / early;
+  return [against("its heap, the most in an hour, of that at 20 minutes", "%", [percent], 110)];
+}

@@ -1,0 +1,50 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { type Browser, chromium, type Page } from "playwright-core";
+import { skein } from "../run.ts";
+
+const executablePath = "/usr/bin/chromium";
+
+/** Why the page cannot be looked at here; false where it can. */
+export const whyNoBrowser = !existsSync(executablePath) && "needs Debian's chromium";
+
+/** Debian's, which reaches loopback and nothing else. */
+export function launchBrowser(): Promise<Browser> {
+  const args = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.*"];
+  return chromium.launch({ executablePath, args: [...args, "--disable-gpu"] });
+}
+
+export type Relay = AsyncDisposable & {
+  /** The next that it prints: each lets one browser in. */
+  readonly address: () => Promise<string>;
+};
+
+/** `skein ui --web` against a daemon's socket. */
+export function startRelay(socketPath: string, ...flags: readonly string[]): Relay {
+  const child = spawn(skein, ["ui", "--web", "--host", socketPath, ...flags]);
+  const closed = once(child, "close");
+  const said = child.stderr.toArray();
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  return {
+    address: async () => {
+      const { value } = await lines.next();
+      if (value === undefined) throw new Error(`The relay has ended: ${(await said).join("")}`);
+      return value;
+    },
+    [Symbol.asyncDispose]: async () => {
+      child.kill("SIGINT");
+      await closed;
+    },
+  };
+}
+
+/** Goes to `#/…` within the page, and waits until all of that view has been answered. */
+export async function visit(page: Page, address: string): Promise<void> {
+  await page.evaluate(`(async () => {
+    location.hash = ${JSON.stringify(address)};
+    for (const _ of [1, 2]) await new Promise(requestAnimationFrame);
+  })()`);
+  await page.locator("body:has(main:not(.connecting)):not(:has([aria-busy=true]))").waitFor();
+}

@@ -1,0 +1,181 @@
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { clusterName, linkText, type Place, pollFigures, titleOf } from "../views/index.ts";
+import { addressOf } from "./address.ts";
+import { Overlays } from "./dialogs/overlays.tsx";
+import { useCell, useRedraw, useWhileSeen } from "./hooks.ts";
+import { onKey } from "./keyboard.ts";
+import { update, usePage } from "./page.ts";
+import { Icon, Key, Link } from "./parts/bits.tsx";
+import { View } from "./places/view.tsx";
+import { ShellPanel } from "./shell-panel.tsx";
+
+/** The frame around every view. It is drawn anew on each change: only a window of rows is in it. */
+export function App() {
+  const page = usePage();
+  const { live } = page;
+  const { place, shell, said } = useCell(page.screen);
+  useKeptCurrent();
+  const main = useRef<HTMLElement>(null);
+  const address = addressOf(place);
+  useLayoutEffect(() => {
+    // A screen reader goes on from the new view.
+    if (history.state === "inner") main.current?.focus({ preventScroll: true });
+  }, [address]);
+  const title = `${titleOf(live).text} · ${clusterName(live.mirror)}`;
+  useLayoutEffect(() => {
+    document.title = title;
+  }, [title]);
+  return (
+    <>
+      <button type="button" class="skip" onClick={() => main.current?.focus()}>
+        Skip to the view
+      </button>
+      <Top place={place} />
+      <main ref={main} tabIndex={-1} class={live.condition}>
+        <Banner />
+        {live.mirror.cluster === undefined ? (
+          <h1>{titleOf(live).text}</h1>
+        ) : (
+          <View key={address} place={place} />
+        )}
+      </main>
+      {shell && <ShellPanel key={`${shell.task.id} ${shell.container}`} shell={shell} />}
+      <Overlays />
+      <div role="status" class="said">
+        {said && <p>{said}</p>}
+        <span class="unseen">{titleOf(live).text}</span>
+      </div>
+    </>
+  );
+}
+
+/** One watch, the figures, the ages of things, and the keys. */
+function useKeptCurrent(): void {
+  const page = usePage();
+  const { live, client, figures } = page;
+  const { said } = page.screen.get();
+  const redraw = useRedraw();
+  useCell(live.changes);
+  useCell(figures);
+  useWhileSeen(({ signal }) => live.follow(signal), []);
+  useWhileSeen(async ({ clock, signal }) => {
+    for (;;) await clock.sleep(1_000, { signal }).then(() => redraw());
+  }, []);
+  const wanted = figuresFor(page.screen.get().place);
+  useWhileSeen(
+    (lasting) =>
+      pollFigures(
+        (signal) => client.call("listFigures", { query: wanted, signal }),
+        (index) => figures.set(index),
+        lasting,
+      ),
+    [JSON.stringify(wanted), live.link.kind === "cut_off"],
+  );
+  useWhileSeen(
+    ({ clock, signal }) => clock.sleep(6_000, { signal }).then(() => update(page, { said: "" })),
+    [said],
+  );
+  useLayoutEffect(() => {
+    const listener = (event: KeyboardEvent) => onKey(page, event);
+    addEventListener("keydown", listener);
+    return () => removeEventListener("keydown", listener);
+  }, []);
+}
+
+/** Those of thousands of tasks are asked for only where they are shown. */
+function figuresFor(place: Place) {
+  if ("service" in place) {
+    const [namespace, service] = place.service.split("/");
+    return { of: "tasks,services", namespace, service };
+  }
+  if (place.kind === "machine") return { of: "tasks,nodes", node: place.name };
+  return { of: place.kind === "tasks" ? "tasks" : "services,nodes" };
+}
+
+const tabs: readonly (readonly [string, Place, ...Place["kind"][]])[] = [
+  ["Overview", { kind: "overview" }],
+  ["Services", { kind: "services" }, "service", "why", "history", "namespaces"],
+  ["Tasks", { kind: "tasks" }, "task"],
+  ["Machines", { kind: "machines" }, "machine", "doctor"],
+  ["Events", { kind: "events" }],
+  ["Logs", { kind: "logs", objects: [] }],
+];
+
+function Top({ place }: { readonly place: Place }) {
+  const page = usePage();
+  const { mirror, condition } = page.live;
+  const link = linkText(page.live);
+  const { length: needs, 0: worst } = mirror.attention.all;
+  const waiting = mirror.intents.all.length;
+  return (
+    <header class="top">
+      <Link to={{ kind: "overview" }} class="cluster">
+        <Icon name="skein" />
+        {clusterName(mirror)}
+      </Link>
+      <nav aria-label="Views">
+        {tabs.map(([label, to, ...below]) => (
+          <Link key={label} to={to} isCurrent={[to.kind, ...below].includes(place.kind)}>
+            {label}
+            {to.kind === "overview" && worst && (
+              <span class={`count ${worst.severity}`}>{needs}</span>
+            )}
+          </Link>
+        ))}
+        {waiting > 0 && (
+          <Link to={{ kind: "waiting" }} isCurrent={place.kind === "waiting"}>
+            Waiting<span class="count warning">{waiting}</span>
+          </Link>
+        )}
+      </nav>
+      <button
+        type="button"
+        class="find"
+        onClick={() => update(page, { overlay: { kind: "goTo" } })}
+      >
+        <Icon name="find" />
+        <span>Go to…</span>
+        <Key>:</Key>
+      </button>
+      <span class={`link ${link.tone} ${condition}`}>{link.text}</span>
+      <details class="menu">
+        <summary>{page.role}</summary>
+        <div>
+          <button type="button" onClick={() => update(page, { overlay: { kind: "keys" } })}>
+            Keys <Key>?</Key>
+          </button>
+          <button type="button" onClick={page.signOut}>
+            Sign out
+          </button>
+        </div>
+      </details>
+    </header>
+  );
+}
+
+/** What has to be known before anything below is believed. */
+function Banner() {
+  const { live, screen } = usePage();
+  const { link, mirror, condition } = live;
+  if (link.kind === "cut_off") {
+    return (
+      <p class="banner" role="alert">
+        <Icon name="warning" />
+        <span>
+          <b>Cut off: {linkText(live).text}.</b> {link.reason}
+        </span>
+      </p>
+    );
+  }
+  // There it is among what needs a person.
+  if (condition !== "no_quorum" || screen.get().place.kind === "overview") return null;
+  const { voters, votersAlive } = mirror.cluster?.quorum ?? {};
+  return (
+    <p class="banner">
+      <Icon name="warning" />
+      <span>
+        <b>No quorum:</b> {votersAlive} of {voters} voters answer. Changes wait; what runs goes on.
+      </span>
+    </p>
+  );
+}

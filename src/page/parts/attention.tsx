@@ -1,0 +1,80 @@
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import type { Action, Attention } from "../../api/index.ts";
+import { ageText, mayChange, meaningOf, objectName, placeOfObject } from "../../views/index.ts";
+import { addressOf } from "../address.ts";
+import { type Overlay, update, usePage } from "../page.ts";
+import { Icon, Link, Name } from "./bits.tsx";
+
+const mostAtFirst = 6;
+
+/** What needs a person, in the daemon's own words. Nothing at all when nothing does. */
+export function Needs(props: {
+  readonly all: readonly Attention[];
+  /** More on the first of them. */
+  readonly children?: ComponentChildren;
+}) {
+  const { live } = usePage();
+  const [most, setMost] = useState(mostAtFirst);
+  const { all } = props;
+  if (all.length === 0) return null;
+  return (
+    <section class="needs" aria-label="What needs you">
+      <ul>
+        {all.slice(0, most).map(({ id, severity, object, since, cause, remedy, actions }, at) => (
+          <li key={id} class={`is-${severity}`} data-row>
+            <Icon name={severity} />
+            <div class="what">
+              <Link to={placeOfObject(object)}>
+                <Name of={objectName(object)} />
+              </Link>
+              <p class="quiet">
+                <span class="unseen">{severity} </span>for {ageText(since, live.now())}
+              </p>
+            </div>
+            <div class="words">
+              <p class="cause">{cause}</p>
+              <p class="remedy">{remedy}</p>
+              {at === 0 && props.children}
+            </div>
+            <div class="acts">
+              {actions.map((action) => (
+                <ActionButton key={action.command} action={action} />
+              ))}
+            </div>
+          </li>
+        ))}
+      </ul>
+      {all.length > most && (
+        <button type="button" class="more" onClick={() => setMost(most + 50)}>
+          {all.length - most} more
+        </button>
+      )}
+    </section>
+  );
+}
+
+function ActionButton({ action }: { readonly action: Action }) {
+  const page = usePage();
+  const { label, command, target } = action;
+  const { change, place } = meaningOf(action);
+  if (place !== undefined) {
+    const isHere = addressOf(place) === addressOf(page.screen.get().place);
+    const isBarred = place.kind === "doctor" && !page.seesAll;
+    return isHere || isBarred ? null : (
+      <Link to={place} class="act">
+        {label}
+      </Link>
+    );
+  }
+  const isHis = page.role === "admin" || (page.role === "deploy" && target.includes("/"));
+  if (!(change ? mayChange(page, change) : isHis)) return null;
+  const overlay: Overlay = change
+    ? { kind: "question", change }
+    : { kind: "command", label, command };
+  return (
+    <button type="button" class="act" onClick={() => update(page, { overlay })}>
+      {label}…
+    </button>
+  );
+}

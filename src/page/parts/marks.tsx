@@ -1,0 +1,44 @@
+import type { LiveService } from "../../api/index.ts";
+import { type Mark, marks, marksOf, mostMarks, serviceState } from "../../views/index.ts";
+import { usePage } from "../page.ts";
+import { Said } from "./bits.tsx";
+
+const kinds = Object.keys(marks) as Mark[];
+
+/** A mark for each task, or a bar for many; then the same in words. */
+export function ServiceMarks({ service }: { readonly service: LiveService }) {
+  const { live } = usePage();
+  const all = marksOf(service, live.mirror.tasksOf(service.id));
+  const counts = kinds
+    .map((mark) => ({ mark, count: all.filter((each) => each === mark).length }))
+    .filter(({ count }) => count > 0);
+  const label = counts.map(({ mark, count }) => `${marks[mark].text}: ${count}`).join(", ");
+  const { count, note } = serviceState(service, live.now());
+  const isBar = all.length > mostMarks / 2;
+  return (
+    <span class="state">
+      <span class={isBar ? "marks many" : "marks"} role="img" aria-label={label} title={label}>
+        {isBar
+          ? counts.map(({ mark, count }) => (
+              <i key={mark} class={`mark ${mark}`} style={{ flexGrow: count }} />
+            ))
+          : all.map((mark, at) => <i key={at} class={`mark ${mark}`} />)}
+      </span>
+      {count.text && <b class={count.tone}>{count.text}</b>}
+      {note.text && <Said phrase={note} />}
+    </span>
+  );
+}
+
+export function Legend() {
+  return (
+    <ul class="legend" aria-label="Marks of tasks">
+      {kinds.map((mark) => (
+        <li key={mark}>
+          <i class={`mark ${mark}`} />
+          {marks[mark].text}
+        </li>
+      ))}
+    </ul>
+  );
+}

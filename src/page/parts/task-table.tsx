@@ -1,0 +1,89 @@
+import type { LiveTask } from "../../api/index.ts";
+import {
+  ageText,
+  isTaskTroubled,
+  logObject,
+  placeOfTask,
+  searched,
+  serviceOf,
+  taskState,
+} from "../../views/index.ts";
+import { update, usePage } from "../page.ts";
+import { toggled } from "../verbs.ts";
+import { Key, Link, Name, Said } from "./bits.tsx";
+import { narrowed, Table, usageColumns } from "./table.tsx";
+
+type TaskTableProps = {
+  readonly tasks: readonly LiveTask[];
+  /** What all of them have in common, which is not said in each row. */
+  readonly of?: "service" | "machine";
+};
+
+export function TaskTable({ tasks, of }: TaskTableProps) {
+  const { live, figures, screen } = usePage();
+  const figuresOf = (task: LiveTask) => figures.get().ofTask(task);
+  const stateOf = (task: LiveTask) => taskState(task, live.mirror.services.get(serviceOf(task)));
+  const how = { textOf: searched.task, isTroubled: isTaskTroubled, figuresOf };
+  return (
+    <Table
+      label="Tasks"
+      rows={narrowed(tasks, screen.get(), how)}
+      columns={[
+        { title: "For logs", class: "choice roomy", cell: (task) => <Choice task={task} /> },
+        {
+          ...{ title: "Name", class: of === "service" ? "word" : "name", order: "name" },
+          cell: (task) => (
+            <Link to={placeOfTask(task)}>
+              <i class={`mark ${stateOf(task).mark}`} />
+              <Name of={of === "service" ? task.name : `${task.namespace}/${task.name}`} />
+            </Link>
+          ),
+        },
+        { title: "State", class: "short", cell: (task) => <Said phrase={stateOf(task)} /> },
+        of !== "machine" && {
+          ...{ title: "Machine", class: "short" },
+          cell: ({ node }) => <Link to={{ kind: "machine", name: node }}>{node}</Link>,
+        },
+        { title: "Revision", class: "figure roomy", cell: ({ revision }) => revision },
+        {
+          ...{ title: "Restarts", class: "figure roomy" },
+          cell: ({ restarts }) => <span class={restarts ? "warning" : "quiet"}>{restarts}</span>,
+        },
+        ...usageColumns(figuresOf),
+        {
+          ...{ title: "Age", class: "figure roomy quiet" },
+          cell: ({ createdAt }) => ageText(createdAt, live.now()),
+        },
+        {
+          ...{ title: "Says", class: "rest wide quiet" },
+          cell: ({ message }) => <span title={message}>{message}</span>,
+        },
+      ]}
+    />
+  );
+}
+
+function Choice({ task }: { readonly task: LiveTask }) {
+  const page = usePage();
+  const { chosen } = page.screen.get();
+  return (
+    <input
+      type="checkbox"
+      tabIndex={-1}
+      aria-label={`Choose ${task.name} for logs`}
+      checked={chosen.includes(logObject(task))}
+      onChange={() => update(page, { chosen: toggled(chosen, logObject(task)) })}
+    />
+  );
+}
+
+/** Nothing while none is chosen. */
+export function ChosenLogs() {
+  const { chosen } = usePage().screen.get();
+  if (chosen.length === 0) return null;
+  return (
+    <Link to={{ kind: "logs", objects: chosen }} class="act main">
+      Logs of {chosen.length} chosen <Key>l</Key>
+    </Link>
+  );
+}

@@ -1,0 +1,62 @@
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+
+/** Shorter lists are in the page as a whole, where the browser's own search finds them. */
+const mostWhole = 50;
+/** The window moves by such steps, and reaches at least so far beyond what is seen. */
+const stepPx = 160;
+
+/**
+ * The rows of a list that are in or near the browser's window, and the room that the others take.
+ * A row that was never shown counts as `leastPx` high. The children of `holder` are the shown
+ * rows, but for those that are `aria-hidden`.
+ */
+export function useWindow<Row extends { readonly id: string | number }, Holder extends HTMLElement>(
+  rows: readonly Row[],
+  { leastPx, isAtEnd = false }: { readonly leastPx: number; readonly isAtEnd?: boolean },
+) {
+  const holder = useRef<Holder>(null);
+  const { current: heights } = useRef(new Map<Row["id"], number>());
+  const [seen, setSeen] = useState({ topPx: 0, heightPx: innerHeight });
+  const isWhole = rows.length <= mostWhole;
+  const heightOf = ({ id }: Row) => heights.get(id) ?? leastPx;
+  const totalPx = rows.reduce((sum, row) => sum + heightOf(row), 0);
+  const lastTopPx = totalPx - seen.heightPx;
+  const topPx = isAtEnd ? lastTopPx : Math.min(seen.topPx, lastTopPx);
+  const [fromPx, toPx] = isWhole
+    ? [0, totalPx]
+    : [topPx - stepPx, topPx + seen.heightPx + 2 * stepPx];
+
+  let [first, beforePx] = [0, 0];
+  for (let row = rows[0]; row && beforePx + heightOf(row) < fromPx; row = rows[++first]) {
+    beforePx += heightOf(row);
+  }
+  let [end, endPx] = [first, beforePx];
+  for (let row = rows[end]; row && endPx < toPx; row = rows[++end]) endPx += heightOf(row);
+  const shown = rows.slice(first, end);
+
+  const follow = () => {
+    const top = -(holder.current?.getBoundingClientRect().top ?? 0);
+    const now = { topPx: Math.floor(top / stepPx) * stepPx, heightPx: innerHeight };
+    setSeen((old) => (old.topPx === now.topPx && old.heightPx === now.heightPx ? old : now));
+  };
+  useLayoutEffect(() => {
+    if (isWhole) return;
+    // Rows come and go for as long as the page is open.
+    if (heights.size > 2 * rows.length) heights.clear();
+    const elements = [...(holder.current?.children ?? [])].filter((each) => !each.ariaHidden);
+    shown.forEach(({ id }, at) => {
+      const height = (elements[at] as HTMLElement | undefined)?.offsetHeight ?? leastPx;
+      if (height === leastPx) heights.delete(id);
+      else heights.set(id, height);
+    });
+    follow();
+  }, [isWhole, shown[0]?.id, shown.at(-1)?.id, shown.length, seen]);
+  useLayoutEffect(() => {
+    const over = new AbortController();
+    for (const kind of ["scroll", "resize"]) {
+      addEventListener(kind, follow, { capture: true, signal: over.signal });
+    }
+    return () => over.abort();
+  }, []);
+  return { holder, shown, first, before: `${beforePx}px`, after: `${totalPx - endPx}px` };
+}

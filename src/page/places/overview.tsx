@@ -1,0 +1,92 @@
+import { firstService, isMachineTroubled, titleOf, totalsOf } from "../../views/index.ts";
+import { usePage } from "../page.ts";
+import { Needs } from "../parts/attention.tsx";
+import { Command, Icon, Link, Section } from "../parts/bits.tsx";
+import { EventList } from "../parts/event-list.tsx";
+import { Charts, requestChart } from "../parts/figure-charts.tsx";
+import { Heading } from "../parts/heading.tsx";
+import { MachineTable } from "../parts/machine-table.tsx";
+import { ServiceTable } from "../parts/service-table.tsx";
+import { ListTools } from "../parts/table.tsx";
+
+const mostMachines = 10;
+const mostBusiest = 4;
+
+/** The title is the answer. Below it, what needs a person; then all else, quietly. */
+export function Overview() {
+  const { live } = usePage();
+  const { mirror } = live;
+  const { text, tone } = titleOf(live);
+  const nodes = mirror.nodes.all;
+  // Of many, those in trouble have a seat; the order stays that of the names.
+  const troubled = nodes.filter((node) => isMachineTroubled(node, mirror));
+  const seated = new Set([...new Set([...troubled, ...nodes])].slice(0, mostMachines));
+  const allMachines = nodes.length > mostMachines ? `All ${nodes.length}` : "Load";
+  return (
+    <>
+      <Heading
+        title={
+          <>
+            {tone !== "plain" && tone !== "quiet" && <Icon name={tone} />}
+            {text}
+          </>
+        }
+        line={totalsOf(mirror).map(({ figure, what }) => (
+          <span key={what}>
+            <b>{figure}</b> {what}
+          </span>
+        ))}
+      />
+      <Needs all={mirror.attention.all} />
+      <div class="columns">
+        {mirror.services.all.length === 0 ? (
+          <Section title="Services">
+            <div class="first">
+              <p>{firstService.text}</p>
+              <Command text={firstService.command} />
+            </div>
+          </Section>
+        ) : (
+          <div class="column">
+            <Section title="Services" beside={<ListTools />}>
+              <ServiceTable services={mirror.services.all} />
+            </Section>
+            <Busiest />
+          </div>
+        )}
+        <div class="column">
+          {nodes.length > 0 && (
+            <Section title="Machines" beside={<Link to={{ kind: "machines" }}>{allMachines}</Link>}>
+              <MachineTable nodes={nodes.filter((node) => seated.has(node))} />
+            </Section>
+          )}
+          <Section title="Lately" beside={<Link to={{ kind: "events" }}>All events</Link>}>
+            <EventList events={mirror.events.all} isBrief />
+          </Section>
+        </div>
+      </div>
+    </>
+  );
+}
+
+/** In the order of their names, which does not jump. */
+function Busiest() {
+  const { live, figures } = usePage();
+  const busiest = live.mirror.services.all
+    .map(({ id }) => ({ id, rate: figures.get().of(`service/${id}`)?.requestsPerSecond ?? 0 }))
+    .filter(({ rate }) => rate > 0)
+    .sort((a, b) => b.rate - a.rate)
+    .slice(0, mostBusiest)
+    .map(({ id }) => id)
+    .sort();
+  if (busiest.length === 0) return null;
+  return (
+    <Section title="Requests a second, of the busiest">
+      <div class="busiest">
+        {busiest.map((id) => (
+          <Charts key={id} object={`service/${id}`} charts={requestChart(id)} />
+        ))}
+      </div>
+    </Section>
+  );
+}

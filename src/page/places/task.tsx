@@ -1,0 +1,155 @@
+import { useState } from "preact/hooks";
+import type { LiveTask, TaskView } from "../../api/index.ts";
+import {
+  ageText,
+  logObject,
+  type Place,
+  shortImage,
+  taskAt,
+  taskObject,
+  taskState,
+} from "../../views/index.ts";
+import { update, usePage } from "../page.ts";
+import { Needs } from "../parts/attention.tsx";
+import { Answered, Facts, Link, Said, Section } from "../parts/bits.tsx";
+import { Charts, workCharts } from "../parts/figure-charts.tsx";
+import { Actions, Gone, Heading } from "../parts/heading.tsx";
+import { Lately } from "../parts/lately.tsx";
+import { LogBox } from "../parts/log-box.tsx";
+import { reasonsOf, useWhy } from "./why.tsx";
+
+/** Once the task is replaced, its successor. */
+export function Task({ place }: { readonly place: Extract<Place, { readonly kind: "task" }> }) {
+  const { live } = usePage();
+  const { mirror } = live;
+  const { service } = place;
+  const task = taskAt(place, mirror.tasksOf(service));
+  const why = useWhy(service, task);
+  const [container, setContainer] = useState<string>();
+  if (task === undefined)
+    return <Gone what={`task ${place.name}`} among={{ kind: "why", service }} />;
+  const state = taskState(task, mirror.services.get(service));
+  const whole = why?.value?.tasks.find(({ id }) => id === task.id);
+  const objects = [logObject(task)];
+  return (
+    <>
+      <Heading
+        above={[
+          ["Services", { kind: "services" }],
+          [service, { kind: "service", service }],
+        ]}
+        title={task.name}
+        line={
+          <>
+            <span>
+              <i class={`mark ${state.mark}`} />
+              <Said phrase={state} />
+            </span>
+            <span>
+              on <Link to={{ kind: "machine", name: task.node }}>{task.node}</Link> for{" "}
+              {ageText(task.createdAt, live.now())}
+            </span>
+            <span>
+              revision <b>{task.revision}</b>
+            </span>
+          </>
+        }
+      >
+        <Actions of={place} />
+      </Heading>
+      {state.mark === "fails" && <Needs all={mirror.attentionOf(`service/${service}`)} />}
+      <Charts object={taskObject(task)} charts={workCharts} />
+      <div class="columns">
+        <div class="column">
+          <Section title="Why it is here">
+            <Answered answer={why}>{() => whole && <Facts of={reasonsOf(whole)} />}</Answered>
+          </Section>
+          {whole && whole.containers.length > 0 && (
+            <Containers task={task} containers={whole.containers} onLogs={setContainer} />
+          )}
+          <Section
+            title={container ? `Logs of ${container}` : "Logs"}
+            beside={
+              <Link to={{ kind: "logs", objects, ...(container && { container }) }}>Search</Link>
+            }
+          >
+            <LogBox objects={objects} container={container} tail={200} />
+          </Section>
+        </div>
+        <div class="column">
+          <Section title="Details">{whole && <Details task={whole} />}</Section>
+          <Lately
+            object={`${task.namespace}/${task.name}`}
+            isOwn={({ object }) => object === taskObject(task)}
+          />
+        </div>
+      </div>
+    </>
+  );
+}
+
+function Details({ task }: { readonly task: TaskView }) {
+  const code = (text?: string | null) => text && <code>{text}</code>;
+  return (
+    <Facts
+      of={[
+        ["Image", code(shortImage(task.image))],
+        ["Health", task.health === "none" ? "no check" : task.health],
+        ["Restarts", task.restarts],
+        ["Exit code", task.exitCode],
+        ["Address", code(task.address)],
+        ["Listens on", code(task.listens?.join(", "))],
+        ["Ports", code(task.ports.join(", "))],
+        ["Container", code(task.containerId?.slice(0, 12))],
+        ["Id", code(task.id)],
+      ]}
+    />
+  );
+}
+
+/** Of a pod. */
+function Containers(props: {
+  readonly task: LiveTask;
+  readonly containers: TaskView["containers"];
+  readonly onLogs: (container: string) => void;
+}) {
+  const page = usePage();
+  const { task } = props;
+  const rows = props.containers.map(({ name, role, status, health, image, exitCode }) => {
+    const state = [
+      role,
+      status,
+      health !== "none" && health,
+      exitCode !== null && `exit code ${exitCode}`,
+    ];
+    const openShell = () => update(page, { shell: { task, container: name } });
+    const row = (
+      <span class="spread">
+        <span>
+          {state.filter(Boolean).join(", ")} <code class="quiet">{shortImage(image)}</code>
+        </span>
+        <span class="acts">
+          {status === "running" && page.role !== "viewer" && (
+            <button type="button" class="act" aria-label={`Shell in ${name}`} onClick={openShell}>
+              Shell
+            </button>
+          )}
+          <button
+            type="button"
+            class="act"
+            aria-label={`Logs of ${name}`}
+            onClick={() => props.onLogs(name)}
+          >
+            Logs
+          </button>
+        </span>
+      </span>
+    );
+    return [name, row] as const;
+  });
+  return (
+    <Section title="Containers">
+      <Facts of={rows} />
+    </Section>
+  );
+}

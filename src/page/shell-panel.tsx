@@ -1,0 +1,53 @@
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Cell, messageOf } from "../kernel/index.ts";
+import { type Shell, update, usePage } from "./page.ts";
+
+/** A shell at the foot of the page. It stays open while one looks elsewhere. */
+export function ShellPanel({ shell }: { readonly shell: Shell }) {
+  const page = usePage();
+  const { task, container } = shell;
+  const holder = useRef<HTMLDivElement>(null);
+  const closer = useRef<HTMLButtonElement>(null);
+  const [isLarge, setLarge] = useState(false);
+  const [isSpoken] = useState(() => new Cell(false));
+  const [end, setEnd] = useState("");
+  useLayoutEffect(() => {
+    const over = new AbortController();
+    const onLeave = () => closer.current?.focus();
+    void page
+      .runShell(shell, { element: holder.current as HTMLElement, onLeave, isSpoken }, over.signal)
+      .catch(messageOf)
+      .then(setEnd)
+      .then(onLeave);
+    return () => over.abort();
+  }, []);
+  return (
+    <section class={isLarge ? "shell large" : "shell"} aria-labelledby="shell-title">
+      <div class="head">
+        <h2 id="shell-title">
+          Shell in {task.namespace}/{task.name}
+          {container && `, ${container}`} <span class="quiet">on {task.node}</span>
+        </h2>
+        <p role="status" class={end ? "warning" : "quiet roomy"}>
+          {end || "Ctrl-] gives the keys back to the page"}
+        </p>
+        <label class="toggle">
+          <input type="checkbox" onChange={(event) => isSpoken.set(event.currentTarget.checked)} />
+          Screen reader
+        </label>
+        <button type="button" class="act" onClick={() => setLarge(!isLarge)}>
+          {isLarge ? "Smaller" : "Larger"}
+        </button>
+        <button
+          type="button"
+          class="act"
+          ref={closer}
+          onClick={() => update(page, { shell: undefined })}
+        >
+          Close
+        </button>
+      </div>
+      <div class="glass" ref={holder} />
+    </section>
+  );
+}

@@ -1,0 +1,86 @@
+import axe from "axe-core";
+import type { Browser, Locator, Page } from "playwright-core";
+
+/** A browser of its own, as a person has it; it notes all that goes wrong in the page. */
+export class Tab implements AsyncDisposable {
+  readonly page: Page;
+  /** Errors of scripts, what the policy has refused, and requests to anybody else. */
+  readonly faults: string[] = [];
+
+  private constructor(page: Page) {
+    this.page = page;
+  }
+
+  static async open(browser: Browser, address: string): Promise<Tab> {
+    // A daemon's certificate is its cluster's own.
+    const page = await browser.newPage({ ignoreHTTPSErrors: true });
+    page.setDefaultTimeout(120_000);
+    const tab = new Tab(page);
+    page.on("pageerror", (error) => tab.faults.push(error.stack ?? error.message));
+    page.on("console", (message) => {
+      if (message.text().startsWith("refused:")) tab.faults.push(message.text());
+    });
+    page.on("request", (request) => {
+      if (new URL(request.url()).host !== new URL(address).host) tab.faults.push(request.url());
+    });
+    await page.addInitScript(
+      `addEventListener("securitypolicyviolation", (it) => console.log("refused:", it.violatedDirective, it.sample))`,
+    );
+    await page.goto(address);
+    return tab;
+  }
+
+  get dialog(): Locator {
+    return this.page.getByRole("dialog");
+  }
+
+  /** Waits for the view with this title. */
+  async at(name: string | RegExp): Promise<void> {
+    await this.page.getByRole("heading", { level: 1, name, exact: true }).waitFor();
+  }
+
+  async press(...keys: readonly string[]): Promise<void> {
+    for (const key of keys) await this.page.keyboard.press(key);
+  }
+
+  /** Says yes to the question that is open; resolves with what it said. */
+  async agree(label: string): Promise<string> {
+    const button = this.dialog.getByRole("button", { name: label, exact: true, disabled: false });
+    await button.waitFor();
+    const text = String(await this.dialog.textContent());
+    await button.click();
+    await this.dialog.waitFor({ state: "detached" });
+    return text;
+  }
+
+  async signIn(token: string): Promise<void> {
+    await this.page.getByLabel("Token").fill(token);
+    await this.press("Enter");
+  }
+
+  /** What axe finds in the view as it stands: all its rules by day, and the colours by night. */
+  async barriers(): Promise<readonly string[]> {
+    const { page } = this;
+    if (!(await page.evaluate("'axe' in window"))) await page.evaluate(axe.source);
+    const found: string[] = [];
+    for (const [colorScheme, only] of [
+      ["dark", { runOnly: ["color-contrast", "link-in-text-block"] }],
+      ["light", {}],
+    ] as const) {
+      await page.emulateMedia({ colorScheme });
+      // It would fetch the style sheet once more, for a rule about turning the screen.
+      const options = JSON.stringify({ ...only, preload: false, resultTypes: ["violations"] });
+      const violations = await page.evaluate<axe.Result[]>(
+        `axe.run(${options}).then((results) => results.violations)`,
+      );
+      for (const { id, nodes } of violations) {
+        found.push(`${colorScheme} ${id}: ${nodes[0]?.html} ${nodes[0]?.failureSummary}`);
+      }
+    }
+    return found;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.page.context().close();
+  }
+}
