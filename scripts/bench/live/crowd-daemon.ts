@@ -1,6 +1,5 @@
 import { Session } from "node:inspector/promises";
 import { join } from "node:path";
-import { setImmediate as turn } from "node:timers/promises";
 import { OwnLog } from "../../../src/daemon/log-output.ts";
 import { readSettings } from "../../../src/daemon/settings.ts";
 import { startDaemon } from "../../../src/daemon/start-daemon.ts";
@@ -67,13 +66,14 @@ const orders = {
   },
   restartOne: async () => players.restartOne(),
   replaceOne: () => players.replaceOne(),
-  /** All that happens in so many seconds, without the pauses: a restart each, a new task each tenth. */
+  /** So many seconds, ten at a time: all machines report, ten containers start, a task is replaced. */
   hasten: async (seconds: number) => {
-    for (let second = 1; second <= seconds; second += 1) {
-      for (let i = 0; i < (size.machines * 1_000) / reportMs; i += 1) players.reportNext();
-      players.restartOne();
-      if (second % 10 === 0) await players.replaceOne();
-      await turn();
+    for (let second = 0; second < seconds; second += 10) {
+      players.together(() => {
+        for (let i = 0; i < size.machines; i += 1) players.reportNext();
+        for (let i = 0; i < 10; i += 1) players.restartOne();
+      });
+      await players.replaceOne();
     }
   },
   /** What the process holds once all garbage is collected. */

@@ -37,6 +37,8 @@ export class Players implements Gossip {
   readonly #machines = new Map<NodeId, PlayedMachine>();
   readonly #random = seededRandom(1);
   #turn = 0;
+  /** What has been said and not handed to the daemon yet. */
+  #held: Map<NodeId, StateRecord> | undefined;
 
   constructor(
     { network }: GossipOptions,
@@ -92,6 +94,15 @@ export class Players implements Gossip {
     this.#obey();
   }
 
+  /** The daemon hears all reports of `action` at once, as after an exchange of records. */
+  together(action: () => void): void {
+    const held = new Map(this.records.get());
+    this.#held = held;
+    action();
+    this.#held = undefined;
+    this.records.set(held);
+  }
+
   /** The next machine in turn reports, and has nothing new to say of its tasks. */
   reportNext(): void {
     this.#turn += 1;
@@ -143,7 +154,8 @@ export class Players implements Gossip {
   #hear(owner: NodeId, body: Uint8Array): void {
     const version = (this.records.get().get(owner)?.version ?? 0) + 1;
     const record = { owner, epoch: 1, version, body, signature: new Uint8Array() };
-    this.records.set(new Map(this.records.get()).set(owner, record));
+    if (this.#held !== undefined) this.#held.set(owner, record);
+    else this.records.set(new Map(this.records.get()).set(owner, record));
   }
 
   async #submit(command: Command): Promise<void> {
