@@ -22,6 +22,7 @@ const mayImport = {
   proxy: ["kernel", "spec", "cluster", "names", "figures"],
   events: ["kernel", "spec", "cluster"],
   attention: ["kernel", "spec", "cluster", "scheduler", "certificates"],
+  audit: ["kernel", "spec", "cluster", "events"],
   api: [
     "kernel",
     "content",
@@ -74,6 +75,7 @@ const mayImport = {
     "names",
     "proxy",
     "events",
+    "audit",
     "attention",
     "live",
     "upgrade",

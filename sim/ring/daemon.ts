@@ -136,7 +136,7 @@ export async function startDaemon(
     knownHead.set(Math.max(0, ...indexes));
   });
   const now = () => clock.now();
-  const submit = submitter({ store, log: raft, observations, now, tokenNow: now });
+  const submit = submitter({ self, store, log: raft, observations, now, tokenNow: now });
   const queue = openIntents(host.disk);
   const desk = new IntentDesk({
     queue,

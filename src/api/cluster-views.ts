@@ -17,6 +17,8 @@ export const quorumViewSchema = z.object({
 export const statusViewSchema = z.object({
   version: z.string(),
   clusterId: z.string(),
+  /** Absent until somebody gives it one. */
+  clusterName: z.string().optional(),
   node: z.object({ id: z.string(), name: z.string() }),
   leader: z.string().nullable(),
   /** From whom a log follower gets the log. */

@@ -1,6 +1,8 @@
 import { z } from "zod";
 import { voterCounts } from "../cluster/voter-counts.ts";
+import { contextName, contextNameRule } from "../spec/service-name.ts";
 import type { RouteResponse } from "./answers.ts";
+import { auditRoutes } from "./audit-routes.ts";
 import { certificateRoutes } from "./certificate-routes.ts";
 import { contentRoutes } from "./content-routes.ts";
 import { debugRoutes } from "./debug-routes.ts";
@@ -73,6 +75,7 @@ export const routes = {
   ...upgradeRoutes,
   ...eventRoutes,
   ...watchRoutes,
+  ...auditRoutes,
   ...intentRoutes,
   ...namespaceRoutes,
   ...networkRoutes,
@@ -243,6 +246,12 @@ export const routes = {
     body: undefined,
     stream: true,
   },
+  /** What people call the cluster, and `x-context` of a manifest. */
+  nameCluster: {
+    params: nothing,
+    query: nothing,
+    body: z.strictObject({ name: z.string().regex(contextName, `must be ${contextNameRule}`) }),
+  },
   setMaxVoters: {
     params: nothing,
     query: nothing,
@@ -289,6 +298,8 @@ export type RouteRequest<Name extends RouteName> = {
   readonly body: Parsed<RouteOf<Name>["body"]>;
   /** Who asks, as far as the server can tell: a token's id, or that it came over the local socket. */
   readonly author: string;
+  /** The client's IP address, where it came over the network and the proxy has told it. */
+  readonly from?: string | undefined;
   /** The namespaces to which the token is kept, for what selects before it answers; absent: all. */
   readonly within?: readonly string[];
   /** Aborted when the client goes away. */
@@ -314,6 +325,7 @@ export type Handlers = {
 export type DebugHandlers = Pick<Handlers, keyof typeof debugRoutes>;
 export type FigureHandlers = Pick<Handlers, keyof typeof figureRoutes>;
 export type MetricsHandlers = Pick<Handlers, keyof typeof metricsRoutes>;
+export type AuditHandlers = Pick<Handlers, keyof typeof auditRoutes>;
 export type FirewallHandlers = Pick<Handlers, keyof typeof firewallRoutes>;
 export type UpgradeHandlers = Pick<Handlers, keyof typeof upgradeRoutes>;
 export type WatchHandlers = Pick<Handlers, keyof typeof watchRoutes>;

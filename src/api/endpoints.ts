@@ -14,6 +14,7 @@ const endpoints = {
   labelNode: "POST /v1/nodes/:node/labels",
   askUpgrade: "POST /v1/nodes/:node/upgrade",
   setMaxVoters: "POST /v1/voters",
+  nameCluster: "POST /v1/name",
   doctor: "POST /v1/doctor",
   debugBundle: "GET /v1/debug/bundle",
   listLogLevels: "GET /v1/debug/log-levels",
@@ -69,6 +70,7 @@ const endpoints = {
   scraping: "GET /v1/scraping",
   watch: "GET /v1/watch",
   listAttention: "GET /v1/attention",
+  listAudit: "GET /v1/audit",
   listIntents: "GET /v1/intents",
   cancelIntent: "DELETE /v1/intents/:number",
   applyIntent: "POST /v1/intents/:number/apply",
@@ -97,6 +99,11 @@ const endpoints = {
 } as const;
 
 export type RouteName = keyof typeof endpoints;
+
+/** Those that are no `GET`: they may change something. */
+export type PostedRouteName = {
+  [Name in RouteName]: (typeof endpoints)[Name] extends `GET ${string}` ? never : Name;
+}[RouteName];
 
 /** Method and path; `:name` in a path stands for a parameter of the request. */
 export function endpointOf(name: RouteName): { readonly method: string; readonly path: string } {

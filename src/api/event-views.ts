@@ -4,6 +4,16 @@ import { z } from "zod";
 
 const time = z.string();
 
+/** Who has asked. Without a token: whoever may use the local socket of `node`. */
+export const askerViewSchema = z.object({
+  tokenId: z.string().nullable(),
+  tokenName: z.string().nullable(),
+  /** The client's IP address; null on the local socket, and behind a proxy of version 0.1. */
+  from: z.string().nullable(),
+  /** The machine that took the request; null where its daemon was too old to say. */
+  node: z.string().nullable(),
+});
+
 export const eventViewSchema = z.object({
   /** The same for the same happening, whichever node is asked. */
   id: z.string(),
@@ -23,6 +33,8 @@ export const eventViewSchema = z.object({
   index: z.number(),
   /** Whether it was agreed by all, or seen by one node. */
   isAgreed: z.boolean(),
+  /** Absent where no person has asked for it. */
+  by: askerViewSchema.optional(),
 });
 
 export const eventsViewSchema = z.object({
@@ -61,6 +73,7 @@ export const pastViewSchema = z.object({
   unreachable: z.array(z.string()),
 });
 
+export type AskerView = z.infer<typeof askerViewSchema>;
 export type EventView = z.infer<typeof eventViewSchema>;
 export type EventsView = z.infer<typeof eventsViewSchema>;
 export type PastTaskView = z.infer<typeof pastTaskViewSchema>;

@@ -17,6 +17,7 @@ import type { Change } from "./change-views.ts";
 import { changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
 import type { RecoveryView } from "./cluster-views.ts";
 import type {
+  AuditHandlers,
   DebugHandlers,
   FigureHandlers,
   FirewallHandlers,
@@ -114,6 +115,7 @@ export function makeHandlers(
   backend: ApiBackend,
 ): Omit<
   Handlers,
+  | keyof AuditHandlers
   | keyof SupplyHandlers
   | keyof DebugHandlers
   | keyof FigureHandlers
@@ -122,13 +124,13 @@ export function makeHandlers(
   | keyof UpgradeHandlers
   | keyof WatchHandlers
 > {
-  async function submit(command: Command, { author, signal }: Asking): Promise<number> {
-    return indexOf(await backend.submit(command, { author, signal }));
+  async function submit(command: Command, { author, from, signal }: Asking): Promise<number> {
+    return indexOf(await backend.submit(command, { author, from, signal }));
   }
 
-  async function change(command: Command, { author, query, signal }: Asked): Promise<number> {
+  async function change(command: Command, { author, from, query, signal }: Asked): Promise<number> {
     const mayQueue = query.queue === "true";
-    return indexOf(await backend.change(command, { author, mayQueue, signal }));
+    return indexOf(await backend.change(command, { author, from, mayQueue, signal }));
   }
 
   /** What is agreed now, and the values that only a dry run has not stored for this command. */
@@ -385,10 +387,13 @@ export function makeHandlers(
     },
     listIntents: async () => [...backend.intents.views()],
     cancelIntent: ({ params }) => backend.intents.cancel(params.number),
-    applyIntent: async ({ params, author, signal }) => ({
-      left: (await backend.intents.apply(params.number, { author, signal })) ?? null,
+    applyIntent: async ({ params, author, from, signal }) => ({
+      left: (await backend.intents.apply(params.number, { author, from, signal })) ?? null,
     }),
     listTasks: async ({ query }) => taskViews(backend.facts(), query),
+    nameCluster: async (request) => ({
+      index: await submit({ kind: "name_cluster", ...request.body }, request),
+    }),
     setMaxVoters: async (request) => ({
       index: await submit({ kind: "set_max_voters", ...request.body }, request),
     }),

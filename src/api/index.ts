@@ -5,6 +5,7 @@
  */
 
 export type { Action, Attention } from "./attention-views.ts";
+export type { AuditRecord, AuditView } from "./audit-views.ts";
 export type { Backup } from "./backup-views.ts";
 export {
   consoleSubprotocol,
@@ -21,7 +22,7 @@ export type { Handlers, RouteName } from "./contract.ts";
 export type { BundleFile, LogLevelsView } from "./debug-views.ts";
 export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
 export { consolePath, maxConsoleFrameBytes, maxRequestBytes, metricsPaths } from "./endpoints.ts";
-export type { EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
+export type { AskerView, EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
 export type { FigureHistory, Figures, FiguresView } from "./figure-views.ts";
 export type { FirewallView, OpenPort } from "./firewall-views.ts";
 export type { ImageCopy, ImageTransfer } from "./image-views.ts";

@@ -64,13 +64,13 @@ export function stepsToReplace(
 export async function takeSteps(
   steps: readonly Command[],
   log: { change(command: Command, how: Asking & { readonly mayQueue: boolean }): Promise<Outcome> },
-  { author, signal }: Asking,
+  { author, from, signal }: Asking,
 ): Promise<number> {
   let putAt = 0;
   for (const [place, step] of steps.entries()) {
     // What was begun is finished, also when its client has gone.
     const until = place === 0 ? signal : new AbortController().signal;
-    const outcome = await log.change(step, { author, mayQueue: false, signal: until });
+    const outcome = await log.change(step, { author, from, mayQueue: false, signal: until });
     if (outcome.kind === "rejected") throw rejectionError(outcome);
     if (step.kind === "put_services") putAt = outcome.index;
   }

@@ -3,6 +3,7 @@
 export type { ApiAccess, TokenUse } from "./access.ts";
 export { changeOf, withRevision } from "./changes.ts";
 export type {
+  AuditHandlers,
   DebugHandlers,
   FigureHandlers,
   FirewallHandlers,
@@ -14,9 +15,10 @@ export type {
 } from "./contract.ts";
 export { levelChangeSchema } from "./debug-routes.ts";
 export { logLevelsViewSchema } from "./debug-views.ts";
+export { consoleDeed, type NoteDeed, notingDeeds, queuedChange } from "./deeds.ts";
 export { type DeliveryCheck, deliveryCheckSchema } from "./delivery-routes.ts";
 export { obstaclesSchema } from "./delivery-views.ts";
-export { type EventsBackend, isCommonEvent } from "./event-handlers.ts";
+export { type EventsBackend, isCommonEvent, listOf, msOf } from "./event-handlers.ts";
 export { openPortSchema } from "./firewall-views.ts";
 export { type ApiBackend, makeHandlers } from "./handlers.ts";
 export type { imageRoutes } from "./image-routes.ts";

@@ -34,6 +34,7 @@ export function statusView(facts: Facts): StatusView {
   return {
     version: facts.version,
     clusterId: state.clusterId,
+    ...(state.name !== undefined && { clusterName: state.name }),
     node: { id: self, name: nodeName(state, self) },
     leader: log.leader === undefined ? null : nodeName(state, log.leader),
     feeder: log.feeder === undefined ? null : nodeName(state, log.feeder),

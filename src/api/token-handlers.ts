@@ -29,8 +29,8 @@ export function tokenHandlers(
   submit: (command: Command, request: Asking) => Promise<number>,
 ): Pick<Handlers, keyof typeof tokenRoutes> {
   return {
-    createToken: async ({ body, author, signal }) =>
-      await backend.createToken(wantedToken(body), { author, signal }),
+    createToken: async ({ body, author, from, signal }) =>
+      await backend.createToken(wantedToken(body), { author, from, signal }),
     listTokens: async () =>
       [...backend.facts().state.tokens.values()].map((token) =>
         tokenView(token, backend.tokenNow(token.id)),

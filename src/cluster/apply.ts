@@ -50,6 +50,8 @@ function applyCommand(state: ClusterState, command: Command): Applied {
       return accepted({ ...state, maxVoters: command.maxVoters });
     case "name_cluster":
       return accepted({ ...state, name: command.name });
+    case "note_deed":
+      return accepted(state);
     case "admit_node":
       return admitNode(state, command);
     case "set_eligibility":

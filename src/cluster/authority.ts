@@ -1,4 +1,7 @@
-import type { Token } from "./cluster-state.ts";
+import type { NodeId } from "../kernel/index.ts";
+import type { ClusterState, Token } from "./cluster-state.ts";
+import type { Asker } from "./deed.ts";
+import { nodeName } from "./task-name.ts";
 
 /** On whose authority something is asked for, where that is not whoever has the machine. */
 export type Authority = {
@@ -30,6 +33,30 @@ export function authorOf(tokenId: string | undefined): string {
 /** The token that {@link authorOf} names. */
 export function tokenIdOf(author: string): string | undefined {
   return author.startsWith(tokenAuthor) ? author.slice(tokenAuthor.length) : undefined;
+}
+
+/** What a machine knows of who asks it. */
+export type Asked = {
+  /** See {@link authorOf}. */
+  readonly author: string;
+  /** The client's IP address, where it came over the network. */
+  readonly from?: string | undefined;
+  /** Of a change that has waited for a quorum: when it was asked for, wall clock, ms. */
+  readonly queuedAtMs?: number | undefined;
+};
+
+/** With the names of now: a record outlives the token and the machine. */
+export function askerOf(state: ClusterState, asked: Asked & { readonly self: NodeId }): Asker {
+  const { self, author, from, queuedAtMs } = asked;
+  const tokenId = tokenIdOf(author);
+  const tokenName = state.tokens.get(tokenId ?? "")?.name;
+  return {
+    node: nodeName(state, self),
+    ...(tokenId !== undefined && { tokenId }),
+    ...(tokenName !== undefined && { tokenName }),
+    ...(from !== undefined && { from }),
+    ...(queuedAtMs !== undefined && { queuedAtMs }),
+  };
 }
 
 /** Why whoever had a good token for clients may do nothing with it now; undefined while he may. */

@@ -10,12 +10,10 @@ import { decodeState, encodeState } from "./snapshot.ts";
 import { DigestTrail, type StateDigest } from "./state-digest.ts";
 
 /** One entry that was accepted, with what it changed. */
-export type AppliedEntry = {
+export type AppliedEntry = EntryFacts & {
   readonly before: ClusterState;
   readonly after: ClusterState;
   readonly command: Command;
-  /** The proposer's wall clock, ms; absent in entries from before it was noted. */
-  readonly atMs?: number | undefined;
 };
 
 /** Is told what becomes of the state, at once and in the order of the log. Must not throw. */
@@ -42,7 +40,7 @@ export class ClusterStore implements StateMachine {
   readonly #state = new Cell<ClusterState>(emptyClusterState);
   readonly #outcomes = new Map<number, Outcome>();
   readonly #digests = new DigestTrail();
-  #witness: StoreWitness | undefined;
+  #witnesses: readonly StoreWitness[] = [];
   #proposedAtMs: number | undefined;
 
   get state(): ReadableCell<ClusterState> {
@@ -64,9 +62,9 @@ export class ClusterStore implements StateMachine {
     return this.#digests.at(index);
   }
 
-  /** From now on this one, and only this one, is told of what is applied. */
-  tell(witness: StoreWitness): void {
-    this.#witness = witness;
+  /** From now on these, and only these, are told of what is applied. */
+  tell(...witnesses: readonly StoreWitness[]): void {
+    this.#witnesses = witnesses;
   }
 
   apply({ index, data }: { readonly index: number; readonly data: Uint8Array }): void {
@@ -91,12 +89,12 @@ export class ClusterStore implements StateMachine {
     this.#proposedAtMs = entry?.atMs;
     this.#state.set(state);
     if (entry !== undefined && outcome.kind === "accepted") {
-      this.#witness?.applied({ before, after: state, ...entry });
+      for (const each of this.#witnesses) each.applied({ before, after: state, ...entry });
     }
   }
 
   snapshot(): Uint8Array {
-    this.#witness?.snapshotTaken(this.#state.get().index);
+    for (const each of this.#witnesses) each.snapshotTaken(this.#state.get().index);
     return encodeState(this.#state.get(), this.#digests.store());
   }
 
@@ -111,7 +109,7 @@ export class ClusterStore implements StateMachine {
     this.#proposedAtMs = undefined;
     const before = this.#state.get();
     this.#state.set({ ...state, index });
-    this.#witness?.restored(before, this.#state.get());
+    for (const each of this.#witnesses) each.restored(before, this.#state.get());
   }
 
   /**
@@ -123,11 +121,11 @@ export class ClusterStore implements StateMachine {
   async submit(
     log: CommandLog,
     command: Command,
-    { atMs, authority, ...options }: SubmitOptions & EntryFacts,
+    { atMs, authority, asker, ...options }: SubmitOptions & EntryFacts,
   ): Promise<Outcome> {
     const problem = proposalProblem(command);
     if (problem !== undefined) return { kind: "rejected", code: "invalid", message: `${problem}.` };
-    const index = await log.propose(encodeCommand(command, atMs, authority), options);
+    const index = await log.propose(encodeCommand(command, atMs, authority, asker), options);
     const outcome = this.#outcomes.get(index);
     // A snapshot can overtake the entry: it was agreed, but its outcome was never computed here.
     return (

@@ -5,6 +5,7 @@ import { serviceSpecSchema } from "../spec/service-spec.ts";
 import { rangeProblem } from "./address-range.ts";
 import type { Authority } from "./authority.ts";
 import type { Command } from "./command.ts";
+import { type Asker, askerSchema, deedCommandSchema } from "./deed.ts";
 import { httpsCommandSchemas } from "./https.ts";
 import { namespaceProblem, serviceNameProblem } from "./names.ts";
 import { maxListeningPorts } from "./task.ts";
@@ -256,6 +257,7 @@ const commandSchema = z.discriminatedUnion("kind", [
   }),
   ...valueCommandSchemas,
   ...httpsCommandSchemas,
+  deedCommandSchema,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),
   z.object({
     kind: z.literal("suspend_schedule"),
@@ -289,13 +291,21 @@ export type EntryFacts = {
   readonly atMs?: number | undefined;
   /** Absent where nobody asked, or whoever has the machine. */
   readonly authority?: Authority | undefined;
+  /** For the audit and for events; absent where a daemon has proposed it by itself. */
+  readonly asker?: Asker | undefined;
 };
 
-export function encodeCommand(command: Command, atMs?: number, authority?: Authority): Uint8Array {
+export function encodeCommand(
+  command: Command,
+  atMs?: number,
+  authority?: Authority,
+  asker?: Asker,
+): Uint8Array {
   return packr.pack({
     ...command,
     ...(atMs === undefined ? {} : { atMs }),
     ...(authority === undefined ? {} : { authority }),
+    ...(asker === undefined ? {} : { asker }),
   });
 }
 
@@ -307,6 +317,7 @@ export function decodeCommand(bytes: Uint8Array): Command | undefined {
 const factsSchema = z.object({
   atMs: z.number().nonnegative().optional().catch(undefined),
   authority: z.object({ tokenId: z.string().max(64), nowMs: z.number() }).optional(),
+  asker: askerSchema.optional().catch(undefined),
 });
 
 /** The command, and what was noted beside it. */

@@ -8,6 +8,7 @@ import type {
   RolloutState,
   Token,
 } from "./cluster-state.ts";
+import type { DeedCommand } from "./deed.ts";
 import type { HttpsCommand } from "./https.ts";
 import type { RunChange, TaskResult } from "./job-run.ts";
 import type { Task } from "./task.ts";
@@ -130,6 +131,7 @@ export type Command =
     }
   | { readonly kind: "remove_value"; readonly value: ValueName }
   | HttpsCommand
+  | DeedCommand
   /** Said by its node: the task has written to a volume of delivered files, which stays there. */
   | { readonly kind: "bind_volume"; readonly taskId: TaskId; readonly volume: string }
   /** The scheduler's decisions. Rejected as stale when a named service has changed since. */

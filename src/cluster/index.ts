@@ -15,7 +15,16 @@ export { isAlike } from "./alike.ts";
 export { apply } from "./apply.ts";
 export { servicesIn } from "./apply-namespaces.ts";
 export { refusalOf } from "./apply-nodes.ts";
-export { authorOf, endOfAccess, type Grant, grantOf, roles, tokenIdOf } from "./authority.ts";
+export {
+  type Asked,
+  askerOf,
+  authorOf,
+  endOfAccess,
+  type Grant,
+  grantOf,
+  roles,
+  tokenIdOf,
+} from "./authority.ts";
 export { noFreePort, withChosenPorts } from "./chosen-ports.ts";
 export {
   type ClusterNode,
@@ -52,6 +61,16 @@ export type {
   TrafficMove,
 } from "./command.ts";
 export { decodeCommand, encodeCommand } from "./command-codec.ts";
+export {
+  type Asker,
+  askerSchema,
+  type Deed,
+  type DeedCommand,
+  deedCommandSchema,
+  detailsSchema,
+  maxDetailLength,
+  maxDetails,
+} from "./deed.ts";
 export { isRoaming, writesDeliveries } from "./delivered-volumes.ts";
 export { heldBy, heldOf, holdersOf, staticHostPorts } from "./held.ts";
 export {
@@ -108,6 +127,7 @@ export {
   knownRules,
   membersWithout,
   namesRules,
+  rolesRules,
   rulesOf,
   upgradeNeeded,
   upgradeRemedy,

@@ -1,4 +1,5 @@
 import {
+  type Asked,
   ClusterStore,
   type Command,
   type CommandLog,
@@ -62,10 +63,8 @@ export type Base = DaemonOptions & {
 /** Proposes a command and gives what `apply` made of it. */
 export type Submit = (
   command: Command,
-  options: SubmitOptions & {
-    /** Who asked for it, where somebody did: see `authorOf`. */
-    readonly author?: string;
-  },
+  /** With who has asked for it, where somebody did. */
+  options: SubmitOptions & Partial<Asked>,
 ) => Promise<Outcome>;
 
 /** Reads what the disk holds about this node, and enters the cluster if it is in none. */

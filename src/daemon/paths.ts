@@ -6,6 +6,7 @@ export type Paths = {
   readonly data: string;
   readonly log: string;
   readonly events: string;
+  readonly audit: string;
   readonly containers: string;
   readonly content: string;
   readonly deliveries: string;
@@ -15,6 +16,8 @@ export type Paths = {
   readonly apiSocket: string;
   /** The API for remote clients, behind the proxy's TLS; asks for a token. */
   readonly remoteApiSocket: string;
+  /** The same for a proxy that says whose connection it hands on. */
+  readonly clientsSocket: string;
   /** Where the proxy asks for the way to nodes that nobody can connect to. */
   readonly detourSocket: string;
   /** Changes that wait for a quorum. */
@@ -58,6 +61,7 @@ export function pathsOf(dataDirectory: string): Paths {
     data: dataDirectory,
     log: join(dataDirectory, "raft"),
     events: join(dataDirectory, "events"),
+    audit: join(dataDirectory, "audit"),
     containers: join(dataDirectory, "processes"),
     content: join(dataDirectory, "content"),
     deliveries: join(dataDirectory, "deliveries"),
@@ -70,6 +74,7 @@ export function pathsOf(dataDirectory: string): Paths {
     run,
     apiSocket: join(run, "skein.sock"),
     remoteApiSocket,
+    clientsSocket: join(run, "clients.sock"),
     detourSocket: join(run, "detour.sock"),
     proxySocket: join(run, "proxy.sock"),
     httpsLeft: join(dataDirectory, "https-port-left"),

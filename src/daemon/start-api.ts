@@ -1,7 +1,8 @@
 import { mkdir } from "node:fs/promises";
 import { ApiError } from "../api/index.ts";
+import type { OpenConsole } from "../api/io/console-upgrade.ts";
 import { startApiServer } from "../api/io/server.ts";
-import { type ApiBackend, makeHandlers } from "../api/server.ts";
+import { type ApiBackend, consoleDeed, makeHandlers, notingDeeds } from "../api/server.ts";
 import type { Observations, PortProblem } from "../cluster/index.ts";
 import type { ReadableCell, ServiceKey } from "../kernel/index.ts";
 import { systemClock as clock } from "../kernel/io/system.ts";
@@ -12,6 +13,8 @@ import type { RaftRunner } from "../raft/index.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
 import { BrowserDoor } from "../web/io/browser-door.ts";
 import { Recovery } from "./agreement/recovery.ts";
+import type { AuditWitness } from "./audit/audit-witness.ts";
+import { startAudit } from "./audit/start-audit.ts";
 import { makeBackend } from "./backend.ts";
 import type { Base, Submit } from "./base.ts";
 import { startDebugging } from "./debug/start-debugging.ts";
@@ -59,6 +62,7 @@ export async function startApi(
     readonly submit: Submit;
     readonly explainScaling: ExplainScaling;
     readonly events: EventRecorder;
+    readonly audit: AuditWitness;
     readonly starting: AsyncDisposableStack;
   },
 ): Promise<ReturnType<typeof makeBackend>> {
@@ -88,7 +92,8 @@ export async function startApi(
     credentials: () => trust.credentials.get(),
     clock,
   });
-  const changes = startIntents(base, { raft, submit, events: parts.events, starting });
+  const audit = startAudit(base, parts);
+  const changes = startIntents(base, { ...parts, noteDeed: audit.note });
   const live = startLive(base, {
     backend: () => backend,
     observations,
@@ -146,6 +151,7 @@ export async function startApi(
     ...makeHandlers(backend),
     ...live.handlers,
     ...supplies.handlers,
+    ...audit.handlers,
     ...parts.figures.handlers,
     ...metrics.handlers,
     ...parts.firewall.handlers,
@@ -158,13 +164,19 @@ export async function startApi(
     clock,
   });
   const consoles = new Consoles({ self, network, runtime, state: store.state, clock, logger: api });
+  const open: OpenConsole = async (request, client, asking) => {
+    const deed = consoleDeed(store.state.get(), request);
+    if (deed !== undefined) audit.note(deed, asking);
+    await consoles.open(request, client, asking);
+  };
   const ending = endOfMembership(base, starting);
+  const debugging = startDebugging(base, { ...parts, handlers });
   const serving = {
-    handlers: { ...handlers, ...startDebugging(base, { ...parts, handlers }) },
+    handlers: notingDeeds({ ...handlers, ...debugging }, audit.note),
     surroundings: { facts: backend.facts, intents: changes.intents.views },
     content: supplies.content,
     metrics,
-    consoles: { open: consoles.open, clock },
+    consoles: { open, clock },
     ending,
     logger: api,
   };
@@ -173,7 +185,13 @@ export async function startApi(
     refusalOf: (bearer) => access.refusalOf(bearer),
   });
   starting.use(
-    await startApiServer({ ...serving, socketPath: paths.remoteApiSocket, access, front }),
+    await startApiServer({
+      ...serving,
+      socketPath: paths.remoteApiSocket,
+      clientsSocketPath: paths.clientsSocket,
+      access,
+      front,
+    }),
   );
   starting.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
   if ((base.settings.operator ?? base.settings.operatorGroup) !== undefined) {

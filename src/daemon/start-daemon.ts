@@ -13,6 +13,7 @@ import { watchSettled } from "./agreement/settled.ts";
 import { startLog } from "./agreement/start-log.ts";
 import { submitter } from "./agreement/submit.ts";
 import { startVoterLoop } from "./agreement/voter-loop.ts";
+import { openAudit } from "./audit/start-audit.ts";
 import { sentencesOf } from "./backend.ts";
 import { type Base, type DaemonOptions, enter } from "./base.ts";
 import { startFigures } from "./figures/start-figures.ts";
@@ -54,7 +55,8 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     await openFileLogStorage({ directory: base.paths.log, onFatal: options.onFatal }),
   );
   refuseLostLog(base.paths.data, storage);
-  const events = await startEvents(base, starting);
+  const audit = await openAudit(base, starting);
+  const events = await startEvents(base, { audit, starting });
   const network = starting.use(await startNetwork(base));
   const proxy = starting.use(await startProxy(base, network));
   let hasFailed = true;
@@ -80,6 +82,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   starting.defer(noteAddress(base.paths.data, { self: base.self, state: base.store.state }));
   const { observations, gossip } = await startObserving(base, { network, raft, starting });
   const submit = submitter({
+    self: base.self,
     store: base.store,
     log: raft,
     observations,
@@ -257,6 +260,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     starting,
   });
   const { createToken } = await startApi(base, {
+    audit,
     upgrades,
     firewall,
     figures,

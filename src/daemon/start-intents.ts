@@ -1,5 +1,5 @@
 import { ApiError, type IntentView, timeText } from "../api/index.ts";
-import type { ApiBackend } from "../api/server.ts";
+import { type ApiBackend, type NoteDeed, queuedChange } from "../api/server.ts";
 import { compareText, nodeName } from "../cluster/index.ts";
 import {
   type Intent,
@@ -24,6 +24,7 @@ export function startIntents(
     readonly raft: RaftRunner;
     readonly submit: Submit;
     readonly events: EventRecorder;
+    readonly noteDeed: NoteDeed;
     readonly starting: AsyncDisposableStack;
   },
 ): Pick<ApiBackend, "change" | "intents"> & {
@@ -31,7 +32,7 @@ export function startIntents(
   /** Of these, what `intents` does not show. */
   readonly losses: () => readonly string[];
 } {
-  const { raft, submit, events, starting } = parts;
+  const { raft, submit, events, noteDeed, starting } = parts;
   const log = logger.child({ part: "intents" });
   let damaged: string | undefined;
   const queue = openIntentQueue({
@@ -81,7 +82,10 @@ export function startIntents(
       if (!isIntentCommand(command)) return await submit(command, options);
       const outcome = await desk.change(command, options);
       if (outcome.kind !== "queued") return outcome;
-      throw new ApiError("queued", queuedText(viewOf(outcome.intent)));
+      const view = viewOf(outcome.intent);
+      const details = [view.change];
+      noteDeed({ action: "queue", object: queuedChange(view.number), details }, options);
+      throw new ApiError("queued", queuedText(view));
     },
     intents: {
       concerns: (namespace) =>
@@ -95,14 +99,14 @@ export function startIntents(
         });
         return viewOf(await cancelled);
       },
-      apply: async (number, { author }) => {
+      apply: async (number, asking) => {
         if (!raft.status.get().hasQuorum) {
           throw new ApiError(
             "no_quorum",
             "There is no quorum now. It waits on; see: skein queue ls. If the voters are gone for good: skein recover",
           );
         }
-        const left = await desk.release(number, { author }).catch(asApiError);
+        const left = await desk.release(number, asking).catch(asApiError);
         return left === undefined ? undefined : viewOf(left);
       },
     },

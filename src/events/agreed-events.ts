@@ -15,7 +15,7 @@ export const maxEventsPerEntry = 2_000;
  */
 export function agreedEvents(
   step: AgreedStep,
-  { timeMs }: { readonly timeMs: number },
+  { timeMs, asker }: Pick<ClusterEvent, "timeMs" | "asker">,
 ): readonly ClusterEvent[] {
   const drafts = draftsOf(step);
   const told = drafts.slice(0, maxEventsPerEntry);
@@ -23,7 +23,8 @@ export function agreedEvents(
   const message = `${left} more changes of this log entry are not told one by one.`;
   if (left > 0) told.push({ reason: "EventsLost", object: clusterObject, message });
   const { index } = step.after;
-  return told.map((draft, sequence) => eventOf(draft, { by: "log", sequence, index, timeMs }));
+  const entry = { index, timeMs, ...(asker && { asker }) };
+  return told.map((draft, sequence) => eventOf(draft, { by: "log", sequence, ...entry }));
 }
 
 function draftsOf(step: AgreedStep): EventDraft[] {
@@ -47,6 +48,7 @@ function clusterEvents({ before, after }: AgreedStep): readonly EventDraft[] {
   if (before.maxVoters !== after.maxVoters && after.maxVoters !== undefined) {
     tell("VoterLimitChanged", `At most ${after.maxVoters} nodes vote.`);
   }
+  if (before.name !== after.name) tell("ClusterNamed", `The cluster is called ${after.name}.`);
   if (before.tokens === after.tokens) return drafts;
   for (const { id, role } of after.tokens.values()) {
     if (!before.tokens.has(id)) tell("TokenCreated", `Token ${id} for role ${role} was made.`);

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { askerSchema, detailsSchema } from "../cluster/index.ts";
 import { nodeId } from "../kernel/index.ts";
 import { type ClusterEvent, type EventAuthor, maxEventMessageLength } from "./event.ts";
 
@@ -26,6 +27,8 @@ const eventSchema = z.object({
   node: name.optional(),
   revision: z.int().optional(),
   key: z.string().max(2_000).optional(),
+  asker: askerSchema.optional(),
+  details: detailsSchema.optional(),
 });
 
 /** Undefined for what is no event. */

@@ -1,4 +1,11 @@
-import { type ClusterState, compareText, nodeName, type Task, taskName } from "../cluster/index.ts";
+import {
+  type Asker,
+  type ClusterState,
+  compareText,
+  nodeName,
+  type Task,
+  taskName,
+} from "../cluster/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../kernel/index.ts";
 import { type EventReason, type EventType, eventReasons } from "./reasons.ts";
 
@@ -48,6 +55,10 @@ export type ClusterEvent = {
   readonly node?: string | undefined;
   readonly revision?: number | undefined;
   readonly key?: string | undefined;
+  /** Who has asked for the entry that brought it about, where somebody did. */
+  readonly asker?: Asker | undefined;
+  /** Of a record of the audit: the difference, a line each. */
+  readonly details?: readonly string[] | undefined;
 };
 
 export const maxEventMessageLength = 1_000;
@@ -55,7 +66,7 @@ export const maxEventMessageLength = 1_000;
 /** The event that a draft becomes. */
 export function eventOf(
   { reason, object, message, node, revision, key }: EventDraft,
-  place: Pick<ClusterEvent, "by" | "sequence" | "index" | "timeMs">,
+  place: Pick<ClusterEvent, "by" | "sequence" | "index" | "timeMs" | "asker">,
 ): ClusterEvent {
   return {
     ...place,

@@ -1,5 +1,6 @@
 /** What happened, and why: events made of what was agreed and seen, and the journal of them. */
 export { agreedEvents } from "./agreed-events.ts";
+export type { AgreedStep } from "./agreed-step.ts";
 export { placedEvent } from "./agreed-task-events.ts";
 export {
   type ClusterEvent,
@@ -13,7 +14,7 @@ export {
   taskObject,
 } from "./event.ts";
 export { readEvent } from "./event-codec.ts";
-export { defaultJournalLimits, type Gap } from "./journal-limits.ts";
+export { defaultJournalLimits, type Gap, type JournalLimits } from "./journal-limits.ts";
 export {
   logStatusEvents,
   type MemberBelief,

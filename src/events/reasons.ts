@@ -77,6 +77,7 @@ export const eventReasons = {
   ScheduleResumed: normal("A schedule goes on."),
 
   ClusterCreated: normal("A cluster was made, with its first node."),
+  ClusterNamed: normal("Somebody gave the cluster a name."),
   NodeJoined: normal("A machine was admitted."),
   NodeChanged: normal("A machine came back with another address or name."),
   NodeLabelled: normal("The labels of a machine were changed."),

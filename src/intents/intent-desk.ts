@@ -1,4 +1,10 @@
-import { apply, type ClusterState, type Command, type Outcome } from "../cluster/index.ts";
+import {
+  type Asked,
+  apply,
+  type ClusterState,
+  type Command,
+  type Outcome,
+} from "../cluster/index.ts";
 import {
   type Clock,
   CodedError,
@@ -26,7 +32,7 @@ export type IntentDeskOptions = {
   /** Proposes to the log, which applies it once, and only while its author may ask for it. */
   readonly submit: (
     command: Command,
-    options: { readonly signal: AbortSignal; readonly id: string; readonly author: string },
+    options: Asked & { readonly signal: AbortSignal; readonly id: string },
   ) => Promise<Outcome>;
   readonly clock: Clock;
   readonly random: Random;
@@ -75,21 +81,21 @@ export class IntentDesk implements AsyncDisposable {
   async change(
     command: IntentCommand,
     {
-      author,
       mayQueue,
       signal,
-    }: { readonly author: string; readonly mayQueue: boolean; readonly signal: AbortSignal },
+      ...asked
+    }: Asked & { readonly mayQueue: boolean; readonly signal: AbortSignal },
   ): Promise<ChangeOutcome> {
     const { queue, state, submit, random } = this.#options;
     const wanted = expecting(command, state.get());
     const proposalId = randomName(random, proposalIdLength);
-    const take = () => this.#take(wanted, { author, proposalId });
+    const take = () => this.#take(wanted, { ...whoOf(asked), proposalId });
     if (queue.isAheadOf(command)) {
       await this.#replay().catch(() => undefined);
       if (queue.isAheadOf(command) && mayQueue) return take();
     }
     try {
-      return await submit(command, { signal, id: proposalId, author });
+      return await submit(command, { signal, id: proposalId, ...whoOf(asked) });
     } catch (error) {
       if (codeOf(error) !== "no_quorum" || !mayQueue || signal.aborted) throw error;
       return take();
@@ -106,9 +112,9 @@ export class IntentDesk implements AsyncDisposable {
    * now; resolves with it when it is refused again, or waits.
    * @throws IntentError, CodedError `no_quorum`
    */
-  async release(number: number, { author }: Pick<Intent, "author">): Promise<Intent | undefined> {
+  async release(number: number, asked: Asked): Promise<Intent | undefined> {
     const { queue, random } = this.#options;
-    queue.release(number, { author, proposalId: randomName(random, proposalIdLength) });
+    queue.release(number, { ...whoOf(asked), proposalId: randomName(random, proposalIdLength) });
     await this.#replay();
     return queue.intents.get().find((each) => each.number === number);
   }
@@ -130,10 +136,7 @@ export class IntentDesk implements AsyncDisposable {
     await this.#pass?.catch(() => undefined);
   }
 
-  #take(
-    command: IntentCommand,
-    { author, proposalId }: Pick<Intent, "author" | "proposalId">,
-  ): ChangeOutcome {
+  #take(command: IntentCommand, by: Pick<Intent, "author" | "from" | "proposalId">): ChangeOutcome {
     const { queue, state, clock, logger } = this.#options;
     const before = queue.preview(state.get());
     const { expected: _, ...bare } = command;
@@ -147,8 +150,8 @@ export class IntentDesk implements AsyncDisposable {
       return { ...outcome, message };
     }
     try {
-      const intent = queue.take({ command, author, proposalId, takenAtMs: clock.now() });
-      logger.info({ number: intent.number, author }, "no quorum: change queued");
+      const intent = queue.take({ command, ...by, takenAtMs: clock.now() });
+      logger.info({ number: intent.number, author: by.author }, "no quorum: change queued");
       return { kind: "queued", intent };
     } catch (error) {
       if (!(error instanceof IntentError)) throw error;
@@ -183,8 +186,10 @@ export class IntentDesk implements AsyncDisposable {
   async #propose(intent: Intent): Promise<void> {
     const { queue, submit, logger } = this.#options;
     const { signal } = this.#stopping;
-    const { number, command, proposalId, author } = intent;
-    const outcome = await submit(command, { signal, id: proposalId, author }).catch(refusedForGood);
+    const { number, command, proposalId: id, takenAtMs: queuedAtMs } = intent;
+    const outcome = await submit(command, { signal, id, ...whoOf(intent), queuedAtMs }).catch(
+      refusedForGood,
+    );
     if (outcome.kind === "accepted") {
       queue.done(intent, outcome.index);
       logger.info({ number, index: outcome.index }, "queued change agreed");
@@ -193,6 +198,10 @@ export class IntentDesk implements AsyncDisposable {
       logger.warn({ number, code: outcome.code }, "queued change refused");
     }
   }
+}
+
+function whoOf({ author, from }: Asked): Pick<Intent, "author" | "from"> {
+  return { author, ...(from !== undefined && { from }) };
 }
 
 /** What no further attempt would mend. */

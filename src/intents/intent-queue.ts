@@ -74,8 +74,8 @@ export class IntentQueue {
    * the services.
    * @throws IntentError `not_found`, `in_flight`, `disk_full`
    */
-  release(number: number, by: Pick<Intent, "author" | "proposalId">): void {
-    const { refusal: _, ...intent } = this.#changeable(number);
+  release(number: number, by: Pick<Intent, "author" | "from" | "proposalId">): void {
+    const { refusal: _, from: _first, ...intent } = this.#changeable(number);
     const { expected: __, ...command } = intent.command;
     this.#replace({ ...intent, command, ...by });
   }

@@ -35,6 +35,8 @@ export type Intent = {
   /** Its name in the log, the same at every attempt, so that it is applied once. */
   readonly proposalId: string;
   readonly author: string;
+  /** The address of his client. */
+  readonly from?: string | undefined;
   /** Wall clock, ms. */
   readonly takenAtMs: number;
   readonly command: IntentCommand;
@@ -140,6 +142,7 @@ const storedSchema = z.object({
       number: z.int().positive(),
       proposalId: z.string().min(1).max(64),
       author: z.string().max(256),
+      from: z.string().max(256).optional(),
       takenAtMs: z.number(),
       command: z.custom<Uint8Array>((value) => value instanceof Uint8Array),
       refusal: z.object({ code: z.string(), message: z.string() }).optional(),

@@ -61,6 +61,8 @@ const configurationSchema = z.object({
   libp2p: z.object({ host: text, port }),
   /** The unix socket on which the daemon serves the API to remote clients. */
   apiSocketPath: text,
+  /** The same for connections that begin with a PROXY header; absent: the daemon reads none. */
+  clientsSocketPath: text.optional(),
   /** The unix socket on which the daemon carries connections to nodes that cannot be dialled. */
   detourSocketPath: text.optional(),
   /** How long a machine that requests wait for may be without a sign of life. */

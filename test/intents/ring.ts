@@ -6,7 +6,7 @@ import {
 } from "../../src/cluster/index.ts";
 import { submitter } from "../../src/daemon/agreement/submit.ts";
 import { decodeIntents, IntentDesk, IntentQueue, noIntents } from "../../src/intents/index.ts";
-import { Cell, type NodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
+import { Cell, type NodeId, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
 import { systemClock, systemRandom } from "../../src/kernel/io/system.ts";
 import type { RaftRunner } from "../../src/raft/index.ts";
 import { MemoryNetwork, soon, startNode } from "../raft/runners.ts";
@@ -36,6 +36,7 @@ export function startDesk(
     state: store.state,
     log: runner.status,
     submit: submitter({
+      self: nodeId("n1"),
       ...{ store, log: runner, observations: new Cell(noObservations) },
       ...{ now: Date.now, tokenNow: Date.now },
     }),

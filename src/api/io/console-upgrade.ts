@@ -4,6 +4,7 @@ import type { Duplex } from "node:stream";
 import { type Clock, codeOf, messageOf } from "../../kernel/index.ts";
 import { ConsoleLink, type ConsolePort, type ConsoleStream } from "../console-link.ts";
 import type { ConsoleRequest } from "../console-request.ts";
+import type { Asking } from "../namespace-handlers.ts";
 import { ApiError, isProblemCode, type ProblemCode } from "../problem.ts";
 import { acceptConsole, isConsoleUpgrade, refuseUpgrade } from "./accept-console.ts";
 import type { Gate } from "./gate.ts";
@@ -19,7 +20,7 @@ const farewellMs = 2_000;
 export type OpenConsole = (
   request: ConsoleRequest,
   client: ConsolePort,
-  options: { readonly signal: AbortSignal },
+  options: Asking,
 ) => Promise<void>;
 
 /** For how long a request may go on: until its connection closes, or its access ends. */
@@ -87,7 +88,7 @@ async function serve(
     if (first?.kind !== "request")
       throw new ApiError("invalid", "A console begins with a request.");
     (await gate.guardOf(request))?.checkEntry(first.request.taskId);
-    await open(first.request, link, { signal: life });
+    await open(first.request, link, { ...gate.whoAsks(request), signal: life });
   } catch (error) {
     const code = codeOf(error);
     const problem = isProblemCode(code) ? code : "internal";

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
-import { authorOf } from "../../cluster/index.ts";
+import type { Socket } from "node:net";
+import { type Asked, authorOf } from "../../cluster/index.ts";
 import type { ApiAccess, TokenUse } from "../access.ts";
 import { ApiError } from "../problem.ts";
 import type { Guard, Surroundings } from "../roles/guard.ts";
@@ -8,11 +9,17 @@ import type { Guard, Surroundings } from "../roles/guard.ts";
 export class Gate {
   readonly #access: ApiAccess | undefined;
   readonly #surroundings: Surroundings | undefined;
+  readonly #addresses = new WeakMap<Socket, string>();
 
   /** Without `access` there are no tokens: whoever has come so far may do everything. */
   constructor(options: { readonly access?: ApiAccess; readonly surroundings?: Surroundings }) {
     this.#access = options.access;
     this.#surroundings = options.surroundings;
+  }
+
+  /** The proxy has said whose connection this is. */
+  noteAddress(socket: Socket, from: string | undefined): void {
+    if (from !== undefined) this.#addresses.set(socket, from);
   }
 
   whyUnauthorized({ headers }: IncomingMessage, use?: TokenUse): string | undefined {
@@ -25,8 +32,9 @@ export class Gate {
     return /^Bearer ([^.\s]{1,64})\./.exec(headers.authorization ?? "")?.[1];
   }
 
-  whoAsks(request: IncomingMessage): { readonly author: string } {
-    return { author: authorOf(this.tokenIdOf(request)) };
+  whoAsks(request: IncomingMessage): Asked {
+    const from = this.#addresses.get(request.socket);
+    return { author: authorOf(this.tokenIdOf(request)), ...(from !== undefined && { from }) };
   }
 
   /** Undefined for an admin, so that a daemon that has no other clients never loads the rules. */

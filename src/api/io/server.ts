@@ -15,6 +15,7 @@ import { ApiError, isProblemCode, type ProblemCode, problemOf, problemStatus } f
 import type { Surroundings } from "../roles/guard.ts";
 import type { DoorName } from "../roles/permissions.ts";
 import { validationText } from "../validation-text.ts";
+import { serveAnnounced } from "./announced-clients.ts";
 import { type LifeOf, type OpenConsole, serveConsoles } from "./console-upgrade.ts";
 import { Gate } from "./gate.ts";
 import { type Metrics, serveMetrics } from "./metrics-routes.ts";
@@ -42,6 +43,8 @@ type ServerOptions = {
   readonly handlers: Handlers;
   /** Unix socket to listen on; what stands there from an earlier run is removed. */
   readonly socketPath: string;
+  /** One more, for connections that begin with a PROXY header. */
+  readonly clientsSocketPath?: string;
   /** Absent on the local socket, whose file permissions are the check. */
   readonly access?: ApiAccess;
   /** What the requests of others than admins are judged by; without it they are refused. */
@@ -119,11 +122,23 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   app.addHook("preClose", async () => app.server.closeAllConnections());
   await app.ready();
   await listenPrivately(app.server, socketPath);
+  const announced = serveAnnounced((socket, from) => {
+    gate.noteAddress(socket, from);
+    app.server.emit("connection", socket);
+  });
+  if (options.clientsSocketPath !== undefined) {
+    await rm(options.clientsSocketPath, { force: true });
+    await listenPrivately(announced, options.clientsSocketPath).catch(async (error: unknown) => {
+      await app.close();
+      throw error;
+    });
+  }
   return {
     [Symbol.asyncDispose]: async () => {
       // Whoever is told why it ends hears it out.
       if (options.ending?.aborted) await Promise.race([Promise.all(open), sleep(farewellMs)]);
       closing.abort();
+      announced.close();
       await app.close();
     },
   };

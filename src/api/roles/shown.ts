@@ -1,5 +1,6 @@
 import type { ClusterState } from "../../cluster/index.ts";
 import { covers } from "../../spec/index.ts";
+import { valueKinds } from "../../spec/value-spec.ts";
 import type { RouteResponse as Answer } from "../answers.ts";
 import { isCommonEvent } from "../event-handlers.ts";
 import type { EventView } from "../event-views.ts";
@@ -84,6 +85,16 @@ export function isOwnEvent({ namespace, reason }: EventView, scope: Scope): bool
 
 export function events(view: Answer<"listEvents">, scope: Scope): Answer<"listEvents"> {
   return { ...view, events: view.events.filter((event) => isOwnEvent(event, scope)) };
+}
+
+export function audit(view: Answer<"listAudit">, scope: Scope): Answer<"listAudit"> {
+  const records = view.records.filter(({ namespace, object }) => {
+    if (namespace !== null || scope.isWholeCluster) return scope.has(namespace ?? "");
+    const [, named, name = ""] = /^(\w+)\/(.*)/.exec(object) ?? [];
+    const kind = ([...valueKinds, "volume"] as const).find((each) => each === named);
+    return kind !== undefined && scope.owns({ kind, name });
+  });
+  return { ...view, records };
 }
 
 export function past(view: Answer<"whyThen">, scope: Scope): Answer<"whyThen"> {

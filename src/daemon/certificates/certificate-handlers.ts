@@ -8,7 +8,12 @@ import {
   type Wanted,
   wantedHosts,
 } from "../../certificates/index.ts";
-import { type ClusterState, type HttpsCommand, storedHost } from "../../cluster/index.ts";
+import {
+  type Asked,
+  type ClusterState,
+  type HttpsCommand,
+  storedHost,
+} from "../../cluster/index.ts";
 import type { Submit } from "../base.ts";
 
 type Names = "listCertificates" | "renewCertificate" | "localAuthority";
@@ -31,12 +36,9 @@ export function certificateHandlers(parts: IssuingParts, submit: Submit): Pick<H
 }
 
 /** Submits in the name of who has asked, and tells him of a rejection. */
-export function submitterFor(
-  { author, signal }: Wanted & { readonly author: string },
-  submit: Submit,
-) {
+export function submitterFor({ author, from, signal }: Wanted & Asked, submit: Submit) {
   return async (command: HttpsCommand) => {
-    const outcome = await submit(command, { author, signal });
+    const outcome = await submit(command, { author, from, signal });
     if (outcome.kind === "rejected") throw rejectionError(outcome);
     return outcome;
   };

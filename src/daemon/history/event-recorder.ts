@@ -60,14 +60,14 @@ export class EventRecorder {
     this.journal.observe(drafts, { index: this.#options.state.get().index });
   }
 
-  applied({ before, after, command, atMs }: AppliedEntry): void {
+  applied({ before, after, command, atMs, asker }: AppliedEntry): void {
     // After a restart the log is gone through again from the last snapshot on.
     if (after.index <= this.journal.lastIndex) return;
     const now = this.#options.clock.now();
     const timeMs = atMs ?? ("nowMs" in command ? command.nowMs : now);
     // A new node goes through the log from long ago: what would go again at once is not kept.
     if (timeMs < now - defaultJournalLimits.keepMs) return;
-    this.journal.record(agreedEvents({ before, after, command }, { timeMs }));
+    this.journal.record(agreedEvents({ before, after, command }, { timeMs, asker }));
   }
 
   restored(_before: ClusterState, after: ClusterState): void {

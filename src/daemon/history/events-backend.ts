@@ -1,12 +1,13 @@
 import {
   ApiError,
+  type AskerView,
   type EventsView,
   type EventView,
   timeText,
   type WhyView,
 } from "../../api/index.ts";
 import type { EventsBackend, Facts } from "../../api/server.ts";
-import type { ClusterState } from "../../cluster/index.ts";
+import type { Asker, ClusterState } from "../../cluster/index.ts";
 import {
   type ClusterEvent,
   type EventObject,
@@ -221,5 +222,15 @@ function eventView(event: ClusterEvent): EventView {
     revision: revision ?? null,
     index,
     isAgreed: by === "log",
+    ...(event.asker && { by: askerView(event.asker) }),
+  };
+}
+
+export function askerView({ tokenId, tokenName, from, node }: Asker): AskerView {
+  return {
+    tokenId: tokenId ?? null,
+    tokenName: tokenName ?? null,
+    from: from ?? null,
+    node: node || null,
   };
 }

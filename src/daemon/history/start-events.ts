@@ -1,3 +1,4 @@
+import type { StoreWitness } from "../../cluster/index.ts";
 import { openEventJournal } from "../../events/io/event-journal.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
 import type { Base } from "../base.ts";
@@ -6,7 +7,7 @@ import { EventRecorder } from "./event-recorder.ts";
 /** Opens the history, and writes down from now on what the log brings. Before the log starts. */
 export async function startEvents(
   { self, settings, version, paths, store, logger }: Base,
-  starting: AsyncDisposableStack,
+  { audit, starting }: { readonly audit: StoreWitness; readonly starting: AsyncDisposableStack },
 ): Promise<EventRecorder> {
   const journal = starting.use(
     await openEventJournal({
@@ -24,7 +25,7 @@ export async function startEvents(
     state: store.state,
     clock,
   });
-  store.tell(recorder);
+  store.tell(recorder, audit);
   // The log has stopped by then: what it brought is in the history.
   starting.defer(() => journal.mark(store.state.get().index));
   return recorder;

@@ -35,7 +35,7 @@ export async function storeValue(
   parts: ValueParts,
   request: Request,
 ): ReturnType<Handlers["putValue"]> {
-  const { params: value, body: asked, author, signal } = request;
+  const { params: value, body: asked, author, from, signal } = request;
   const plain = checkedBytes(request);
   const isTemplate = asked.isTemplate ?? findVersion(parts.state.get(), value)?.isTemplate ?? false;
   const same = await versionWith(parts, request, { plain, isTemplate });
@@ -62,7 +62,7 @@ export async function storeValue(
   const isAsBefore = sameValue(findValue(before, value), findValue(tried.state, value));
   if (asked.dryRun || (isAsBefore && changes.length === 0)) return { ...result, changes };
   if (piece !== undefined) await parts.content.spread([piece], { signal });
-  const outcome = await parts.submit(command, { author, signal });
+  const outcome = await parts.submit(command, { author, from, signal });
   if (outcome.kind === "rejected") throw rejectionError(outcome);
   const at = { index: outcome.index, services: parts.state.get().services };
   return { ...result, index: at.index, changes: changes.map((each) => withRevision(each, at)) };

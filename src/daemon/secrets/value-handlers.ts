@@ -34,8 +34,11 @@ export function valueHandlers(parts: ValueParts): Pick<Handlers, Names> {
       const before = known && valueView(known, valueUsers(state.get()));
       return { ...(await storeValue(parts, request)), ...(before && { before }) };
     },
-    removeValue: async ({ params, author, signal }) => {
-      const outcome = await submit({ kind: "remove_value", value: params }, { author, signal });
+    removeValue: async ({ params, author, from, signal }) => {
+      const outcome = await submit(
+        { kind: "remove_value", value: params },
+        { author, from, signal },
+      );
       if (outcome.kind === "rejected") throw rejectionError(outcome);
       return { index: outcome.index };
     },

@@ -56,6 +56,7 @@ export function proxyConfiguration(
     tls: tlsFiles(credentials),
     libp2p: { host: "127.0.0.1", port: network.listenPort },
     apiSocketPath: paths.remoteApiSocket,
+    clientsSocketPath: paths.clientsSocket,
     detourSocketPath: paths.detourSocket,
     machinePatienceMs: gossipTimings[settings.timing].pingTimeoutMs,
     names: { way: settings.names, seatPath: paths.resolver },

@@ -129,6 +129,12 @@ export class EventJournal implements AsyncDisposable {
     this.mark(index);
   }
 
+  /** Notes that nothing more is to be had of one of its gaps. */
+  close(gap: Gap): void {
+    this.#gaps = this.#gaps.filter((each) => each !== gap);
+    this.#write({ kind: "closed", gap });
+  }
+
   /** What was added after a position; undefined when not all of it is at hand any more. */
   after(position: number): readonly ClusterEvent[] | undefined {
     const count = this.#position.get() - position;
@@ -149,17 +155,22 @@ export class EventJournal implements AsyncDisposable {
 
   /**
    * Everything that is kept and not older than that, the newest file first: `isEnough` is asked
-   * before each older one.
+   * before each older one, and told the time of the newest event that is still to come.
    */
   async *read(
     sinceMs: number,
-    options: { readonly isEnough?: () => boolean; readonly signal: AbortSignal },
+    options: {
+      readonly isEnough?: (newestLeftMs: number) => boolean;
+      readonly signal: AbortSignal;
+    },
   ): AsyncIterable<ClusterEvent> {
     const { isEnough, signal } = options;
     await this.flushed();
-    for (const [position, file] of this.#files.toReversed().entries()) {
+    const files = this.#files.toReversed();
+    for (const [position, file] of files.entries()) {
       if (file.newestMs < sinceMs) continue;
-      if (position > 0 && isEnough?.()) return;
+      const newestLeftMs = Math.max(...files.slice(position).map(({ newestMs }) => newestMs));
+      if (position > 0 && isEnough?.(newestLeftMs)) return;
       for await (const records of this.#records(file.number)) {
         signal.throwIfAborted();
         for (const record of records) {

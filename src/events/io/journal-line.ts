@@ -10,7 +10,9 @@ export type JournalRecord =
   | { readonly kind: "summary"; readonly summary: JournalSummary }
   /** All agreed events up to this index of the log are here, as far as they are kept. */
   | { readonly kind: "mark"; readonly index: number }
-  | { readonly kind: "gap"; readonly gap: Gap };
+  | { readonly kind: "gap"; readonly gap: Gap }
+  /** What was to be had of a gap is here now. */
+  | { readonly kind: "closed"; readonly gap: Gap };
 
 export type JournalSummary = {
   readonly files: readonly JournalFile[];
@@ -36,6 +38,6 @@ export function decodeLine(line: string): JournalRecord | undefined {
     return event === undefined ? undefined : { kind: "event", event };
   }
   // The checksum says that this daemon or an earlier one wrote it.
-  const isKnown = value.kind === "mark" || value.kind === "gap" || value.kind === "summary";
+  const isKnown = ["mark", "gap", "closed", "summary"].includes(String(value.kind));
   return isKnown ? (value as JournalRecord) : undefined;
 }

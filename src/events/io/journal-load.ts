@@ -34,7 +34,8 @@ export async function loadJournal(directory: string, logger: Logger): Promise<Jo
     files = [...summary.files.filter((each) => numbers.includes(each.number)), ...files];
     break;
   }
-  const { head, lastIndex, gaps } = found;
+  const { head, lastIndex, closed } = found;
+  const gaps = found.gaps.filter(({ from }) => !closed.has(from));
   return { files, head, lastIndex, gaps: gaps.toSorted((a, b) => a.from - b.from) };
 }
 
@@ -49,6 +50,8 @@ class Found {
   head = 0;
   lastIndex = 0;
   readonly gaps: Gap[] = [];
+  /** By where they begin. */
+  readonly closed = new Set<number>();
 
   note(record: JournalRecord): void {
     switch (record.kind) {
@@ -63,6 +66,9 @@ class Found {
         break;
       case "gap":
         this.#noteGap(record.gap);
+        break;
+      case "closed":
+        this.closed.add(record.gap.from);
         break;
       case "summary": {
         const { head, lastIndex, gaps } = record.summary;

@@ -8,6 +8,7 @@ import type { NodeId } from "../../kernel/index.ts";
 import type { ProxyConfiguration } from "../control-protocol.ts";
 import { Newcomers } from "../newcomers.ts";
 import { nodesNamed } from "../node-name.ts";
+import { writeProxyHeader } from "../proxy-header.ts";
 import { answerText } from "./answers.ts";
 import { absorbErrors, connectTcp, connectUnix } from "./connect-tcp.ts";
 import { callsProtocol, dataProtocols, isDataProtocol, tlsSettings } from "./data-path.ts";
@@ -216,11 +217,27 @@ export class Edge {
     }
     socket.once("close", leave);
     if (this.#options.isDaemonAttached()) {
-      void this.#passToDaemon(socket, () => connectUnix(this.#configuration.apiSocketPath));
+      void this.#passToDaemon(socket, () => this.#connectToApi(socket));
       return;
     }
     socket.end(answerText(503, "This node's daemon is not running at the moment."));
     linger(socket);
+  }
+
+  /** The daemon is told who the client is, for its audit. */
+  async #connectToApi(client: Socket): Promise<Socket> {
+    const { apiSocketPath, clientsSocketPath } = this.#configuration;
+    const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = client;
+    if (clientsSocketPath === undefined || remoteAddress === undefined || !localAddress) {
+      return await connectUnix(apiSocketPath);
+    }
+    const daemon = await connectUnix(clientsSocketPath);
+    // A link's own address comes with the name of its interface.
+    const bare = (address: string) => address.replace(/%.*/, "");
+    const source = { address: bare(remoteAddress), port: remotePort };
+    const destination = { address: bare(localAddress), port: localPort };
+    daemon.write(writeProxyHeader("v1", { source, destination }));
+    return daemon;
   }
 
   async #passToDaemon(socket: Socket, open: () => Promise<Socket>): Promise<void> {
