@@ -60,6 +60,8 @@ const deeds: { readonly [Name in PostedRouteName]: Told<Name> | undefined } & {
   cancelIntent: (_, { number, change }) => deed("cancel", queuedChange(number), change),
   applyIntent: ({ params }) => deed("apply", queuedChange(params.number)),
   recover: ({ body }) => deed("recover", cluster, ...body.lost.map((id) => `gives up ${id}`)),
+  setLogLevel: ({ query, body }) =>
+    deed("log-level", cluster, body.level ?? "as started", query.nodes !== "" && query.nodes),
   // These change nothing, and give away values or keys.
   backup: () => deed("export", cluster, "services"),
   backupValue: ({ params, body }) => deed("export", params, `version ${body.version}`),

@@ -23,28 +23,43 @@ export function client(command: Command, action: Action): void {
 
 /** A command that changes the machine on which it is typed, and no other. */
 export function local(command: Command, action: Action): void {
-  withSession(command, async (session, args, options: Shared) => {
-    if (options.host !== undefined) {
+  const checked: Action = async (session, args, options: Shared) => {
+    const { host, context } = options;
+    if (host !== undefined || context !== undefined) {
+      const [flag, where] =
+        host === undefined ? ["--context", `a machine of ${context}`] : ["--host", host];
       throw new CliError(
         "usage",
-        `--host: ${command.name()} changes only the machine that it runs on. Run it on ${options.host}`,
+        `${flag}: ${command.name()} changes only the machine that it runs on. Run it on ${where}`,
       );
     }
     await action(session, args, options);
-  });
+  };
+  withSession(command, checked, { hasContext: false });
+}
+
+/** A command that asks no daemon, and works whatever is wrong with the way to one. */
+export function offline(command: Command, action: Action): void {
+  addOptions(command, outputOptions);
+  withSession(command, action, { hasContext: false });
 }
 
 /** Also in the place of the action that the command has. */
-export function withSession(command: Command, action: Action): void {
+export function withSession(
+  command: Command,
+  action: Action,
+  { hasContext } = { hasContext: true },
+): void {
   shared(command, async (args, own: Shared) => {
     const options = joined(givenBefore(command), own);
     const interrupted = new AbortController();
     const interrupt = () => interrupted.abort(new CliError("interrupted", "Interrupted."));
     process.once("SIGINT", interrupt);
     try {
-      const { connect } = await import("./connection.ts");
+      const { chosenContext, connect } = await import("./connection.ts");
+      const context = hasContext ? chosenContext(options, process.env) : undefined;
       const sessionOf = (given: Shared) =>
-        makeSession(given, () => connect(given, process.env), interrupted.signal);
+        makeSession(given, () => connect(given, process.env, context), interrupted.signal, context);
       const session = sessionOf(await withProjectOfFile(command, options, sessionOf(options)));
       await fitTables(options);
       const explain = async (error: unknown) => {
@@ -76,7 +91,10 @@ async function withProjectOfFile(
   const isAsked = options.file !== undefined || options.here === true;
   if (!isAsked || command.options.some(({ long }) => long === "--file")) return options;
   const namespace = await session.project?.();
-  if (namespace !== undefined) return { ...options, namespace };
+  if (namespace !== undefined) {
+    await (await import("./project.ts")).checkClusterOfProject(session, options);
+    return { ...options, namespace };
+  }
   throw new CliError(
     "usage",
     `No project can be read from ${options.file?.join(", ") ?? "this folder"}. Name it with -n`,
@@ -92,6 +110,7 @@ export const outputOptions = [
 export const clientOptions = [
   ...outputOptions,
   new Option("--host <ADDR>", "a node to ask (HOST[:PORT], with a token) or a socket path"),
+  new Option("--context <CONTEXT>", "the cluster to ask, by its name in ctx ls"),
   new Option("--token-file <FILE>", "a file that holds the token for --host; or SKEIN_TOKEN"),
   new Option("-n, --namespace <NAME>", "the namespace; the Compose project's name"),
 ];

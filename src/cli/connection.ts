@@ -3,6 +3,9 @@ import { ApiClient } from "../api/index.ts";
 import { type HttpTransport, socketTransport, tlsTransport } from "../api/io/http-transport.ts";
 import { messageOf } from "../kernel/index.ts";
 import { CliError } from "./cli-error.ts";
+import type { ChosenContext } from "./contexts/chosen-context.ts";
+
+export { chosenContext } from "./contexts/chosen-context.ts";
 
 const defaultPort = 7946;
 
@@ -19,39 +22,61 @@ export function defaultSocketPaths(environment: NodeJS.ProcessEnv): readonly str
 }
 
 /**
- * The daemon to talk to: `--host` or `SKEIN_HOST` with `SKEIN_TOKEN` or a file that holds the
- * token, else this machine's own. A host that is a path (or `unix:PATH`) names a socket.
- * There is no flag for the token itself: `ps` shows arguments to everybody.
+ * The daemon to talk to: one of a context's; `--host` or `SKEIN_HOST` with `SKEIN_TOKEN` or a file
+ * that holds the token; else this machine's own. A host that is a path (or `unix:PATH`) names a
+ * socket. There is no flag for the token itself: `ps` shows arguments to everybody.
  */
 export function connect(
-  options: { readonly host?: string; readonly tokenFile?: string },
+  options: { readonly host?: string; readonly context?: string; readonly tokenFile?: string },
   environment: NodeJS.ProcessEnv,
+  context?: ChosenContext,
 ): ApiClient {
-  const wanted = options.host ?? environment["SKEIN_HOST"];
+  if (context !== undefined) {
+    // Not SKEIN_TOKEN, which may be for another cluster, or for joining one.
+    const token = () => readToken(options.tokenFile, {}) ?? context.token;
+    return new ApiClient(transportTo(context.hosts, token));
+  }
+  const wanted = options.host ?? (options.context === undefined ? environment["SKEIN_HOST"] : "");
   if (wanted === undefined || wanted === "") {
     const paths = defaultSocketPaths(environment);
     const path = paths.find(isUsable) ?? paths.find((each) => existsSync(each)) ?? paths[0] ?? "";
     return new ApiClient(socketTransport(path));
   }
-  if (wanted.startsWith("/") || wanted.startsWith("unix:")) {
-    return new ApiClient(socketTransport(wanted.replace(/^unix:(\/\/)?/, "")));
-  }
-  const text = readToken(options.tokenFile, environment);
+  return new ApiClient(transportTo([wanted], () => readToken(options.tokenFile, environment)));
+}
+
+export function socketPathOf(host: string): string | undefined {
+  return /^(?:\/|unix:)/.test(host) ? host.replace(/^unix:(\/\/)?/, "") : undefined;
+}
+
+function transportTo(hosts: readonly string[], token: () => string | undefined): HttpTransport {
+  const ways = hosts.map((name) => ({ name, open: wayTo(name, token) }));
+  const [first, ...others] = ways;
+  if (first !== undefined && others.length === 0) return first.open();
+  return madeWhenUsed(async () => {
+    const { failoverTransport } = await import("../api/io/failover-transport.ts");
+    return failoverTransport(ways);
+  });
+}
+
+function wayTo(host: string, token: () => string | undefined): () => HttpTransport {
+  const path = socketPathOf(host);
+  if (path !== undefined) return () => socketTransport(path);
+  const text = token();
   if (text === undefined || text === "") {
     throw new CliError(
       "usage",
-      `To talk to ${wanted}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) made on a cluster node with: skein token create --role admin`,
+      `To talk to ${host}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) made on a cluster node with: skein token create --role admin`,
     );
   }
-  const address = hostAndPort(wanted);
-  return new ApiClient(
+  const address = hostAndPort(host);
+  return () =>
     madeWhenUsed(async () => {
       // Only here: what reads tokens takes longer to load than all else of a connection.
       const { decodeToken } = await import("../network/token.ts");
       const { tokenId, secret, caFingerprint } = decodeToken(text);
       return tlsTransport({ ...address, tokenId, secret, caFingerprint });
-    }),
-  );
+    });
 }
 
 function isUsable(socketPath: string): boolean {
@@ -76,7 +101,7 @@ function madeWhenUsed(make: () => Promise<HttpTransport>): HttpTransport {
 }
 
 /** What the command line says outranks the environment. */
-function readToken(
+export function readToken(
   tokenFile: string | undefined,
   environment: NodeJS.ProcessEnv,
 ): string | undefined {
@@ -90,7 +115,7 @@ function readToken(
   }
 }
 
-function hostAndPort(text: string): { readonly host: string; readonly port: number } {
+export function hostAndPort(text: string): { readonly host: string; readonly port: number } {
   const match = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text);
   const host = match?.[1] ?? match?.[2];
   const port = match?.[3] === undefined ? defaultPort : Number(match[3]);

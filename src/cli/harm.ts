@@ -3,10 +3,10 @@ import { counted } from "../kernel/index.ts";
 import { confirm, type YesFlag } from "./confirm.ts";
 import type { Session } from "./session.ts";
 
-/** A cluster has no name: people know it by its machines. */
-export function clusterText({ clusterId, node, nodes }: StatusView): string {
+/** People know a cluster by its name, or by its machines. */
+export function clusterText({ clusterId, clusterName, node, nodes }: StatusView): string {
   const others = nodes.total > 1 ? ` and ${nodes.total - 1} more` : "";
-  return `cluster ${clusterId} (${node.name}${others})`;
+  return `cluster ${clusterName ?? clusterId} (${node.name}${others})`;
 }
 
 /** On a terminal: says what would be lost, and in which cluster, and asks. Of nothing it does not. */

@@ -4,12 +4,12 @@ import { type Command, Help, type HelpConfiguration } from "commander";
 const groups: Readonly<Record<string, string>> = {
   "Every day:": "up down ls ps top logs exec run once inspect status ui",
   "Change what runs:": "restart stop start scale rm rollback rollout promote job cron",
-  "Find out why:": "why events history plan doctor debug",
+  "Find out why:": "why events audit history plan doctor debug",
   "Compose files and images:": "config lint convert export build pull image registry",
   "Data and traffic:": "cp port-forward volume secret config-file ns route certificate ca",
   "Machines:": "install upgrade uninstall daemon node token firewall prometheus",
-  "The cluster's state:": "backup restore voters queue recover",
-  "This command:": "completion version help",
+  "The cluster's state:": "backup restore cluster-name voters queue recover",
+  "This command:": "ctx whoami completion version help",
 };
 
 /** Names alone in the list of all commands, which leaves each of them one line of 80 columns. */

@@ -1,6 +1,7 @@
 import { isatty } from "node:tty";
 import { checkedNamespace } from "./checked-namespace.ts";
 import { CliError } from "./cli-error.ts";
+import type { ChosenContext } from "./contexts/chosen-context.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
 import type { Session } from "./session.ts";
 import { typedHere } from "./typed-here.ts";
@@ -8,6 +9,7 @@ import { visible } from "./visible.ts";
 
 export type Shared = ManifestFlags & {
   readonly host?: string;
+  readonly context?: string;
   readonly tokenFile?: string;
   readonly output?: string;
   readonly json?: boolean;
@@ -20,8 +22,11 @@ export function makeSession(
   options: Shared,
   connect: () => Session["client"],
   signal: AbortSignal,
+  context?: ChosenContext,
 ): Session {
-  const usual = options.allNamespaces ? undefined : process.env["SKEIN_NAMESPACE"] || undefined;
+  const usual = options.allNamespaces
+    ? undefined
+    : process.env["SKEIN_NAMESPACE"] || context?.namespace;
   const namespace = options.namespace ?? usual;
   const output = outputOf(options);
   const shown = (text: string) => visible(output === "json" ? text : typedHere(text, options));
@@ -40,6 +45,7 @@ export function makeSession(
       return workingDirectory();
     },
     namespace: namespace === undefined ? undefined : checkedNamespace(namespace),
+    context: context?.name,
     project: () => {
       project ??= import("./project.ts").then(({ findProject }) => findProject(session, options));
       return project;

@@ -13,6 +13,7 @@ import { projectFiles } from "./groups/arguments.ts";
 import { addCertificates } from "./groups/certificates.ts";
 import { addChanging, addQueue } from "./groups/changing.ts";
 import { addCompletion } from "./groups/completion.ts";
+import { addContexts } from "./groups/contexts.ts";
 import { addDebugging } from "./groups/debugging.ts";
 import { addExplaining } from "./groups/explaining.ts";
 import { addFirewall } from "./groups/firewall.ts";
@@ -71,6 +72,7 @@ export function makeProgram(version: string): Command {
   addValues(program);
   addCertificates(program);
   addTokens(program);
+  addContexts(program);
   addManifests(program);
   addImages(program);
   addRegistries(program);

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { codeOf } from "../kernel/index.ts";
+import { refuseOtherCluster } from "./contexts/right-cluster.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
 import type { Session } from "./session.ts";
 import { defaultFiles, defaultOverrides } from "./usual-files.ts";
@@ -35,6 +36,15 @@ export async function findProjectWith(
     const { namespace, services = [] } = (await outlineHere(placeOf(session), flags)) ?? {};
     return namespace !== besides && services.includes(service) ? namespace : undefined;
   });
+}
+
+/** For a command that reads no manifest itself, and is told to keep to that of a project. */
+export async function checkClusterOfProject(session: Session, flags: ManifestFlags): Promise<void> {
+  const wanted = await unlessUnreadable(flags, async () => {
+    const { outlineHere } = await import("./manifest-files.ts");
+    return (await outlineHere(placeOf(session), flags))?.context;
+  });
+  await refuseOtherCluster(session, wanted);
 }
 
 /** What merely lies here must not keep anybody from looking at the cluster. */

@@ -9,6 +9,8 @@ export type Session = {
   readonly environment: NodeJS.ProcessEnv;
   readonly workingDirectory: string;
   readonly namespace: string | undefined;
+  /** The name of the context by which `client` goes, where it goes by one. */
+  readonly context?: string | undefined;
   /** The asked namespace, else that of the project in this folder: where a bare name is sought first. */
   readonly project?: () => Promise<string | undefined>;
   /**

@@ -1,5 +1,6 @@
 import type { Manifest, ServiceSpec } from "../spec/index.ts";
 import { buildsFor } from "./chosen-services.ts";
+import { refuseOtherCluster } from "./contexts/right-cluster.ts";
 import { deliverFiles } from "./deliveries/step.ts";
 import { fittedToDaemon } from "./first-daemons.ts";
 import { handOverLogins } from "./registries/hand-over.ts";
@@ -45,6 +46,7 @@ export async function servicesToSubmit(
   read: Manifest,
   options: SubmissionOptions,
 ): Promise<ServiceSpec[]> {
+  await refuseOtherCluster(session, read.context);
   let manifest = read;
   for (const step of steps) manifest = await step(session, manifest, options);
   return await fittedToDaemon(session, manifest.services);

@@ -1,5 +1,9 @@
 /** By which options a command was told whom to ask. */
-export type Asked = { readonly host?: string; readonly tokenFile?: string };
+export type Asked = {
+  readonly host?: string;
+  readonly context?: string;
+  readonly tokenFile?: string;
+};
 
 /** A command that a message gives: it stands behind a colon, a comma or a bracket. */
 const given = /(?<=[:;,] |\()skein (?=[a-z])/g;
@@ -8,16 +12,17 @@ const elsewhere = /\b(?:another|there|member|cluster node)\b[^.]*$/;
 
 /**
  * A message whose commands work as typed where this one was: whoever has named a node with `--host`
- * has to name it again.
+ * or `--context` has to name it again.
  */
-export function typedHere(text: string, { host, tokenFile }: Asked): string {
-  if (host === undefined) return text;
-  const options = { "--host": host, "--token-file": tokenFile };
+export function typedHere(text: string, { host, context, tokenFile }: Asked): string {
+  if (host === undefined && context === undefined) return text;
+  const options = { "--host": host, "--context": context, "--token-file": tokenFile };
   const words = Object.entries(options).flatMap(([option, value]) =>
     value === undefined ? [] : [`${option} ${quoted(value)} `],
   );
   return text.replace(given, (start, offset: number) =>
-    elsewhere.test(text.slice(0, offset)) || text.startsWith("daemon", offset + start.length)
+    elsewhere.test(text.slice(0, offset)) ||
+    /^(?:daemon|ctx)\b/.test(text.slice(offset + start.length))
       ? start
       : start + words.join(""),
   );

@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import type { ServiceView } from "../api/index.ts";
 import type { Manifest, ParseManifestOptions } from "../spec/index.ts";
+import { refuseOtherCluster } from "./contexts/right-cluster.ts";
 import { type Deployment, Deployments } from "./deployments.ts";
 import { clusterText } from "./harm.ts";
 import type { Session } from "./session.ts";
@@ -20,6 +21,7 @@ export async function tellWhereabouts(
 ): Promise<Whereabouts> {
   const { client, signal, workingDirectory, note } = session;
   const { namespace } = manifest;
+  await refuseOtherCluster(session, manifest.context);
   const status = await client.call("status", { signal });
   const cluster = clusterText(status);
   const paths = files.map(({ name }) =>

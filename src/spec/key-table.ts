@@ -28,7 +28,6 @@ import { hookKeys } from "./hook-keys.ts";
 import { modelsNote } from "./idle-keys.ts";
 import { hstsKeys, ingressKeys, rateLimitKeys, redirectKeys } from "./ingress-keys.ts";
 import {
-  neverIgnored,
   noEffect,
   notYet,
   pairs,
@@ -99,7 +98,11 @@ const topKeys: SectionRules = {
     "{motd: {environment: MOTD}}",
     "The same, encrypted, at most 500 KiB each.",
   ),
-  "x-context": neverIgnored("The cluster that the manifest is for."),
+  "x-context": supported(
+    text,
+    "prod",
+    "The cluster that the manifest is for, by its name or id. In any other, commands that read the file change nothing.",
+  ),
   "x-external": supported(
     pairs,
     "{db: db.example.com}",

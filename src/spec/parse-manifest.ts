@@ -16,6 +16,7 @@ import type { ReadFile } from "./named-file.ts";
 import { groupPods } from "./pod-groups.ts";
 import { noticeRoutingLabels } from "./routing-labels.ts";
 import { openSection, type Section } from "./section.ts";
+import { contextName, contextNameRule } from "./service-name.ts";
 import type { Manifest, ParsedManifest, Position } from "./service-spec.ts";
 import { shortened, type Tree } from "./tree.ts";
 import type { ManifestFile } from "./tree-builder.ts";
@@ -61,7 +62,9 @@ export function parseManifest(options: ParseManifestOptions): ParsedManifest {
   return { kind: "valid", manifest: { ...rest, services: specs }, notices, profiles };
 }
 
-export type Outline = { readonly namespace: string; readonly services: readonly string[] };
+export type Outline = Pick<Manifest, "namespace" | "context"> & {
+  readonly services: readonly string[];
+};
 
 /** The names in the files, of all profiles and whatever is wrong with the rest; none if they are unreadable. */
 export function outlineOfFiles(options: ParseManifestOptions): Outline | undefined {
@@ -69,7 +72,7 @@ export function outlineOfFiles(options: ParseManifestOptions): Outline | undefin
   if (top === undefined) return undefined;
   const all = top.tree("services");
   const services = all?.kind === "map" ? [...all.entries.keys()] : [];
-  return { namespace: chooseNamespace(top, options), services };
+  return { namespace: chooseNamespace(top, options), ...contextOf(top), services };
 }
 
 function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
@@ -168,12 +171,21 @@ export function compileManifest(
   const builds = compileBuilds(members, top);
   return {
     namespace,
+    ...contextOf(top),
     services,
     ...declaredFiles,
     ...(builds.length > 0 && { builds }),
     extensions: top.extensions(),
     profiles: [...profileNames],
   };
+}
+
+/** Also an empty one is refused: a variable that is not set must not switch the guard off. */
+function contextOf(top: Section): Pick<Manifest, "context"> {
+  const context = top.text("x-context");
+  if (context === undefined) return {};
+  if (!contextName.test(context)) top.reject("x-context", `a cluster's name: ${contextNameRule}`);
+  return { context };
 }
 
 function askedProfiles(

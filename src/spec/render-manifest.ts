@@ -8,7 +8,7 @@ import { present } from "./render-values.ts";
 import type { Json, Manifest } from "./service-spec.ts";
 
 export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
-  Partial<Pick<Manifest, "builds" | "extensions" | "configs" | "secrets">>;
+  Partial<Pick<Manifest, "context" | "builds" | "extensions" | "configs" | "secrets">>;
 
 /**
  * The Compose file that means the same: parsed again, it gives equal services. It keeps to
@@ -22,6 +22,7 @@ export function renderManifest(manifest: RenderedManifest): Readonly<Record<stri
   const networks = new RenderedNetworks(namespace, services);
   return {
     "x-namespace": namespace,
+    ...present({ "x-context": manifest.context }),
     ...escapedAll(extensions),
     services: Object.fromEntries(
       services

@@ -501,6 +501,8 @@ export type ServiceSpec = z.infer<typeof serviceSpecSchema>;
 /** A parsed file: one namespace (the Compose project) and its services. */
 export type Manifest = {
   readonly namespace: string;
+  /** `x-context`: the only cluster in which it may be used. */
+  readonly context?: string;
   readonly services: readonly ServiceSpec[];
   /** In the order in which they are made; absent when there are none. */
   readonly builds?: readonly BuildSpec[];

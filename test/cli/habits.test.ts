@@ -198,7 +198,7 @@ t.test("A shell reads an offer as the words that were typed", async (t) => {
 
 t.test("A flag that spares something is never dropped", async (t) => {
   for (const line of [
-    "--context prod delete deploy web",
+    "--kubeconfig prod delete deploy web",
     "delete deploy web --dry-run=client",
     "delete pvc data --dry-run=client",
     "delete deploy web -l a=b",

@@ -1,4 +1,5 @@
 import type { EventsView, EventView } from "../../api/index.ts";
+import { askerText } from "../asker-text.ts";
 import { objectInProject } from "../bare-names.ts";
 import { CliError } from "../cli-error.ts";
 import { clockText, parseSinceMs } from "../clock-text.ts";
@@ -106,7 +107,7 @@ class EventTable {
       event.reason,
       event.object,
       event.node ?? "-",
-      event.message,
+      event.by?.tokenId ? `${event.message} By ${askerText(event.by)}.` : event.message,
     ]);
     this.#widths = headings.map((heading, column) =>
       Math.max(

@@ -29,7 +29,7 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
   const unsettled = view.unsettled.filter(({ service }) => !told.has(`service/${service}`));
   const warnings = attention === undefined ? view.warnings : [];
   const rows: Facts = [
-    ["cluster", view.clusterId],
+    ["cluster", view.clusterName ? `${view.clusterName} (${view.clusterId})` : view.clusterId],
     ["node", `${view.node.name} (skein ${view.version})`],
     ["state", healthText(view)],
     ["leader", view.leader ?? "none"],

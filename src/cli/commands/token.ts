@@ -1,40 +1,62 @@
 import type { CreatedToken, TokenView } from "../../api/index.ts";
-import { counted } from "../../kernel/index.ts";
+import { codeOf, counted, messageOf } from "../../kernel/index.ts";
+import { checkedNamespace } from "../checked-namespace.ts";
 import { CliError } from "../cli-error.ts";
 import { parseDurationMs } from "../duration.ts";
 import { type Session, show } from "../session.ts";
-import { remaining, table } from "../table.ts";
+import { type Facts, factsText, remaining, table } from "../table.ts";
+import { refuseOldDaemon } from "../too-old.ts";
+
+type TokenOptions = {
+  readonly role: string;
+  readonly ttl: string;
+  readonly uses?: string;
+  readonly name?: string;
+  /** Every `-n`; and the last one, also where `-p` or a project has given it. */
+  readonly namespaces?: readonly string[];
+  readonly namespace?: string;
+};
+
+const roles = ["node", "viewer", "deploy", "admin"] as const;
 
 /** As the API has them. */
 const minTtlMs = 1_000;
 const maxTtlMs = 365 * 86_400_000;
 
 /**
- * `skein token create [--role node|admin] [--ttl 24h] [--uses N|any]`. A script gets the token
+ * `skein token create [--role ROLE] [--ttl 24h] [--uses N|any]`. A script gets the token
  * alone, for any number of machines; a person also the command for the next one, and a token that
  * is good for that one.
  */
 export async function createToken(
   session: Session,
-  options: { readonly role: string; readonly ttl: string; readonly uses?: string },
+  options: TokenOptions,
   isTerminal = process.stdout.isTTY === true && process.stderr.isTTY === true,
 ): Promise<void> {
-  const { role } = options;
-  if (role !== "node" && role !== "admin") {
-    throw new CliError("usage", `"${role}" is no role. Roles are: node, admin`);
+  const { name } = options;
+  const role = roles.find((each) => each === options.role);
+  if (role === undefined) {
+    throw new CliError("usage", `"${options.role}" is no role. Roles are: ${roles.join(", ")}`);
   }
   const isForPerson = isTerminal && session.output !== "json";
   const uses = usesOf(options.uses ?? (role === "node" && isForPerson ? "1" : "any"));
-  if (role === "admin" && uses !== undefined) {
+  if (role !== "node" && uses !== undefined) {
     const message =
       "--uses counts machines that join. A token for clients is good until it ends: give it a short --ttl";
     throw new CliError("usage", message);
   }
   const ttlMs = ttlOf(options.ttl);
-  const created = await session.client.call("createToken", {
-    body: { role, ttlMs, ...(uses === undefined ? {} : { uses }) },
-    signal: session.signal,
-  });
+  const body = { role, ttlMs, uses, name, namespaces: namespacesOf(session, role, options) };
+  const created = await session.client
+    .call("createToken", { body, signal: session.signal })
+    .catch((error: unknown) => {
+      // Our own checks leave a daemon that knows them nothing to say of these.
+      const isUnknown =
+        codeOf(error) === "invalid" && /\brole\b|unrecognized/i.test(messageOf(error));
+      if (!isUnknown) throw error;
+      const message = "The daemon that was asked knows no roles or names of tokens.";
+      throw new CliError("conflict", `${message} Upgrade all machines first.`, { cause: error });
+    });
   show(session, created, tokenText);
   // What a script writes on stderr is kept in its log.
   if (created.joinCommand === "" || !isForPerson) return;
@@ -48,6 +70,38 @@ export function ttlOf(text: string): number {
   const ttlMs = parseDurationMs(text);
   if (ttlMs >= minTtlMs && ttlMs <= maxTtlMs) return ttlMs;
   throw new CliError("usage", `--ttl takes a duration from 1s to 365d, not "${text}"`);
+}
+
+/** Only what is typed counts: SKEIN_NAMESPACE is set for other purposes. Undefined: all. */
+function namespacesOf(
+  { note }: Session,
+  role: (typeof roles)[number],
+  { namespaces = [], namespace }: TokenOptions,
+): string[] | undefined {
+  const named = [...namespaces, ...(namespace === undefined ? [] : [namespace])];
+  if (named.length === 0) return undefined;
+  if (role === "viewer" || role === "deploy") return named.map(checkedNamespace);
+  if (role === "admin") {
+    note(
+      "warning: an admin's token is for the whole cluster. For one namespace, use --role deploy\n",
+    );
+  }
+  return undefined;
+}
+
+/** `skein whoami` */
+export async function whoami(session: Session): Promise<void> {
+  const view = await session.client.call("whoami", { signal: session.signal }).catch(refuseOldDaemon);
+  const { role, namespaces, tokenId, name, expiresAt } = view;
+  const rows: Facts = [
+    ...(session.context === undefined ? [] : [["context", session.context] as const]),
+    ["token", tokenId ?? "none: the local socket"],
+    ...(name === null ? [] : [["name", name] as const]),
+    ["role", role],
+    ["namespaces", namespaces?.join(", ") ?? "all"],
+    ...(expiresAt === null ? [] : [["ends in", remaining(expiresAt, session.now())] as const]),
+  ];
+  show(session, view, () => factsText(rows, 12));
 }
 
 /** Undefined where it may admit any number. */
@@ -66,13 +120,15 @@ export async function listTokens(session: Session): Promise<void> {
 
 function tokenTable(tokens: readonly TokenView[], nowMs: number): string {
   return table(
-    ["ID", "ROLE", "STATUS", "EXPIRES IN", "USES LEFT"],
-    tokens.map(({ id, role, status, expiresAt, usesLeft }) => [
+    ["ID", "ROLE", "STATUS", "EXPIRES IN", "USES LEFT", "NAME", "NAMESPACES"],
+    tokens.map(({ id, role, status, expiresAt, usesLeft, name, namespaces }) => [
       id,
       role,
       status.replace("_", " "),
       status === "expired" ? "-" : remaining(expiresAt, nowMs),
       usesLeft === null ? "any" : String(usesLeft),
+      name ?? "-",
+      namespaces?.join(",") ?? (role === "node" ? "-" : "all"),
     ]),
   );
 }

@@ -1,5 +1,7 @@
 import { type Argument, type Command, Option } from "commander";
 import { optionOf } from "../command-tree.ts";
+import { localContext } from "../contexts/chosen-context.ts";
+import { readContexts } from "../contexts/context-file.ts";
 import type { Shared } from "../process-session.ts";
 import type { Session } from "../session.ts";
 import { liveNames } from "./live-names.ts";
@@ -57,6 +59,8 @@ async function namesFor(
   const kinds = placeholderOf(slot)
     .split("|")
     .map((each) => /^[A-Z]*/.exec(each)?.[0]);
+  if (kinds.includes("CONTEXT"))
+    return [localContext, ...Object.keys(readContexts(process.env).contexts)];
   const options = optionsOf(given);
   const session = { ...sessionOf(options), note: () => undefined };
   if (kinds.includes("SERVICE") && optionOf(command, "--file") !== undefined) {
@@ -71,12 +75,14 @@ async function namesFor(
 
 function optionsOf(given: Place["given"]): Shared {
   const host = given.get("--host")?.at(-1);
+  const context = given.get("--context")?.at(-1);
   const tokenFile = given.get("--token-file")?.at(-1);
   const namespace = (given.get("--namespace") ?? given.get("--project-name"))?.at(-1);
   const file = given.get("--file");
   const envFile = given.get("--env-file");
   return {
     ...(host && { host }),
+    ...(context && { context }),
     ...(tokenFile && { tokenFile }),
     ...(namespace && { namespace }),
     ...(file && { file }),

@@ -25,10 +25,12 @@ In ~/.config/fish/config.fish   skein completion fish | source`,
     .argument("[WORD...]")
     .action(async (words: readonly string[]) => {
       const { complete } = await import("../completion/complete.ts");
-      const { connect } = await import("../connection.ts");
-      const lines = await complete(program, words, (options) =>
-        makeSession(options, () => connect(options, process.env), AbortSignal.timeout(patienceMs)),
-      );
+      const { chosenContext, connect } = await import("../connection.ts");
+      const lines = await complete(program, words, (options) => {
+        const context = chosenContext(options, process.env);
+        const client = () => connect(options, process.env, context);
+        return makeSession(options, client, AbortSignal.timeout(patienceMs), context);
+      });
       process.stdout.write(lines.map((line) => `${line}\n`).join(""));
     });
 }

@@ -1,5 +1,5 @@
 # verdict: refused
-# keys: 7:5 x-driver, 8:1 x-context
+# keys: 7:5 x-driver
 services:
   web:
     image: example/web:1

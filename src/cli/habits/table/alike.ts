@@ -5,7 +5,8 @@ import { near, same } from "../habit.ts";
 export const byFile =
   "A service is what its Compose file says: change that, and submit it in its folder.";
 export const byHost =
-  "Another cluster is named by --host or SKEIN_HOST, with its token in SKEIN_TOKEN.";
+  "Another cluster is named by --context, or by --host or SKEIN_HOST with its token in SKEIN_TOKEN.";
+export const byContext = "A context is made at once, of hosts, a token and perhaps a namespace.";
 export const byToken = "A machine joins with a token, which comes with the line to run there.";
 export const noCordon = "A machine that gets no work also hands over what it has.";
 export const wholeService = "Single tasks are not steered by hand, only all of a service.";

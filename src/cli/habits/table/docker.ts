@@ -1,5 +1,5 @@
 import { near, none, same, type Tool } from "../habit.ts";
-import { byFile, byHost, ofContainers } from "./alike.ts";
+import { byContext, byFile, ofContainers } from "./alike.ts";
 
 const ofEngine = "That is about the engine of one machine: use docker there.";
 const cleansUp = "Containers go by themselves, and images once no service or rollback needs them.";
@@ -61,7 +61,12 @@ export const docker: Tool = {
       "Networks are made by `networks` in the Compose file; a service tells its own when inspected.",
     ),
     near("update|rename ARGS...", "up", byFile),
-    none("context [ARGS...]", byHost),
+    same("context ls|list", "ctx ls"),
+    same("context show", "ctx show"),
+    same("context use default", "ctx use local"),
+    same("context use NAME", "ctx use NAME"),
+    same("context rm|remove NAME...", "ctx rm NAME..."),
+    near("context [ARGS...]", "ctx add --help", byContext),
     none("commit|create|diff|export|history|import ARGS...", ofEngine),
     none("load|manifest|plugin|save|search|tag|trust [ARGS...]", ofEngine),
     none("image build|history|import|inspect|load|save|tag [ARGS...]", ofEngine),

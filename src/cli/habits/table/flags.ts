@@ -283,7 +283,7 @@ export const flagHabits: readonly FlagHabits[] = [
         "This command cannot be tried out. What deletes something asks first, on a terminal.",
       ),
       none("-l|--selector=LABEL", "Services are chosen by name or by namespace, not by label."),
-      none("-H|--context|--kubeconfig|--server|--address=WHERE", byHost),
+      none("-H|--kubeconfig|--server|--address=WHERE", byHost),
       none(
         "--project-directory=DIR",
         "The project's folder is that of the first file, which -f names.",

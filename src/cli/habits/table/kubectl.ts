@@ -1,5 +1,5 @@
 import { near, none, same, type Tool } from "../habit.ts";
-import { attaching, byFile, byHost, noCordon, wholeService } from "./alike.ts";
+import { attaching, byContext, byFile, noCordon, wholeService } from "./alike.ts";
 
 const pods = "pods|pod|po";
 const workloads =
@@ -146,15 +146,22 @@ export const kubectl: Tool = {
       "config",
       "Compose files are laid over each other by giving -f several times.",
     ),
+    same("auth whoami", "whoami"),
     near(
       "auth [ARGS...]",
-      "token ls",
-      "Whoever has the daemon's socket or an admin's token may do everything.",
+      "whoami",
+      "What somebody may do follows from his token's role and namespaces.",
     ),
-    none(
-      "config use-context|get-contexts|current-context|set-context|view [ARGS...]",
-      `${byHost} The namespace is set by SKEIN_NAMESPACE.`,
+    same("config get-contexts", "ctx ls"),
+    same("config current-context", "ctx show"),
+    same("config use-context|use NAME", "ctx use NAME"),
+    same("config delete-context NAME", "ctx rm NAME"),
+    near(
+      "config view [ARGS...]",
+      "ctx ls",
+      "The file of contexts holds tokens, and is not printed.",
     ),
+    near("config set-context|set-cluster|set-credentials [ARGS...]", "ctx add --help", byContext),
     attaching,
     same("cp FROM TO"),
   ],

@@ -1,0 +1,61 @@
+import type { AuditRecord } from "../../api/index.ts";
+import { askerText } from "../asker-text.ts";
+import { CliError } from "../cli-error.ts";
+import { clockText, parseSinceMs } from "../clock-text.ts";
+import { type Session, show, warnWithoutQuorum } from "../session.ts";
+import { table } from "../table.ts";
+import { refuseOldDaemon } from "../too-old.ts";
+
+type AuditOptions = {
+  readonly since?: string;
+  readonly until?: string;
+  readonly by?: readonly string[];
+  readonly action?: readonly string[];
+  readonly tail?: string;
+};
+
+/** The API gives no more at once. */
+const maxTail = 10_000;
+const defaultTail = 1_000;
+
+/** `skein audit [OBJECT...]` */
+export async function audit(
+  session: Session,
+  objects: readonly string[],
+  { since, until, by = [], action = [], tail }: AuditOptions,
+): Promise<void> {
+  const { client, namespace, signal } = session;
+  const limit = tail === undefined ? defaultTail : Number(tail);
+  if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxTail)) {
+    throw new CliError("usage", `--tail takes a whole number from 1 to ${maxTail}, not "${tail}"`);
+  }
+  const timeOf = (text: string | undefined) =>
+    text === undefined ? undefined : new Date(parseSinceMs(text, session.now())).toISOString();
+  const query = {
+    ...{ namespace, object: objects.join(","), action: action.join(","), by: by.join(",") },
+    ...{ since: timeOf(since), until: timeOf(until), limit },
+  };
+  const view = await client.call("listAudit", { query, signal }).catch(refuseOldDaemon);
+  show(session, view.records, (records) => auditTable(records, session.now()));
+  if (view.isCut) session.note("older ones are left out; see --until, --tail and OBJECT\n");
+  if (!view.isWhole) {
+    session.note(
+      "warning: some are missing: this machine has joined later or was away, and has not got them from the others yet\n",
+    );
+  }
+  await warnWithoutQuorum(session);
+}
+
+/** A difference has a line to itself, so that a terminal cuts none of them off. */
+function auditTable(records: readonly AuditRecord[], nowMs: number): string {
+  const rows = records.flatMap(({ time, by, action, object, details, queuedAt }) => {
+    const waited = queuedAt === null ? [] : [`queued at ${clockText(queuedAt, nowMs)}`];
+    const [first = "", ...others] = [...details, ...waited];
+    const from = by?.tokenId === null ? by.node : by?.from;
+    return [
+      [clockText(time, nowMs), by ? askerText(by) : "-", from ?? "-", action, object, first],
+      ...others.map((line) => ["", "", "", "", "", line]),
+    ];
+  });
+  return table(["TIME", "BY", "FROM", "ACTION", "OBJECT", "CHANGE"], rows);
+}
