@@ -61,9 +61,10 @@ export function askerOf(state: ClusterState, asked: Asked & { readonly self: Nod
 
 /** Why whoever had a good token for clients may do nothing with it now; undefined while he may. */
 export function endOfAccess(token: Token | undefined, nowMs: number): string | undefined {
-  const role = grantOf(token)?.role ?? "admin";
-  const kept = token?.namespaces?.map((each) => ` -n ${each}`).join("") ?? "";
-  const remedy = `Set SKEIN_TOKEN to one made on a member with: skein token create --role ${role}${kept}`;
+  const remedy =
+    token?.role === "viewer" || token?.role === "deploy"
+      ? "Ask an admin for a new one."
+      : "Set SKEIN_TOKEN to one made on a member with: skein token create --role admin";
   if (token === undefined) return `The token was revoked. ${remedy}`;
   if (token.role === "node") return `This token only lets machines join. ${remedy}`;
   return token.expiresAtMs > nowMs ? undefined : `The token has expired. ${remedy}`;

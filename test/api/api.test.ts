@@ -888,3 +888,36 @@ t.test("[J7] a service is promoted to the digest, and is not resolved anew", asy
   await t.rejects(promote({ version: 1 }), { code: "conflict", message: /has changed since/ });
   await t.rejects(promote({ to: "shop" }), { code: "invalid" });
 });
+
+t.test("a change that names the version it saw is refused once there is another", async (t) => {
+  const { client, state } = await startApi(t);
+  const params = { namespace: "shop", name: "web" };
+  const submit = (image: string, more = {}) => {
+    const services = [serviceSpec({ template: template({ image }) })];
+    return client.call("applyServices", { body: { services, dryRun: false, ...more }, signal });
+  };
+  const { index: version } = await submit("web:1", { versions: {} });
+  const { index: newer } = await submit("web:2", { versions: { "shop/web": version } });
+  const versions = { "shop/web": version };
+  const { services } = state.get();
+  const replacing = { services: [serviceSpec({ name: "site" })], remove: [params], dryRun: false };
+  const late = [
+    () => submit("web:3", { versions }),
+    () => client.call("applyServices", { body: { ...replacing, versions }, signal }),
+    () => client.call("scaleService", { params, body: { replicas: 9, version }, signal }),
+    () => client.call("rollBackService", { params, body: { version }, signal }),
+    () => client.call("steerService", { params, body: { action: "stop", version }, signal }),
+    () => client.call("steerRollout", { params, body: { action: "pause", version }, signal }),
+    () => client.call("removeService", { params, query: { queue: "true", version }, signal }),
+    () => client.call("removeServices", { body: { services: [params], versions }, signal }),
+  ];
+  for (const change of late) {
+    await t.rejects(change, { code: "conflict", message: /since.* New: image web:1 -> web:2\./ });
+  }
+  t.equal(state.get().services, services, "nothing has changed");
+  const both = [4, 5].map((replicas) =>
+    client.call("scaleService", { params, body: { replicas, version: newer }, signal }),
+  );
+  const ends = (await Promise.allSettled(both)).map(({ status }) => status);
+  t.strictSame(ends.sort(), ["fulfilled", "rejected"], "of two at once, one wins");
+});

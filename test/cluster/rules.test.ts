@@ -120,3 +120,24 @@ t.test(
     ]);
   },
 );
+
+t.test("a token that an older daemon would take for more than it is waits for all", async (t) => {
+  const reports = new Map([reportOf("n1", { rules: knownRules }), reportOf("n2", { rules: 3 })]);
+  const state = { ...clusterOf("n1", "n2"), rules: 3 };
+  const observations = { ...noObservations, reports };
+  const token = { id: "k", role: "admin", secretHash: "", createdAtMs: 0, expiresAtMs: 1 } as const;
+  const commands: readonly Command[] = [
+    { kind: "put_token", token: { ...token, role: "viewer" } },
+    { kind: "put_token", token: { ...token, role: "deploy" } },
+    { kind: "put_token", token: { ...token, namespaces: ["shop"] } },
+    { kind: "put_token", token: { ...token, name: "ci" } },
+    { kind: "name_cluster", name: "prod" },
+  ];
+  for (const command of commands) {
+    t.match(upgradeNeeded(command, { state, observations }), /Upgrade first: n2 \(0\.2\.0\)\.$/);
+    t.equal(upgradeNeeded(command, { state: { ...state, rules: 4 }, observations }), undefined);
+  }
+  t.equal(upgradeNeeded({ kind: "put_token", token }, { state, observations }), undefined);
+  const named = { ...state, rules: 4, name: "prod" };
+  t.equal(decodeState(encodeState(named)).state.name, "prod", "a snapshot keeps the name");
+});

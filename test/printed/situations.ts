@@ -125,6 +125,13 @@ const ofNodes: readonly Situation[] = [
   { fits: /^skein node rm /, before: [steps.node("drain")], after: [steps.rejoin] },
   { fits: /^skein node label .*-$/, before: ["skein node label n2 disk=ssd"] },
   { fits: /^skein (?:node label|voters)\b/ },
+  { fits: /^skein ctx add /, before: [steps.withClientToken], after: [steps.dropContexts] },
+  {
+    fits: /^skein (?:ctx|--context) /,
+    before: [steps.withClientToken, "skein ctx add prod 10.0.0.1 --token-file prod.token"],
+    after: [steps.dropContexts],
+  },
+  { fits: /^skein (?:cluster-name|whoami|audit)\b|^chmod 600 key\.pem$/ },
   { fits: /^skein token revoke /, before: [steps.withToken] },
   { fits: /^skein firewall enable\b/, after: ["skein firewall disable"] },
   {

@@ -24,6 +24,14 @@ export async function withToken(operator: Operator, line: string): Promise<strin
     .replace("3f2a…", id);
 }
 
+export async function withClientToken(operator: Operator): Promise<void> {
+  await operator.must("skein token create --role admin | tee prod.token >../elsewhere/prod.token");
+}
+
+export async function dropContexts(operator: Operator): Promise<void> {
+  await operator.try("skein ctx rm prod");
+}
+
 export function piping(file: string): Step {
   return async (_, line) => `${line} <${file}`;
 }

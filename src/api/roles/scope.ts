@@ -7,7 +7,7 @@ import {
   type ServiceSpec,
   usualAttachment,
 } from "../../spec/index.ts";
-import type { ValueName } from "../../spec/value-spec.ts";
+import { type ValueName, valueKey } from "../../spec/value-spec.ts";
 import { ApiError } from "../problem.ts";
 import type { Facts } from "../views-of-state.ts";
 
@@ -25,6 +25,7 @@ export class Refusal extends ApiError {
 export class Scope {
   readonly facts: Facts;
   readonly #grant: Grant;
+  #all: readonly ServiceSpec[] | undefined;
   #known: ReadonlySet<string> | undefined;
 
   constructor(grant: Grant, facts: Facts) {
@@ -93,7 +94,8 @@ export class Scope {
   }
 
   get #specs(): readonly ServiceSpec[] {
-    return [...this.facts.state.services.values()].map(({ spec }) => spec);
+    this.#all ??= [...this.facts.state.services.values()].map(({ spec }) => spec);
+    return this.#all;
   }
 
   /**
@@ -135,8 +137,12 @@ export function thingsOf(spec: ServiceSpec): readonly Thing[] {
   ];
 }
 
-function uses(spec: ServiceSpec, { kind, name }: Thing): boolean {
-  return thingsOf(spec).some((each) => each.kind === kind && each.name === name);
+/** A list asks this of each of its rows, and specs seldom change. */
+const used = new WeakMap<ServiceSpec, ReadonlySet<string>>();
+
+function uses(spec: ServiceSpec, thing: Thing): boolean {
+  const keys = used.getOrInsertComputed(spec, () => new Set(thingsOf(spec).map(valueKey)));
+  return keys.has(valueKey(thing));
 }
 
 function* namespacesIn({ services, tasks, quotas, tokens }: ClusterState): Iterable<string> {

@@ -17,7 +17,8 @@ const quotations: readonly RegExp[] = [
   /((?:The command|The check of the image) ended with exit code -?\d+[.;] ).+/is,
   /(It ended with status -?\d+[.;] It printed last: ).+/is,
   /(\bhook \d+ \()[^)]*/g,
-  /(\bexec: ").*(?=": )/gs,
+  // The engine may repeat the command, and a sentence may be cut off within it.
+  /(\bexec: )".*?(?=: (?:executable file not found|no such file|permission denied)|$)/gs,
   /(\bThe command ).*(?= is not an executable)/gis,
   /(\bGET [^\s?]*\?)\S+/g,
 ];

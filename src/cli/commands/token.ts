@@ -46,7 +46,13 @@ export async function createToken(
     throw new CliError("usage", message);
   }
   const ttlMs = ttlOf(options.ttl);
-  const body = { role, ttlMs, uses, name, namespaces: namespacesOf(session, role, options) };
+  const namespaces = namespacesOf(session, role, options);
+  const body = {
+    ...{ role, ttlMs },
+    ...(uses !== undefined && { uses }),
+    ...(name !== undefined && { name }),
+    ...(namespaces && { namespaces }),
+  };
   const created = await session.client
     .call("createToken", { body, signal: session.signal })
     .catch((error: unknown) => {
@@ -91,7 +97,9 @@ function namespacesOf(
 
 /** `skein whoami` */
 export async function whoami(session: Session): Promise<void> {
-  const view = await session.client.call("whoami", { signal: session.signal }).catch(refuseOldDaemon);
+  const view = await session.client
+    .call("whoami", { signal: session.signal })
+    .catch(refuseOldDaemon);
   const { role, namespaces, tokenId, name, expiresAt } = view;
   const rows: Facts = [
     ...(session.context === undefined ? [] : [["context", session.context] as const]),

@@ -1,0 +1,206 @@
+import type { RouteRequest } from "../../../src/api/contract.ts";
+import type { RouteName } from "../../../src/api/endpoints.ts";
+import type { ServiceSpec } from "../../../src/spec/index.ts";
+
+/** What is in one namespace. */
+export type Place = {
+  readonly namespace: string;
+  /** Runs, with a route, a volume, a config and a secret, all called so. */
+  readonly name: string;
+  readonly spec: ServiceSpec;
+  readonly host: string;
+};
+
+type Wanted<Name extends RouteName> = {
+  readonly [Part in "params" | "query" | "body"]?: Partial<RouteRequest<Name>[Part]>;
+};
+
+/**
+ * The least role for a route, said anew so that a slip in the product's table shows, and requests
+ * that harm nothing where they are let through. `about` is asked of a token's own namespace and of
+ * another; `general` names none. What is for admins is tried with a request that is none.
+ */
+export type Trial<Name extends RouteName> =
+  | "admin"
+  | {
+      readonly role: "viewer" | "deploy";
+      readonly about?: (place: Place) => Wanted<Name>;
+      readonly general?: Wanted<Name>;
+      /** No token that is kept to namespaces may ask. */
+      readonly isOfWholeCluster?: true;
+    };
+
+const service = ({ namespace, name }: Place) => ({ params: { namespace, name } });
+const missing = ({ namespace }: Place) => ({ params: { namespace, name: "nothing" } });
+const selected = ({ namespace }: Place) => ({ query: { namespace } });
+const noVolume = ({ namespace }: Place) => ({ params: { volume: `${namespace}_nothing` } });
+const secret = ({ namespace, name }: Place) =>
+  ({ kind: "secret", name: `${namespace}_${name}` }) as const;
+
+const list = { role: "viewer", general: {} } as const;
+const selection = { role: "viewer", general: {}, about: selected } as const;
+const look = { role: "viewer", about: service } as const;
+const digest = `sha256:${"0".repeat(64)}`;
+const built = `nothing@content:${"0".repeat(64)}`;
+const piece = { digest, size: 1 };
+
+export const trials: { readonly [Name in RouteName]: Trial<Name> } = {
+  whoami: list,
+  status: list,
+  listNodes: list,
+  getNode: { role: "viewer", general: { params: { node: "n1" } } },
+  removeNode: "admin",
+  setEligibility: "admin",
+  labelNode: "admin",
+  askUpgrade: "admin",
+  setMaxVoters: "admin",
+  nameCluster: "admin",
+  doctor: { ...list, isOfWholeCluster: true },
+  getFirewall: "admin",
+  tryFirewall: "admin",
+  confirmFirewall: "admin",
+  disableFirewall: "admin",
+  listNamespaces: list,
+  setQuota: "admin",
+  removeNamespace: {
+    role: "deploy",
+    about: ({ namespace }) => ({ params: { namespace: `${namespace}-empty` } }),
+  },
+  listServices: selection,
+  watchServices: selection,
+  applyServices: {
+    role: "deploy",
+    about: ({ spec }) => ({ body: { services: [spec], dryRun: true } }),
+  },
+  removeServices: {
+    role: "deploy",
+    about: (place) => ({ body: { services: [missing(place).params] } }),
+  },
+  getService: look,
+  removeService: { role: "deploy", about: missing },
+  scaleService: {
+    role: "deploy",
+    about: (place) => ({ ...service(place), body: { replicas: 1 } }),
+  },
+  steerService: {
+    role: "deploy",
+    about: (place) => ({ ...service(place), body: { action: "start" } }),
+  },
+  steerRollout: {
+    role: "deploy",
+    about: (place) => ({ ...missing(place), body: { action: "resume" } }),
+  },
+  serviceHistory: look,
+  rollBackService: {
+    role: "deploy",
+    about: (place) => ({ ...service(place), body: { revision: 99 } }),
+  },
+  promoteService: {
+    role: "deploy",
+    about: (place) => ({ ...missing(place), body: { to: `${place.namespace}-empty` } }),
+  },
+  triggerJob: { role: "deploy", about: (place) => ({ ...service(place), body: {} }) },
+  suspendSchedule: {
+    role: "deploy",
+    about: (place) => ({ ...service(place), body: { isSuspended: true } }),
+  },
+  why: look,
+  serviceNetwork: look,
+  reach: { role: "deploy", about: (place) => ({ ...missing(place), body: { host: place.name } }) },
+  nameless: { role: "viewer", about: ({ namespace }) => ({ params: { namespace } }) },
+  listRoutes: selection,
+  whyUrl: { role: "viewer", general: { query: { url: "http://web.localhost/" } } },
+  whyThen: {
+    role: "viewer",
+    general: { query: { object: "cluster", at: "2100-01-01T00:00:00Z" } },
+    about: ({ namespace, name }) => ({
+      query: { namespace, object: name, at: "2100-01-01T00:00:00Z" },
+    }),
+  },
+  whatIf: {
+    role: "viewer",
+    general: { body: { kill: ["n1"] } },
+    about: (place) => ({ body: { scale: [{ ...service(place).params, replicas: 3 }] } }),
+  },
+  listImages: list,
+  imageTransfers: selection,
+  // Its registry is on loopback, where nothing listens.
+  isImageServed: {
+    role: "deploy",
+    about: ({ namespace }) => ({ query: { namespace, image: "127.0.228.9:1/web" } }),
+  },
+  offerImage: {
+    role: "deploy",
+    general: { body: { image: built, platform: "none/none", isBuilt: true } },
+  },
+  loadImage: { role: "deploy", general: { body: { image: built } } },
+  pushImage: "admin",
+  pruneImages: "admin",
+  listVolumes: list,
+  getVolume: { role: "viewer", about: noVolume },
+  removeVolume: {
+    role: "deploy",
+    about: (place) => ({ ...noVolume(place), query: { node: "n9" } }),
+  },
+  copyVolume: { role: "deploy", about: (place) => ({ ...noVolume(place), body: { to: "n9" } }) },
+  exportVolume: {
+    role: "deploy",
+    about: (place) => ({ ...noVolume(place), body: { node: "n9" } }),
+  },
+  importVolume: {
+    role: "deploy",
+    about: (place) => ({ ...noVolume(place), body: { node: "n9", pieces: [] } }),
+  },
+  listTasks: selection,
+  logs: {
+    ...list,
+    about: ({ namespace, name }) => ({ query: { object: `${namespace}/${name}` } }),
+  },
+  listEvents: selection,
+  watchEvents: selection,
+  listFigures: selection,
+  scraping: { ...list, isOfWholeCluster: true },
+  figureHistory: {
+    role: "viewer",
+    about: ({ namespace, name }) => ({ query: { object: `service/${namespace}/${name}` } }),
+  },
+  watch: selection,
+  listAttention: selection,
+  listAudit: selection,
+  listIntents: list,
+  cancelIntent: { role: "deploy", general: { params: { number: 99 } } },
+  applyIntent: { role: "deploy", general: { params: { number: 99 }, body: {} } },
+  debugBundle: "admin",
+  listLogLevels: "admin",
+  setLogLevel: "admin",
+  createToken: "admin",
+  listTokens: "admin",
+  revokeToken: "admin",
+  listDeliveries: { role: "deploy", about: ({ namespace }) => ({ params: { namespace } }) },
+  checkDelivery: {
+    role: "deploy",
+    about: (place) => ({
+      body: { ...noVolume(place).params, within: "", listing: piece, overwrite: false },
+    }),
+  },
+  missingContent: { role: "deploy", general: { body: { digests: [digest] } } },
+  spreadContent: { role: "deploy", general: { body: { pieces: [] } } },
+  listValues: list,
+  getValue: { role: "viewer", about: (place) => ({ params: secret(place) }) },
+  putValue: {
+    role: "deploy",
+    about: (place) => ({ params: secret(place), body: { data: "", dryRun: true } }),
+  },
+  // It is in use, and stays.
+  removeValue: { role: "deploy", about: (place) => ({ params: secret(place) }) },
+  checkLogin: { role: "deploy", general: { body: {} } },
+  backupValue: "admin",
+  listCertificates: list,
+  renewCertificate: { role: "deploy", about: ({ host }) => ({ body: { host } }) },
+  localAuthority: { role: "deploy", general: { body: {} } },
+  backupHttps: "admin",
+  restoreHttps: "admin",
+  backup: { role: "deploy", general: {} },
+  recovery: "admin",
+  recover: "admin",
+};
