@@ -63,6 +63,7 @@ export function controlGroupOf(
   const idleBytes = folders.has("memory")
     ? counter("memory", "memory.stat", "total_inactive_file")
     : counter("", "memory.stat", "inactive_file");
+  let last: (Consumption & { readonly charged: number | undefined }) | undefined;
   return {
     oomKills: folders.has("memory")
       ? counter("memory", "memory.oom_control", "oom_kill")
@@ -71,8 +72,11 @@ export function controlGroupOf(
     consumption: () => {
       const [cpuMs, charged] = [usedMs(), chargedBytes()];
       if (cpuMs === undefined) return undefined;
+      // Of a container that has neither run nor been charged, the longer files are not worth reading.
+      if (cpuMs === last?.cpuMs && charged === last.charged) return last;
       const memoryBytes = charged && Math.max(0, charged - (idleBytes() ?? 0));
-      return { cpuMs, throttledMs: throttledMs(), memoryBytes };
+      last = { cpuMs, throttledMs: throttledMs(), memoryBytes, charged };
+      return last;
     },
   };
 }

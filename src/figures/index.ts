@@ -15,6 +15,7 @@ export {
 } from "./history.ts";
 export { KillCount } from "./kill-count.ts";
 export type { Transferred } from "./processes.ts";
+export { tickAt, ticksBetween } from "./stopwatch.ts";
 export { latencyBoundsMs, Tally, type Traffic, trafficAt, trafficWidth } from "./tally.ts";
 export { TaskMeter, type TaskTotals } from "./task-meter.ts";
 export { Throttling } from "./throttling.ts";

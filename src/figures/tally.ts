@@ -1,3 +1,5 @@
+import { ticksPerMs } from "./stopwatch.ts";
+
 /**
  * The upper ends of the histogram's buckets; one more takes the rest. They are the same on every
  * machine, so that histograms are merged by adding them. Other ends need other protocols.
@@ -6,7 +8,7 @@ export const latencyBoundsMs: readonly number[] = [
   0.25, 0.5, 1, 1.6, 2.5, 3.5, 5, 7, 10, 16, 25, 35, 50, 70, 100, 160, 250, 350, 500, 700, 1_000,
   1_600, 2_500, 3_500, 5_000, 7_000, 10_000, 16_000, 25_000, 35_000, 60_000,
 ];
-const bounds = Float64Array.from(latencyBoundsMs);
+const bounds = Int32Array.from(latencyBoundsMs, (ms) => ms * ticksPerMs);
 
 /** Where a row of traffic has what. The answers of 1xx to 5xx come first. */
 export const trafficAt = { serverErrors: 4, broken: 5, waitedMs: 6, buckets: 7 } as const;
@@ -25,12 +27,12 @@ export class Tally {
     this.#add(Math.min(((status / 100) | 0) - 1, trafficAt.serverErrors), 1);
   }
 
-  /** One whose answer began after so long. */
-  time(status: number, waitedMs: number): void {
+  /** One whose answer began after so many ticks. */
+  time(status: number, ticks: number): void {
     let bucket = 0;
-    while (bucket < bounds.length && waitedMs > (bounds[bucket] ?? 0)) bucket += 1;
+    while (bucket < bounds.length && ticks > (bounds[bucket] ?? 0)) bucket += 1;
     this.count(status);
-    this.#add(trafficAt.waitedMs, waitedMs);
+    this.#add(trafficAt.waitedMs, ticks);
     this.#add(trafficAt.buckets + bucket, 1);
   }
 
@@ -43,6 +45,7 @@ export class Tally {
   take(): readonly number[] | undefined {
     if (this.#isEmpty) return undefined;
     const counts = [...this.#counts];
+    counts[trafficAt.waitedMs] = (counts[trafficAt.waitedMs] ?? 0) / ticksPerMs;
     this.#counts.fill(0);
     this.#isEmpty = true;
     return counts;

@@ -1,9 +1,9 @@
 import t from "tap";
-import { stepMs } from "../../src/figures/index.ts";
+import { stepMs, tickAt } from "../../src/figures/index.ts";
 import { Fleet } from "./fleet.ts";
 
 function request(fleet: Fleet, at: string, count: number, { status = 200, ms = 3 } = {}) {
-  for (let sent = 0; sent < count; sent += 1) fleet.machine(at).tally.time(status, ms);
+  for (let sent = 0; sent < count; sent += 1) fleet.machine(at).tally.time(status, tickAt(ms));
 }
 
 t.test(

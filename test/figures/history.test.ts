@@ -7,6 +7,7 @@ import {
   stepMs,
   sumOfTraffic,
   Tally,
+  tickAt,
   trafficFigures,
   usageFigures,
   usageOf,
@@ -32,8 +33,11 @@ t.test("percentiles of merged histograms are within a bucket of the true ones", 
   for (let round = 0; round < 30; round += 1) {
     const tallies = [new Tally(), new Tally(), new Tally()];
     const scaleMs = 10 ** (4 * random.next() - 1);
-    const times = Array.from({ length: 300 }, () => scaleMs * 30 ** random.next());
-    for (const [at, ms] of times.entries()) tallies[at % 3]?.time(200, ms);
+    const times = Array.from(
+      { length: 300 },
+      () => Math.ceil(scaleMs * 8 * 30 ** random.next()) / 8,
+    );
+    for (const [at, ms] of times.entries()) tallies[at % 3]?.time(200, tickAt(ms));
     const figures = trafficFigures(sumOfTraffic(tallies.map((each) => each.take() ?? [])));
     times.sort((a, b) => a - b);
     const bucketOf = (ms: number | null = 0) => latencyBoundsMs.findIndex((to) => (ms ?? 0) <= to);
@@ -47,7 +51,7 @@ t.test("percentiles of merged histograms are within a bucket of the true ones", 
 t.test("no requests have no latency, and those beyond the last bucket have its end", async (t) => {
   t.match(trafficFigures([]), { requestsPerSecond: 0, p50Ms: null });
   const tally = new Tally();
-  tally.time(999, 3_600_000);
+  tally.time(999, tickAt(3_600_000));
   t.match(trafficFigures(tally.take()), { failuresPerSecond: 1, p50Ms: 60_000 });
 });
 

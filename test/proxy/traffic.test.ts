@@ -2,10 +2,15 @@ import { once } from "node:events";
 import type { RequestListener } from "node:http";
 import { connect } from "node:net";
 import t from "tap";
-import { sumOfTraffic, trafficAt, trafficFigures } from "../../src/figures/index.ts";
+import {
+  sumOfTraffic,
+  tickAt,
+  ticksBetween,
+  trafficAt,
+  trafficFigures,
+} from "../../src/figures/index.ts";
 import { serviceKey } from "../../src/kernel/index.ts";
 import { countedRoutesOf } from "../../src/proxy/index.ts";
-import { msSince, tickAt } from "../../src/proxy/stopwatch.ts";
 import { web } from "../spec/parse.ts";
 import { askOver, h2cRoute, openSession, startH2cServer } from "./fixtures/http2.ts";
 import {
@@ -161,5 +166,5 @@ t.test("[N4] traceparent and X-Request-Id reach the replica, and come back", asy
 
 t.test("a span is measured rightly where the ticks begin anew", async (t) => {
   for (const startMs of [0, 2 ** 24 - 1, 2 ** 25 - 1, 400 * 86_400_000])
-    t.equal(msSince(tickAt(startMs), startMs + 12.5), 12.5);
+    t.equal(ticksBetween(tickAt(startMs), tickAt(startMs + 12.5)), tickAt(12.5));
 });

@@ -1,5 +1,5 @@
+import { tickAt, ticksBetween } from "../../figures/index.ts";
 import { tokenOf } from "../affinity.ts";
-import { msSince, tickAt } from "../stopwatch.ts";
 import { lendTo } from "./answer-body.ts";
 import type { ProxyContext } from "./context.ts";
 import type {
@@ -287,7 +287,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#status = status;
     const { tally } = this.#backend;
     if (this.#startTick < 0) tally.count(status);
-    else tally.time(status, msSince(this.#startTick, this.#context.nowMs()));
+    else tally.time(status, ticksBetween(this.#startTick, tickAt(this.#context.nowMs())));
   }
 
   #fail(failure: ExchangeFailure): void {
