@@ -95,7 +95,8 @@ function testOf([change, alert]: (typeof cases)[number]) {
 
 t.test("each alert fires for its fault alone, and none while all is well", { skip }, async (t) => {
   const tests = join(t.testdir(), "tests.json");
-  writeFileSync(tests, JSON.stringify({ rule_files: [file], tests: cases.map(testOf) }));
+  const all = { rule_files: [file], evaluation_interval: "5m", tests: cases.map(testOf) };
+  writeFileSync(tests, JSON.stringify(all));
   for (const args of [
     ["check", "rules", file],
     ["test", "rules", tests],

@@ -36,12 +36,13 @@ function services(version: string) {
 
 /** `n1` with the container engine and `n2` with the process runtime, at `NETWORK.1` and `.2`. */
 export async function startPair(t: Test, network: string) {
+  // First, so that it is removed last: the sockets are in it.
+  const directory = shortDirectory(t);
   const started: DemoNode[] = [];
   t.teardown(async () => {
     await started[0]?.skein("down", "-n", "shop");
     await Promise.all(started.map((node) => node.remove()));
   });
-  const directory = shortDirectory(t);
   const start = async (runtime: string, join?: Parameters<DemoNode["start"]>[0]) => {
     const number = started.length + 1;
     const address = `${network}.${number}`;
