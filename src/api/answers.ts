@@ -32,6 +32,7 @@ const removed = async () => (await namespace()).removedSchema;
  */
 export const answers = {
   status: async () => (await cluster()).statusViewSchema,
+  openApi: async () => z.looseObject({ openapi: z.string() }),
   listNodes: async () => z.array((await node()).nodeViewSchema),
   getNode: async () => (await node()).nodeDetailSchema,
   removeNode: async () => (await cluster()).removedNodeSchema,

@@ -81,6 +81,8 @@ export const routes = {
   ...networkRoutes,
   ...supplyRoutes,
   ...tokenRoutes,
+  /** This table and the answers, as an OpenAPI document. */
+  openApi: { params: nothing, query: nothing, body: undefined },
   listRoutes: { params: nothing, query: namespaceQuery, body: undefined },
   whyUrl: {
     params: nothing,

@@ -77,6 +77,7 @@ const endpoints = {
   createToken: "POST /v1/tokens",
   listTokens: "GET /v1/tokens",
   revokeToken: "DELETE /v1/tokens/:id",
+  openApi: "GET /v1/openapi.json",
   whoami: "GET /v1/whoami",
   listDeliveries: "GET /v1/namespaces/:namespace/deliveries",
   checkDelivery: "POST /v1/deliveries/check",

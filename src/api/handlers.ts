@@ -42,6 +42,7 @@ import { type Asked, type Asking, namespaceHandlers } from "./namespace-handlers
 import { type NamesBackend, networkHandlers } from "./network-handlers.ts";
 import { nodeHandlers, supposedEligibility } from "./node-handlers.ts";
 import type { DoctorView } from "./node-views.ts";
+import { openApiHandlers } from "./openapi/handlers.ts";
 import { type IsPortTaken, withSettledPorts } from "./own-ports.ts";
 import { type PinImage, type Pinning, withPinnedImages } from "./pin-images.ts";
 import type { WhatIfView, WhyView } from "./planning-views.ts";
@@ -194,6 +195,7 @@ export function makeHandlers(
       );
       return { index, name, volumes };
     },
+    ...openApiHandlers(backend),
     ...nodeHandlers(backend, submit),
     ...namespaceHandlers(backend, { submit, change }),
     ...ingressHandlers(backend),

@@ -4,6 +4,7 @@
  * and consoles are in `console.ts`, so that most commands load neither.
  */
 
+export type { RouteResponse } from "./answers.ts";
 export type { Action, Attention } from "./attention-views.ts";
 export type { AuditRecord, AuditView } from "./audit-views.ts";
 export type { Backup } from "./backup-views.ts";
@@ -18,10 +19,11 @@ export {
 export type { AppliedChanges, Change } from "./change-views.ts";
 export { ApiClient, type ApiTransport, BareClient } from "./client.ts";
 export type { CreatedToken, RecoveryView, StatusView, TokenView, Whoami } from "./cluster-views.ts";
-export type { Handlers, RouteName } from "./contract.ts";
+export type { Handlers, RouteName, routes } from "./contract.ts";
 export type { BundleFile, LogLevelsView } from "./debug-views.ts";
 export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
 export { consolePath, maxConsoleFrameBytes, maxRequestBytes, metricsPaths } from "./endpoints.ts";
+export { routeNames } from "./endpoints.ts";
 export type { AskerView, EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
 export type { FigureHistory, Figures, FiguresView } from "./figure-views.ts";
 export type { FirewallView, OpenPort } from "./firewall-views.ts";

@@ -7,6 +7,7 @@ import { makeDirectories } from "../../scripts/demo/image.ts";
 import { root } from "../../scripts/run.ts";
 import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
+import { usesLibrary } from "./library-user.ts";
 
 /** Skein as its users install it: bundled, with the pinned Node and nothing else. */
 
@@ -19,7 +20,11 @@ function run(cwd: string, command: string, ...args: readonly string[]): string {
 }
 
 /** The main job, by a program that was installed into a directory of its own. */
-async function works(t: Test, program: string): Promise<void> {
+async function works(
+  t: Test,
+  program: string,
+  meanwhile?: (node: DemoNode) => Promise<unknown>,
+): Promise<void> {
   const directory = shortDirectory(t);
   const node = new DemoNode({
     ...{ name: "n1", address: "127.0.98.1", directory, runtime: "process", program: [program] },
@@ -34,6 +39,7 @@ async function works(t: Test, program: string): Promise<void> {
   t.equal(up.status, 0, up.stderr);
   t.match(await request({ host: node.address, port }), /^version 1/);
   t.match((await node.skein("ps", "-n", "shop")).stdout, /web\.1 +running/);
+  await meanwhile?.(node);
   t.equal((await node.skein("down", "-f", file)).status, 0);
 }
 
@@ -47,7 +53,9 @@ t.test("[M10] the packed package, installed globally, does the main job", async 
     `lib/node_modules/skein/node_modules/node-linux-${process.arch}/package.json`,
     "lib/node_modules/skein/package.json",
   ]);
-  await works(t, join(directory, "bin", "skein"));
+  await works(t, join(directory, "bin", "skein"), (node) =>
+    t.test("[A8] a program imports the client from it", (t) => usesLibrary(t, { tarball, node })),
+  );
 });
 
 const skip = isLong ? false : "npm installs all that the build needs, for minutes: see --long";

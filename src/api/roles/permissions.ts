@@ -89,6 +89,7 @@ const handsOver = { role: "deploy", admits: anybody, shows: whole } as const;
 /** Every route has its line. `docs/explanation/trust.md` says the same to people. */
 export const permissions: { readonly [Name in RouteName]: Permission<Name> } = {
   whoami: { role: "viewer", admits: anybody, shows: whole },
+  openApi: { role: "viewer", admits: anybody, shows: whole },
   status: { role: "viewer", admits: anybody, shows: shown.status },
   listNodes: { role: "viewer", admits: anybody, shows: whole },
   getNode: { role: "viewer", admits: anybody, shows: shown.node },

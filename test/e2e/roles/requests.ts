@@ -46,6 +46,7 @@ const piece = { digest, size: 1 };
 
 export const trials: { readonly [Name in RouteName]: Trial<Name> } = {
   whoami: list,
+  openApi: list,
   status: list,
   listNodes: list,
   getNode: { role: "viewer", general: { params: { node: "n1" } } },

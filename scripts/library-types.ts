@@ -1,0 +1,108 @@
+import { readFile } from "node:fs/promises";
+import type { Schema } from "../src/api/openapi/components.ts";
+import { describeRoutes, type RouteShape } from "../src/api/openapi/document.ts";
+
+/**
+ * The declarations of the client: its `types.ts`, with the routes spelt out from their JSON Schemas.
+ * Those that the compiler makes would name zod's types, and every file that has a schema.
+ */
+export async function libraryTypes(typesPath: string): Promise<string> {
+  const { shapes, schemas } = await describeRoutes();
+  const writer = new TypeWriter(schemas);
+  const routes = shapes.map((shape) => `  ${shape.name}: ${routeOf(shape, writer)};\n`);
+  return [
+    (await readFile(typesPath, "utf8")).replace(/^import .*\n+/, ""),
+    "export declare const connect: Connect;",
+    "export declare const SkeinError: SkeinErrorClass;",
+    "export type SkeinError = InstanceType<SkeinErrorClass>;\n",
+    `export interface Routes {\n${routes.join("")}}\n`,
+    ...writer.declarations.values(),
+    // Else what is not marked so would be exported too.
+    "export {};\n",
+  ].join("\n");
+}
+
+function routeOf(
+  { params, query, body, answer, isStream }: RouteShape,
+  writer: TypeWriter,
+): string {
+  const parts = Object.entries({ params, query }).filter(
+    ([, { properties = {} }]) => Object.keys(properties).length > 0,
+  );
+  const request: Schema = {
+    type: "object",
+    properties: { ...Object.fromEntries(parts), ...(body && { body }) },
+    required: [...parts.flatMap(([name, { required }]) => (required ? name : [])), "body"],
+  };
+  const indent = "    ";
+  return `{
+    request: ${writer.typeOf(request, { isInput: true, indent })};
+    answer: ${writer.typeOf(answer, { isInput: false, indent })};
+    isStream: ${isStream};
+  }`;
+}
+
+/** In what is sent, that which has a default may be missing; in an answer the client has filled it in. */
+type Manner = { readonly isInput: boolean; readonly indent: string };
+
+class TypeWriter {
+  /** Of the named schemas that were referred to. */
+  readonly declarations = new Map<string, string>();
+  readonly #schemas: Readonly<Record<string, Schema>>;
+
+  constructor(schemas: Readonly<Record<string, Schema>>) {
+    this.#schemas = schemas;
+  }
+
+  typeOf(schema: Schema | boolean, manner: Manner): string {
+    if (typeof schema === "boolean") return schema ? "unknown" : "never";
+    if (schema.$ref !== undefined) return this.#named(schema.$ref.replace(/.*\//, ""), manner);
+    const values = "const" in schema ? [schema.const] : schema.enum;
+    if (values !== undefined) return values.map((value) => JSON.stringify(value)).join(" | ");
+    const choices = schema.anyOf ?? schema.oneOf;
+    if (choices !== undefined) return choices.map((each) => this.typeOf(each, manner)).join(" | ");
+    if (schema.allOf !== undefined) {
+      return schema.allOf.map((each) => `(${this.typeOf(each, manner)})`).join(" & ");
+    }
+    return [schema.type ?? "unknown"]
+      .flat()
+      .map((type) => this.#ofKind(type, schema, manner))
+      .join(" | ");
+  }
+
+  #ofKind(type: string, schema: Schema, manner: Manner): string {
+    if (type === "object") return this.#object(schema, manner);
+    if (type !== "array") return type === "integer" ? "number" : type;
+    const tuple = schema.prefixItems?.map((each) => this.typeOf(each, manner));
+    if (tuple !== undefined) return `${manner.isInput ? "readonly " : ""}[${tuple.join(", ")}]`;
+    const item = this.typeOf((schema.items ?? true) as Schema | boolean, manner);
+    return `${manner.isInput ? "ReadonlyArray" : "Array"}<${item}>`;
+  }
+
+  #object(
+    { properties = {}, required = [], additionalProperties }: Schema,
+    manner: Manner,
+  ): string {
+    const inner = { ...manner, indent: `${manner.indent}  ` };
+    const lines = Object.entries(properties).map(([key, part]) => {
+      const hasDefault = typeof part === "object" && "default" in part;
+      const isThere = required.includes(key) || (hasDefault && !manner.isInput);
+      const name = /^[A-Za-z_]\w*$/.test(key) ? key : JSON.stringify(key);
+      const type = this.typeOf(part, inner);
+      return isThere ? `${name}: ${type};` : `${name}?: ${type} | undefined;`;
+    });
+    if (additionalProperties)
+      lines.push(`[key: string]: ${this.typeOf(additionalProperties, inner)};`);
+    if (lines.length === 0) return "Record<never, never>";
+    return `{\n${lines.map((line) => `${inner.indent}${line}\n`).join("")}${manner.indent}}`;
+  }
+
+  #named(component: string, { isInput }: Manner): string {
+    const name = isInput ? `${component}Input` : component;
+    if (!this.declarations.has(name)) {
+      const type = this.typeOf(this.#schemas[component] ?? false, { isInput, indent: "" });
+      this.declarations.set(name, `export type ${name} = ${type};\n`);
+    }
+    return name;
+  }
+}

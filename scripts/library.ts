@@ -1,0 +1,26 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { rolldown } from "rolldown";
+import { libraryTypes } from "./library-types.ts";
+import { root } from "./run.ts";
+
+/** `import { connect } from "skein"`: one file that needs no other, and its declarations. */
+export async function buildLibrary(directory: string): Promise<void> {
+  const source = join(root, "src", "cli", "library");
+  const olderNode = join(source, "older-node.ts");
+  await using build = await rolldown({
+    input: join(source, "index.ts"),
+    cwd: root,
+    platform: "node",
+    transform: {
+      target: "node20",
+      inject: {
+        "Promise.withResolvers": [olderNode, "withResolvers"],
+        "Uint8Array.fromBase64": [olderNode, "fromBase64"],
+      },
+    },
+    logLevel: "warn",
+  });
+  await build.write({ file: join(directory, "client.mjs"), codeSplitting: false, comments: false });
+  await writeFile(join(directory, "client.d.mts"), await libraryTypes(join(source, "types.ts")));
+}

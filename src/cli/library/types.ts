@@ -1,0 +1,52 @@
+import type { Routes } from "./routes.ts";
+
+/** Where none of these is given, the daemon is found as the command line finds it. */
+export type ConnectOptions = {
+  /** `HOST[:PORT]` of any machine, or the path of a socket. Default: `SKEIN_HOST`. */
+  readonly host?: string | undefined;
+  /** The name of one of this user's contexts. Default: `SKEIN_CONTEXT`, or the current one. */
+  readonly context?: string | undefined;
+  /** Default: that of the context, or `SKEIN_TOKEN`. A socket needs none. */
+  readonly token?: string | undefined;
+  /** A file that holds the token. Default: `SKEIN_TOKEN_FILE`. */
+  readonly tokenFile?: string | undefined;
+};
+
+/** The `operationId` of a route in the OpenAPI document. */
+export type RouteName = keyof Routes;
+
+export type StreamName = {
+  [Name in RouteName]: Routes[Name]["isStream"] extends true ? Name : never;
+}[RouteName];
+
+export type CallName = Exclude<RouteName, StreamName>;
+
+/** What a route takes; `signal` gives it up. */
+export type RequestOf<Name extends RouteName> = Routes[Name]["request"] & {
+  readonly signal?: AbortSignal | undefined;
+};
+
+/** What a route answers; of a stream, each document. */
+export type AnswerOf<Name extends RouteName> = Routes[Name]["answer"];
+
+type Arguments<Name extends RouteName> =
+  Record<never, never> extends Routes[Name]["request"]
+    ? [request?: RequestOf<Name>]
+    : [request: RequestOf<Name>];
+
+/** A cluster's API. It holds no connection, so there is nothing to close. */
+export interface Client {
+  /** Rejects with a `SkeinError`, or with the reason of the signal. */
+  call<Name extends CallName>(name: Name, ...request: Arguments<Name>): Promise<AnswerOf<Name>>;
+  /** Until the daemon ends it, the loop is left, or the signal aborts. */
+  stream<Name extends StreamName>(
+    name: Name,
+    ...request: Arguments<Name>
+  ): AsyncIterable<AnswerOf<Name>>;
+}
+
+/** Throws a `SkeinError` where the options cannot be used; whether a daemon answers, a call tells. */
+export type Connect = (options?: ConnectOptions) => Client;
+
+/** `code` is for programs, such as `not_found`, `conflict` or `unreachable`; `message` for people. */
+export type SkeinErrorClass = abstract new (...args: never) => Error & { readonly code: string };

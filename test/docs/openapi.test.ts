@@ -1,0 +1,54 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { Validator } from "@seriousme/openapi-schema-validator";
+import t from "tap";
+import { routeNames } from "../../src/api/endpoints.ts";
+import { openApiDocument } from "../../src/api/openapi/document.ts";
+
+const root = new URL("../../", import.meta.url);
+const file = new URL("docs/reference/openapi.json", root);
+const { version } = JSON.parse(readFileSync(new URL("package.json", root), "utf8"));
+
+/** What fits on a line stands on one, so that the file is read and compared like code. */
+function laidOut(value: unknown, indent = ""): string {
+  const line = JSON.stringify(value);
+  if (typeof value !== "object" || value === null || indent.length + line.length <= 110)
+    return line;
+  const inner = `${indent} `;
+  const parts = Object.entries(value).map(([key, part]) => {
+    const name = Array.isArray(value) ? "" : `${JSON.stringify(key)}: `;
+    return `${inner}${name}${laidOut(part, inner)}`;
+  });
+  return `${line[0]}\n${parts.join(",\n")}\n${indent}${line.at(-1)}`;
+}
+
+const wanted = `${laidOut(JSON.parse(JSON.stringify(await openApiDocument(version))))}\n`;
+if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(file, wanted);
+
+t.test("the OpenAPI document is the one that the schemas make", async (t) => {
+  const hint = "Run `SKEIN_WRITE_DOCS=1 npm test -- test/docs` to write it anew.";
+  t.ok(readFileSync(file, "utf8") === wanted, hint);
+});
+
+t.test(
+  "it is valid OpenAPI 3.1, and has every route with the parameters of its path",
+  async (t) => {
+    const validator = new Validator();
+    const document = JSON.parse(wanted);
+    t.strictSame(await validator.validate(document), { valid: true });
+    t.equal(validator.version, "3.1");
+    type Operation = { operationId: string; parameters?: { name: string; in: string }[] };
+    const paths = Object.entries<Record<string, Operation>>(document.paths);
+    const operations = paths.flatMap(([path, each]) =>
+      Object.values(each).map((one) => ({ path, ...one })),
+    );
+    const ids = new Set(operations.map(({ operationId }) => operationId));
+    t.strictSame(new Set(routeNames).difference(ids), new Set());
+    const unfit = operations.filter(({ path, parameters = [] }) => {
+      const described = parameters
+        .filter((each) => each.in === "path")
+        .map(({ name }) => `{${name}}`);
+      return String(described.sort()) !== String((path.match(/\{\w+\}/g) ?? []).sort());
+    });
+    t.strictSame(unfit, []);
+  },
+);

@@ -1,0 +1,91 @@
+import { Ajv2020 } from "ajv/dist/2020.js";
+import type { Exchange } from "./logging-relay.ts";
+
+type Content = Readonly<Record<string, { readonly schema?: object }>>;
+type Response = { readonly $ref?: string; readonly content?: Content };
+type Parameter = { readonly name: string; readonly in: string; readonly required?: true };
+
+type Operation = {
+  readonly operationId: string;
+  readonly parameters?: readonly (Parameter & { readonly schema: object })[];
+  readonly requestBody?: { readonly content: Content };
+  readonly responses: Readonly<Record<string, Response>>;
+};
+
+export type OpenApi = {
+  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
+  readonly components: { readonly responses: Readonly<Record<string, Response>> };
+};
+
+/** Holds requests and answers to an OpenAPI document, with a validator that is not the product's. */
+export class Documented {
+  readonly #document: OpenApi;
+  readonly #ajv: Ajv2020;
+  readonly #compiled = new Map<string, ReturnType<Ajv2020["compile"]>>();
+
+  constructor(document: OpenApi) {
+    this.#document = document;
+    this.#ajv = new Ajv2020({ strict: false, validateFormats: false, inlineRefs: false });
+    this.#ajv.addSchema({ components: document.components }, "api");
+  }
+
+  /** A path that is spelt out goes before one with parameters. */
+  operationOf({ method, url }: Exchange): Operation | undefined {
+    return Object.entries(this.#document.paths)
+      .filter(([path]) => new RegExp(`^${path.replace(/\{\w+\}/g, "[^/]+")}$`).test(url.pathname))
+      .sort(([a], [b]) => Number(a.includes("{")) - Number(b.includes("{")))
+      .flatMap(([, operations]) => operations[method.toLowerCase()] ?? [])[0];
+  }
+
+  /** All in which an exchange differs from the document. */
+  problemsOf(exchange: Exchange): readonly string[] {
+    const operation = this.operationOf(exchange);
+    const problems =
+      operation === undefined
+        ? ["is not documented"]
+        : [...this.#ofRequest(operation, exchange), ...this.#ofAnswer(operation, exchange)];
+    return problems.map((problem) => `${exchange.method} ${exchange.url.pathname} ${problem}`);
+  }
+
+  *#ofRequest({ parameters = [], requestBody }: Operation, { url, sent }: Exchange) {
+    const query = parameters.filter((each) => each.in === "query");
+    for (const [name, text] of url.searchParams) {
+      const { schema } = query.find((each) => each.name === name) ?? {};
+      const isNumber = schema !== undefined && "type" in schema && schema.type === "integer";
+      if (schema === undefined) yield `has no parameter ${name}`;
+      else yield* this.#unfit(schema, isNumber ? Number(text) : text);
+    }
+    for (const { name, required } of query) {
+      if (required && !url.searchParams.has(name)) yield `lacks ${name}`;
+    }
+    if (requestBody === undefined && sent !== "") yield "takes no body";
+    const schema = requestBody?.content["application/json"]?.schema;
+    if (schema !== undefined) yield* this.#unfit(schema, JSON.parse(sent));
+  }
+
+  *#ofAnswer(
+    { responses }: Operation,
+    { status, type = "", answered }: Exchange,
+  ): Generator<string, void> {
+    // Its client left before there was one.
+    if (status === undefined) return;
+    const found = responses[status] ?? (status >= 400 ? responses["default"] : undefined);
+    if (found === undefined) return yield `does not answer with ${status}`;
+    const shared = this.#document.components.responses[found.$ref?.split("/").at(-1) ?? ""];
+    const { content } = shared ?? found;
+    if (content === undefined) return;
+    if (content[type] === undefined) return yield `does not answer with ${type}`;
+    const { schema } = content[type];
+    if (schema === undefined) return;
+    const documents = type.endsWith("ndjson") ? answered.split("\n").slice(0, -1) : [answered];
+    for (const text of documents) yield* this.#unfit(schema, JSON.parse(text));
+  }
+
+  #unfit(schema: object, value: unknown): readonly string[] {
+    const placed = JSON.stringify(schema).replaceAll('"#/components/', '"api#/components/');
+    const validate = this.#compiled.getOrInsertComputed(placed, () =>
+      this.#ajv.compile(JSON.parse(placed)),
+    );
+    return validate(value) ? [] : [this.#ajv.errorsText(validate.errors)];
+  }
+}

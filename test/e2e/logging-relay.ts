@@ -1,0 +1,66 @@
+import { once } from "node:events";
+import { createServer, type IncomingMessage, request } from "node:http";
+import { connect, type Socket } from "node:net";
+
+/** A request and what was answered to it, as far as the client listened. */
+export type Exchange = {
+  readonly method: string;
+  readonly url: URL;
+  sent: string;
+  status?: number | undefined;
+  type?: string | undefined;
+  answered: string;
+};
+
+/** Stands between a daemon's socket and its clients, and notes all that passes. */
+export async function startLoggingRelay(path: string, socketPath: string) {
+  const exchanges: Exchange[] = [];
+  const note = ({ method = "", url = "" }: IncomingMessage) => {
+    const exchange: Exchange = {
+      method,
+      url: new URL(url, "http://daemon"),
+      sent: "",
+      answered: "",
+    };
+    exchanges.push(exchange);
+    return exchange;
+  };
+  const server = createServer((incoming, reply) => {
+    const exchange = note(incoming);
+    const { method, url, headers } = incoming;
+    const outgoing = request({ socketPath, method, path: url, headers, agent: false }, (answer) => {
+      exchange.status = answer.statusCode;
+      exchange.type = answer.headers["content-type"]?.split(";")[0];
+      answer.on("data", (chunk) => {
+        exchange.answered += chunk;
+      });
+      answer
+        .on("error", () => undefined)
+        .pipe(reply.writeHead(answer.statusCode ?? 0, answer.headers));
+    });
+    incoming.on("data", (chunk) => {
+      exchange.sent += chunk;
+    });
+    incoming.pipe(outgoing.on("error", () => reply.destroy()));
+    reply.on("close", () => outgoing.destroy());
+  });
+  server.on("upgrade", (incoming: IncomingMessage, client: Socket) => {
+    const exchange = note(incoming);
+    const fields = Object.entries(incoming.headers).map(([name, value]) => `${name}: ${value}\r\n`);
+    const daemon = connect(socketPath);
+    daemon.write(`${incoming.method} ${incoming.url} HTTP/1.1\r\n${fields.join("")}\r\n`);
+    daemon.once("data", (head) => {
+      exchange.status = Number(String(head).split(" ")[1]);
+    });
+    for (const socket of [client, daemon]) socket.on("error", () => undefined);
+    client.pipe(daemon).pipe(client);
+  });
+  await once(server.listen(path), "listening");
+  return {
+    exchanges,
+    [Symbol.dispose]: () => {
+      server.close();
+      server.closeAllConnections();
+    },
+  };
+}
