@@ -74,6 +74,6 @@ export const nomad: Tool = {
     near("system gc", "image prune --dry-run", "What has ended is cleaned up by itself."),
     near("monitor", "events -f", "A daemon's own log is in the journal of its machine."),
     near("agent [ARGS...]", "daemon --help", "Every machine runs the same daemon."),
-    near("ui", "status", "There is no web interface."),
+    near("ui", "ui", "That is a view in the terminal; with `--web` it is a page."),
   ],
 };
