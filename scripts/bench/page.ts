@@ -2,18 +2,23 @@ import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { CDPSession, Page } from "playwright-core";
+import type { Browser, CDPSession, Page } from "playwright-core";
+import { startRelay as startOwnRelay } from "../../src/web/io/relay.ts";
 import { launchBrowser, type Relay, startRelay, visit, whyNoBrowser } from "../page/browser.ts";
 import { UnableToRun } from "./errors.ts";
 import { Crowd } from "./live/crowd.ts";
+import { PlayedWatch } from "./page-watch.ts";
 import { against, type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 
 type Watched = {
   readonly crowd: Crowd;
   readonly relay: Relay;
-  readonly page: Page;
+ readonly browser: Browser;
+ readonly page: Page;
   readonly inside: CDPSession;
 };
+
+const viewport = { width: 1_440, height: 900 };
 
 const ofTheCrowd = { crowd: firstOfCrowd, change, hour };
 
@@ -36,13 +41,13 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   await using crowd = await Crowd.start({ directory: directory.path, address: "127.0.223.1" });
   await using relay = startRelay(crowd.socketPath);
   await using browser = await launchBrowser();
-  const page = await browser.newPage({ viewport: { width: 1_440, height: 900 } });
+  const page = await browser.newPage({ viewport });
   await page.goto(await relay.address());
   await visit(page, "#/");
   const inside = await page.context().newCDPSession(page);
   await inside.send("Performance.enable", { timeDomain: "threadTicks" });
   for (const [, load] of loads)
-    cases.push(...(await load({ crowd, relay, page, inside }, options)));
+    cases.push(...(await load({ crowd, relay, browser, page, inside }, options)));
   return cases;
 }
 
@@ -51,7 +56,7 @@ async function coldView(relay: Relay) {
   const address = await relay.address();
   const launchMs = performance.now();
   await using browser = await launchBrowser();
-  const page = await browser.newPage({ viewport: { width: 1_440, height: 900 } });
+  const page = await browser.newPage({ viewport });
   await page.addInitScript(`window.shown = new Promise((resolve) => new MutationObserver(() => {
     if (document.querySelector("tr[data-row]")) requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
   }).observe(document, { childList: true, subtree: true }))`);
@@ -100,36 +105,53 @@ async function busyMs(inside: CDPSession): Promise<number> {
 
 const changesASecond = 3;
 
-/** A container starts again, with its events. What ages and figures cost meanwhile is counted too. */
+/** A container starts again, with its events; less what ages and figures cost in as long a time. */
 async function change({ crowd, page, inside }: Watched, options: BenchOptions) {
   const { rounds, seconds, signal, say } = options;
+  const count = changesASecond * seconds;
+  const spentOn = async (each: () => unknown) => {
+    const before = await busyMs(inside);
+    for (let done = 0; done < count; done += 1) {
+      await Promise.all([each(), sleep(1_000 / changesASecond, 0, { signal })]);
+    }
+    return (await busyMs(inside)) - before;
+  };
+  const restart = () => crowd.ask("restartOne");
   const cases: Case[] = [];
-  for (const [name, address] of Object.entries({ overview: "#/", tasks: "#/tasks" })) {
+  for (const [name, address] of Object.entries({ tasks: "#/tasks", overview: "#/" })) {
     await visit(page, address);
-    const samples: number[] = [];
-    // The first round warms up.
-    for (let round = 0; round <= rounds; round += 1) {
-      const before = await busyMs(inside);
-      for (let count = 0; count < changesASecond * seconds; count += 1) {
-        await Promise.all([crowd.ask("restartOne"), sleep(1_000 / changesASecond, 0, { signal })]);
-      }
-      samples.push(((await busyMs(inside)) - before) / (changesASecond * seconds));
+    await spentOn(restart);
+    const [changes, rests] = [[], []] as [number[], number[]];
+    for (let round = 0; round < rounds; round += 1) {
+      const [busy, resting] = [await spentOn(restart), await spentOn(() => undefined)];
+      changes.push(Math.max(0.01, busy - resting) / count);
+      rests.push(resting / seconds / 10);
     }
     if (!(await page.getByText(/^live from/).isVisible())) throw new Error("The page is not live.");
-    say(`change, ${name}: ${samples.map((ms) => ms.toFixed(1)).join(", ")} ms`);
-    cases.push(against(`a change, seen in the view ${name}`, "ms", samples.slice(1), 5));
+    say(`change, ${name}: ${changes.map((ms) => ms.toFixed(1)).join(", ")} ms`);
+    cases.push(
+      against(`a change, seen in the view ${name}`, "ms", changes, 5),
+      against("that view while nothing changes", "% of a core", rests),
+    );
   }
   return cases;
 }
 
-/** An hour's changes as fast as they go; each ten minutes another view, and back. */
-async function hour({ crowd, page, inside }: Watched, { say }: BenchOptions) {
+/** An hour's changes as fast as the page takes them; each ten minutes another view, and back. */
+async function hour({ crowd, browser }: Watched, { say, signal }: BenchOptions) {
+  const played = await PlayedWatch.of(crowd.client, signal);
+  const address = Promise.withResolvers<string>();
+  const wanted = { transport: played, port: 0, isReadOnly: true, onAddress: address.resolve };
+  await using _ = await startOwnRelay(wanted);
+  const page = await browser.newPage({ viewport });
+  await page.goto(await address.promise);
+  const inside = await page.context().newCDPSession(page);
   const heldMb: number[] = [];
   for (let minute = 1; minute <= 60; minute += 1) {
-    if (minute % 10 === 5) await visit(page, "#/tasks");
-    await crowd.ask("hasten", 60);
+    if (minute % 5 === 1) await visit(page, minute % 10 === 1 ? "#/tasks" : "#/");
+    for (let second = 0; second < 60; second += 1) await played.playSecond(signal);
+    await page.getByText(`live from ${played.answerAs(`minute-${minute}`)}`).waitFor();
     if (minute % 10 !== 0) continue;
-    await visit(page, "#/");
     await inside.send("HeapProfiler.collectGarbage");
     heldMb.push((await inside.send("Runtime.getHeapUsage")).usedSize / 1e6);
   }

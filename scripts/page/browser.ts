@@ -13,7 +13,9 @@ export const whyNoBrowser = !existsSync(executablePath) && "needs Debian's chrom
 /** Debian's, which reaches loopback and nothing else. */
 export function launchBrowser(): Promise<Browser> {
   const args = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.*"];
-  return chromium.launch({ executablePath, args: [...args, "--disable-gpu"] });
+  // Else Playwright would end this process at a signal, before it has ended its daemons.
+  const signals = { handleSIGINT: false, handleSIGTERM: false };
+  return chromium.launch({ executablePath, args: [...args, "--disable-gpu"], ...signals });
 }
 
 export type Relay = AsyncDisposable & {

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, writeFileSync } from "node:fs";
 import http from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -165,8 +165,20 @@ export class Shop implements AsyncDisposable {
     await Promise.allSettled(
       this.nodes.filter(({ pid }) => pid === undefined).map((node) => node.start(undefined)),
     );
-    for (const name of ["shop", "data", "ops"]) await this.nodes[0].skein("down", "-n", name);
+    const isEmpty = await this.#empty();
     await Promise.all(this.nodes.map((node) => node.remove()));
+    if (!isEmpty) throw new Error(`Tasks are left, in the folders of ${this.#directory}.`);
+  }
+
+  /** Machines that have just come back take a while to agree, and to end what they had. */
+  async #empty(): Promise<boolean> {
+    const hasTasks = ({ dataDirectory }: DemoNode) =>
+      globSync("**/containers/*", { cwd: dataDirectory }).length > 0;
+    for (let tries = 0; tries < 30 && this.nodes.some(hasTasks); tries += 1) {
+      for (const name of ["shop", "data", "ops"]) await this.nodes[0].skein("down", "-n", name);
+      await sleep(2_000);
+    }
+    return !this.nodes.some(hasTasks);
   }
 }
 

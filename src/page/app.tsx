@@ -1,4 +1,4 @@
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { clusterName, linkText, type Place, pollFigures, titleOf } from "../views/index.ts";
 import { addressOf } from "./address.ts";
 import { Overlays } from "./dialogs/overlays.tsx";
@@ -9,7 +9,7 @@ import { Icon, Key, Link } from "./parts/bits.tsx";
 import { View } from "./places/view.tsx";
 import { ShellPanel } from "./shell-panel.tsx";
 
-/** The frame around every view. It is drawn anew on each change: only a window of rows is in it. */
+/** The frame around every view. It is drawn anew on each change, but for rows that are as before. */
 export function App() {
   const page = usePage();
   const { live } = page;
@@ -22,16 +22,17 @@ export function App() {
     if (history.state === "inner") main.current?.focus({ preventScroll: true });
   }, [address]);
   const title = `${titleOf(live).text} · ${clusterName(live.mirror)}`;
-  useLayoutEffect(() => {
-    document.title = title;
-  }, [title]);
+  useLayoutEffect(() => { document.title = title; }, [title]);
+  const waiting = live.mirror.intents.all.length;
+  const keys = [place, title, titleOf(live).tone, linkText(live).text, waiting];
+  const top = useMemo(() => <Top place={place} />, keys);
   return (
     <>
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
         Skip to the view
       </button>
-      <Top place={place} />
-      <main ref={main} tabIndex={-1} class={live.condition}>
+      {top}
+      <main ref={main} tabIndex={-1} class={shell ? `${live.condition} over-shell` : live.condition}>
         <Banner />
         {live.mirror.cluster === undefined ? (
           <h1>{titleOf(live).text}</h1>

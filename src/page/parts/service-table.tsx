@@ -4,13 +4,14 @@ import {
   imageText,
   isServiceTroubled,
   latencyText,
+  marksOf,
   percentText,
   rateText,
   searched,
 } from "../../views/index.ts";
 import { usePage } from "../page.ts";
 import { Link, Name } from "./bits.tsx";
-import { Legend, ServiceMarks } from "./marks.tsx";
+import { legend, ServiceMarks } from "./marks.tsx";
 import { narrowed, Table, usageColumns } from "./table.tsx";
 
 export function ServiceTable({ services }: { readonly services: readonly LiveService[] }) {
@@ -26,6 +27,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
       <Table
         label="Services"
         rows={rows}
+ stampOf={(it) => `${marksOf(it, live.mirror.tasksOf(it.id))} ${ageText(it.updatedAt, live.now())}`}
         columns={[
           {
             ...{ title: "Name", class: "name", order: "name" },
@@ -63,7 +65,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
           },
         ]}
       />
-      {rows.length > 0 && <Legend />}
+      {rows.length > 0 && legend}
     </>
   );
 }

@@ -1,4 +1,5 @@
-import type { ComponentChildren } from "preact";
+import { type ComponentChildren, Fragment, type VNode } from "preact";
+import { useRef } from "preact/hooks";
 import type { Figures } from "../../api/index.ts";
 import { cpuText, filterOf, sizeText } from "../../views/index.ts";
 import { type Screen, update, usePage } from "../page.ts";
@@ -17,6 +18,8 @@ type TableProps<Row> = {
   readonly label: string;
   readonly columns: readonly (Column<Row> | false)[];
   readonly rows: readonly Row[];
+  /** All that a row shows beside itself, the figures and the screen. It is drawn when one differs. */
+  readonly stampOf?: (row: Row) => string;
 };
 
 /** Only the rows in the window are in the page. Keys are about the first link of a row. */
@@ -26,7 +29,21 @@ export function Table<Row extends { readonly id: string }>(props: TableProps<Row
   const { holder, shown, first, before, after } = useWindow<Row, HTMLTableSectionElement>(rows, {
     leastPx: 33,
   });
-  const { filter, isTroubleOnly } = usePage().screen.get();
+  const { screen, figures } = usePage();
+  const { filter, isTroubleOnly } = screen.get();
+  const drawn = useDrawn(
+    shown,
+    (row, at) => [row, props.stampOf?.(row), first + at, screen.get(), figures.get()],
+    (row, at) => (
+      <tr aria-rowindex={first + at + 2} data-row>
+        {columns.map((column) => (
+          <td key={column.title} class={column.class}>
+            {column.cell(row)}
+          </td>
+        ))}
+      </tr>
+    ),
+  );
   if (rows.length === 0) {
     return <Nothing>{filter || isTroubleOnly ? "None of this kind." : "None."}</Nothing>;
   }
@@ -42,20 +59,29 @@ export function Table<Row extends { readonly id: string }>(props: TableProps<Row
         </thead>
         <tbody ref={holder}>
           <Gap height={before} />
-          {shown.map((row, at) => (
-            <tr key={row.id} aria-rowindex={first + at + 2} data-row>
-              {columns.map((column) => (
-                <td key={column.title} class={column.class}>
-                  {column.cell(row)}
-                </td>
-              ))}
-            </tr>
-          ))}
+          {drawn}
           <Gap height={after} />
         </tbody>
       </table>
     </div>
   );
+}
+
+/** The very same component as before where a row's keys are the same: Preact then passes it by. */
+function useDrawn<Row extends { readonly id: string }>(
+  rows: readonly Row[],
+  keysOf: (row: Row, at: number) => readonly unknown[],
+  draw: (row: Row, at: number) => VNode,
+): readonly VNode[] {
+  const kept = useRef(new Map<string, { readonly keys: readonly unknown[]; readonly element: VNode }>());
+  kept.current = new Map(
+    rows.map((row, at) => {
+      const [old, keys] = [kept.current.get(row.id), keysOf(row, at)];
+      const isSame = old?.keys.every((key, index) => key === keys[index]);
+      return [row.id, old && isSame ? old : { keys, element: <Fragment key={row.id}>{draw(row, at)}</Fragment> }];
+    }),
+  );
+  return [...kept.current.values()].map(({ element }) => element);
 }
 
 function Gap({ height }: { readonly height: string }) {
