@@ -1,6 +1,12 @@
 import { PassThrough } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ApiClient, ApiTransport, EventView, LiveTask, WatchDocument } from "../../src/api/index.ts";
+import type {
+  ApiClient,
+  ApiTransport,
+  EventView,
+  LiveTask,
+  WatchDocument,
+} from "../../src/api/index.ts";
 
 /**
  * A daemon's API whose watch, after the daemon's own snapshot, is played: among 5,000 tasks a
@@ -23,7 +29,8 @@ export class PlayedWatch implements ApiTransport {
   }
 
   static async of(client: ApiClient, signal: AbortSignal): Promise<PlayedWatch> {
-    for await (const first of client.stream("watch", { signal })) return new PlayedWatch(client, first);
+    for await (const first of client.stream("watch", { signal }))
+      return new PlayedWatch(client, first);
     throw new Error("The watch has told nothing.");
   }
 

@@ -13,8 +13,8 @@ import { against, type Bench, type BenchOptions, type Case, describeLoad } from 
 type Watched = {
   readonly crowd: Crowd;
   readonly relay: Relay;
- readonly browser: Browser;
- readonly page: Page;
+  readonly browser: Browser;
+  readonly page: Page;
   readonly inside: CDPSession;
 };
 

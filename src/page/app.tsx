@@ -22,7 +22,9 @@ export function App() {
     if (history.state === "inner") main.current?.focus({ preventScroll: true });
   }, [address]);
   const title = `${titleOf(live).text} · ${clusterName(live.mirror)}`;
-  useLayoutEffect(() => { document.title = title; }, [title]);
+  useLayoutEffect(() => {
+    document.title = title;
+  }, [title]);
   const waiting = live.mirror.intents.all.length;
   const keys = [place, title, titleOf(live).tone, linkText(live).text, waiting];
   const top = useMemo(() => <Top place={place} />, keys);
@@ -32,7 +34,11 @@ export function App() {
         Skip to the view
       </button>
       {top}
-      <main ref={main} tabIndex={-1} class={shell ? `${live.condition} over-shell` : live.condition}>
+      <main
+        ref={main}
+        tabIndex={-1}
+        class={shell ? `${live.condition} over-shell` : live.condition}
+      >
         <Banner />
         {live.mirror.cluster === undefined ? (
           <h1>{titleOf(live).text}</h1>

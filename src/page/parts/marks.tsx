@@ -33,7 +33,9 @@ export function ServiceMarks({ service }: { readonly service: LiveService }) {
 /** One for all times, which is never drawn again. */
 export const legend = <Legend />;
 
-function Legend() { return ( <ul class="legend" aria-label="Marks of tasks">
+function Legend() {
+  return (
+    <ul class="legend" aria-label="Marks of tasks">
       {kinds.map((mark) => (
         <li key={mark}>
           <i class={`mark ${mark}`} />

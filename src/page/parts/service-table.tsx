@@ -27,7 +27,9 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
       <Table
         label="Services"
         rows={rows}
- stampOf={(it) => `${marksOf(it, live.mirror.tasksOf(it.id))} ${ageText(it.updatedAt, live.now())}`}
+        stampOf={(it) =>
+          `${marksOf(it, live.mirror.tasksOf(it.id))} ${ageText(it.updatedAt, live.now())}`
+        }
         columns={[
           {
             ...{ title: "Name", class: "name", order: "name" },

@@ -73,12 +73,17 @@ function useDrawn<Row extends { readonly id: string }>(
   keysOf: (row: Row, at: number) => readonly unknown[],
   draw: (row: Row, at: number) => VNode,
 ): readonly VNode[] {
-  const kept = useRef(new Map<string, { readonly keys: readonly unknown[]; readonly element: VNode }>());
+  const kept = useRef(
+    new Map<string, { readonly keys: readonly unknown[]; readonly element: VNode }>(),
+  );
   kept.current = new Map(
     rows.map((row, at) => {
       const [old, keys] = [kept.current.get(row.id), keysOf(row, at)];
       const isSame = old?.keys.every((key, index) => key === keys[index]);
-      return [row.id, old && isSame ? old : { keys, element: <Fragment key={row.id}>{draw(row, at)}</Fragment> }];
+      return [
+        row.id,
+        old && isSame ? old : { keys, element: <Fragment key={row.id}>{draw(row, at)}</Fragment> },
+      ];
     }),
   );
   return [...kept.current.values()].map(({ element }) => element);

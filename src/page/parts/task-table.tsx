@@ -28,7 +28,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
     <Table
       label="Tasks"
       rows={narrowed(tasks, screen.get(), how)}
- stampOf={(task) => `${stateOf(task).mark} ${ageText(task.createdAt, live.now())}`}
+      stampOf={(task) => `${stateOf(task).mark} ${ageText(task.createdAt, live.now())}`}
       columns={[
         { title: "For logs", class: "choice roomy", cell: (task) => <Choice task={task} /> },
         {
