@@ -1,11 +1,15 @@
+import { mkdirSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { join } from "node:path";
 import t from "tap";
-import { refuseTwinAt } from "../../src/daemon/identity/twin.ts";
+import { refuseTwin, refuseTwinAt } from "../../src/daemon/identity/twin.ts";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import { createCluster } from "../../src/network/io/credentials.ts";
 import { startLibp2pNetwork } from "../../src/network/io/libp2p-network.ts";
 import { meetsTwin } from "../../src/network/io/twin.ts";
+import { lockDirectory } from "../../src/raft/io/directory-lock.ts";
+import { shortDirectory } from "../e2e/directory.ts";
 import { newIdentity, openDesk } from "./real-nodes.ts";
 
 t.test("a copy of a node finds the one that runs, which is told where the copy is", async (t) => {
@@ -41,6 +45,19 @@ t.test("a copy of a node finds the one that runs, which is told where the copy i
   await t.rejects(refuseTwinAt(address, { dataDirectory: "/copy", identity, signal }), {
     code: "forbidden",
   });
+
+  const data = shortDirectory(t);
+  writeFileSync(join(data, "address"), address);
+  mkdirSync(join(data, "raft"));
+  met.length = 0;
+  {
+    using _running = lockDirectory(join(data, "raft"));
+    await t.rejects(refuseTwin(data, { identity, signal }), { message: /change its flags/ });
+    t.strictSame(met, [], "the directory of the one that runs is no copy");
+  }
+  await t.rejects(refuseTwin(data, { identity, signal }), { message: /was copied/ });
+  t.strictSame(met, [`${data} on ${hostname()}`]);
+
   await network[Symbol.asyncDispose]();
   t.equal(await meetsTwin(identity, { address, where, signal }), false, "it may take its place");
 });

@@ -6,6 +6,8 @@ import { type Clock, CodedError, type NodeId, type ReadableCell } from "../../ke
 import type { Identity } from "../../network/io/identity.ts";
 import { writeSecretFile } from "../../network/io/secret-file.ts";
 import { meetsTwin } from "../../network/io/twin.ts";
+import { isDirectoryInUse } from "../../raft/io/directory-lock.ts";
+import { pathsOf } from "../paths.ts";
 
 /** Where others reach this node, as was agreed last: known before the log is read. */
 const fileName = "address";
@@ -41,7 +43,16 @@ export async function refuseTwin(
 ): Promise<void> {
   const file = join(dataDirectory, fileName);
   if (!existsSync(file)) return;
-  await refuseTwinAt(readFileSync(file, "utf8"), { ...options, dataDirectory });
+  const address = readFileSync(file, "utf8");
+  if (!isDirectoryInUse(pathsOf(dataDirectory).log))
+    return await refuseTwinAt(address, { ...options, dataDirectory });
+  // Told of a copy, the daemon that runs would have somebody delete its only data.
+  const { identity, signal } = options;
+  if (!(await meetsTwin(identity, { address, where: undefined, signal }))) return;
+  throw new CodedError(
+    "forbidden",
+    `The daemon of this node runs already, with ${dataDirectory}. To change its flags, stop it and start it with them; for an installed service, give them to \`install\`.`,
+  );
 }
 
 /** The same for a daemon that runs: the one at the agreed address is the node. */

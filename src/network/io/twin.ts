@@ -42,9 +42,9 @@ export function isTwin(
 }
 
 /**
- * Whether a daemon with this very identity runs at that address already. It is told who asks, so
- * that it can say where its data was copied to. Nobody connects as itself to itself: this goes
- * under a name that is made up for it.
+ * Whether a daemon with this very identity runs at that address already. It is told `where` its
+ * data was copied to, if it was. Nobody connects as itself to itself: this goes under a name that
+ * is made up for it.
  */
 export async function meetsTwin(
   identity: Identity,
@@ -54,7 +54,7 @@ export async function meetsTwin(
     signal,
   }: {
     readonly address: string;
-    readonly where: string;
+    readonly where: string | undefined;
     readonly signal: AbortSignal;
   },
 ): Promise<boolean> {
@@ -71,6 +71,7 @@ export async function meetsTwin(
   try {
     const connection = await host.dial(peerAddress(address), { signal: bounded });
     if (connection.remotePeer.toString() !== identity.nodeId) return false;
+    if (where === undefined) return true;
     const signature = nodeSigner(identity).sign(twinWords(speaker, where));
     const request: JoinRequest = { kind: "twin", where, signature };
     // A daemon of an earlier version does not understand it; that it is there is what counts.

@@ -32,6 +32,16 @@ export function lockDirectory(directory: string): Disposable {
   };
 }
 
+/** Whether somebody holds the lock at this moment. */
+export function isDirectoryInUse(directory: string): boolean {
+  try {
+    using _lock = lockDirectory(directory);
+    return false;
+  } catch (error) {
+    return codeOf(error) === "directory_in_use";
+  }
+}
+
 function refusal(cause: unknown, directory: string, path: string): StorageError {
   if (codeOf(cause) === "ERR_SQLITE_ERROR" && messageOf(cause).includes("locked")) {
     return new StorageError(
