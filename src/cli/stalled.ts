@@ -20,6 +20,9 @@ const usualImageCheck = {
 /** An image may be large and the line to it thin. */
 const pullMs = 600_000;
 
+/** What a service goes through before its next task serves. Each has its own time. */
+const stage = { noTask: 0, image: 1, start: 2 } as const;
+
 /**
  * Notices that services that are waited for do not come any further. What counts is the best
  * that was reached: a task that starts and dies, over and over, is no progress.
@@ -28,6 +31,8 @@ export class StallWatch {
   readonly #session: Session;
   readonly #namespace: string;
   readonly #best = new Map<string, number>();
+  /** The furthest that was seen since the service last did better. */
+  readonly #stages = new Map<string, number>();
   #advancedAt: number;
   #lookedAt = 0;
 
@@ -49,6 +54,7 @@ export class StallWatch {
       const best = this.#best.get(service.name);
       if (best !== undefined && score <= best) continue;
       this.#best.set(service.name, score);
+      this.#stages.delete(service.name);
       this.#advancedAt = now;
     }
     const waitedMs = now - this.#advancedAt;
@@ -70,8 +76,8 @@ export class StallWatch {
     const waiting = tasks.filter(
       (task) => isWaitedFor(task) && !(isJob && task.status === "failed"),
     );
-    if (waiting.length === 0) return;
     const { name } = service;
+    if (waiting.length === 0) return void this.#reach(name, stage.noTask);
     // A first deployment, all of which has failed: an update decides for itself how it goes on.
     const isOver =
       staysDown(service) &&
@@ -84,6 +90,7 @@ export class StallWatch {
     );
     if (isHopeless) throw notStayingUp(service, waiting);
     const isPulling = waiting.some(({ status }) => status === "preparing");
+    if (this.#reach(name, isPulling ? stage.image : stage.start)) return;
     const limitMs = isPulling ? pullMs : startMs + provingMs(service, waiting);
     if (waitedMs < limitMs) return;
     const seconds = Math.round(waitedMs / 1_000);
@@ -92,6 +99,14 @@ export class StallWatch {
       "timed_out",
       `${name} has come no further for ${seconds} s: ${service.updated} of ${service.desired} run.${wayOn(service, waiting)}`,
     );
+  }
+
+  /** Whether that is further than it was seen before, which counts as progress. */
+  #reach(name: string, reached: number): boolean {
+    const before = this.#stages.get(name) ?? reached;
+    this.#stages.set(name, Math.max(before, reached));
+    if (reached > before) this.#advancedAt = this.#session.now();
+    return reached > before;
   }
 }
 

@@ -4,7 +4,7 @@ import { StallWatch } from "../../src/cli/stalled.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { quietSession, serviceView, taskView } from "./views.ts";
 
-/** A watch over tasks that stay as they are, looked at every second of a clock that is turned. */
+/** A watch over these tasks, looked at every second of a clock that is turned. */
 function watching(tasks: readonly TaskView[]) {
   let nowMs = 0;
   const client = new ApiClient({
@@ -96,6 +96,24 @@ t.test("an image that is being pulled, and tasks that come one by one, have time
     return serviceView({ desired: 10, running: updated, updated });
   };
   await t.resolves(steady(500, at));
+});
+
+t.test("the wait for a dependency or an image is not taken from the time to start", async (t) => {
+  const tasks: TaskView[] = [];
+  const look = watching(tasks);
+  await look(900, () => serviceView());
+  tasks[0] = taskView({ status: "preparing" });
+  await look(500, () => serviceView());
+  tasks[0] = taskView();
+  await t.resolves(look(55, () => serviceView()));
+  tasks[0] = taskView({ status: "preparing" });
+  await look(20, () => serviceView());
+  tasks[0] = taskView();
+  await t.rejects(
+    look(6, () => serviceView()),
+    { code: "timed_out" },
+    "to go back and forth is no progress",
+  );
 });
 
 t.test("what ends well over and over is told how to run once", async (t) => {
