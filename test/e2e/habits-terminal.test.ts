@@ -15,11 +15,22 @@ t.test("at a terminal, exec reaches a plain process, which has none to give", as
   const file = join(directory, "compose.yaml");
   writeFileSync(file, JSON.stringify({ name: "shop", services: { web } }));
   t.match(await node.skein("up", "-f", file), { status: 0 });
-  const person = [join(import.meta.dirname, "in-terminal.py"), "[]"];
+  const terminal = join(import.meta.dirname, "in-terminal.py");
   const exec = (...args: readonly string[]) =>
-    capture("python3", [...person, skein, "--host", node.socketPath, "exec", ...args]);
+    capture("python3", [terminal, "[]", skein, "--host", node.socketPath, "exec", ...args]);
 
   t.match(await exec("web", "echo", "hello"), { status: 0, stdout: /^hello/ });
   t.match(await exec("-t", "web", "ls"), { status: 125, stdout: /leave -t out/ });
   await node.skein("down", "-f", file);
+
+  await t.test("the login that a failed pull names asks for what Docker has not", async (t) => {
+    const answers = JSON.stringify([
+      { after: "User name", keys: "ann\n" },
+      { after: "Password", keys: "hush\n" },
+    ]);
+    const login = [skein, "--host", node.socketPath, "registry", "login", "127.0.203.1:5000"];
+    const outcome = await capture("python3", [terminal, answers, ...login]);
+    t.match(outcome, { status: 0, stdout: "is stored for all namespaces" });
+    t.notMatch(outcome.stdout, "hush");
+  });
 });

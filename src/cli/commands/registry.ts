@@ -49,13 +49,17 @@ export async function logIn(
 async function loginFrom(
   session: Session,
   registry: string,
-  { username, passwordStdin }: LoginOptions,
+  options: LoginOptions,
 ): Promise<RegistryLogin> {
+  const { passwordStdin } = options;
+  let { username } = options;
   const whole = `skein registry login ${registry} -u NAME --password-stdin`;
   if (username === undefined && !passwordStdin) {
     const known = await dockerLoginFor(session, registry);
     if (known !== undefined) return known;
-    throw new CliError("usage", `Docker has no login to ${registry} here. Give one: ${whole}`);
+    if (session.ask === undefined)
+      throw new CliError("usage", `Docker has no login to ${registry} here. Give one: ${whole}`);
+    username = (await session.ask(`User name at ${registry}: `)).trim();
   }
   if (!username || !(passwordStdin || process.stdin.isTTY))
     throw new CliError("usage", `A login needs a name and a password: ${whole}`);
