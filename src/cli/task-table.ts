@@ -67,7 +67,7 @@ export function taskTable(
       age(task.createdAt, nowMs),
       transfer?.totalBytes || (transfer && task.message === "")
         ? transferText(transfer)
-        : `${runText(task)} ${messageText(task)}`.trim(),
+        : `${runText(task) || revisionText(task, service)} ${messageText(task)}`.trim(),
     ];
   });
   return table(headings, [...rows, ...services.flatMap((each) => unplacedRows(each, tasks))], {
@@ -84,6 +84,11 @@ function isAwaited(
   const successors = service?.pending.length ? [service] : [];
   const users = task.status === "preparing" ? [task, ...task.containers] : successors;
   return node === task.node && users.some((user) => user.image === image);
+}
+
+/** While two versions serve, as beside a canary: which one this is. */
+function revisionText({ revision }: TaskView, service: ServiceView | undefined): string {
+  return service?.job === null && service.running > service.updated ? `Revision ${revision}.` : "";
 }
 
 function messageText({ throttledPercent, message }: TaskView): string {

@@ -187,3 +187,18 @@ t.test("run asks a person before it takes a service for an image", async (t) => 
   await t.resolves(noted("web:1", async () => ""));
   await t.resolves(noted("nginx:1", undefined));
 });
+
+t.test("Beside a canary each task tells its revision", async (t) => {
+  const tasks = [taskView({ revision: 2 }), taskView({ name: "web.2", slot: 2 })];
+  const shown = (updated: number) =>
+    taskTable(tasks, [serviceView({ revision: 2, running: 2, updated })], [], 0);
+  t.match(shown(1), /web\.1 .*Revision 2\.\nweb\.2 .*Revision 1\./);
+  t.notMatch(shown(2), "Revision");
+});
+
+t.test("To promote without a namespace is told what else that may mean", async (t) => {
+  await t.rejects(promote(sessionWith({}), "web", {}), {
+    code: "usage",
+    message: /--to prod\n.*rollout resume.*skein voters/,
+  });
+});

@@ -178,6 +178,8 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
     "ls -o yaml": "ls --json",
     "service update --force --image web:2 web": "up",
     "job run web.nomad.hcl": "up",
+    "rollout promote web": "rollout resume web",
+    "rollout abort web": "rollback web",
     "login -u me -p hush registry.test": "registry login -u me --password-stdin registry.test",
   };
   for (const [typed, ours] of Object.entries(cases)) {

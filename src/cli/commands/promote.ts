@@ -21,7 +21,12 @@ export async function promote(
   text: string,
   { from, to, all = false, yes = false, dryRun = false, detach = false }: PromoteOptions,
 ): Promise<void> {
-  if (to === undefined) throw new CliError("usage", "Say where to, for example: --to prod");
+  if (to === undefined) {
+    throw new CliError(
+      "usage",
+      "Say to which namespace, for example: --to prod\nA canary goes on with `rollout resume`. For the machines that vote, see: skein voters",
+    );
+  }
   const { client, signal, output } = session;
   const place = from === undefined ? session : { ...session, client, namespace: from };
   const { namespace, name } = await findService(place, text);

@@ -66,6 +66,8 @@ export const kubectl: Tool = {
     same(`rollout pause [${workloads}] SERVICE`, "rollout pause SERVICE"),
     same(`rollout resume [${workloads}] SERVICE`, "rollout resume SERVICE"),
     near(`rollout status [${workloads}] SERVICE`, "inspect SERVICE", waits),
+    near("rollout promote SERVICE", "rollout resume SERVICE", "A canary that waits is let go on."),
+    near("rollout abort SERVICE", "rollback SERVICE", "An update is ended by going back."),
     near("wait --for=CONDITION [ARGS...]", "ls", waits),
     same("delete -f|--filename=FILE", "down -f FILE"),
     same(`delete ${workloads}|${jobs}|${cronJobs} SERVICE...`, "rm SERVICE..."),
