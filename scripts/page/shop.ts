@@ -163,7 +163,7 @@ export class Shop implements AsyncDisposable {
     this.#over.abort();
     // Tasks outlive their daemons, and only a quorum can end them.
     await Promise.allSettled(
-      this.nodes.filter(({ pid }) => pid === undefined).map((node) => node.start(undefined)),
+      this.nodes.map(async (node) => (await node.get("/v1/status")) ?? node.start(undefined)),
     );
     const isEmpty = await this.#empty();
     await Promise.all(this.nodes.map((node) => node.remove()));

@@ -46,7 +46,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
   const opened = new AsyncDisposableStack();
   t.teardown(async () => {
     await opened.disposeAsync();
-    if (n1.pid === undefined) await n1.start(undefined);
+    if ((await n1.get("/v1/status")) === undefined) await n1.start(undefined);
     await n1.skein("down", "-n", "shop");
     for (const node of nodes) await node.remove();
   });
