@@ -90,9 +90,10 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
 
   await t.test("the command says what is wrong with its port", { timeout }, async (t) => {
     const { port } = new URL(firstAddress);
-    const taken = await n1.skein("ui", "--web", "--port", port);
+    const skein = n1.skein.bind(n1);
+    const taken = await skein("ui", "--web", "--port", port);
     t.match(taken, { status: 2, stdout: /^$/, stderr: `--port: ${port} is in use` });
-    t.match(await n1.skein("ui", "--web", "--port", "65536"), { status: 2, stderr: /is no port/ });
+    t.match(await skein("ui", "--web", "--port", "65536"), { status: 2, stderr: /is no port/ });
   });
 
   await t.test("[A8] find out why a task waits, and mend it", { timeout }, async (t) => {
