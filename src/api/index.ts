@@ -22,8 +22,7 @@ export type { CreatedToken, RecoveryView, StatusView, TokenView, Whoami } from "
 export type { Handlers, RouteName, routes } from "./contract.ts";
 export type { BundleFile, LogLevelsView } from "./debug-views.ts";
 export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
-export { consolePath, maxConsoleFrameBytes, maxRequestBytes, metricsPaths } from "./endpoints.ts";
-export { routeNames } from "./endpoints.ts";
+export { consolePath, maxRequestBytes, metricsPaths, routeNames } from "./endpoints.ts";
 export type { AskerView, EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
 export type { FigureHistory, Figures, FiguresView } from "./figure-views.ts";
 export type { FirewallView, OpenPort } from "./firewall-views.ts";

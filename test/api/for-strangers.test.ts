@@ -13,7 +13,11 @@ const specWith = (environment: Record<string, string>) =>
   });
 const revisions = [{ A: "earlier" }, { A: "blueberry", USER: "postgres", B: "a1b2c3d4e5f6" }];
 const state = applyAll(
-  revisions.map((environment) => ({ kind: "put_services", specs: [specWith(environment)], nowMs: 0 })),
+  revisions.map((environment) => ({
+    kind: "put_services",
+    specs: [specWith(environment)],
+    nowMs: 0,
+  })),
   clusterOf("n1"),
 );
 

@@ -69,11 +69,13 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
       environment: { COLOUR: value },
       labels: { note: needle.label },
       expose: ["80"],
-      "x-ingress": [{
-        host: "shop.localhost",
-        port: 80,
-        request_headers: { "X-Note": needle.header },
-      }],
+      "x-ingress": [
+        {
+          host: "shop.localhost",
+          port: 80,
+          request_headers: { "X-Note": needle.header },
+        },
+      ],
       healthcheck: {
         test: `cat ${directory}/probed; false ${needle.probe}`,
         interval: "1s",

@@ -27,7 +27,10 @@ export async function portForward(
   const task = await findTask(session, name);
   if (task.status !== "running") {
     const key = `${task.namespace}/${task.service}`;
-    throw new CliError("conflict", `${task.name} does not run, it is ${task.status}. See: skein ps ${key}`);
+    throw new CliError(
+      "conflict",
+      `${task.name} does not run, it is ${task.status}. See: skein ps ${key}`,
+    );
   }
   const isOfService = (await splitTaskName(session, name)).task === undefined;
   const target = new Target(session, task, { isOfService });
