@@ -59,6 +59,10 @@ const readers: readonly (readonly [RegExp, (said: Said, groups: Groups) => Failu
     notListening,
   ],
   [/^The image \S+ |^No machine that answers has this build|has no container images/, noImage],
+  [
+    /(?:^|cannot be started: (?:.*?: )??)(?<words>(?:exec: "|The command (?!ended |\S+ is missing)).*)/s,
+    noProgram,
+  ],
 ];
 
 function outOfMemory({ template, node, isRepeated }: Said, { name }: Groups): Failure {
@@ -141,7 +145,7 @@ export function noImage({ message }: Pick<Said, "message">): Failure {
   const isLogin = command?.includes("login") === true;
   const [what = "", advice] = first.split(/: (?=give )/);
   const cause = clause(what)
-    .replace(/^the image (\S+)/, (_, image: string) => `the image ${withoutPin(image)}`)
+    .replace(/(?<=^the image |images, and )\S+/, withoutPin)
     .replace(" is not on this machine and cannot", " cannot");
   const remedy = isLogin
     ? "Correct the image's name, or, if it is private, give the cluster a login for its registry."
@@ -156,10 +160,19 @@ export function noImage({ message }: Pick<Said, "message">): Failure {
   };
 }
 
+/** What quotes a command stays in one piece, so that it can be hidden from who may not see it. */
+function noProgram(_: Said, { words = "" }: Groups): Failure {
+  return {
+    reason: "start_failed",
+    predicate: () => `cannot start: ${clause(words.replace(/: unknown\.?$/, ""))}`,
+    remedy:
+      "Correct command or entrypoint in the service's file, or the image, and deploy again: the first item has to be a program that can be run.",
+  };
+}
+
 function notStarted({ message, node }: Said): Failure {
   const text = message.replace(/^The container \S+ cannot be started: /, "");
-  // What quotes a command stays in one piece, so that it can be hidden from who may not see it.
-  const [first = "", ...others] = /"|^The command /.test(text) ? [text] : sentencesOf(text);
+  const [first = "", ...others] = text.includes('"') ? [text] : sentencesOf(text);
   // Most say what helps: in their last sentence, or behind their last colon.
   const [what = "", advice] = first.split(/: (?=(?:free|leave|name|give|make) )/);
   const remedy = advice ?? others.at(-1);

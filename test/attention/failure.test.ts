@@ -4,6 +4,8 @@ import type { Scope } from "../../src/api/roles/scope.ts";
 import { sentenceFor } from "../../src/api/roles/sentences.ts";
 import { failureOf, isInterruption } from "../../src/attention/failure.ts";
 import { notFound } from "../../src/runtime/io/docker-images.ts";
+import { resolveArgv } from "../../src/runtime/io/process-command.ts";
+import { notStartedReason } from "../../src/scheduler/reasons.ts";
 import { template } from "../builders.ts";
 
 /** In the agent's own words, so that a change of them shows here. */
@@ -56,6 +58,22 @@ t.test("what a node says of a task becomes a cause and a remedy", async (t) => {
       "Free it, or publish another.",
     ],
     [
+      'The container c cannot be started: failed to create shim task: OCI runtime create failed: exec: "serve": executable file not found in $PATH: unknown',
+      "start_failed",
+      'cannot start: exec: "serve": executable file not found in $PATH',
+      "Correct command or entrypoint in the service's file, or the image, and deploy again: the first item has to be a program that can be run.",
+    ],
+    [
+      `The process runtime has no container images, and web:1@sha256:${"a".repeat(64)} is neither a folder nor a program of this machine: give a path.`,
+      "image_unavailable",
+      "cannot start: the process runtime has no container images, and web:1 is neither a folder nor a program of this machine",
+    ],
+    [
+      "The command unshare is missing: install util-linux.",
+      "start_failed",
+      "cannot start: the command unshare is missing: install util-linux",
+    ],
+    [
       "Something new of a later version.",
       "start_failed",
       "cannot start: something new of a later version",
@@ -76,9 +94,28 @@ t.test("what is hidden from a viewer in a task's message is hidden in a cause", 
     "The container is unhealthy: GET /up?key=hunter2 answered with status 500.",
     'The container c cannot be started: exec: "run. With hunter2": not found',
     "The command run. With hunter2 is not an executable file of this machine.",
+    "The command run hunter2. Then: give hunter2 is not an executable file of this machine.",
+    'The container c cannot be started: exec: "run: give hunter2": not found',
+    "The command run hunter2 and what was cut o",
   ]) {
     const words = told(message);
     t.match(words.join(), "hunter2");
     t.notMatch(words.map((each) => sentenceFor(viewer, each)).join(), "hunter2");
   }
+});
+
+t.test("a command is hidden from a viewer also where its sentence was cut off", async (t) => {
+  const viewer = { seesValues: false, isWholeCluster: true } as Scope;
+  const message = `The command run hunter2 ${"x".repeat(600)} is not an executable file.`;
+  t.equal(
+    sentenceFor(viewer, notStartedReason("n3", message)),
+    "Failed: it could not be started on n3: The command <hidden by skein>",
+  );
+});
+
+t.test("a plain process that has no program is told of without its arguments", async (t) => {
+  const slipped = { ...template(), image: "/usr/bin", command: ["serve --password hunter2"] };
+  await t.rejects(resolveArgv(slipped, {}), {
+    message: "The command serve … is not an executable file of this machine.",
+  });
 });

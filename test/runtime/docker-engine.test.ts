@@ -47,6 +47,10 @@ t.test(
         'runc create failed: exec: "redis-server …": executable file not found in $PATH',
       ],
       [
+        'exec: "/bin/a --key hunter2": stat /bin/a --key hunter2: no such file or directory: unknown',
+        'exec: "/bin/a …": stat /bin/a …: no such file or directory: unknown',
+      ],
+      [
         "executable file `redis-server --requirepass hunter2` not found",
         "executable file `redis-server …` not found",
       ],

@@ -20,6 +20,8 @@ const quotations: readonly RegExp[] = [
   // The engine may repeat the command, and a sentence may be cut off within it.
   /(\bexec: )".*?(?=: (?:executable file not found|no such file|permission denied)|$)/gs,
   /(\bThe command ).*(?= is not an executable)/gis,
+  // The same, where it was cut off before its verb.
+  /((?:^|: )The command )(?!ended |\S+ is missing|.* is not an executable).+/is,
   /(\bGET [^\s?]*\?)\S+/g,
 ];
 

@@ -167,13 +167,15 @@ export function engineStatusOf(error: unknown): number | undefined {
 
 /** The words around a program that is not there, as runc and crun have them. */
 const missingProgram = /((?:exec: "|executable file `)[^\s"`]+)\s(?:\\.|[^"`\\])*/g;
+/** Of one that is named by its path, runc says it all a second time. */
+const missingPath = /(…": stat \S+)\s.*(?=: (?:no such file|not a directory|file name too long))/s;
 
 /**
  * A whole line where a program is expected is a common slip, and engines repeat it, with the
  * passwords that may be among its arguments, for everybody to see.
  */
 export function withoutArguments(text: string): string {
-  return text.replace(missingProgram, "$1 …");
+  return text.replace(missingProgram, "$1 …").replace(missingPath, "$1 …");
 }
 
 /** The engine's own words, without what the client puts around them. */

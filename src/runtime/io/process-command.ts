@@ -118,9 +118,10 @@ export async function resolveArgv(
   }
   const path = await resolveProgram(name, imageFolder, environment["PATH"] ?? defaultPath);
   if (path === undefined) {
+    // A whole line where a program is expected is a common slip, and may hold a password.
     throw new RuntimeError(
       "invalid_request",
-      `The command ${name} is not an executable file of this machine.`,
+      `The command ${name.replace(/\s.*/s, " …")} is not an executable file of this machine.`,
     );
   }
   return { argv: [path, ...rest], imageFolder };
