@@ -14,6 +14,8 @@ export interface ApiTransport {
     /** JSON, or the bytes of a piece. */
     readonly body: string | Bytes | undefined;
     readonly signal: AbortSignal;
+    /** Is answered as a viewer would be, whatever the connection allows. */
+    readonly isAsViewer?: boolean;
     /** Called when the request has left. */
     readonly onSent: () => void;
   }): Promise<Answer>;

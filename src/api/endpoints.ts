@@ -125,3 +125,6 @@ export const consolePath = "/v1/console";
 export const consoleProtocol = "skein-console/1";
 /** The most that any frame of a console has: of a request with many arguments. */
 export const maxConsoleFrameBytes = 256 * 1024;
+
+/** With the value `viewer`, a request does without all rights above that role. */
+export const roleHeader = "skein-role";

@@ -11,6 +11,7 @@ import { decodeConsoleFrame, encodeConsoleFrame } from "../../src/api/console.ts
 import type { Handlers } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
 import { startApiServer } from "../../src/api/io/server.ts";
+import type { Surroundings } from "../../src/api/roles/guard.ts";
 import { silentLogger, taskId } from "../../src/kernel/index.ts";
 import { systemClock as clock } from "../../src/kernel/io/system.ts";
 import { BrowserDoor } from "../../src/web/io/browser-door.ts";
@@ -33,6 +34,8 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
   } as unknown as Handlers;
   const server = await startApiServer({
     ...{ handlers, socketPath, logger: silentLogger },
+    // A role alone is judged without them.
+    surroundings: {} as Surroundings,
     ...(hasDoor && {
       access: { refusalOf, grantOf: () => ({ role: "admin" }), watch: () => () => undefined },
       front: new BrowserDoor({ door: { takes: "token", nodeId: "n1" }, refusalOf }),
@@ -171,13 +174,18 @@ t.test("the relay takes a ticket once, and answers to no name but loopback's", a
   }
 });
 
-t.test("a relay that only reads passes on no change and no console", async (t) => {
-  const { ask, signIn, echo, origin, pass } = await atRelay(t, true);
-  const { session } = await signIn(pass());
-  t.equal((await ask("GET", "/v1/tokens", session)).status, 200);
-  t.match(await ask("DELETE", "/v1/tokens/a1", session), { status: 403, text: /--read-only/ });
-  await t.rejects(echo({ ...session, origin }), /403/);
-});
+t.test(
+  "a relay that only reads asks as a viewer, and passes on no change and no console",
+  async (t) => {
+    const { ask, signIn, echo, origin, pass } = await atRelay(t, true);
+    const { session } = await signIn(pass());
+    for (const path of ["/v1/tokens", "/v1/backup"]) {
+      t.match(await ask("GET", path, session), { status: 403, text: /is viewer/ });
+    }
+    t.match(await ask("DELETE", "/v1/tokens/a1", session), { status: 403, text: /--read-only/ });
+    await t.rejects(echo({ ...session, origin }), /403/);
+  },
+);
 
 t.test("the page's files need no token, are compressed, and can be kept", async (t) => {
   const { ask } = await atDaemon(t);

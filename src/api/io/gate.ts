@@ -1,7 +1,8 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import { type Asked, authorOf } from "../../cluster/index.ts";
+import { type Asked, authorOf, type Grant } from "../../cluster/index.ts";
 import type { ApiAccess, TokenUse } from "../access.ts";
+import { roleHeader } from "../endpoints.ts";
 import { ApiError } from "../problem.ts";
 import type { Guard, Surroundings } from "../roles/guard.ts";
 
@@ -39,12 +40,19 @@ export class Gate {
 
   /** Undefined for an admin, so that a daemon that has no other clients never loads the rules. */
   async guardOf(request: IncomingMessage): Promise<Guard | undefined> {
-    if (this.#access === undefined) return undefined;
-    const grant = this.#access.grantOf(this.tokenIdOf(request) ?? "");
-    if (grant === undefined) throw new ApiError("unauthorized", "The token was revoked.");
+    const grant = this.#grantOf(request);
     if (grant.role === "admin") return undefined;
     if (this.#surroundings === undefined) throw new ApiError("forbidden", "This is for admins.");
     const { Guard } = await import("../roles/guard.ts");
     return new Guard(grant, this.#surroundings);
+  }
+
+  #grantOf(request: IncomingMessage): Grant {
+    const own: Grant | undefined =
+      this.#access === undefined
+        ? { role: "admin" }
+        : this.#access.grantOf(this.tokenIdOf(request) ?? "");
+    if (own === undefined) throw new ApiError("unauthorized", "The token was revoked.");
+    return request.headers[roleHeader] === "viewer" ? { ...own, role: "viewer" } : own;
   }
 }

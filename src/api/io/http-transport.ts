@@ -5,7 +5,7 @@ import { codeOf, messageOf } from "../../kernel/index.ts";
 import { http } from "../../kernel/io/http.ts";
 import type { Answer, ApiTransport } from "../client.ts";
 import type { ConsoleStream } from "../console-link.ts";
-import { consolePath, consoleProtocol } from "../endpoints.ts";
+import { consolePath, consoleProtocol, roleHeader } from "../endpoints.ts";
 import { problemFrom } from "../problem.ts";
 import { FrameSocket } from "./frame-socket.ts";
 import { bytesOf, linesOf, pour } from "./http-bodies.ts";
@@ -178,7 +178,7 @@ function unpooled({ createConnection }: RequestOptions): RequestOptions {
 async function sendWith(
   request: typeof http.request,
   connection: RequestOptions,
-  { method, path, body, signal, onSent }: Parameters<ApiTransport["send"]>[0],
+  { method, path, body, isAsViewer, signal, onSent }: Parameters<ApiTransport["send"]>[0],
   {
     where,
     describe,
@@ -188,6 +188,7 @@ async function sendWith(
     ...connection.headers,
     // Without it a daemon answers as to a client of version 0.1.
     "user-agent": "skein",
+    ...(isAsViewer && { [roleHeader]: "viewer" }),
     ...(typeof body === "string" && {
       "content-type": "application/json",
       "content-length": Buffer.byteLength(body),

@@ -16,7 +16,7 @@ type RelayOptions = {
   readonly transport: ApiTransport;
   /** 0: any that is free. */
   readonly port: number;
-  /** Passes on no change and no console, whatever the connection would allow. */
+  /** Passes on no change, no console and no value, whatever the connection would allow. */
   readonly isReadOnly: boolean;
   /** Told the address with which one browser can sign in; and the next, when one has. */
   readonly onAddress: (address: string) => void;
@@ -51,7 +51,7 @@ export async function startRelay(options: RelayOptions): Promise<AsyncDisposable
     checkHost(request);
     if (await door.answer(request, response)) return;
     admit(request);
-    await passOn(request, response, transport);
+    await passOn(request, response, options);
   };
   const upgrade = async (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     checkHost(request);
@@ -107,12 +107,13 @@ function untilClosed(connection: ServerResponse | Duplex): AbortSignal {
 async function passOn(
   request: IncomingMessage,
   response: ServerResponse,
-  transport: ApiTransport,
+  { transport, isReadOnly: isAsViewer }: RelayOptions,
 ): Promise<void> {
   const { method = "GET", url: path = "" } = request;
   const signal = untilClosed(response);
   const body = await bodyOf(request);
-  const answer = await transport.send({ method, path, body, signal, onSent: () => undefined });
+  const onSent = () => undefined;
+  const answer = await transport.send({ method, path, body, isAsViewer, signal, onSent });
   response.writeHead(answer.status, dataHeaders).flushHeaders();
   await pipeline(answer.bytes ?? [], response);
 }
