@@ -20,7 +20,8 @@ const memberReasons = {
 const memberTexts: Readonly<Record<MemberStatus, string>> = {
   alive: "answers again.",
   suspect: "does not answer; it gets no traffic.",
-  failed: "does not answer for too long: it was given up, its tasks start elsewhere.",
+  failed:
+    "does not answer for too long: it was given up; with a quorum, its tasks start elsewhere.",
   left: "has left: its daemon was stopped.",
 };
 

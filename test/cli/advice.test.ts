@@ -3,6 +3,8 @@ import { commandAt } from "../../src/cli/command-tree.ts";
 import { remove, scale, steer } from "../../src/cli/commands/change.ts";
 import { drainNode } from "../../src/cli/commands/node.ts";
 import { promote } from "../../src/cli/commands/promote.ts";
+import { logOut } from "../../src/cli/commands/registry.ts";
+import { urlMeantBy } from "../../src/cli/commands/route.ts";
 import { listServices } from "../../src/cli/commands/see.ts";
 import { findNamed, findTask } from "../../src/cli/find-task.ts";
 import { makeProgram } from "../../src/cli/program.ts";
@@ -201,4 +203,16 @@ t.test("To promote without a namespace is told what else that may mean", async (
     code: "usage",
     message: /--to prod\n.*rollout resume.*skein voters/,
   });
+});
+
+t.test("why takes an address with a port for a URL", async (t) => {
+  t.equal(await urlMeantBy(sessionWith({}), "localhost:9090"), "http://localhost:9090/");
+  t.equal(await urlMeantBy(sessionWith({}), "10.0.0.1:81/a"), "http://10.0.0.1:81/a");
+  t.equal(await urlMeantBy(sessionWith({}), "web"), undefined);
+});
+
+t.test("logout tells a namespace's login from none at all", async (t) => {
+  const session = sessionWith({ listValues: [{ name: "shop@registry.test", versions: [] }] });
+  await t.rejects(logOut(session, "registry.test"), { message: /has no login that all namespaces share/ });
+  t.match(session.told.join(""), /-n shop/);
 });

@@ -141,6 +141,18 @@ t.test("pull does not let a script believe that a plain up will take a newer ima
   t.match(said.join(""), /: skein up --pull always -f compose.yaml web\n10$/);
 });
 
+t.test("pull does not call an image the newest that it could not look up", async (t) => {
+  const said: string[] = [];
+  const call = async (route: string, { body }: Request) =>
+    route === "applyServices"
+      ? { changes: [], notices: body.pull ? ["No registry says"] : [] }
+      : [];
+  const client = { call } as unknown as Session["client"];
+  const session = quietSession(client, { workingDirectory, print: (text) => said.push(text) });
+  await pull(session, ["web"], { file: ["compose.yaml"] });
+  t.match(said.join(""), /there may be newer ones/);
+});
+
 t.test("logs knows Docker's -n and kubectl's -p from a namespace", async (t) => {
   await t.rejects(
     logs(cluster({ namespace: "50" }).session, ["web"], {}),

@@ -380,7 +380,7 @@ t.test("a pause between attempts is a failure, and no lack of room", async (t) =
   const session = sessionWith({ ...failing, "/v1/events": [failures] });
   await t.rejects(followRollout(session, web, update), {
     code: "failed",
-    message: /tasks of web do not stay up.*\n {2}The image web:2 is not on this machine\.$/,
+    message: /tasks of web do not start, or.*\n {2}The image web:2 is not on this machine\.$/,
   });
 
   const full = whyWaiting("unplaceable", "shop/web.1 is pending: n1: no room.");

@@ -283,7 +283,7 @@ t.test("the Docker runtime", { skip, timeout: 60_000 }, async (t) => {
       const found = await whenContainer(runtime, plain, isUnhealthy, signal);
       t.strictSame(found?.imageHealth, {
         status: "unhealthy",
-        message: "The check of the image ended with exit code 1. no answer",
+        message: "The health check of the image ended with exit code 1. no answer",
       });
 
       const test = { kind: "tcp", port: 80 } as const;

@@ -14,7 +14,7 @@ const serviceKeys = /(?<![\w./:@-])([a-z0-9][\w-]*)\/[\w.-]*\w(?![\w/@-]|:\w)/g;
  * needs a person. The group stays.
  */
 const quotations: readonly RegExp[] = [
-  /((?:The command|The check of the image) ended with exit code -?\d+[.;] ).+/is,
+  /((?:The command|The (?:health )?check of the image) ended with exit code -?\d+[.;] ).+/is,
   /(It ended with status -?\d+[.;] It printed last: ).+/is,
   /(\bhook \d+ \()[^)]*/g,
   // The engine may repeat the command, and a sentence may be cut off within it.

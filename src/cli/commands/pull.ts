@@ -48,13 +48,11 @@ export async function pull(
   const lines = moved.map(
     ({ namespace, name, details }) => `${namespace}/${name}  ${details.join(", ")}\n`,
   );
-  show(
-    session,
-    moved,
-    () =>
-      lines.join("") ||
-      "no newer image is known; machines pull what they lack when a task starts\n",
-  );
+  const isUnsure = fresh.notices.some((notice) => !plain.notices.includes(notice));
+  const noNews = isUnsure
+    ? "not every image could be looked up, so there may be newer ones\n"
+    : "no newer image is known; machines pull what they lack when a task starts\n";
+  show(session, moved, () => lines.join("") || noNews);
   if (moved.length === 0) return;
   const sameFiles = [...projectWords(session, flags), ...names].map(quoted);
   const update = ["skein up --pull always", ...sameFiles].join(" ");

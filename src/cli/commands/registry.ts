@@ -105,12 +105,18 @@ export async function listLogins(session: Session): Promise<void> {
 export async function logOut(session: Session, address: string): Promise<void> {
   const { client, namespace, signal } = session;
   const registry = registryAt(address);
-  for (const other of await loginsOfCluster(session)) {
+  const logins = await loginsOfCluster(session);
+  for (const other of logins) {
     if (other.registry !== registry || other.namespace === null || other.namespace === namespace)
       continue;
     session.note(
       `${other.namespace} has a login of its own. To remove that: skein registry logout ${registry} -n ${other.namespace}\n`,
     );
+  }
+  const scopes = logins.filter((each) => each.registry === registry).map((each) => each.namespace);
+  if (scopes.length > 0 && !scopes.includes(namespace ?? null)) {
+    const which = namespace === undefined ? "that all namespaces share" : `of ${namespace}`;
+    throw new CliError("not_found", `${registry} has no login ${which}.`);
   }
   await client.call("removeValue", {
     params: { kind: "login", name: loginName(registry, namespace) },

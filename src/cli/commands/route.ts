@@ -34,6 +34,7 @@ export async function urlMeantBy(
   { client, signal }: Session,
   text: string,
 ): Promise<string | undefined> {
+  if (/^(?:localhost|[\d.]+):\d+(?:\/|$)/i.test(text)) return URL.parse(`http://${text}`)?.href;
   const url = /^[\w.-]+\.[a-z][\w-]*(?:[:/]|$)/i.test(text) && URL.parse(`http://${text}`);
   if (!url) return undefined;
   const [first = ""] = text.split("/");

@@ -59,7 +59,7 @@ async function refreshed(
   const fresh = await registries.pin(image, { ...options, isFresh: true });
   if (fresh === undefined) {
     options.warn?.(
-      `No registry says what ${image} stands for now, so it is what the cluster has under that name.`,
+      `No registry says what ${image} stands for now, so it is what the cluster has under that name. Its registry does not answer, does not have it, or refuses the login.`,
     );
   } else if (!options.isDryRun) ledger.noteRefresh(fresh, clock.now());
   return fresh;

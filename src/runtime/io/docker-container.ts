@@ -153,7 +153,7 @@ function imageHealthOf({ Health }: Inspection["State"]): Container["imageHealth"
   const message =
     last === undefined || last.ExitCode === 0
       ? ""
-      : `The check of the image ended with exit code ${last.ExitCode}. ${last.Output}`.trim();
+      : `The health check of the image ended with exit code ${last.ExitCode}. ${last.Output}`.trim();
   switch (Health?.Status) {
     case "starting":
     case "healthy":
