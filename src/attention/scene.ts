@@ -102,7 +102,14 @@ export function silentSinceMs(scene: Scene, { id, admittedAtMs }: ClusterNode): 
 }
 
 /** None where the cluster would refuse it, as without an earlier revision. */
-export function wayBack({ state, nowMs }: Scene, key: ServiceKey): readonly Action[] {
+export function wayBack(scene: Scene, key: ServiceKey): readonly Action[] {
+  return revisionBack(scene, key) === undefined ? [] : [rollBack(key)];
+}
+
+/** The one that a roll-back would bring back. */
+export function revisionBack({ state, nowMs }: Scene, key: ServiceKey): number | undefined {
   const command = { kind: "roll_back_service", service: key, nowMs } as const;
-  return apply(state, state.index + 1, command).outcome.kind === "accepted" ? [rollBack(key)] : [];
+  const after = apply(state, state.index + 1, command);
+  if (after.outcome.kind !== "accepted") return undefined;
+  return after.state.services.get(key)?.revisions?.at(-1)?.source;
 }

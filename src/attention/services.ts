@@ -1,11 +1,11 @@
 import { imagesAhead, isAlike, isServing, nodeName, templateOf } from "../cluster/index.ts";
 import { counted } from "../kernel/index.ts";
 import { isJobMode } from "../spec/index.ts";
-import { type Action, logs, restart, resumeRollout, typed, why } from "./actions.ts";
+import { type Action, logs, restart, resumeRollout, rollBack, typed, why } from "./actions.ts";
 import { type Finding, ofService, type Reason } from "./concern.ts";
 import { type FailingPlace, failingPlaces } from "./failing-places.ts";
 import { type Failure, failureOf, noImage } from "./failure.ts";
-import { type Case, isWanted, type Scene, wayBack } from "./scene.ts";
+import { type Case, isWanted, revisionBack, type Scene, wayBack } from "./scene.ts";
 import { byCount, sentence, tasksText } from "./words.ts";
 
 const rolledBackMs = 86_400_000;
@@ -60,7 +60,7 @@ function failingTasks(scene: Scene, found: Case, places: readonly FailingPlace[]
       actions: [
         ...lookingAt(found, failure),
         ...(failure.reason === "task_failed" ? [restart(key)] : []),
-        ...(isRevisionsFault ? wayBack(scene, key) : []),
+        ...(isRevisionsFault ? wayOutOf(scene, found, failure) : []),
       ],
     },
   ];
@@ -80,7 +80,7 @@ function failedUpdate(scene: Scene, found: Case, places: readonly FailingPlace[]
       isServing(status) &&
       !isAlike(service, task.revision, service.revision),
   ).length;
-  const back = wayBack(scene, key);
+  const back = wayOutOf(scene, found, failure);
   const meanwhile =
     old === 0 ? "" : `${counted(old, "older task")} ${byCount(old, "serves", "serve")} meanwhile: `;
   const ways = `mend the cause and deploy again${places.length === 0 ? " or let it go on" : ""}`;
@@ -135,6 +135,18 @@ function rolledBack(scene: Scene, found: Case): Finding[] {
       ],
     },
   ];
+}
+
+/** A roll-back, unless it leads to a revision that does not serve either and failed the same way. */
+function wayOutOf(scene: Scene, found: Case, failure: Failure | undefined): readonly Action[] {
+  const revision = revisionBack(scene, found.key);
+  if (revision === undefined) return [];
+  const serves = found.sightings.some(
+    ({ task, isWell }) =>
+      isWell && isWanted(task) && isAlike(found.service, task.revision, revision),
+  );
+  const before = serves ? undefined : recalled(scene, found, revision);
+  return before !== undefined && before.reason === failure?.reason ? [] : [rollBack(found.key)];
 }
 
 function recalled(scene: Scene, { key, service }: Case, revision: number): Failure | undefined {

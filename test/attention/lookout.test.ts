@@ -210,6 +210,18 @@ t.test("an update that waits for an image that cannot be had says so", async (t)
   t.strictSame(looking.words(), []);
 });
 
+t.test("no roll-back is offered to a revision that failed the same way", async (t) => {
+  const { world, looking, set } = running(replicas(1));
+  world.put({ ...replicas(1), template: template({ image: "web:2" }) });
+  looking.run(60_000);
+  set({ restarts: 3, message: crashed });
+  const offers = (before: string | undefined) => {
+    const { concerns } = new Lookout().look({ ...looking.circumstances, recall: () => before });
+    return concerns[0]?.actions.some(({ kind }) => kind === "rollback");
+  };
+  t.strictSame([offers(undefined), offers(crashed)], [true, false]);
+});
+
 t.test("without a quorum the silent voters are one thing; an election is none", async (t) => {
   const { world, looking } = running(replicas(0));
   const log = { ...leading, leader: undefined, hasQuorum: false };
