@@ -271,15 +271,15 @@ const intents: readonly Draft[] = [
     name: "proposes what is queued under a new name each time",
     seeds: 400,
     file: "intents/intent-desk.ts",
-    find: "await submit(command, { signal, id: proposalId, author }).catch(refusedForGood);",
-    replace: "await submit(command, { signal, author }).catch(refusedForGood);",
+    find: "{ signal, id, ...whoOf(intent), queuedAtMs }",
+    replace: "{ signal, ...whoOf(intent), queuedAtMs }",
   },
   {
     name: "does what it kept for somebody whose token was revoked meanwhile",
     seeds: 400,
     file: "intents/intent-desk.ts",
-    find: "await submit(command, { signal, id: proposalId, author }).catch(refusedForGood);",
-    replace: 'await submit(command, { signal, id: proposalId, author: "" }).catch(refusedForGood);',
+    find: "{ signal, id, ...whoOf(intent), queuedAtMs }",
+    replace: '{ signal, id, author: "", queuedAtMs }',
   },
 ];
 

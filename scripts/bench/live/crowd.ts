@@ -13,7 +13,7 @@ export const fullSize: CrowdSize = { machines: 100, tasks: 5_000, services: 100 
  * scheduler, history, API and proxy are the product's, and the machines' reports are decoded as if
  * gossip had brought them. Any command works against `socketPath`, as `SKEIN_HOST`.
  *
- *     await using crowd = await Crowd.start({ directory, address: "127.0.201.1" });
+ *     await using crowd = await Crowd.start({ directory, address });
  *     await crowd.ask("pace", 2); // two containers a second start again
  *     const { taskId, restarts, atMs } = await crowd.ask("restartOne");
  */

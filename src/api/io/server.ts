@@ -7,6 +7,7 @@ import { z } from "zod";
 import type { Content } from "../../content/index.ts";
 import { type Clock, codeOf, type Logger, messageOf } from "../../kernel/index.ts";
 import { listenPrivately } from "../../kernel/io/private-socket.ts";
+import { longestTimerMs } from "../../kernel/io/system.ts";
 import type { ApiAccess } from "../access.ts";
 import { type Handlers, routes } from "../contract.ts";
 import { endpointOf, maxRequestBytes, type RouteName, routeNames } from "../endpoints.ts";
@@ -244,7 +245,7 @@ async function* unlessStalled(
   stalledMs: number,
 ): AsyncIterable<string> {
   for await (const line of lines) {
-    const timer = setTimeout(() => response.destroy(), stalledMs);
+    const timer = setTimeout(() => response.destroy(), Math.min(stalledMs, longestTimerMs));
     try {
       yield line;
     } finally {

@@ -32,7 +32,7 @@ export class Target {
   async connect(port: number, { signal }: { readonly signal: AbortSignal }): Promise<ByteConsole> {
     const { client, now } = this.#session;
     const untilMs = now() + patienceMs;
-    for (let pauseMs = pauseMinMs; ; pauseMs = Math.min(2 * pauseMs, pauseMaxMs)) {
+    for (let pauseMs = pauseMinMs; ; pauseMs *= 2) {
       const { id } = this.#task;
       try {
         const request = { kind: "connect", taskId: taskId(id), port, stdin: true } as const;
@@ -45,7 +45,7 @@ export class Target {
         if (found !== undefined && found.id !== id) continue;
         // It runs, and it is its port that does not answer.
         if (found !== undefined && code === "unreachable") throw error;
-        await sleep(pauseMs, undefined, { signal });
+        await sleep(Math.min(pauseMs, pauseMaxMs), undefined, { signal });
       }
     }
   }

@@ -1,4 +1,5 @@
 import { type Logger, type LogLevel, logLevels } from "../logger.ts";
+import { longestTimerMs } from "./system.ts";
 
 /** Null: the usual one again. With `forMs`, that comes back by itself. */
 export type LevelChange = { readonly level: LogLevel | null; readonly forMs?: number | undefined };
@@ -29,7 +30,10 @@ export class LevelSwitch {
     this.#inForce = { level: level ?? usual, usual };
     if (level === null || forMs === undefined) return;
     this.#inForce = { level, usual, untilMs: Date.now() + forMs };
-    this.#timer = setTimeout(() => this.set({ level: null }), forMs).unref();
+    this.#timer = setTimeout(
+      () => this.set({ level: null }),
+      Math.min(forMs, longestTimerMs),
+    ).unref();
   }
 
   /** Lets through to a logger that takes everything what the level of the moment allows. */

@@ -1,12 +1,15 @@
 import type { Clock } from "../../kernel/index.ts";
 
+/** A longer timer would end at once; no view waits for weeks. */
+const longestMs = 2 ** 31 - 1;
+
 export const browserClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   sleep: async (ms, { signal }) => {
     signal.throwIfAborted();
     const { promise, resolve } = Promise.withResolvers<unknown>();
-    const timer = setTimeout(resolve, ms);
+    const timer = setTimeout(resolve, Math.min(ms, longestMs));
     signal.addEventListener("abort", resolve);
     await promise;
     clearTimeout(timer);

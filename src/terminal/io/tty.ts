@@ -160,7 +160,7 @@ export class Tty implements Display {
     if (this.#underWay === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onReceipts = resolve;
-    const timer = setTimeout(resolve, this.#givesReceipts ? 3_000 : 500);
+    const timer = this.#givesReceipts ? setTimeout(resolve, 3_000) : setTimeout(resolve, 500);
     await promise;
     clearTimeout(timer);
     this.#onReceipts = undefined;

@@ -128,7 +128,7 @@ export const trials: { readonly [Name in RouteName]: Trial<Name> } = {
   // Its registry is on loopback, where nothing listens.
   isImageServed: {
     role: "deploy",
-    about: ({ namespace }) => ({ query: { namespace, image: "127.0.228.9:1/web" } }),
+    about: ({ namespace }) => ({ query: { namespace, image: "127.0.0.1:1/web" } }),
   },
   offerImage: {
     role: "deploy",
