@@ -166,6 +166,6 @@ function firstDocument(socketPath: string, path: string): Promise<void> {
       const isStream = answer.headers["content-type"]?.includes("ndjson");
       answer.on("data", (chunk) => isStream && chunk.includes("\n") && answer.destroy());
       answer.on("close", resolve);
-    }).on("error", reject);
+    }).on("error", (cause) => reject(new Error(`GET ${path}: ${cause.message}`, { cause })));
   });
 }
