@@ -1,6 +1,9 @@
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
+import { connect } from "node:net";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { capture, DemoNode, request, skein } from "../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../scripts/demo/image.ts";
@@ -148,6 +151,16 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
     );
   });
 
+  await t.test("a client that hangs up at any moment leaves the daemon running", async (t) => {
+    const gets = exchanges.filter(({ method, status }) => method === "GET" && status === 200);
+    const paths = new Map(gets.map(({ url }) => [url.pathname, url.pathname + url.search]));
+    t.ok(paths.has("/v1/events"));
+    for (const path of paths.values()) {
+      for (const afterMs of [0, 0, 1, 1, 2, 4, 8]) await hangUp(n1.socketPath, path, afterMs);
+    }
+    t.ok(await n1.get("/v1/status"));
+  });
+
   await t.test("what differs from the document would be noticed", async (t) => {
     const listed = exchanges.findLast(({ url }) => url.pathname === "/v1/tasks");
     if (listed === undefined) throw new Error("tasks were listed");
@@ -168,4 +181,14 @@ function firstDocument(socketPath: string, path: string): Promise<void> {
       answer.on("close", resolve);
     }).on("error", (cause) => reject(new Error(`GET ${path}: ${cause.message}`, { cause })));
   });
+}
+
+async function hangUp(socketPath: string, path: string, afterMs: number): Promise<void> {
+  const socket = connect(socketPath);
+  await once(socket, "connect");
+  socket.on("error", () => undefined);
+  const head = `GET ${path} HTTP/1.1\r\nHost: daemon\r\nUser-Agent: test\r\n\r\n`;
+  await new Promise((resolve) => socket.write(head, resolve));
+  if (afterMs > 0) await sleep(afterMs);
+  socket.destroy();
 }

@@ -158,10 +158,13 @@ export class ClusterEvents {
     );
     // With what others say already: they may have newer ones, so that less of the own is wanted.
     const isEnough = () => newest.stopsHere();
-    for await (const event of journal.read(sinceMs, { isEnough, signal })) {
-      if (isSelected(event, selection)) newest.add(event);
-    }
-    const unreachable = await asked;
+    const readOwn = async () => {
+      for await (const event of journal.read(sinceMs, { isEnough, signal })) {
+        if (isSelected(event, selection)) newest.add(event);
+      }
+    };
+    // Awaited together: an abort rejects both, and a rejection that nobody awaits ends the process.
+    const [unreachable] = await Promise.all([asked, readOwn()]);
     const found = { events: newest.list(), unreachable, isCut: isCut || newest.isCut };
     return { found, cursors };
   }
