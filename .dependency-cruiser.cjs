@@ -103,7 +103,7 @@ const layers = Object.entries(mayImport).map(([folder, allowed]) => ({
 }));
 
 // Computation only, no IO: these packages may be used anywhere.
-const purePackages = "node_modules/(zod|msgpackr|yaml|preact)/";
+const purePackages = "node_modules/(zod|msgpackr|yaml|preact|get-east-asian-width)/";
 
 module.exports = {
   forbidden: [

@@ -213,6 +213,8 @@ t.test("why takes an address with a port for a URL", async (t) => {
 
 t.test("logout tells a namespace's login from none at all", async (t) => {
   const session = sessionWith({ listValues: [{ name: "shop@registry.test", versions: [] }] });
-  await t.rejects(logOut(session, "registry.test"), { message: /has no login that all namespaces share/ });
+  await t.rejects(logOut(session, "registry.test"), {
+    message: /has no login that all namespaces share/,
+  });
   t.match(session.told.join(""), /-n shop/);
 });

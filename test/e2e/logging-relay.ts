@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, request } from "node:http";
 import { connect, type Socket } from "node:net";
+import { buffer } from "node:stream/consumers";
 
 /** A request and what was answered to it, as far as the client listened. */
 export type Exchange = {
@@ -38,10 +39,15 @@ export async function startLoggingRelay(path: string, socketPath: string) {
         .on("error", () => undefined)
         .pipe(reply.writeHead(answer.statusCode ?? 0, answer.headers));
     });
-    incoming.on("data", (chunk) => {
-      exchange.sent += chunk;
-    });
-    incoming.pipe(outgoing.on("error", () => reply.destroy()));
+    outgoing.on("error", () => reply.destroy());
+    // In one write: a daemon that has all it needs answers and closes, and a later one would fail.
+    buffer(incoming).then(
+      (body) => {
+        exchange.sent = String(body);
+        outgoing.end(body.length > 0 ? body : undefined);
+      },
+      () => outgoing.destroy(),
+    );
     reply.on("close", () => outgoing.destroy());
   });
   server.on("upgrade", (incoming: IncomingMessage, client: Socket) => {
