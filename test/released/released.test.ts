@@ -56,10 +56,29 @@ function directoryOf(t: Test): string {
   return directory;
 }
 
-t.test(`what ${release} has stored opens whole`, async (t) => {
+function unpacked(t: Test, name: string): string {
   const directory = directoryOf(t);
-  const packed = readFileSync(new URL(`${release}.tar.br`, import.meta.url));
+  const packed = readFileSync(new URL(`${name}.tar.br`, import.meta.url));
   spawnSync("tar", ["-x", "-C", directory], { input: brotliDecompressSync(packed) });
+  return directory;
+}
+
+const createViewer = (by: DemoNode) => by.skein("token", "create", "--role=viewer", "--name=wall");
+
+t.test("what was stored under rules 3 opens whole, and gets roles and an audit", async (t) => {
+  const directory = unpacked(t, "rules-3");
+  const before = JSON.parse(readFileSync(join(directory, "before.json"), "utf8"));
+  const [node] = nodesIn(directory);
+  if (node === undefined) throw new Error("no node");
+  await node.start(undefined);
+  await until("the rules are raised", async () => (await createViewer(node)).status === 0);
+  t.has(await node.json("ls", "-n", "shop"), before.services);
+  t.has(await node.json("secret", "ls", "-n", "shop"), before.secrets);
+  t.match((await node.skein("audit")).stdout, /create +token.*\n +name wall/);
+});
+
+t.test(`what ${release} has stored opens whole`, async (t) => {
+  const directory = unpacked(t, release);
   const nodes = nodesIn(directory);
   await Promise.all(nodes.map((node) => node.start(undefined)));
   const [first] = nodes;
@@ -124,13 +143,14 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
     }
   }
 
-  async function refusesNetworks(by: DemoNode): Promise<void> {
+  async function refusesNovelties(by: DemoNode): Promise<void> {
     const file = join(directory, "networks.yaml");
     const services = { web: { image: images[0] }, db: { image: images[0], networks: ["back"] } };
     writeFileSync(file, JSON.stringify({ name: "apart", services, networks: { back: {} } }));
     const { status, stderr } = await by.skein("up", "--detach", "-f", file);
     t.not(status, 0, "a file whose networks keep services apart is refused");
     t.match(stderr, /Upgrade first: n[23] \(0\.1\.0\), n[23] \(0\.1\.0\)\./);
+    t.match((await createViewer(by)).stderr, /Upgrade first: n[23] .*, n[23] /, "and so is a role");
   }
 
   await update(one, 0);
@@ -140,12 +160,13 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
     nodes[index] = next;
     await next.start(undefined);
     await until(`${next.name} is upgraded, and all vote`, () => areWhole(nodes));
-    if (index === 0) await refusesNetworks(next);
+    if (index === 0) await refusesNovelties(next);
     // By the newest, then by the next that is still old.
     await update(nodes[index === 1 ? 2 : index] ?? next, index + 1);
   }
 
   const [first = one] = nodes;
+  await until("roles are known to all", async () => (await createViewer(first)).status === 0);
   const remedies = async () => {
     const status = await first.get<StatusView>("/v1/status");
     return (status?.warnings ?? []).flatMap((text) => /skein (proxy .*)/.exec(text)?.[1] ?? []);
