@@ -3,7 +3,6 @@ import { isKeptAlive, parseRequestHead, type RequestHead } from "../http-head.ts
 import { answerText } from "./answers.ts";
 import { type Phase, patienceOf } from "./client-patience.ts";
 import { ClientWire } from "./client-wire.ts";
-import { reset } from "./direct-io.ts";
 import { type Arrival, dispatch } from "./dispatch.ts";
 import { endWhenSilent } from "./end-when-silent.ts";
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "./exchange.ts";
@@ -43,7 +42,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   get idleSinceMs(): number | undefined {
-    const isIdle = this.#exchange === undefined && this.#socket.writableLength === 0;
+    const isIdle = this.#exchange === undefined && this.#wire.isFlushed;
     return isIdle ? this.#sinceMs : undefined;
   }
 
@@ -59,16 +58,16 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   destroy(): void {
-    this.#socket.destroy();
+    this.#wire.destroy();
   }
 
   checkDeadline(nowMs: number): void {
     const waitedMs = nowMs - this.#sinceMs;
     if (this.#socket.writableLength > 0) {
-      if (waitedMs >= slowReaderTimeoutMs) reset(this.#socket);
+      if (waitedMs >= slowReaderTimeoutMs) this.#wire.reset();
       return;
     }
-    if (this.#phase === "answer" && this.#wire.hasLeft(waitedMs)) reset(this.#socket);
+    if (this.#phase === "answer" && this.#wire.hasLeft(waitedMs)) this.#wire.reset();
     const { ms, refusal } = patienceOf(this.#phase, this.#body);
     if (waitedMs < ms) return;
     if (refusal?.status === 504) this.#arrival.context.failures.note(refusal.message, nowMs);
@@ -106,7 +105,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   tunnelEnded(): void {
-    this.#socket.end();
+    this.#wire.end();
   }
 
   exchangeEnded({ keepsAlive }: { readonly keepsAlive: boolean }): void {
@@ -130,7 +129,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }: ExchangeFailure): void {
     this.#exchange = undefined;
     // Half an answer must not look like a whole one.
-    if (endsAtClose) reset(this.#socket);
+    if (endsAtClose) this.#wire.reset();
     else if (hasAnswered) this.#close();
     else this.#refuse(status, message, fields);
   }
@@ -245,7 +244,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     this.#arrival.context.counters.refusals += 1;
     this.#exchange?.abort(status);
     this.#exchange = undefined;
-    if (this.#wire.hasAnswered) reset(this.#socket);
+    if (this.#wire.hasAnswered) this.#wire.reset();
     else if (this.#socket.writable) this.respond(answerText(status, message, fields));
     this.#close();
   }
@@ -258,12 +257,13 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     const isAllRead =
       this.#wire.take().length === 0 && this.#isLastHead && this.#phase === "answer";
     this.#enter("closing");
-    if (isAllRead && !this.#arrival.origin.isTls && this.#socket.writableLength === 0) {
+    this.#wire.flush();
+    if (isAllRead && !this.#arrival.origin.isTls && this.#wire.isFlushed) {
       this.destroy();
       return;
     }
     this.#gotOn();
-    this.#socket.end(() => this.#gotOn());
+    this.#wire.end(() => this.#gotOn());
     this.#wire.resume();
   }
 }

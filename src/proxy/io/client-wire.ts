@@ -72,6 +72,7 @@ export class ClientWire extends Wire {
     if (this.#answer === "none") {
       this.#answer = "first-octet";
       this.write("H");
+      this.flush();
     }
     return wasReset(this.#socket);
   }

@@ -59,7 +59,7 @@ export function readInto(
  */
 export function writeLent(socket: Socket, bytes: Uint8Array, onWritten: () => void): boolean {
   const taken =
-    socket.writableLength === 0 ? writeNow(descriptorOf(socket), bytes, bytes.length) : 0;
+    socket.writableLength === 0 ? writeNow(descriptorOf(socket), bytes, 0, bytes.length) : 0;
   if (taken === bytes.length) return true;
   socket.write(new Uint8Array(bytes.subarray(taken)), onWritten);
   return false;
@@ -71,9 +71,14 @@ export function descriptorOf(socket: Socket): number {
 }
 
 /** How many octets the kernel has taken. Of a full or broken socket none: its stream finds out which. */
-export function writeNow(descriptor: number, bytes: Uint8Array, length: number): number {
+export function writeNow(
+  descriptor: number,
+  bytes: Uint8Array,
+  at: number,
+  length: number,
+): number {
   try {
-    return descriptor < 0 ? 0 : writeSync(descriptor, bytes, 0, length);
+    return descriptor < 0 ? 0 : writeSync(descriptor, bytes, at, length);
   } catch {
     return 0;
   }

@@ -3,7 +3,6 @@ import { isKeptAlive, keptFields, parseResponseHead, type ResponseHead } from ".
 import { mendAnswer } from "../mend-answer.ts";
 import { AnswerBody } from "./answer-body.ts";
 import { endOfHead } from "./answers.ts";
-import { reset } from "./direct-io.ts";
 import type { EndpointUse, Exchange } from "./exchange.ts";
 import { interimAnswersMax } from "./limits.ts";
 import { Wire } from "./wire.ts";
@@ -86,7 +85,7 @@ export class UpstreamConnection {
 
   /** The client ended its side of a tunnel. */
   endTunnel(): void {
-    this.#socket.end();
+    this.#wire.end();
   }
 
   /** Back to the idle ones of its endpoint. */
@@ -103,8 +102,8 @@ export class UpstreamConnection {
     this.#finish();
     this.#endpoint.forget(this);
     // Another node would take a proper end for that of the request, and go on waiting.
-    if (isAwaited && "encrypted" in this.#socket) reset(this.#socket);
-    else this.#socket.destroy();
+    if (isAwaited && "encrypted" in this.#socket) this.#wire.reset();
+    else this.#wire.destroy();
   }
 
   onData(lent: Buffer): void {

@@ -1,10 +1,11 @@
 import type { Socket } from "node:net";
-import { descriptorOf, readInto, writeAllNow, writeNow } from "./direct-io.ts";
+import { Departures } from "./departures.ts";
+import { descriptorOf, readInto, reset, writeAllNow, writeNow } from "./direct-io.ts";
 import { readMaxBytes, singleWriteMaxBytes } from "./limits.ts";
 
 const incoming = new ArrayBuffer(readMaxBytes);
 const room = new Uint8Array(incoming);
-const outgoing = Buffer.allocUnsafeSlow(singleWriteMaxBytes);
+const departures = new Departures();
 
 export const noBytes: Buffer = Buffer.alloc(0);
 
@@ -27,12 +28,16 @@ export function lendReads(socket: Socket, reader: Reader): boolean {
 
 /**
  * A socket of the HTTP/1 engine. All of them read into one buffer, and what the kernel takes at once
- * is written from there: octets are copied to the heap only when they have to wait.
+ * is written from there: octets are copied to the heap only when they have to wait. A short write
+ * may leave at the end of the turn, so the socket is to be closed by way of its wire.
  */
 export class Wire {
   readonly #socket: Socket;
   readonly #descriptor: number;
   #isPaused = true;
+  /** Its write among the departures. */
+  #waitingAt = 0;
+  #waitingBytes = 0;
 
   constructor(socket: Socket) {
     this.#socket = socket;
@@ -57,25 +62,67 @@ export class Wire {
     this.#socket.resume();
   }
 
+  /** Whether all that was written is with the kernel. */
+  get isFlushed(): boolean {
+    return this.#waitingBytes === 0 && this.#socket.writableLength === 0;
+  }
+
   /** Text has a character for each octet; a buffer is given away. `false`: wait for `drain`. */
   write(data: string | Buffer): boolean {
-    return typeof data === "string" ? this.writeLent(data, noBytes, "") : this.#socket.write(data);
+    if (typeof data === "string") return this.writeLent(data, noBytes, "");
+    this.flush();
+    return this.#socket.write(data);
   }
 
   /** The three in one write. */
   writeLent(before: string, lent: Buffer, after: string): boolean {
+    this.flush();
     const socket = this.#socket;
-    // A time-out is put off only by what passes through the stream.
-    const isDirect =
-      this.#descriptor >= 0 && socket.writable && socket.writableLength === 0 && !socket.timeout;
-    if (!isDirect) return socket.write(joined(before, lent, after), "latin1");
     const length = before.length + lent.length + after.length;
-    if (length > outgoing.length) return this.#writeLong(before, lent, after);
-    outgoing.write(before, 0, "latin1");
-    if (lent.length > 0) outgoing.set(lent, before.length);
-    if (after !== "") outgoing.write(after, length - after.length, "latin1");
-    const taken = writeNow(this.#descriptor, outgoing, length);
-    return taken === length || socket.write(Buffer.from(outgoing.subarray(taken, length)));
+    // A time-out is put off only by what passes through the stream.
+    const isClear = socket.writable && socket.writableLength === 0 && !socket.timeout;
+    const isLong = length > singleWriteMaxBytes;
+    if (!isClear || (isLong && this.#descriptor < 0)) {
+      return socket.write(joined(before, lent, after), "latin1");
+    }
+    if (isLong) return this.#writeLong(before, lent, after);
+    const { bytes } = departures;
+    const at = departures.placeFor(length);
+    bytes.write(before, at, "latin1");
+    if (lent.length > 0) bytes.set(lent, at + before.length);
+    if (after !== "") bytes.write(after, at + length - after.length, "latin1");
+    this.#waitingAt = at;
+    this.#waitingBytes = length;
+    if (!departures.wait(this, length)) this.flush();
+    return true;
+  }
+
+  /** Sends the write that waits for the end of this turn. */
+  flush(): void {
+    const length = this.#waitingBytes;
+    if (length === 0) return;
+    this.#waitingBytes = 0;
+    if (!this.#socket.writable) return;
+    const { bytes } = departures;
+    const at = this.#waitingAt;
+    const taken = writeNow(this.#descriptor, bytes, at, length);
+    if (taken < length)
+      this.#socket.write(bytes.toString("latin1", at + taken, at + length), "latin1");
+  }
+
+  end(onEnded?: () => void): void {
+    this.flush();
+    this.#socket.end(onEnded);
+  }
+
+  destroy(): void {
+    this.flush();
+    this.#socket.destroy();
+  }
+
+  reset(): void {
+    this.flush();
+    reset(this.#socket);
   }
 
   #writeLong(before: string, lent: Buffer, after: string): boolean {

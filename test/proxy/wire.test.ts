@@ -1,0 +1,84 @@
+import { once } from "node:events";
+import { closeSync, openSync, readFileSync } from "node:fs";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import t, { type Test } from "tap";
+import { singleWriteMaxBytes } from "../../src/proxy/io/limits.ts";
+import { Wire } from "../../src/proxy/io/wire.ts";
+
+async function listen(t: Test) {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.teardown(() => server.close());
+  return async () => {
+    const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+    const [[far]] = await Promise.all([once(server, "connection"), once(socket, "connect")]);
+    return { socket, wire: new Wire(socket), far: far as Socket };
+  };
+}
+
+/** Writes until one waits: after a quiet time the first ones leave at once. */
+function makeBusy(wire: Wire): void {
+  do wire.write(".");
+  while (wire.isFlushed);
+}
+
+t.test("a write that waits for the end of the turn leaves by itself", async (t) => {
+  const { wire, far } = await (await listen(t))();
+  makeBusy(wire);
+  wire.write("last");
+  t.notOk(wire.isFlushed);
+  await nextTurn();
+  t.ok(wire.isFlushed);
+  wire.end();
+  t.match(await text(far), /^\.+last$/);
+});
+
+for (const closing of ["end", "destroy"] as const) {
+  t.test(`nothing overtakes a write that waits, nor does ${closing} lose it`, async (t) => {
+    const { wire, far } = await (await listen(t))();
+    const long = "l".repeat(singleWriteMaxBytes + 1);
+    makeBusy(wire);
+    wire.write("a");
+    wire.write(Buffer.from("b"));
+    wire.writeLent("c", Buffer.from("d"), "e");
+    wire.write(long);
+    wire.write("f");
+    wire[closing]();
+    t.equal((await text(far)).replace(/^\.+/, ""), `abcde${long}f`);
+  });
+}
+
+t.test("each gets its own octets where one turn writes more than the buffer holds", async (t) => {
+  const open = await listen(t);
+  const pairs = [];
+  for (let i = 0; i < 20; i += 1) pairs.push(await open());
+  const ownOf = (place: number) => Buffer.alloc(singleWriteMaxBytes, 97 + place);
+  const busy = await open();
+  makeBusy(busy.wire);
+  for (const [place, { wire }] of pairs.entries()) {
+    const lent = ownOf(place);
+    wire.writeLent("", lent, "");
+    lent.fill("?");
+  }
+  await nextTurn();
+  for (const { socket } of [...pairs, busy]) socket.end();
+  busy.far.resume();
+  for (const [place, { far }] of pairs.entries()) t.equal(await text(far), `${ownOf(place)}`);
+});
+
+t.test("the write of a socket that has closed does not reach the heir of its number", async (t) => {
+  const { wire, socket, far } = await (await listen(t))();
+  const directory = t.testdir();
+  const number = (socket as unknown as { _handle: { fd: number } })._handle.fd;
+  makeBusy(wire);
+  wire.write("private");
+  socket.destroy();
+  const opened = [];
+  while (opened.at(-1) !== number) opened.push(openSync(`${directory}/heir`, "a"));
+  await nextTurn();
+  for (const each of opened) closeSync(each);
+  t.equal(readFileSync(`${directory}/heir`, "utf8"), "");
+  t.notMatch(await text(far), "private");
+});
