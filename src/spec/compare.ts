@@ -3,6 +3,7 @@ import { renderHttps } from "./ingress-https.ts";
 import { renderRouteOptions } from "./ingress-options.ts";
 import { networkName, usualAttachment } from "./network-names.ts";
 import { portText } from "./port-claims.ts";
+import { renderStrategy } from "./render-rollout.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 import { shownOption } from "./volume-drivers.ts";
 
@@ -105,7 +106,7 @@ function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
   }
   ingressFacts(facts, spec);
   networkFacts(facts, spec);
-  set("update", spec.update);
+  set("update", { ...spec.update, strategy: undefined, ...renderStrategy(spec) });
   set("rollback", spec.rollback);
   set("balance", spec.balance);
   set("failover", spec.failover);
@@ -203,7 +204,13 @@ function containerFacts(
     facts.set(file, version === undefined ? name : `${name} v${version}`);
     flatten(facts, file, { ...owner, mode: mode?.toString(8).padStart(4, "0") });
   }
-  flatten(facts, prefix.trimEnd(), rest);
+  const { test, ...timing } = rest.healthCheck ?? {};
+  if (test !== undefined) facts.set(`${prefix}health check test`, testText(test));
+  flatten(facts, prefix.trimEnd(), { ...rest, healthCheck: timing });
+}
+
+function testText(test: NonNullable<TaskTemplate["healthCheck"]>["test"]): string {
+  return test.kind === "command" ? JSON.stringify(test.argv) : canonical(test);
 }
 
 function mountOptions({

@@ -25,6 +25,22 @@ const cases: readonly {
     isSame: true,
   },
   {
+    name: "a check and a strategy, in the words of the file",
+    before: "expose: [80]",
+    after: "expose: [80]\nhealthcheck: {test: 'true'}\nx-update: {strategy: canary, canary: 20%}",
+    lines: [
+      "health check test added",
+      "health check interval added: 30s",
+      "health check timeout added: 30s",
+      "health check retries added: 3",
+      "health check start period added: 0s",
+      "health check start interval added: 5s",
+      "update strategy added: canary",
+      "update canary added: 20%",
+    ],
+    isSame: false,
+  },
+  {
     name: "the mode",
     before: "deploy: {replicas: 3}",
     after: "deploy: {mode: global}",
