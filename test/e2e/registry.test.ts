@@ -133,6 +133,12 @@ t.test("a private registry serves every machine", { skip, timeout: 600_000 }, as
     t.equal(user(3, "skein registry ls --json").said, "[]\n");
   });
 
+  await t.test("pull fails where the registry refuses, unless told not to", async (t) => {
+    const pull = `skein pull -f ${at("compose.yaml")}`;
+    t.match(user(3, pull), { status: 1, said: "not every image could be looked up" });
+    t.match(user(3, `${pull} --ignore-pull-failures`), { status: 0 });
+  });
+
   await t.test(
     "the password is in the user's own file, and on no other disk or wire",
     async (t) => {

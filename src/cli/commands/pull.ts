@@ -13,7 +13,7 @@ import { quoted } from "../typed-here.ts";
 export async function pull(
   session: Session,
   names: readonly string[],
-  flags: ManifestFlags,
+  flags: ManifestFlags & { readonly ignorePullFailures?: boolean },
 ): Promise<void> {
   const { client, signal } = session;
   const image = names.find((name) => /[:@]/.test(name));
@@ -53,6 +53,7 @@ export async function pull(
     ? "not every image could be looked up, so there may be newer ones\n"
     : "no newer image is known; machines pull what they lack when a task starts\n";
   show(session, moved, () => lines.join("") || noNews);
+  if (isUnsure && !flags.ignorePullFailures) session.setExitCode(exitCode.failed);
   if (moved.length === 0) return;
   const sameFiles = [...projectWords(session, flags), ...names].map(quoted);
   const update = ["skein up --pull always", ...sameFiles].join(" ");

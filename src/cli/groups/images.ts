@@ -26,7 +26,9 @@ export function addImages(program: Command): void {
       program
         .command("pull")
         .description("ask registries for newer images; exits with 10 if there are any"),
-    ).argument("[SERVICE...]"),
+    )
+      .argument("[SERVICE...]")
+      .option("--ignore-pull-failures", "do not fail where a registry cannot be asked"),
     async (session, [names], options) => (await load.pull()).pull(session, texts(names), options),
   );
   const image = program

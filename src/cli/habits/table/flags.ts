@@ -232,7 +232,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["pull"],
-    habits: [same("-q|--quiet|--ignore-pull-failures|--ignore-buildable", "")],
+    habits: [same("-q|--quiet|--ignore-buildable", "")],
   },
   { commands: ["rollback"], habits: [same("--to-revision=N", "--to N")] },
   {
