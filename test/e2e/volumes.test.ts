@@ -83,6 +83,12 @@ t.test("volumes on one machine", { skip: await whyNoNode(), timeout: 240_000 }, 
         "one\ntwo\n",
         "the archive's line, and that of the new start",
       );
+      await skein("volume", "export", data, at("two.tgz"), "--stop");
+      t.match(
+        await skein("ps", "db", "-n", "kinds"),
+        /db\.1 +running/,
+        "an export waits for it too",
+      );
     },
   );
 

@@ -67,11 +67,12 @@ export async function exportVolume(
   session: Session,
   text: string,
   file: string,
-  { node, stop }: Flags,
+  { node, stop, detach }: Flags,
 ): Promise<void> {
   const { client, signal } = session;
   const volume = await nameInProject(session, text, await knownVolumes(session));
   let size = 0;
+  let stopped: readonly string[] = [];
   async function* archive() {
     const stream = client.stream("exportVolume", {
       params: { volume },
@@ -81,6 +82,7 @@ export async function exportVolume(
     for await (const { step, data, bytes = 0, services = [] } of followed(session, stream)) {
       size = bytes;
       if (data !== undefined) yield Buffer.from(data, "base64");
+      if (step === "stopping") stopped = services;
       if (step !== "done" || services.length === 0) continue;
       session.note(
         `warning: ${services.join(", ")} ran meanwhile, so the files may not be of one moment. For a database, add --stop\n`,
@@ -88,12 +90,17 @@ export async function exportVolume(
     }
   }
   await saveArchive(session, archive(), { file, isPacked: /\.t?gz$/.test(file) });
-  if (file === "-") return;
+  if (file === "-") {
+    // Progress would go where the archive goes.
+    if (stopped.length > 0) noteRestart(session, stopped.join(", "));
+    return;
+  }
   show(
     session,
     { volume, file, bytes: size },
     () => `exported ${volume} (${bytes(size)}) to ${file}\n`,
   );
+  if (!detach) await untilRunning(session, stopped);
 }
 
 /** `skein volume import VOLUME FILE`: nothing stops before all of the file is uploaded. */
@@ -191,11 +198,14 @@ async function* followed(
       yield each;
     }
   } finally {
-    if (!isDone && stopped !== "")
-      session.note(`the cluster starts ${stopped} again by itself. See: skein ps\n`);
+    if (!isDone && stopped !== "") noteRestart(session, stopped);
   }
   if (!isDone)
     throw new CliError("unreachable", "The daemon went away before the end. See: skein volume ls");
+}
+
+function noteRestart({ note }: Session, services: string): void {
+  note(`the cluster starts ${services} again by itself. See: skein ps\n`);
 }
 
 /** A line when something begins, and now and then how far it is. */

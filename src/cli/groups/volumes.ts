@@ -64,8 +64,9 @@ export function addVolumes(program: Command): void {
       .description("write its files to a tar archive")
       .argument("<VOLUME>")
       .argument("<FILE>", "a new file, compressed if it ends in .gz or .tgz; - for stdout")
-      .option("--stop", "stop its tasks meanwhile")
-      .option(...onNode),
+      .option("--stop", "stop its tasks meanwhile, and wait until they run again")
+      .option(...onNode)
+      .option(...detach),
     async (session, [name, file], options) =>
       (await load.files()).exportVolume(session, String(name), String(file), options),
   );
