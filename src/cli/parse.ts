@@ -1,6 +1,6 @@
 import { type Command, CommanderError } from "commander";
 import { givenBefore } from "./client-command.ts";
-import { subcommandOf } from "./command-tree.ts";
+import { commandAt, subcommandOf } from "./command-tree.ts";
 import { exitCode } from "./exit-code.ts";
 import { outputOf, type Shared } from "./process-session.ts";
 
@@ -35,7 +35,19 @@ export async function parseAndRun(program: Command, argv: readonly string[]): Pr
     throw new CommanderError(exitCode.usage, "skein.habit", `skein: ${fitted ?? meant.text}`);
   }
   // What the table does not know either fails as it did.
-  await program.parseAsync(meant?.argv ?? argv, { from: "user" });
+  const line = meant?.argv ?? argv;
+  await program.parseAsync(line, { from: "user" }).catch((error: unknown) => {
+    throw withChoices(error, commandAt(program, line));
+  });
+}
+
+/** Where a group has no such command, and none that is written alike, it says which it has. */
+function withChoices(error: unknown, group: Command): unknown {
+  const isUnknown = error instanceof CommanderError && error.code === "commander.unknownCommand";
+  if (!isUnknown || group.parent === null || error.message.includes("Did you mean")) return error;
+  const names = group.commands.map((each) => each.name()).join(", ");
+  const message = `${error.message}\n(${group.name()} has ${names})`;
+  return new CommanderError(error.exitCode, error.code, message);
 }
 
 /** Whether commander has ended with help or the version, rather than with a complaint. */

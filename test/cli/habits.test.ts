@@ -216,6 +216,7 @@ t.test("A slip stays a slip, and half a habit gets its forms", async (t) => {
   t.match(await outcome("statsu"), /Did you mean status/);
   t.match(await outcome("up --biuld"), /Did you mean --build/);
   t.match(await outcome("node lss"), /Did you mean ls/);
+  t.match(await outcome("firewall allow 9100"), /firewall has status, enable/);
   t.match(await outcome("stack deploy"), /forms:\n {2}stack deploy STACK$/);
 });
 

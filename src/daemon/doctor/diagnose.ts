@@ -212,7 +212,7 @@ function wordsFor({ port, address }: DoctorLink): string {
 function remedyOf({ from, to, port, address }: DoctorLink): string {
   switch (port) {
     case "open":
-      return `Look at the daemon's log on ${to}; is it the same cluster's daemon that listens at ${address}?`;
+      return `Look at the daemon's log and the load on ${to}: it may be too busy to answer, or another program or cluster listens at ${address}.`;
     case "refused":
       return `Is the daemon's --listen on ${to} what others reach at ${address}? See --advertise.`;
     case "timed_out":
