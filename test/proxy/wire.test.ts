@@ -4,6 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
+import { ClientWire } from "../../src/proxy/io/client-wire.ts";
 import { singleWriteMaxBytes } from "../../src/proxy/io/limits.ts";
 import { Wire } from "../../src/proxy/io/wire.ts";
 
@@ -81,4 +82,26 @@ t.test("the write of a socket that has closed does not reach the heir of its num
   for (const each of opened) closeSync(each);
   t.equal(readFileSync(`${directory}/heir`, "utf8"), "");
   t.notMatch(await text(far), "private");
+});
+
+t.test("reads that wait keep their octets and their order", async (t) => {
+  const open = await listen(t);
+  const [busy, client] = [await open(), await open()];
+  const wire = new ClientWire(client.socket);
+  const reads: string[] = [];
+  wire.read({ onData: (lent) => reads.push(`${lent}`) });
+  const lend = (word: string) => {
+    const lent = Buffer.from(word);
+    wire.onData(lent);
+    lent.fill("?");
+  };
+  makeBusy(busy.wire);
+  lend("one");
+  t.strictSame(reads, []);
+  lend("two");
+  lend("three");
+  t.strictSame(reads, ["one", "two"]);
+  await nextTurn();
+  t.strictSame(reads, ["one", "two", "three"]);
+  for (const { socket, far } of [busy, client]) for (const each of [socket, far]) each.destroy();
 });

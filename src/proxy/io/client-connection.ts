@@ -32,7 +32,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     this.#sinceMs = arrival.context.nowMs();
     socket.on("drain", () => this.#onDrain());
     socket.on("end", () => this.#onEnd());
-    socket.on("close", () => this.#exchange?.abort());
+    socket.on("close", () => this.#onClose());
   }
 
   /** Begins with what was already read from the socket. */
@@ -225,7 +225,13 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     else this.#exchange?.clientDrained();
   }
 
+  #onClose(): void {
+    this.#wire.deliver();
+    this.#exchange?.abort();
+  }
+
   #onEnd(): void {
+    this.#wire.deliver();
     this.#wire.inputEnded();
     this.#readEnd();
   }

@@ -1,16 +1,15 @@
 import type { Socket } from "node:net";
-import { Departures } from "./departures.ts";
 import { descriptorOf, readInto, reset, writeAllNow, writeNow } from "./direct-io.ts";
 import { readMaxBytes, singleWriteMaxBytes } from "./limits.ts";
+import { turn } from "./turn.ts";
 
 const incoming = new ArrayBuffer(readMaxBytes);
 const room = new Uint8Array(incoming);
-const departures = new Departures();
 
 export const noBytes: Buffer = Buffer.alloc(0);
 
 /** The octets are lent: the next read of any wire overwrites them. */
-type Reader = { onData(lent: Buffer): void };
+export type Reader = { onData(lent: Buffer): void };
 
 /** Of the short lengths, made once each: a view costs as much as reading a head does. */
 const views = Array.from<Buffer | undefined>({ length: 2_048 });
@@ -35,7 +34,7 @@ export class Wire {
   readonly #socket: Socket;
   readonly #descriptor: number;
   #isPaused = true;
-  /** Its write among the departures. */
+  /** Its write that waits. */
   #waitingAt = 0;
   #waitingBytes = 0;
 
@@ -86,14 +85,16 @@ export class Wire {
       return socket.write(joined(before, lent, after), "latin1");
     }
     if (isLong) return this.#writeLong(before, lent, after);
-    const { bytes } = departures;
-    const at = departures.placeFor(length);
+    const { writes } = turn;
+    if (!writes.hasRoom(length)) writes.settle();
+    const { bytes, end: at } = writes;
     bytes.write(before, at, "latin1");
     if (lent.length > 0) bytes.set(lent, at + before.length);
     if (after !== "") bytes.write(after, at + length - after.length, "latin1");
     this.#waitingAt = at;
     this.#waitingBytes = length;
-    if (!departures.wait(this, length)) this.flush();
+    if (turn.admits()) writes.add(this, length);
+    else this.flush();
     return true;
   }
 
@@ -103,7 +104,7 @@ export class Wire {
     if (length === 0) return;
     this.#waitingBytes = 0;
     if (!this.#socket.writable) return;
-    const { bytes } = departures;
+    const { bytes } = turn.writes;
     const at = this.#waitingAt;
     const taken = writeNow(this.#descriptor, bytes, at, length);
     if (taken < length)
