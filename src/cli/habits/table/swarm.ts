@@ -51,9 +51,15 @@ export const swarm: Tool = {
       "recover",
       "The survivors of a lost majority go on together.",
     ),
-    near("swarm init [ARGS...]", "install", "A machine that joins no cluster begins one."),
+    none(
+      "swarm init [ARGS...]",
+      "A daemon that joins no cluster begins one. Where none runs yet: `sudo skein install`",
+    ),
     near("swarm join|join-token [ARGS...]", "token create", byToken),
-    near("swarm leave", "uninstall", "A machine leaves when Skein is taken off it."),
+    none(
+      "swarm leave [ARGS...]",
+      "A machine leaves when Skein is taken off it: `sudo skein uninstall`",
+    ),
     none(
       "swarm ca|unlock|unlock-key|update [ARGS...]",
       "Machines renew their certificates by themselves, and there is no lock.",
