@@ -3,6 +3,7 @@ import { Agent } from "node:http";
 import { connect, type Socket } from "node:net";
 import t from "tap";
 import { taskId } from "../../src/kernel/index.ts";
+import { upstreamIdleTimeoutMs } from "../../src/proxy/io/limits.ts";
 import {
   ask,
   exchangeRaw,
@@ -455,7 +456,7 @@ t.test("an answer without a length ends with its connection", async (t) => {
   t.equal(headers["connection"], "close");
 });
 
-t.test("idle connections to replicas that left the table are closed", async (t) => {
+t.test("idle connections to a replica end when their time is over, or it leaves", async (t) => {
   const rig = await startRig(t);
   let open = 0;
   const target = await startTcpServer(t, (socket) => {
@@ -471,6 +472,11 @@ t.test("idle connections to replicas that left the table are closed", async (t) 
   await ask(port);
   t.equal(open, 1);
   t.equal(rig.engine.inUse(taskId("a")), 0, "idle is not in use");
+  for (const time of ["first", "second"]) {
+    rig.engine.sweep(performance.now() + upstreamIdleTimeoutMs + 1);
+    await until(() => open === 0, `it is closed for the ${time} time`);
+    await ask(port);
+  }
   await rig.route({ publishedPorts: [published(port, [])] });
   await until(() => open === 0, "the idle connection is closed");
 });

@@ -31,6 +31,7 @@ export class LiveBackends implements Disposable {
   #endpoints = new Map<string, UpstreamEndpoint>();
   /** Those that left the table while something was still using them. */
   readonly #retired = new Set<UpstreamEndpoint>();
+  readonly #keepers = new Set<UpstreamEndpoint>();
   #backends = new Map<string, KeptBackend>();
   readonly #vigils = new Map<string, NodeVigil>();
 
@@ -55,7 +56,7 @@ export class LiveBackends implements Disposable {
   }
 
   sweep(nowMs: number): void {
-    for (const endpoint of this.#endpoints.values()) endpoint.closeIdleSince(nowMs);
+    for (const endpoint of this.#keepers) endpoint.closeIdleSince(nowMs);
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
   }
 
@@ -88,7 +89,8 @@ export class LiveBackends implements Disposable {
     const endpoints = backend.endpoints.map((endpoint) => {
       const name = endpointKey(endpoint);
       const known = this.#endpoints.get(name) ?? before.get(name);
-      const kept = known ?? new UpstreamEndpoint(endpoint, this.#context.usage, nowMs);
+      const kept =
+        known ?? new UpstreamEndpoint(endpoint, this.#context.usage, nowMs, this.#keepers);
       kept.countInto(demand);
       kept.vigil = this.#vigilOf(endpoint);
       this.#endpoints.set(name, kept);

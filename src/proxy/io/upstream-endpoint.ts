@@ -33,16 +33,20 @@ export class UpstreamEndpoint implements ConnectionOwner {
   readonly #idle: UpstreamConnection[] = [];
   readonly #uses = new Roster<EndpointUse>();
   readonly #retiredListeners = new Set<() => void>();
+  /** Those that keep connections: a walk over thousands of others would hold up requests. */
+  readonly #keepers: Set<UpstreamEndpoint> | undefined;
+  #isKeeper = false;
   #h2c: H2cSessions | undefined;
   #isRetired = false;
   #demand: ServiceDemand | undefined;
 
-  constructor(endpoint: Endpoint, usage: LocalUsage, nowMs = 0) {
+  constructor(endpoint: Endpoint, usage: LocalUsage, nowMs = 0, keepers?: Set<UpstreamEndpoint>) {
     this.health = new EndpointHealth(nowMs);
     this.taskId = endpoint.taskId;
     this.isLocal = endpoint.via.kind === "local";
     this.endpoint = endpoint;
     this.#usage = usage;
+    this.#keepers = keepers;
   }
 
   /** Whether it has left the table. */
@@ -58,6 +62,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   get h2c(): H2cSessions {
     this.#h2c ??= new H2cSessions();
     if (this.#isRetired) this.#h2c.retire();
+    else this.#beKeeper(true);
     return this.#h2c;
   }
 
@@ -105,7 +110,10 @@ export class UpstreamEndpoint implements ConnectionOwner {
   /** Keeps a connection for later, or closes it when nobody will want it. */
   release(connection: UpstreamConnection): void {
     if (this.#isRetired || this.#idle.length >= idlePerEndpointMax) connection.destroy();
-    else this.#idle.push(connection);
+    else {
+      this.#idle.push(connection);
+      this.#beKeeper(true);
+    }
   }
 
   forget(connection: UpstreamConnection): void {
@@ -119,11 +127,13 @@ export class UpstreamEndpoint implements ConnectionOwner {
     while (this.#idle[0] && nowMs - this.#idle[0].idleSinceMs > upstreamIdleTimeoutMs) {
       this.#idle.shift()?.destroy();
     }
+    this.#beKeeper(this.#h2c !== undefined || this.#idle.length > 0);
   }
 
   /** It left the table: nothing new goes there, and what is idle is closed. */
   retire(): void {
     this.#isRetired = true;
+    this.#beKeeper(false);
     this.#h2c?.retire();
     for (const connection of this.#idle.splice(0)) connection.destroy();
     for (const listener of [...this.#retiredListeners]) listener();
@@ -136,5 +146,12 @@ export class UpstreamEndpoint implements ConnectionOwner {
 
   nodeIsSilent(options: { readonly isLost: boolean }): void {
     for (const use of this.#uses.all()) use.nodeIsSilent(options);
+  }
+
+  #beKeeper(isKeeper: boolean): void {
+    if (isKeeper === this.#isKeeper) return;
+    this.#isKeeper = isKeeper;
+    if (isKeeper) this.#keepers?.add(this);
+    else this.#keepers?.delete(this);
   }
 }
