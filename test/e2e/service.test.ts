@@ -297,6 +297,11 @@ t.test("what pages and messages say of the service works as typed", { ...options
     "ann",
   );
   t.equal(await a.eventually("curl -fs -m 2 https://shop.localhost"), "hello");
+  const build = `mkdir -p built; cd built; echo FROM hello:1 >Dockerfile
+    echo 'services: {web: {build: .}}' >compose.yaml; skein up -d`;
+  t.match(await a.shell(build, "ann"), { status: 1, stderr: /usermod -aG docker \$\(whoami\)$/m });
+  await a.must("sudo usermod -aG docker $(whoami)", "ann");
+  await a.must(build, "ann");
   await a.must("sudo skein install --operator bob", "ann");
   await a.must("skein ls", "bob");
 });

@@ -57,6 +57,7 @@ export const exceptions: readonly Exception[] = [
   ]),
   ...typedBy(service, [
     "usermod -aG skein bob",
+    "usermod -aG docker $(whoami)",
     "journalctl -u skein",
     "cp skein-ca.crt /usr/local/share/ca-certificates/ && sudo update-ca-certificates",
     "systemctl edit skein",

@@ -74,10 +74,13 @@ export async function down(
       ? await removeInOrder(session, there, flags)
       : [await emptyNamespace(session, whole, flags)];
   await deleteVolumes(session, volumes);
-  showRemoved(
-    session,
-    answers.map((answer) => without(volumes, answer)),
-  );
+  const left = answers.map((answer) => without(volumes, answer));
+  showRemoved(session, left);
+  if (options.volumes && left.some((answer) => answer.volumes.length > 0)) {
+    session.note(
+      "-v leaves external volumes, and what was written into a folder that came with the file. See: skein volume ls\n",
+    );
+  }
   await warnOfSilentNodes(session, there);
 }
 

@@ -13,6 +13,9 @@ export type DockerCall = {
   readonly variables?: Readonly<Record<string, string>>;
 };
 
+const toBeLetIn =
+  "\nImages are built with your own docker. To be let in, run this and log in anew: sudo usermod -aG docker $(whoami)";
+
 /** The `docker` of this machine, with its user's context, logins and builders. */
 function start(session: Session, { args, input, variables }: DockerCall) {
   const { workingDirectory: cwd, environment, signal } = session;
@@ -48,7 +51,8 @@ export async function readDocker<Result>(
   if (isGood) return await result;
   // Without a word it has ended because its reader has.
   if (complaint === "") await result;
-  throw new CliError("failed", `docker ${args.join(" ")}: ${complaint.trim()}`);
+  const remedy = /permission denied while trying to connect/i.test(complaint) ? toBeLetIn : "";
+  throw new CliError("failed", `docker ${args.join(" ")}: ${complaint.trim()}${remedy}`);
 }
 
 /** Whether it succeeds; all that it prints goes to `say`. */
