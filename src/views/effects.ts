@@ -2,8 +2,30 @@ import type { PendingView, WhatIfView } from "../api/index.ts";
 import { counted } from "../kernel/index.ts";
 import type { Phrase } from "./words.ts";
 
+type Move = WhatIfView["services"][number]["moves"][number];
+
 export const plain = (text: string): Phrase => ({ text, tone: "plain" });
 export const warning = (text: string): Phrase => ({ text, tone: "warning" });
+
+/**
+ * Without the moves that are in `anyway`, the plan for no change at all: those of an update under
+ * way, or of a lost machine. That a task leaves `emptied` is always the change's doing.
+ */
+export function ownPart(plan: WhatIfView, anyway: WhatIfView, emptied?: string): WhatIfView {
+  // Not by where a task goes: the change may take the room that it would have had.
+  const keyOf = (service: string, { slot, from, to }: Move) =>
+    JSON.stringify([service, slot, from, to === null]);
+  const known = new Set(
+    anyway.services.flatMap(({ service, moves }) => moves.map((move) => keyOf(service, move))),
+  );
+  const services = plan.services.map((each) => ({
+    ...each,
+    moves: each.moves.filter(
+      (move) => move.from === emptied || !known.has(keyOf(each.service, move)),
+    ),
+  }));
+  return { ...plan, services };
+}
 
 /**
  * What the scheduler would do, in sentences: one for each kind of move of each service. What would

@@ -1,7 +1,7 @@
-import type { ApiClient, LiveService } from "../api/index.ts";
+import type { ApiClient, LiveService, WhatIfView } from "../api/index.ts";
 import { CodedError, codeOf, counted, messageOf } from "../kernel/index.ts";
 import { type Change, changeKinds, mostReplicas } from "./changes.ts";
-import { effectOf, plain, some, warning } from "./effects.ts";
+import { effectOf, ownPart, plain, some, warning } from "./effects.ts";
 import type { Mirror } from "./mirror.ts";
 import { paramsOf, serviceOf } from "./objects.ts";
 import type { Phrase } from "./words.ts";
@@ -69,24 +69,35 @@ function gone(what: string): never {
   throw new CodedError("not_found", `There is no ${what} any more.`);
 }
 
+/** What would happen because of what is supposed, and not without it. */
+async function planOf(
+  supposed: object,
+  { client, signal }: Asking,
+  emptied?: string,
+): Promise<WhatIfView> {
+  const plan = await client.call("whatIf", { body: { ...nothingSupposed, ...supposed }, signal });
+  if (plan.services.length === 0) return plan;
+  return ownPart(plan, await client.call("whatIf", { body: nothingSupposed, signal }), emptied);
+}
+
 async function scaling(
   { id, desired, completed, version }: LiveService,
   replicas: number,
-  { client, signal }: Asking,
+  asking: Asking,
 ): Promise<Draft> {
   if (!Number.isInteger(replicas) || replicas < 0 || replicas > mostReplicas) {
     throw new CodedError("invalid", `Replicas are a whole number from 0 to ${mostReplicas}.`);
   }
   const params = paramsOf(id);
-  const body = { ...nothingSupposed, scale: [{ ...params, replicas }] };
-  const effect = effectOf(await client.call("whatIf", { body, signal }), (each) => each === id);
+  const plan = await planOf({ scale: [{ ...params, replicas }] }, asking);
+  const effect = effectOf(plan, (each) => each === id);
   return {
     title: `Scale ${id} from ${desired + completed} to ${replicas}?`,
     effect: effect.length > 0 ? effect : [plain("No task starts or stops.")],
     command: `skein scale ${id}=${replicas}`,
     done: `Scaled ${id} to ${replicas}.`,
     send: (signal) =>
-      client.call("scaleService", { params, query, body: { replicas, version }, signal }),
+      asking.client.call("scaleService", { params, query, body: { replicas, version }, signal }),
   };
 }
 
@@ -127,7 +138,7 @@ function steering(
   { client }: Asking,
 ): Draft {
   const params = paramsOf(id);
-  const tasks = counted(running, "running task");
+  const tasks = running === 0 ? "its tasks (none runs now)" : counted(running, "running task");
   const silent = endpoints.length === 0 ? [] : [warning(`Nothing answers at ${some(endpoints)}.`)];
   if (kind === "resume_rollout") {
     return {
@@ -180,8 +191,9 @@ function steering(
 
 async function aboutMachine(
   { kind, node }: Extract<Change, { readonly node: string }>,
-  { client, mirror, signal }: Asking,
+  asking: Asking,
 ): Promise<Draft> {
+  const { client, mirror } = asking;
   // By its id: another machine may have the name by the time of the answer.
   const { id, status } = mirror.nodeNamed(node) ?? gone(`machine ${node}`);
   const params = { node: id };
@@ -200,9 +212,12 @@ async function aboutMachine(
     };
   }
   const eligibility = kind === "drain" ? "drain" : "active";
-  const body = { ...nothingSupposed, [kind === "drain" ? "drain" : "resume"]: [id] };
+  const plan =
+    kind === "drain"
+      ? await planOf({ drain: [id] }, asking, node)
+      : await planOf({ resume: [id] }, asking);
   const there = new Set(mirror.tasksOn(node).map(serviceOf));
-  const effect = effectOf(await client.call("whatIf", { body, signal }), (each) => there.has(each));
+  const effect = effectOf(plan, (each) => there.has(each));
   const then =
     kind === "drain" ? `${node} gets no work until it is resumed.` : `${node} gets work again.`;
   return {

@@ -71,6 +71,30 @@ t.test("the effect tells where tasks go, and of others' troubles nothing", async
   );
 });
 
+t.test("the effect leaves out what happens without the change, too", async (t) => {
+  const move = (slot: number, from: string | null, to: string | null) => ({ slot, from, to });
+  const planWith = (web: readonly object[], updatedOn: string, jobs: readonly object[]) => ({
+    ...nothingWouldChange,
+    services: [
+      { service: "shop/api", moves: [move(1, "n1", updatedOn)] },
+      { service: "shop/jobs", moves: jobs },
+      { service: "shop/web", moves: [move(1, "n5", "n2"), ...web] },
+    ],
+  });
+  const anyway = planWith([move(3, "n5", "n3")], "n1", []);
+  const changed = planWith([move(3, "n5", null)], "n2", [move(1, null, "n3")]);
+  const call = async (_: string, { body }: { body: { scale: object[] } }) =>
+    body.scale.length > 0 ? changed : anyway;
+  const client = { call } as Parameters<typeof questionOf>[1]["client"];
+  const change = { kind: "scale", service: "shop/web", replicas: 2 } as const;
+  const { effect } = await questionOf(change, { client, mirror, signal });
+  t.strictSame(
+    effect.map(({ text }) => text),
+    ["shop/jobs: 1 task starts on n3.", "shop/web: 1 task stops on n5."],
+    "what gets the freed room is told; an update and a lost machine are not",
+  );
+});
+
 t.test("what cannot be done is refused before it is asked", async (t) => {
   const { ask } = asking({ serviceHistory: history });
   await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 2 }), /runs already/);
