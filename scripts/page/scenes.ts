@@ -5,7 +5,7 @@ import type { Shop } from "./shop.ts";
 export type Scene = {
   readonly name: string;
   readonly begin?: (shop: Shop) => Promise<unknown>;
-  /** By name: the address after `#/`, then the keys that are pressed there. */
+  /** By name: the address after `#/` with `NOW` for the time, then the keys that are pressed there. */
   readonly views: Readonly<Record<string, string>>;
   /** Makes all well again. */
   readonly end?: (shop: Shop) => Promise<unknown>;
@@ -14,13 +14,19 @@ export type Scene = {
 const about = (object: string) => (all: readonly Attention[]) =>
   all.some((each) => each.object === object);
 
-const lists = { overview: "", services: "services", tasks: "tasks", events: "events" };
-
-const viewsOf = (service: string, task: string) => ({
-  service: `service/${service}`,
-  why: `why/${service}`,
-  task: `task/${service}?name=${task}`,
-});
+/** Every view there is, with this service and this machine where it is of one. */
+function viewsOf(service: string, machine: string): Scene["views"] {
+  const task = `task/${service}?name=${service.split("/")[1]}.1`;
+  return {
+    ...{ overview: "", services: "services", namespaces: "namespaces", tasks: "tasks" },
+    ...{ service: `service/${service}`, details: `service/${service} d` },
+    ...{ why: `why/${service}`, "why-then": `why/${service}?at=NOW` },
+    ...{ history: `history/${service}`, task, shell: `${task} s` },
+    ...{ machines: "machines", machine: `machine/${machine}`, doctor: "doctor" },
+    ...{ events: "events", logs: "logs", waiting: "waiting" },
+    ...{ "go-to": " : s h o p", keys: " ?" },
+  };
+}
 
 /** In the order in which they are played. */
 export const scenes: readonly Scene[] = [
@@ -29,16 +35,7 @@ export const scenes: readonly Scene[] = [
     name: "well",
     // Charts need a past.
     begin: (shop) => shop.trade(60),
-    views: {
-      ...lists,
-      ...viewsOf("shop/web", "web.2"),
-      ...{ machines: "machines", machine: "machine/n2", logs: "logs", doctor: "doctor" },
-      namespaces: "namespaces",
-      details: "service/shop/checkout d",
-      drain: "machine/n3 r",
-      "go-to": " : s h o p",
-      keys: " ?",
-    },
+    views: { ...viewsOf("shop/web", "n2"), drain: "machine/n3 r" },
   },
   {
     name: "update",
@@ -49,10 +46,8 @@ export const scenes: readonly Scene[] = [
       await shop.trade(40);
     },
     views: {
-      overview: "",
+      ...viewsOf("shop/checkout", "n2"),
       logs: "logs/shop/checkout / 5 0 2",
-      history: "history/shop/checkout",
-      ...viewsOf("shop/checkout", "checkout.1"),
       rollback: "service/shop/checkout u",
     },
     end: (shop) => shop.change("shop/checkout", {}, "-d"),
@@ -67,7 +62,7 @@ export const scenes: readonly Scene[] = [
       );
       await shop.untilAttention(about("service/shop/search"));
     },
-    views: { overview: "", ...viewsOf("shop/search", "search.1"), scale: "why/shop/search = 5" },
+    views: { ...viewsOf("shop/search", "n2"), scale: "why/shop/search = 5" },
     end: (shop) => shop.change("shop/search", {}, "-d"),
   },
   {
@@ -78,7 +73,11 @@ export const scenes: readonly Scene[] = [
       await shop.change("shop/mailer", { version: "1.4.0", environment, deploy }, "-d");
       await shop.untilAttention(about("service/shop/mailer"));
     },
-    views: { overview: "", ...viewsOf("shop/mailer", "mailer.1"), events: "events" },
+    views: {
+      ...viewsOf("shop/mailer", "n2"),
+      logs: "logs/shop/mailer",
+      stop: "service/shop/mailer x",
+    },
     end: (shop) => shop.change("shop/mailer", {}, "-d"),
   },
   {
@@ -88,22 +87,16 @@ export const scenes: readonly Scene[] = [
       await shop.lose(4);
       await shop.untilAttention(about("node/n5"));
     },
-    views: {
-      machine: "machine/n5",
-      machines: "machines",
-      tasks: "tasks",
-      remove: "machine/n5 Control+d",
-      overview: "",
-    },
+    views: { ...viewsOf("shop/web", "n5"), remove: "machine/n5 Control+d" },
   },
   {
     name: "no-quorum",
     begin: async (shop) => {
       await Promise.all([2, 3, 4].map((index) => shop.lose(index)));
-      await shop.untilAttention(about("cluster"));
+      await shop.untilAttention((all) => all.some(({ cause }) => cause.includes("no quorum")));
       await shop.nodes[0].skein("scale", "shop/web=8", "-d");
     },
-    views: { waiting: "waiting", machines: "machines", service: "service/shop/web", overview: "" },
+    views: { ...viewsOf("shop/web", "n3"), scale: "service/shop/web = 6" },
   },
   { name: "cut-off", begin: (shop) => shop.nodes[0].stop("SIGKILL"), views: { overview: "" } },
 ];

@@ -52,7 +52,6 @@ export class Shop implements AsyncDisposable {
     // To the process runtime, an image is a command.
     mkdirSync(join(directory, "bin"), { recursive: true });
     process.env["PATH"] = `${join(directory, "bin")}:${process.env["PATH"]}`;
-    process.env["SKEIN_NAMES"] = "off";
     const nodeOf = (number: number) =>
       new DemoNode({
         ...{ name: `n${number}`, address: `${network}.${number}`, directory, runtime: "process" },

@@ -1,0 +1,61 @@
+import { writeFile } from "node:fs/promises";
+import type { CDPSession, Page } from "playwright-core";
+
+/** Of a long view, no more than `mostPx` is shown. */
+const sizes = {
+  desktop: { width: 1_440, height: 900, mostPx: 1_200 },
+  phone: { width: 390, height: 844, mostPx: 2_200 },
+};
+
+/** Takes a loaded page in both sizes and both colours. */
+export class Camera {
+  readonly page: Page;
+  readonly #inside: CDPSession;
+
+  private constructor(page: Page, inside: CDPSession) {
+    this.page = page;
+    this.#inside = inside;
+  }
+
+  static async on(page: Page): Promise<Camera> {
+    page.setDefaultTimeout(120_000);
+    page.on("pageerror", (error) => {
+      console.error(error);
+      process.exitCode = 1;
+    });
+    return new Camera(page, await page.context().newCDPSession(page));
+  }
+
+  /** As `PATH-desktop|phone-light|dark.png`. Says so where the page is wider than the screen. */
+  async take(path: string): Promise<void> {
+    const { page } = this;
+    const schemes: ("light" | "dark")[] = ["light", "dark"];
+    for (const [form, { width, height, mostPx }] of Object.entries(sizes)) {
+      const whole = await this.#resize(width, height);
+      if (whole.width > width) console.error(`${path}-${form} is ${whole.width} wide`);
+      if (whole.height > height && !whole.isCovered) {
+        await this.#resize(width, Math.min(whole.height, mostPx));
+      }
+      for (const colorScheme of schemes) {
+        await page.emulateMedia({ colorScheme });
+        const { data } = await this.#inside.send("Page.captureScreenshot", {
+          optimizeForSpeed: true,
+        });
+        await writeFile(`${path}-${form}-${colorScheme}.png`, data, "base64");
+      }
+      // The next size begins with the colours that the page has.
+      schemes.reverse();
+    }
+  }
+
+  async #resize(width: number, height: number) {
+    await this.page.setViewportSize({ width, height });
+    return await this.page.evaluate<{ width: number; height: number; isCovered: boolean }>(
+      `new Promise(requestAnimationFrame).then(() => ({
+        width: document.documentElement.scrollWidth,
+        height: document.documentElement.scrollHeight,
+        isCovered: document.querySelector("dialog, .shell") !== null,
+      }))`,
+    );
+  }
+}

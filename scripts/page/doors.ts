@@ -1,0 +1,53 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Browser } from "playwright-core";
+import { testImage, whyNoDocker } from "../../test/runtime/docker-fixture.ts";
+import { DemoNode } from "../demo/cluster.ts";
+import { startRelay, visit } from "./browser.ts";
+import { Camera } from "./camera.ts";
+
+/**
+ * What no scene of the shop has: the ways to sign in, which know nothing of the cluster, and a
+ * shell that opens, which takes a container. The files' names begin with `path`.
+ */
+export async function shootDoors(
+  browser: Browser,
+  place: { readonly directory: string; readonly address: string },
+  path: string,
+): Promise<void> {
+  const whyNot = await whyNoDocker();
+  if (whyNot !== undefined) throw new Error(`The doors cannot be shown: ${whyNot}`);
+  await using stack = new AsyncDisposableStack();
+  const node = new DemoNode({ ...place, name: "lab", runtime: "docker", flags: ["--timing=wan"] });
+  stack.defer(() => node.remove());
+  await node.start(undefined);
+  await node.skein("cluster-name", "lab");
+  const file = join(place.directory, "lab.yaml");
+  const toolbox = { image: testImage, command: ["sleep", "3600"], init: true };
+  writeFileSync(file, JSON.stringify({ name: "ops", services: { toolbox } }));
+  stack.defer(async () => void (await node.skein("down", "-n", "ops")));
+  const { status, stderr } = await node.skein("up", "-f", file);
+  if (status !== 0) throw new Error(stderr);
+
+  const page = stack.use(await browser.newPage({ ignoreHTTPSErrors: true }));
+  const camera = await Camera.on(page);
+  const take = async (name: string, text: string) => {
+    await page.getByText(text).first().waitFor();
+    await camera.take(`${path}-${name}`);
+  };
+  await page.goto(`https://${node.address}:7946/`);
+  await take("sign-in", "Sign in to Skein");
+  await page.keyboard.type("skein1\n");
+  await take("sign-in-refused", "This is not a whole token");
+
+  const address = await stack.use(startRelay(node.socketPath)).address();
+  await page.goto(new URL(address).origin);
+  await take("sign-in-relay", "Open the newest");
+  await page.goto(address);
+  await page.getByText("live from lab").waitFor();
+  await visit(page, "#/task/ops/toolbox?name=toolbox.1");
+  await page.keyboard.press("s");
+  await page.locator(".xterm-rows").getByText("#").first().waitFor();
+  await page.keyboard.insertText("ps; ls /\r");
+  await take("shell", "COMMAND");
+}
