@@ -1,20 +1,29 @@
-import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { clusterName, linkText, type Place, pollFigures, titleOf } from "../views/index.ts";
 import { addressOf } from "./address.ts";
 import { Overlays } from "./dialogs/overlays.tsx";
-import { useCell, useRedraw, useWhileSeen } from "./hooks.ts";
+import { useCell, useLive, useWhileSeen } from "./hooks.ts";
 import { onKey } from "./keyboard.ts";
 import { update, usePage } from "./page.ts";
 import { Icon, Key, Link } from "./parts/bits.tsx";
 import { View } from "./places/view.tsx";
 import { ShellPanel } from "./shell-panel.tsx";
 
-/** The frame around every view. It is drawn anew on each change, but for rows that are as before. */
+/**
+ * The frame around every view. All is drawn anew for new figures and for what somebody chooses; on
+ * a change of the cluster, only the parts that have named it by `useLive`.
+ */
 export function App() {
   const page = usePage();
   const { live } = page;
   const { place, shell, said } = useCell(page.screen);
   useKeptCurrent();
+  useLive(({ mirror }) => [
+    mirror.cluster,
+    live.condition,
+    titleOf(live).text,
+    linkText(live).text,
+  ]);
   const main = useRef<HTMLElement>(null);
   const address = addressOf(place);
   useLayoutEffect(() => {
@@ -25,15 +34,12 @@ export function App() {
   useLayoutEffect(() => {
     document.title = title;
   }, [title]);
-  const waiting = live.mirror.intents.all.length;
-  const keys = [place, title, titleOf(live).tone, linkText(live).text, waiting];
-  const top = useMemo(() => <Top place={place} />, keys);
   return (
     <>
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
         Skip to the view
       </button>
-      {top}
+      <Top place={place} />
       <main
         ref={main}
         tabIndex={-1}
@@ -56,17 +62,16 @@ export function App() {
   );
 }
 
-/** One watch, the figures, the ages of things, and the keys. */
+/** The figures, the ages of things, and the keys. */
 function useKeptCurrent(): void {
   const page = usePage();
-  const { live, client, figures } = page;
+  const { live, client, figures, seconds } = page;
   const { said } = page.screen.get();
-  const redraw = useRedraw();
-  useCell(live.changes);
-  useCell(figures);
-  useWhileSeen(({ signal }) => live.follow(signal), []);
   useWhileSeen(async ({ clock, signal }) => {
-    for (;;) await clock.sleep(1_000, { signal }).then(() => redraw());
+    for (;;) {
+      seconds.set(seconds.get() + 1);
+      await clock.sleep(1_000, { signal });
+    }
   }, []);
   const wanted = figuresFor(page.screen.get().place);
   useWhileSeen(
@@ -101,8 +106,8 @@ function figuresFor(place: Place) {
 
 const tabs: readonly (readonly [string, Place, ...Place["kind"][]])[] = [
   ["Overview", { kind: "overview" }],
-  ["Services", { kind: "services" }, "service", "why", "history", "namespaces"],
-  ["Tasks", { kind: "tasks" }, "task"],
+  ["Services", { kind: "services" }, "service", "task", "why", "history", "namespaces"],
+  ["Tasks", { kind: "tasks" }],
   ["Machines", { kind: "machines" }, "machine", "doctor"],
   ["Events", { kind: "events" }],
   ["Logs", { kind: "logs", objects: [] }],
@@ -112,8 +117,10 @@ function Top({ place }: { readonly place: Place }) {
   const page = usePage();
   const { mirror, condition } = page.live;
   const link = linkText(page.live);
-  const { length: needs, 0: worst } = mirror.attention.all;
-  const waiting = mirror.intents.all.length;
+  const [{ length: needs, 0: worst }, waiting] = useLive(() => [
+    mirror.attention.all,
+    mirror.intents.all.length,
+  ]);
   return (
     <header class="top">
       <Link to={{ kind: "overview" }} class="cluster">
@@ -129,9 +136,9 @@ function Top({ place }: { readonly place: Place }) {
             )}
           </Link>
         ))}
-        {waiting > 0 && (
-          <Link to={{ kind: "waiting" }} isCurrent={place.kind === "waiting"}>
-            Waiting<span class="count warning">{waiting}</span>
+        {(waiting > 0 || place.kind === "waiting") && (
+          <Link to={{ kind: "waiting" }} class="waiting" isCurrent={place.kind === "waiting"}>
+            Waiting{waiting > 0 && <span class="count warning">{waiting}</span>}
           </Link>
         )}
       </nav>
@@ -164,6 +171,7 @@ function Top({ place }: { readonly place: Place }) {
 function Banner() {
   const { live, screen } = usePage();
   const { link, mirror, condition } = live;
+  useLive(() => [live.link.kind === "cut_off" && live.link.reason]);
   if (link.kind === "cut_off") {
     return (
       <p class="banner" role="alert">
@@ -175,7 +183,8 @@ function Banner() {
     );
   }
   // There it is among what needs a person.
-  if (condition !== "no_quorum" || screen.get().place.kind === "overview") return null;
+  const isTold = ["overview", "machines"].includes(screen.get().place.kind);
+  if (condition !== "no_quorum" || isTold) return null;
   const { voters, votersAlive } = mirror.cluster?.quorum ?? {};
   return (
     <p class="banner">

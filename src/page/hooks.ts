@@ -1,6 +1,6 @@
-import { useLayoutEffect, useReducer, useState } from "preact/hooks";
-import type { ReadableCell } from "../kernel/index.ts";
-import { type Lasting, type Polled, poll } from "../views/index.ts";
+import { useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
+import { type ReadableCell, whenCell } from "../kernel/index.ts";
+import { type Lasting, type Live, type Polled, poll } from "../views/index.ts";
 import { type Page, usePage } from "./page.ts";
 
 /** What has the component drawn again; once, however often it is called before that. */
@@ -13,6 +13,53 @@ export function useCell<T>(cell: ReadableCell<T>): T {
   const redraw = useRedraw();
   useLayoutEffect(() => cell.subscribe(redraw), [cell]);
   return cell.get();
+}
+
+/** What `read` gives. Whenever `cell` changes it is read again, and drawn only if a part differs. */
+export function useParts<const Parts extends readonly unknown[]>(
+  cell: ReadableCell<unknown>,
+  read: () => Parts,
+): Parts {
+  const redraw = useRedraw();
+  const parts = read();
+  const drawn = useRef({ parts, read });
+  drawn.current = { parts, read };
+  useLayoutEffect(
+    () => cell.subscribe(() => areSame(drawn.current.parts, drawn.current.read()) || redraw()),
+    [cell],
+  );
+  return parts;
+}
+
+/** Names what a component shows of the cluster. Any other change passes it by. */
+export function useLive<const Parts extends readonly unknown[]>(
+  read: (live: Live) => Parts,
+): Parts {
+  const { live } = usePage();
+  return useParts(live.changes, () => read(live));
+}
+
+/**
+ * As {@link useLive}, for a list that moves down with each new row, and could not be read if it
+ * moved all the time: a change is shown at once, and those of the next second together.
+ */
+export function usePaced<Row>(read: (live: Live) => readonly Row[]): readonly Row[] {
+  const { live } = usePage();
+  const redraw = useRedraw();
+  const drawn = useRef<readonly Row[]>([]);
+  drawn.current = read(live);
+  useWhileSeen(async ({ clock, signal }) => {
+    for (;;) {
+      await whenCell(live.changes, () => !areSame(drawn.current, read(live)), { signal });
+      redraw();
+      await clock.sleep(1_000, { signal });
+    }
+  }, []);
+  return drawn.current;
+}
+
+export function areSame(a: readonly unknown[], b: readonly unknown[]): boolean {
+  return a.length === b.length && a.every((part, at) => part === b[at]);
 }
 
 /** Keeps `work` going while the component is there and its tab is seen; anew when `keys` change. */

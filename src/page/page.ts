@@ -59,6 +59,8 @@ export type Page = {
   readonly clock: Clock;
   readonly live: Live;
   readonly figures: Cell<FigureIndex>;
+  /** Counts up each second, for ages. */
+  readonly seconds: Cell<number>;
   /** Nothing is asked while the tab is hidden: a browser has six connections for all its tabs. */
   readonly isSeen: ReadableCell<boolean>;
   readonly screen: Cell<Screen>;

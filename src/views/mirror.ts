@@ -23,7 +23,7 @@ const attentionOrder: Order<Attention> = (a, b) =>
 
 /**
  * What a watch has told so far. It is changed in place, so that a document costs what it says and
- * not what there is; a row that differs is another object.
+ * not what there is; a row that differs is another object, and so is each list that has it.
  */
 export class Mirror {
   /** Undefined until the first snapshot. */

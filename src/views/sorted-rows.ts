@@ -2,7 +2,7 @@ type Row = { readonly id: string };
 
 /** What readers see of rows that are kept in order. */
 export interface Rows<T> {
-  /** In their order. The same array from change to change: read it, keep nothing of it. */
+  /** In their order. The same array for as long as no row differs, and another one then. */
   readonly all: readonly T[];
   get(id: string): T | undefined;
 }
@@ -11,12 +11,23 @@ export type Order<T> = (a: T, b: T) => number;
 
 /** Rows in an order that never jumps. A change looks at the logarithm of their number. */
 export class SortedRows<T extends Row> implements Rows<T> {
-  readonly all: T[] = [];
+  readonly #rows: T[] = [];
+  /** Copied when somebody looks. */
+  #all: readonly T[] | undefined;
   readonly #byId = new Map<string, T>();
   readonly #order: Order<T>;
 
   constructor(order: Order<T>) {
     this.#order = (a, b) => order(a, b) || byText(a.id, b.id);
+  }
+
+  get all(): readonly T[] {
+    this.#all ??= this.#rows.slice();
+    return this.#all;
+  }
+
+  get size(): number {
+    return this.#rows.length;
   }
 
   get(id: string): T | undefined {
@@ -25,36 +36,41 @@ export class SortedRows<T extends Row> implements Rows<T> {
 
   put(row: T): void {
     const old = this.#byId.get(row.id);
-    if (old !== undefined && this.#order(old, row) === 0) this.all[this.#placeOf(old)] = row;
+    if (old !== undefined && this.#order(old, row) === 0) this.#rows[this.#placeOf(old)] = row;
     else {
       this.remove(row.id);
-      this.all.splice(this.#placeOf(row), 0, row);
+      this.#rows.splice(this.#placeOf(row), 0, row);
     }
     this.#byId.set(row.id, row);
+    this.#all = undefined;
   }
 
   remove(id: string): void {
     const old = this.#byId.get(id);
     if (old === undefined) return;
-    this.all.splice(this.#placeOf(old), 1);
+    this.#rows.splice(this.#placeOf(old), 1);
     this.#byId.delete(id);
+    this.#all = undefined;
   }
 
   clear(): void {
-    this.all.length = 0;
+    this.#rows.length = 0;
     this.#byId.clear();
+    this.#all = undefined;
   }
 
   #placeOf(row: T): number {
-    let [low, high] = [0, this.all.length];
+    let [low, high] = [0, this.#rows.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.#order(this.all[middle] as T, row) < 0) low = middle + 1;
+      if (this.#order(this.#rows[middle] as T, row) < 0) low = middle + 1;
       else high = middle;
     }
     return low;
   }
 }
+
+const none: readonly never[] = [];
 
 /** The same rows once more, by something that they have in common. */
 export class GroupedRows<T extends Row> {
@@ -68,15 +84,15 @@ export class GroupedRows<T extends Row> {
   }
 
   of(key: string): readonly T[] {
-    return this.#groups.get(key)?.all ?? [];
+    return this.#groups.get(key)?.all ?? none;
   }
 
   /** Either may be missing: of a row that is new, or gone. */
   replace(old: T | undefined, row: T | undefined): void {
-    if (old !== undefined) {
+    if (old !== undefined && (row === undefined || this.#keyOf(row) !== this.#keyOf(old))) {
       const group = this.#groups.get(this.#keyOf(old));
       group?.remove(old.id);
-      if (group?.all.length === 0) this.#groups.delete(this.#keyOf(old));
+      if (group?.size === 0) this.#groups.delete(this.#keyOf(old));
     }
     if (row === undefined) return;
     const group = this.#groups.get(this.#keyOf(row)) ?? new SortedRows(this.#order);

@@ -46,6 +46,28 @@ t.test("a change looks at a few of 5,000 tasks", async (t) => {
   t.equal(mirror.tasks.get("id-s7.107")?.restarts, 1);
 });
 
+t.test("a list is another one exactly when a row of it differs", async (t) => {
+  const mirror = mirrorOf({ tasks: put(task("web.1"), task("api.1", { node: "n2" })) });
+  const lists = () => ({
+    tasks: mirror.tasks.all,
+    web: mirror.tasksOf("shop/web"),
+    api: mirror.tasksOf("shop/api"),
+    n1: mirror.tasksOn("n1"),
+    n2: mirror.tasksOn("n2"),
+    empty: mirror.tasksOn("n3"),
+    services: mirror.services.all,
+  });
+  const differAfter = (changes: Parameters<typeof document>[1]) => {
+    const before = new Set<unknown>(Object.values(lists()));
+    mirror.apply(document("changes", changes));
+    return Object.entries(lists()).flatMap(([name, list]) => (before.has(list) ? [] : name));
+  };
+  t.strictSame(differAfter({ tasks: put(task("web.1", { restarts: 1 })) }), ["tasks", "web", "n1"]);
+  t.strictSame(differAfter({ tasks: put(task("web.2")) }), ["tasks", "web", "n1"]);
+  t.strictSame(differAfter({ tasks: { put: [], gone: ["id-web.2"] } }), ["tasks", "web", "n1"]);
+  t.strictSame(differAfter({ nodes: put(node("n1")) }), []);
+});
+
 t.test("rows are in the order in which people count, the broken first", async (t) => {
   const mirror = mirrorOf({
     nodes: put(node("n10"), node("n2")),

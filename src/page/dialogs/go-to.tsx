@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { destinations, type Place } from "../../views/index.ts";
+import { useLive } from "../hooks.ts";
 import { update, usePage } from "../page.ts";
 import { Nothing } from "../parts/bits.tsx";
 import { Dialog } from "./dialog.tsx";
@@ -7,6 +8,7 @@ import { Dialog } from "./dialog.tsx";
 export function GoTo() {
   const page = usePage();
   const [{ typed, at }, setState] = useState({ typed: "", at: 0 });
+  useLive(({ mirror }) => [mirror.services.all, mirror.nodes.all, mirror.tasks.all.length]);
   const found = destinations(typed, page.live.mirror);
   const go = (place: Place | undefined) => {
     if (place === undefined) return;

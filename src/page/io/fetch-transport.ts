@@ -23,13 +23,14 @@ function failure(signal: AbortSignal): (cause: unknown) => never {
 
 async function* linesOf({ body }: Response, signal: AbortSignal): AsyncIterable<string> {
   if (body === null) return;
-  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+  const reader = body.getReader();
+  const decoder = new TextDecoder();
   let rest = "";
   try {
     for (;;) {
       const { done, value } = await reader.read().catch(failure(signal));
       if (done) break;
-      const lines = value.split("\n");
+      const lines = decoder.decode(value, { stream: true }).split("\n");
       lines[0] = rest + lines[0];
       rest = lines.pop() ?? "";
       yield* lines;

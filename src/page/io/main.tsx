@@ -51,19 +51,26 @@ async function start(): Promise<void> {
     ({ after, signal }) => client.stream("watch", { query: { after }, signal }),
     clock,
   );
-  const stop = live.changes.subscribe(() => {
-    if (live.link.kind !== "cut_off" || live.link.code !== "unauthorized") return;
-    stop();
-    askToSignIn(sessionEnded).catch(showFailure);
-  });
+  // At once: the first view waits for nothing as long as for the snapshot.
+  const unfollow = followWhileSeen(live);
   const [door, { role: granted, namespaces }] = await Promise.all([
     findDoor(),
     client.call("whoami", { signal: AbortSignal.timeout(30_000) }),
-  ]);
+  ]).catch((error: unknown) => {
+    unfollow();
+    throw error;
+  });
+  const stop = live.changes.subscribe(() => {
+    if (live.link.kind !== "cut_off" || live.link.code !== "unauthorized") return;
+    stop();
+    unfollow();
+    askToSignIn(sessionEnded).catch(showFailure);
+  });
   const role = door.takes === "ticket" && door.isReadOnly ? "viewer" : granted;
   const page: Page = {
     ...{ client, clock, live, isSeen, screen, role },
     figures: new Cell(new FigureIndex()),
+    seconds: new Cell(0),
     seesAll: namespaces === null,
     go: (place) => {
       location.hash = addressOf(place);
@@ -71,12 +78,32 @@ async function start(): Promise<void> {
     runShell: async (...asked) => await (await import("./terminal.ts")).runShell(key, ...asked),
     signOut: () => void signOut().then(() => location.reload()),
   };
-  render(
-    <PageContext.Provider value={page}>
-      <App />
-    </PageContext.Provider>,
-    document.body,
-  );
+  const draw = () =>
+    render(
+      <PageContext.Provider value={page}>
+        <App />
+      </PageContext.Provider>,
+      document.body,
+    );
+  // From the top: Preact holds the tree that it was last handed, with all rows of that moment.
+  page.figures.subscribe(draw);
+  draw();
+}
+
+/** One watch for a tab, and none while it is hidden. Returns what ends it. */
+function followWhileSeen(live: Live): () => void {
+  let over = new AbortController();
+  const follow = () => {
+    over.abort();
+    over = new AbortController();
+    if (isSeen.get()) void live.follow(over.signal);
+  };
+  const unsubscribe = isSeen.subscribe(follow);
+  follow();
+  return () => {
+    unsubscribe();
+    over.abort();
+  };
 }
 
 const sessionEnded = "The session is over: its token has ended, or what served it was restarted.";

@@ -1,10 +1,10 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Action, Attention } from "../../api/index.ts";
-import { ageText, mayChange, meaningOf, objectName, placeOfObject } from "../../views/index.ts";
+import { mayChange, meaningOf, objectName, placeOfObject } from "../../views/index.ts";
 import { addressOf } from "../address.ts";
 import { type Overlay, update, usePage } from "../page.ts";
-import { Icon, Link, Name } from "./bits.tsx";
+import { Age, Icon, Link, Name } from "./bits.tsx";
 
 const mostAtFirst = 6;
 
@@ -14,7 +14,6 @@ export function Needs(props: {
   /** More on the first of them. */
   readonly children?: ComponentChildren;
 }) {
-  const { live } = usePage();
   const [most, setMost] = useState(mostAtFirst);
   const { all } = props;
   if (all.length === 0) return null;
@@ -29,7 +28,7 @@ export function Needs(props: {
                 <Name of={objectName(object)} />
               </Link>
               <p class="quiet">
-                <span class="unseen">{severity} </span>for {ageText(since, live.now())}
+                <span class="unseen">{severity} </span>for <Age since={since} />
               </p>
             </div>
             <div class="words">

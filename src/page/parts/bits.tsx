@@ -1,7 +1,8 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { clockText, type Phrase, type Place, type Polled } from "../../views/index.ts";
+import { ageText, clockText, type Phrase, type Place, type Polled } from "../../views/index.ts";
 import { addressOf } from "../address.ts";
+import { useParts } from "../hooks.ts";
 import { usePage } from "../page.ts";
 
 /** The small things that every view is made of. */
@@ -57,6 +58,13 @@ export function Said({ phrase }: { readonly phrase: Phrase }) {
 
 export function Time({ of }: { readonly of: string }) {
   return <time dateTime={of}>{clockText(of, usePage().live.now())}</time>;
+}
+
+/** It grows older by itself. */
+export function Age({ since }: { readonly since: string | null }) {
+  const { live, seconds } = usePage();
+  const [text] = useParts(seconds, () => [ageText(since, live.now())]);
+  return text;
 }
 
 /** The key that does the same. */

@@ -70,7 +70,7 @@ export function Chart(props: ChartProps) {
         {marked.map(({ x, label }, at) => (
           <span
             key={label}
-            class={x > 75 ? "moment late" : "moment"}
+            class={x > 60 ? "moment late" : "moment"}
             style={{ left: `${Math.min(x, 100)}%` }}
           >
             {marked.slice(0, at).every((newer) => newer.x - x > 30) && <span>{label}</span>}

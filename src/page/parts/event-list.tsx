@@ -1,41 +1,67 @@
 import type { EventView } from "../../api/index.ts";
-import { objectName, type Place, placeOfObject } from "../../views/index.ts";
+import { clockText, objectName, type Place, placeOfObject } from "../../views/index.ts";
+import { usePage } from "../page.ts";
 import { Link, Name, Nothing, Time } from "./bits.tsx";
+import { useDrawn } from "./drawn.tsx";
 import { useWindow } from "./window.ts";
 
+type EventsProps = { readonly events: readonly EventView[] };
+
 /** In the order given. A time leads to what was decided then. */
-export function EventList(props: {
-  readonly events: readonly EventView[];
-  readonly isBrief?: boolean;
-}) {
-  const { isBrief } = props;
-  const events = isBrief ? notable(props.events) : props.events;
+export function EventList({ events }: EventsProps) {
   const { holder, shown, first, before, after } = useWindow<EventView, HTMLOListElement>(events, {
     leastPx: 33,
   });
   if (events.length === 0) return <Nothing>None.</Nothing>;
   return (
-    <div class={isBrief ? "events brief" : "events"}>
+    <div class="events">
       <ol ref={holder} style={{ paddingTop: before, paddingBottom: after }}>
-        {shown.map((event, at) => {
-          const then = thenOf(event);
-          const time = <Time of={event.time} />;
-          return (
-            <li key={event.id} aria-posinset={first + at + 1} aria-setsize={events.length} data-row>
-              <Link to={placeOfObject(event.object)} class="object">
-                <Name of={objectName(event.object)} />
-              </Link>
-              <span class="when">{then ? <Link to={then}>{time}</Link> : time}</span>
-              <span class={event.type === "Warning" ? "reason warning" : "reason quiet"}>
-                {event.type === "Warning" && <span class="unseen">Warning: </span>}
-                {event.reason}
-              </span>
-              <p title={isBrief ? event.message : undefined}>{event.message}</p>
-            </li>
-          );
-        })}
+        {shown.map((event, at) => (
+          <li key={event.id} aria-posinset={first + at + 1} aria-setsize={events.length} data-row>
+            <Told event={event} />
+          </li>
+        ))}
       </ol>
     </div>
+  );
+}
+
+/** A few, each cut to two lines. Their room is fixed, so that a new one moves nothing around them. */
+export function BriefEvents({ events }: EventsProps) {
+  const { live } = usePage();
+  const drawn = useDrawn(
+    events,
+    // A time gets its date once it is long past.
+    ({ time }) => [clockText(time, live.now())],
+    (event) => (
+      <li title={event.message} data-row>
+        <Told event={event} />
+      </li>
+    ),
+  );
+  if (events.length === 0) return <Nothing>None.</Nothing>;
+  return (
+    <ol class="events brief" style={{ "--rows": events.length }}>
+      {drawn}
+    </ol>
+  );
+}
+
+function Told({ event }: { readonly event: EventView }) {
+  const then = thenOf(event);
+  const time = <Time of={event.time} />;
+  return (
+    <>
+      <Link to={placeOfObject(event.object)} class="object">
+        <Name of={objectName(event.object)} />
+      </Link>
+      <span class="when">{then ? <Link to={then}>{time}</Link> : time}</span>
+      <span class={event.type === "Warning" ? "reason warning" : "reason quiet"}>
+        {event.type === "Warning" && <span class="unseen">Warning: </span>}
+        {event.reason}
+      </span>
+      <p>{event.message}</p>
+    </>
   );
 }
 
@@ -45,15 +71,17 @@ function thenOf({ object, time }: EventView): Place | undefined {
 }
 
 const mostLately = 6;
+const routine = new Set(["Placed", "Started", "Healthy", "Stopping", "Stopped"]);
 
 /** The first few that say more than that a task has started as it should; each kind once. */
-function notable(events: readonly EventView[]): readonly EventView[] {
-  const isRoutine = ({ reason }: EventView) =>
-    /^(Placed|Started|Healthy|Stopping|Stopped)$/.test(reason);
-  const others = events.filter((event) => !isRoutine(event));
-  const kinds = Map.groupBy(
-    others.length > 0 ? others : events,
-    (it) => `${it.object} ${it.reason}`,
-  );
-  return [...kinds.values()].slice(0, mostLately).flatMap((same) => same.slice(0, 1));
+export function notable(events: readonly EventView[]): readonly EventView[] {
+  const hasOthers = events.some(({ reason }) => !routine.has(reason));
+  const found: EventView[] = [];
+  for (const event of events) {
+    const { object, reason } = event;
+    if (hasOthers && routine.has(reason)) continue;
+    if (found.some((each) => each.object === object && each.reason === reason)) continue;
+    if (found.push(event) === mostLately) break;
+  }
+  return found;
 }

@@ -36,7 +36,7 @@ export function Charts({ object, moments = [], isAlone, charts }: ChartsProps) {
     [object],
     figuresEveryMs,
   );
-  // The page is drawn far more often than figures come.
+  // A view is drawn far more often than figures come.
   return useMemo(
     () => (
       <Answered answer={answer}>

@@ -1,30 +1,29 @@
 import type { EventView } from "../../api/index.ts";
 import { newestFirst } from "../../views/index.ts";
-import { useAnswer, useSettled } from "../hooks.ts";
-import { usePage } from "../page.ts";
+import { useAnswer, useLive, useSettled } from "../hooks.ts";
 import { Answered, Link, Section } from "./bits.tsx";
-import { EventList } from "./event-list.tsx";
+import { BriefEvents, notable } from "./event-list.tsx";
 
 type LatelyProps = {
   /** `shop/web`, `shop/web.2` or `node/n1`. */
   readonly object: string;
-  /** Tells by the cluster's newest events when to ask again. */
+  /** Which are shown. By the cluster's newest events it also tells when to ask again. */
   readonly isOwn: (event: EventView) => boolean;
 };
 
 /** The last events of one object. */
 export function Lately({ object, isOwn }: LatelyProps) {
-  const newest = useSettled(usePage().live.mirror.events.all.find(isOwn)?.id);
+  const [newest] = useLive(({ mirror }) => [mirror.events.all.find(isOwn)?.id]);
   const query = { object, reason: "", limit: 50 };
   const answer = useAnswer(
     (client, signal) => client.call("listEvents", { query, signal }),
-    [newest],
+    [useSettled(newest)],
     15_000,
   );
   return (
     <Section title="Lately" beside={<Link to={{ kind: "events", object }}>All events</Link>}>
       <Answered answer={answer}>
-        {({ events }) => <EventList events={events.toSorted(newestFirst)} isBrief />}
+        {({ events }) => <BriefEvents events={notable(events.filter(isOwn).sort(newestFirst))} />}
       </Answered>
     </Section>
   );

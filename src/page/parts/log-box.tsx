@@ -28,7 +28,7 @@ export function LogBox(props: LogBoxProps) {
   const isHeld = held?.of === lines;
   const all = isHeld ? held.all : lines.all;
   const count = lines.dropped + lines.all.length;
-  const { holder, shown, before, after } = useWindow<LogLine, HTMLOListElement>(all, {
+  const { holder, shown, before, after, widthPx } = useWindow<LogLine, HTMLOListElement>(all, {
     leastPx: 20,
     isAtEnd: !isHeld,
   });
@@ -38,7 +38,7 @@ export function LogBox(props: LogBoxProps) {
     if (isHeld || box.current === null) return;
     box.current.scrollTop = box.current.scrollHeight;
     lastTop.current = box.current.scrollTop;
-  }, [isHeld, count, lines, wraps, hasTimes]);
+  }, [isHeld, count, lines, wraps, hasTimes, before, widthPx]);
   const onScroll = ({ target }: Event) => {
     const { scrollTop, scrollHeight, clientHeight } = target as HTMLElement;
     if (scrollHeight - scrollTop - clientHeight < 4) setHeld(undefined);

@@ -12,6 +12,7 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
       <Table
         label="Machines"
         rows={nodes}
+        besideOf={(node) => [figuresOf(node)]}
         columns={[
           { title: "Name", class: "short", order: "name", cell: (node) => <Named node={node} /> },
           {
@@ -48,7 +49,7 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
                 />
               ),
           },
-          { title: "Address", class: "word wide quiet", cell: ({ address }) => address },
+          { title: "Address", class: "word apart wide quiet", cell: ({ address }) => address },
           { title: "Version", class: "short wide quiet", cell: ({ version }) => version },
           { title: "Labels", class: "word widest quiet", cell: labelsText },
         ]}

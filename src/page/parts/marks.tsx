@@ -1,5 +1,6 @@
 import type { LiveService } from "../../api/index.ts";
 import { type Mark, marks, marksOf, mostMarks, serviceState } from "../../views/index.ts";
+import { useLive } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Said } from "./bits.tsx";
 
@@ -8,7 +9,8 @@ const kinds = Object.keys(marks) as Mark[];
 /** A mark for each task, or a bar for many; then the same in words. */
 export function ServiceMarks({ service }: { readonly service: LiveService }) {
   const { live } = usePage();
-  const all = marksOf(service, live.mirror.tasksOf(service.id));
+  const [tasks] = useLive(({ mirror }) => [mirror.tasksOf(service.id)]);
+  const all = marksOf(service, tasks);
   const counts = kinds
     .map((mark) => ({ mark, count: all.filter((each) => each === mark).length }))
     .filter(({ count }) => count > 0);

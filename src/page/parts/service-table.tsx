@@ -1,22 +1,23 @@
 import type { Figures, LiveService } from "../../api/index.ts";
 import {
-  ageText,
   imageText,
   isServiceTroubled,
   latencyText,
-  marksOf,
   percentText,
   rateText,
   searched,
+  serviceState,
 } from "../../views/index.ts";
 import { usePage } from "../page.ts";
-import { Link, Name } from "./bits.tsx";
+import { Age, Link, Name } from "./bits.tsx";
 import { legend, ServiceMarks } from "./marks.tsx";
 import { narrowed, Table, usageColumns } from "./table.tsx";
 
 export function ServiceTable({ services }: { readonly services: readonly LiveService[] }) {
   const { live, figures, screen } = usePage();
   const figuresOf = ({ id }: LiveService) => figures.get().of(`service/${id}`);
+  // That of a job names the day of its next run, until this is near.
+  const noteOf = (service: LiveService) => serviceState(service, live.now()).note.text;
   const rows = narrowed(services, screen.get(), {
     textOf: searched.service,
     isTroubled: (service) => isServiceTroubled(service, live.mirror),
@@ -27,9 +28,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
       <Table
         label="Services"
         rows={rows}
-        stampOf={(it) =>
-          `${marksOf(it, live.mirror.tasksOf(it.id))} ${ageText(it.updatedAt, live.now())}`
-        }
+        besideOf={(service) => [figuresOf(service), noteOf(service)]}
         columns={[
           {
             ...{ title: "Name", class: "name", order: "name" },
@@ -39,10 +38,18 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
               </Link>
             ),
           },
-          { title: "Tasks", cell: (service) => <ServiceMarks service={service} /> },
+          {
+            title: "Tasks",
+            cell: (service) => (
+              <>
+                <ServiceMarks service={service} />
+                <Failed figures={figuresOf(service)} isNote />
+              </>
+            ),
+          },
           {
             ...{ title: "Image", class: "text wide quiet" },
-            cell: ({ image }) => <code title={image}>{imageText(image)}</code>,
+            cell: ({ image }) => <code title={image}>{lastPart(imageText(image))}</code>,
           },
           {
             ...{ title: "Reached at", class: "text widest quiet" },
@@ -63,7 +70,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
           ...usageColumns(figuresOf),
           {
             ...{ title: "Changed", class: "figure roomy quiet" },
-            cell: ({ updatedAt }) => ageText(updatedAt, live.now()),
+            cell: ({ updatedAt }) => <Age since={updatedAt} />,
           },
         ]}
       />
@@ -72,12 +79,24 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
   );
 }
 
+/** The end of an image's name says most, and a narrow column would cut it off. */
+function lastPart(image: string): string {
+  return image.slice(image.lastIndexOf("/") + 1);
+}
+
 /** In per cent; unknown without requests. */
 export function failedShare(failures?: number | null, requests?: number | null): number | null {
   return requests && typeof failures === "number" ? (100 * failures) / requests : null;
 }
 
-function Failed({ figures }: { readonly figures: Figures | undefined }) {
+/** As a note, it stands in for its column where that has no room, and only when it is bad. */
+function Failed(props: { readonly figures: Figures | undefined; readonly isNote?: boolean }) {
+  const { figures } = props;
   const share = failedShare(figures?.failuresPerSecond, figures?.requestsPerSecond);
-  return <span class={(share ?? 0) >= 1 ? "broken" : undefined}>{percentText(share)}</span>;
+  const isBad = (share ?? 0) >= 1;
+  if (props.isNote)
+    return (
+      isBad && <span class="narrow failing broken">{percentText(share)} of requests fail</span>
+    );
+  return <span class={isBad ? "broken" : undefined}>{percentText(share)}</span>;
 }

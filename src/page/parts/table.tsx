@@ -1,9 +1,10 @@
-import { type ComponentChildren, Fragment, type VNode } from "preact";
-import { useRef } from "preact/hooks";
+import type { ComponentChildren } from "preact";
+import { useMemo } from "preact/hooks";
 import type { Figures } from "../../api/index.ts";
 import { cpuText, filterOf, sizeText } from "../../views/index.ts";
 import { type Screen, update, usePage } from "../page.ts";
 import { Icon, Key, Nothing } from "./bits.tsx";
+import { useDrawn } from "./drawn.tsx";
 import { useWindow } from "./window.ts";
 
 export type Column<Row> = {
@@ -18,8 +19,8 @@ type TableProps<Row> = {
   readonly label: string;
   readonly columns: readonly (Column<Row> | false)[];
   readonly rows: readonly Row[];
-  /** All that a row shows beside itself, the figures and the screen. It is drawn when one differs. */
-  readonly stampOf?: (row: Row) => string;
+  /** All that a row shows beside itself and the screen. It is drawn when one of these differs. */
+  readonly besideOf?: (row: Row) => readonly unknown[];
 };
 
 /** Only the rows in the window are in the page. Keys are about the first link of a row. */
@@ -29,11 +30,11 @@ export function Table<Row extends { readonly id: string }>(props: TableProps<Row
   const { holder, shown, first, before, after } = useWindow<Row, HTMLTableSectionElement>(rows, {
     leastPx: 33,
   });
-  const { screen, figures } = usePage();
+  const { screen } = usePage();
   const { filter, isTroubleOnly } = screen.get();
   const drawn = useDrawn(
     shown,
-    (row, at) => [row, props.stampOf?.(row), first + at, screen.get(), figures.get()],
+    (row, at) => [row, first + at, screen.get(), ...(props.besideOf?.(row) ?? [])],
     (row, at) => (
       <tr aria-rowindex={first + at + 2} data-row>
         {columns.map((column) => (
@@ -44,19 +45,17 @@ export function Table<Row extends { readonly id: string }>(props: TableProps<Row
       </tr>
     ),
   );
+  const head = useMemo(
+    () => <Head columns={columns} />,
+    [screen.get().order, columns.map(({ title }) => title).join()],
+  );
   if (rows.length === 0) {
     return <Nothing>{filter || isTroubleOnly ? "None of this kind." : "None."}</Nothing>;
   }
   return (
     <div class="table">
       <table aria-label={label} aria-rowcount={rows.length + 1}>
-        <thead>
-          <tr aria-rowindex={1}>
-            {columns.map((column) => (
-              <Heading key={column.title} column={column} />
-            ))}
-          </tr>
-        </thead>
+        {head}
         <tbody ref={holder}>
           <Gap height={before} />
           {drawn}
@@ -67,31 +66,21 @@ export function Table<Row extends { readonly id: string }>(props: TableProps<Row
   );
 }
 
-/** The very same component as before where a row's keys are the same: Preact then passes it by. */
-function useDrawn<Row extends { readonly id: string }>(
-  rows: readonly Row[],
-  keysOf: (row: Row, at: number) => readonly unknown[],
-  draw: (row: Row, at: number) => VNode,
-): readonly VNode[] {
-  const kept = useRef(
-    new Map<string, { readonly keys: readonly unknown[]; readonly element: VNode }>(),
-  );
-  kept.current = new Map(
-    rows.map((row, at) => {
-      const [old, keys] = [kept.current.get(row.id), keysOf(row, at)];
-      const isSame = old?.keys.every((key, index) => key === keys[index]);
-      return [
-        row.id,
-        old && isSame ? old : { keys, element: <Fragment key={row.id}>{draw(row, at)}</Fragment> },
-      ];
-    }),
-  );
-  return [...kept.current.values()].map(({ element }) => element);
-}
-
 function Gap({ height }: { readonly height: string }) {
   // biome-ignore lint/a11y/noAriaHiddenOnFocusable: an empty row takes no focus
   return <tr class="gap" aria-hidden="true" style={{ height }} />;
+}
+
+function Head<Row>({ columns }: { readonly columns: readonly Column<Row>[] }) {
+  return (
+    <thead>
+      <tr aria-rowindex={1}>
+        {columns.map((column) => (
+          <Heading key={column.title} column={column} />
+        ))}
+      </tr>
+    </thead>
+  );
 }
 
 function Heading<Row>({ column }: { readonly column: Column<Row> }) {

@@ -1,6 +1,5 @@
 import type { LiveTask } from "../../api/index.ts";
 import {
-  ageText,
   isTaskTroubled,
   logObject,
   placeOfTask,
@@ -8,9 +7,10 @@ import {
   serviceOf,
   taskState,
 } from "../../views/index.ts";
+import { useLive } from "../hooks.ts";
 import { update, usePage } from "../page.ts";
 import { toggled } from "../verbs.ts";
-import { Key, Link, Name, Said } from "./bits.tsx";
+import { Age, Key, Link, Name, Said } from "./bits.tsx";
 import { narrowed, Table, usageColumns } from "./table.tsx";
 
 type TaskTableProps = {
@@ -21,6 +21,8 @@ type TaskTableProps = {
 
 export function TaskTable({ tasks, of }: TaskTableProps) {
   const { live, figures, screen } = usePage();
+  // The mark of a task is also by the revision of its service.
+  useLive(({ mirror }) => [mirror.services.all]);
   const figuresOf = (task: LiveTask) => figures.get().ofTask(task);
   const stateOf = (task: LiveTask) => taskState(task, live.mirror.services.get(serviceOf(task)));
   const how = { textOf: searched.task, isTroubled: isTaskTroubled, figuresOf };
@@ -28,7 +30,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
     <Table
       label="Tasks"
       rows={narrowed(tasks, screen.get(), how)}
-      stampOf={(task) => `${stateOf(task).mark} ${ageText(task.createdAt, live.now())}`}
+      besideOf={(task) => [stateOf(task).mark, figuresOf(task)]}
       columns={[
         { title: "For logs", class: "choice roomy", cell: (task) => <Choice task={task} /> },
         {
@@ -53,7 +55,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
         ...usageColumns(figuresOf),
         {
           ...{ title: "Age", class: "figure roomy quiet" },
-          cell: ({ createdAt }) => ageText(createdAt, live.now()),
+          cell: ({ createdAt }) => <Age since={createdAt} />,
         },
         {
           ...{ title: "Says", class: "rest wide quiet" },

@@ -1,4 +1,5 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useRedraw } from "../hooks.ts";
 
 /** Shorter lists are in the page as a whole, where the browser's own search finds them. */
 const mostWhole = 50;
@@ -16,17 +17,23 @@ export function useWindow<Row extends { readonly id: string | number }, Holder e
 ) {
   const holder = useRef<Holder>(null);
   const { current: heights } = useRef(new Map<Row["id"], number>());
-  const [seen, setSeen] = useState({ topPx: 0, heightPx: innerHeight });
+  const [seen, setSeen] = useState({ topPx: 0, heightPx: innerHeight, widthPx: innerWidth });
+  const redraw = useRedraw();
   const isWhole = rows.length <= mostWhole;
   const heightOf = ({ id }: Row) => heights.get(id) ?? leastPx;
-  const totalPx = rows.reduce((sum, row) => sum + heightOf(row), 0);
+  // In a table all are as high: then no row outside the window is looked at.
+  const isEven = heights.size === 0;
+  const totalPx = isEven
+    ? rows.length * leastPx
+    : rows.reduce((sum, row) => sum + heightOf(row), 0);
   const lastTopPx = totalPx - seen.heightPx;
   const topPx = isAtEnd ? lastTopPx : Math.min(seen.topPx, lastTopPx);
   const [fromPx, toPx] = isWhole
     ? [0, totalPx]
     : [topPx - stepPx, topPx + seen.heightPx + 2 * stepPx];
 
-  let [first, beforePx] = [0, 0];
+  let first = isEven ? Math.max(0, Math.floor(fromPx / leastPx)) : 0;
+  let beforePx = first * leastPx;
   for (let row = rows[0]; row && beforePx + heightOf(row) < fromPx; row = rows[++first]) {
     beforePx += heightOf(row);
   }
@@ -36,9 +43,15 @@ export function useWindow<Row extends { readonly id: string | number }, Holder e
 
   const follow = () => {
     const top = -(holder.current?.getBoundingClientRect().top ?? 0);
-    const now = { topPx: Math.floor(top / stepPx) * stepPx, heightPx: innerHeight };
-    setSeen((old) => (old.topPx === now.topPx && old.heightPx === now.heightPx ? old : now));
+    const nowPx = Math.floor(top / stepPx) * stepPx;
+    setSeen((old) =>
+      old.topPx === nowPx && old.heightPx === innerHeight && old.widthPx === innerWidth
+        ? old
+        : { topPx: nowPx, heightPx: innerHeight, widthPx: innerWidth },
+    );
   };
+  // In another width, lines break elsewhere.
+  useLayoutEffect(() => heights.clear(), [seen.widthPx]);
   useLayoutEffect(() => {
     if (isWhole) return;
     // Rows come and go for as long as the page is open.
@@ -50,6 +63,8 @@ export function useWindow<Row extends { readonly id: string | number }, Holder e
       else heights.set(id, height);
     });
     follow();
+    // With other heights than were counted on, other rows are in the window.
+    if (rows.reduce((sum, row) => sum + heightOf(row), 0) !== totalPx) redraw();
   }, [isWhole, shown[0]?.id, shown.at(-1)?.id, shown.length, seen]);
   useLayoutEffect(() => {
     const over = new AbortController();
@@ -58,5 +73,6 @@ export function useWindow<Row extends { readonly id: string | number }, Holder e
     }
     return () => over.abort();
   }, []);
-  return { holder, shown, first, before: `${beforePx}px`, after: `${totalPx - endPx}px` };
+  const [before, after] = [`${beforePx}px`, `${totalPx - endPx}px`];
+  return { holder, shown, first, before, after, widthPx: seen.widthPx };
 }

@@ -1,7 +1,8 @@
 import { counted } from "../../kernel/index.ts";
-import { ageText, namespacesOf } from "../../views/index.ts";
+import { namespacesOf } from "../../views/index.ts";
+import { useLive } from "../hooks.ts";
 import { usePage } from "../page.ts";
-import { Icon, Link, Nothing } from "../parts/bits.tsx";
+import { Age, Icon, Link, Nothing } from "../parts/bits.tsx";
 import { ChangeButton, Heading } from "../parts/heading.tsx";
 import { ServiceTable } from "../parts/service-table.tsx";
 import { ListTools, Table } from "../parts/table.tsx";
@@ -15,7 +16,8 @@ function within<Row extends Within>(rows: readonly Row[], namespace?: string): r
 }
 
 export function Services({ namespace }: Within) {
-  const services = within(usePage().live.mirror.services.all, namespace);
+  const [all] = useLive(({ mirror }) => [mirror.services.all, mirror.attention.all]);
+  const services = within(all, namespace);
   return (
     <>
       <Heading title="Services" line={counted(services.length, "service")}>
@@ -29,22 +31,28 @@ export function Services({ namespace }: Within) {
 }
 
 export function Tasks({ namespace }: Within) {
-  const tasks = within(usePage().live.mirror.tasks.all, namespace);
+  const [count] = useLive(({ mirror }) => [within(mirror.tasks.all, namespace).length]);
   return (
     <>
-      <Heading title="Tasks" line={counted(tasks.length, "task")}>
+      <Heading title="Tasks" line={counted(count, "task")}>
         <ListTools>
           <ChosenLogs />
           <NamespaceChoice kind="tasks" namespace={namespace} />
         </ListTools>
       </Heading>
-      <TaskTable tasks={tasks} />
+      <TasksWithin namespace={namespace} />
     </>
   );
 }
 
+function TasksWithin({ namespace }: Within) {
+  const [all] = useLive(({ mirror }) => [mirror.tasks.all]);
+  return <TaskTable tasks={within(all, namespace)} />;
+}
+
 function NamespaceChoice({ kind, namespace }: Within & { readonly kind: "services" | "tasks" }) {
   const { live, go } = usePage();
+  useLive(({ mirror }) => [mirror.services.all]);
   return (
     <select
       aria-label="Namespace"
@@ -60,15 +68,16 @@ function NamespaceChoice({ kind, namespace }: Within & { readonly kind: "service
 }
 
 export function Namespaces() {
-  const { mirror } = usePage().live;
-  const rows = [...Map.groupBy(mirror.services.all, ({ namespace }) => namespace)].map(
-    ([id, services]) => ({ id, services }),
-  );
+  const [all] = useLive(({ mirror }) => [mirror.services.all]);
+  const rows = [...Map.groupBy(all, ({ namespace }) => namespace)].map(([id, services]) => ({
+    id,
+    services,
+  }));
   const sum = ({ services }: (typeof rows)[number], of: "running" | "desired") =>
     services.reduce((total, service) => total + service[of], 0);
   return (
     <>
-      <Heading title="Namespaces" />
+      <Heading title="Namespaces" line={counted(rows.length, "namespace")} />
       <Table
         label="Namespaces"
         rows={rows}
@@ -77,8 +86,18 @@ export function Namespaces() {
             ...{ title: "Name", class: "name" },
             cell: ({ id }) => <Link to={{ kind: "services", namespace: id }}>{id}</Link>,
           },
-          { title: "Services", class: "word", cell: ({ services }) => services.length },
-          { title: "Tasks run", cell: (row) => `${sum(row, "running")} of ${sum(row, "desired")}` },
+          { title: "Services", class: "short", cell: ({ services }) => services.length },
+          {
+            title: "Tasks run",
+            cell: (row) => {
+              const [running, desired] = [sum(row, "running"), sum(row, "desired")];
+              return (
+                <span class={running < desired ? "warning" : undefined}>
+                  {running} of {desired}
+                </span>
+              );
+            },
+          },
         ]}
       />
     </>
@@ -89,7 +108,7 @@ export function Namespaces() {
 export function Waiting() {
   const page = usePage();
   const { live } = page;
-  const intents = live.mirror.intents.all;
+  const [intents] = useLive(({ mirror }) => [mirror.intents.all]);
   return (
     <>
       <Heading
@@ -105,7 +124,9 @@ export function Waiting() {
               <Icon name={state === "refused" ? "broken" : "warning"} />
               <div class="what">
                 <b>Change {number}</b>
-                <p class="quiet">for {ageText(takenAt, live.now())}</p>
+                <p class="quiet">
+                  for <Age since={takenAt} />
+                </p>
               </div>
               <div class="words">
                 <p>

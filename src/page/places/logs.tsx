@@ -1,6 +1,6 @@
 import { maxMatchLength } from "../../api/index.ts";
 import { logObject, namespacesOf, type Place } from "../../views/index.ts";
-import { useSettled } from "../hooks.ts";
+import { useLive, useSettled } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Link } from "../parts/bits.tsx";
 import { Heading } from "../parts/heading.tsx";
@@ -45,10 +45,13 @@ function Sources({ place: { objects, namespace } }: { readonly place: LogsPlace 
   const { live, go } = usePage();
   const { mirror } = live;
   const serviceOf = (object: string) => object.split("/", 2).join("/");
-  const tasks = [...new Set(objects.map(serviceOf))].flatMap((id) => mirror.tasksOf(id));
+  const [services, ...ofChosen] = useLive(() => [
+    mirror.services.all,
+    ...[...new Set(objects.map(serviceOf))].map((id) => mirror.tasksOf(id)),
+  ]);
   const groups = {
-    Tasks: [...new Set(tasks.map(logObject))],
-    Services: mirror.services.all.map(({ id }) => id),
+    Tasks: [...new Set(ofChosen.flat().map(logObject))],
+    Services: services.map(({ id }) => id),
     Namespaces: namespacesOf(mirror),
   };
   const add = (object: string) => {

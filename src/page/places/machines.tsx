@@ -8,7 +8,7 @@ import {
   searched,
   sizeText,
 } from "../../views/index.ts";
-import { useAnswer, useSettled } from "../hooks.ts";
+import { useAnswer, useLive, useSettled } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Needs } from "../parts/attention.tsx";
 import { Answered, Facts, Link, Said, Section, Time } from "../parts/bits.tsx";
@@ -25,6 +25,7 @@ const mostCharted = 6;
 export function Machines() {
   const { live, figures, screen, seesAll } = usePage();
   const { mirror } = live;
+  useLive(() => [mirror.nodes.all, mirror.attention.all]);
   const nodes = narrowed(mirror.nodes.all, screen.get(), {
     textOf: searched.machine,
     isTroubled: (node) => isMachineTroubled(node, mirror),
@@ -76,14 +77,18 @@ export function Machine({
 }) {
   const { mirror } = usePage().live;
   const { name } = place;
-  const node = mirror.nodeNamed(name);
+  const object = `node/${name}`;
+  const [node, needs, tasks] = useLive(() => [
+    mirror.nodeNamed(name),
+    mirror.attentionOf(object),
+    mirror.tasksOn(name),
+  ]);
   const detail = useAnswer(
     (client, signal) => client.call("getNode", { params: { node: name }, signal }),
     [useSettled(node)],
     10_000,
   );
   if (node === undefined) return <Gone what={`machine ${name}`} among={{ kind: "machines" }} />;
-  const object = `node/${name}`;
   const state = machineState(node);
   const pending = detail?.value?.pending ?? [];
   return (
@@ -105,7 +110,7 @@ export function Machine({
       >
         <Actions of={place} />
       </Heading>
-      <Needs all={mirror.attentionOf(object)} />
+      <Needs all={needs} />
       {node.status === "ready" && <Charts object={object} charts={machineCharts(node)} />}
       <div class="columns">
         <div class="column">
@@ -124,7 +129,7 @@ export function Machine({
               </ListTools>
             }
           >
-            <TaskTable tasks={mirror.tasksOn(name)} of="machine" />
+            <TaskTable tasks={tasks} of="machine" />
           </Section>
         </div>
         <div class="column">

@@ -1,8 +1,9 @@
 import { firstService, isMachineTroubled, titleOf, totalsOf } from "../../views/index.ts";
+import { useLive, usePaced } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Needs } from "../parts/attention.tsx";
 import { Command, Icon, Link, Section } from "../parts/bits.tsx";
-import { EventList } from "../parts/event-list.tsx";
+import { BriefEvents, notable } from "../parts/event-list.tsx";
 import { Charts, requestChart } from "../parts/figure-charts.tsx";
 import { Heading } from "../parts/heading.tsx";
 import { MachineTable } from "../parts/machine-table.tsx";
@@ -14,59 +15,84 @@ const mostBusiest = 4;
 
 /** The title is the answer. Below it, what needs a person; then all else, quietly. */
 export function Overview() {
-  const { live } = usePage();
-  const { mirror } = live;
-  const { text, tone } = titleOf(live);
-  const nodes = mirror.nodes.all;
-  // Of many, those in trouble have a seat; the order stays that of the names.
-  const troubled = nodes.filter((node) => isMachineTroubled(node, mirror));
-  const seated = new Set([...new Set([...troubled, ...nodes])].slice(0, mostMachines));
-  const allMachines = nodes.length > mostMachines ? `All ${nodes.length}` : "Load";
+  const [attention] = useLive(({ mirror }) => [mirror.attention.all]);
   return (
     <>
-      <Heading
-        title={
-          <>
-            {tone !== "plain" && tone !== "quiet" && <Icon name={tone} />}
-            {text}
-          </>
-        }
-        line={totalsOf(mirror).map(({ figure, what }) => (
-          <span key={what}>
-            <b>{figure}</b> {what}
-          </span>
-        ))}
-      />
-      <Needs all={mirror.attention.all} />
+      <Answer />
+      <Needs all={attention} />
       <div class="columns">
-        {mirror.services.all.length === 0 ? (
-          <Section title="Services">
-            <div class="first">
-              <p>{firstService.text}</p>
-              <Command text={firstService.command} />
-            </div>
-          </Section>
-        ) : (
-          <div class="column">
-            <Section title="Services" beside={<ListTools />}>
-              <ServiceTable services={mirror.services.all} />
-            </Section>
-            <Busiest />
-          </div>
-        )}
+        <Services />
         <div class="column">
-          {nodes.length > 0 && (
-            <Section title="Machines" beside={<Link to={{ kind: "machines" }}>{allMachines}</Link>}>
-              <MachineTable nodes={nodes.filter((node) => seated.has(node))} />
-            </Section>
-          )}
+          <Machines />
           <Section title="Lately" beside={<Link to={{ kind: "events" }}>All events</Link>}>
-            <EventList events={mirror.events.all} isBrief />
+            <Newest />
           </Section>
         </div>
       </div>
     </>
   );
+}
+
+function Answer() {
+  const { live } = usePage();
+  useLive(({ mirror }) => [mirror.services.all, mirror.nodes.all]);
+  const { text, tone } = titleOf(live);
+  return (
+    <Heading
+      title={
+        <>
+          {tone !== "plain" && tone !== "quiet" && <Icon name={tone} />}
+          {text}
+        </>
+      }
+      line={totalsOf(live.mirror).map(({ figure, what }) => (
+        <span key={what} class="total">
+          <b>{figure}</b> {what}
+        </span>
+      ))}
+    />
+  );
+}
+
+function Services() {
+  const [services] = useLive(({ mirror }) => [mirror.services.all]);
+  if (services.length === 0) {
+    return (
+      <Section title="Services">
+        <div class="first">
+          <p>{firstService.text}</p>
+          <Command text={firstService.command} />
+        </div>
+      </Section>
+    );
+  }
+  return (
+    <div class="column">
+      <Section title="Services" beside={<ListTools />}>
+        <ServiceTable services={services} />
+      </Section>
+      <Busiest />
+    </div>
+  );
+}
+
+function Machines() {
+  const { mirror } = usePage().live;
+  const [nodes] = useLive(() => [mirror.nodes.all]);
+  if (nodes.length === 0) return null;
+  // Of many, those in trouble have a seat; the order stays that of the names.
+  const troubled = nodes.filter((node) => isMachineTroubled(node, mirror));
+  const seated = new Set([...new Set([...troubled, ...nodes])].slice(0, mostMachines));
+  const all = nodes.length > mostMachines ? `All ${nodes.length}` : "Load";
+  return (
+    <Section title="Machines" beside={<Link to={{ kind: "machines" }}>{all}</Link>}>
+      <MachineTable nodes={nodes.filter((node) => seated.has(node))} />
+    </Section>
+  );
+}
+
+function Newest() {
+  return <BriefEvents events={usePaced(({ mirror }) => notable(mirror.events.all))} />;
 }
 
 /** In the order of their names, which does not jump. */

@@ -1,9 +1,10 @@
 import type { ComponentChildren } from "preact";
 import type { LiveService, RevisionView } from "../../api/index.ts";
-import { ageText, imageText, msOf, type Place } from "../../views/index.ts";
+import { imageText, msOf, type Place } from "../../views/index.ts";
+import { useLive } from "../hooks.ts";
 import { update, usePage } from "../page.ts";
 import { Needs } from "../parts/attention.tsx";
-import { Answered, Difference, Facts, Key, Link, Section } from "../parts/bits.tsx";
+import { Age, Answered, Difference, Facts, Key, Link, Section } from "../parts/bits.tsx";
 import { Charts, workCharts } from "../parts/figure-charts.tsx";
 import { Actions, Gone, Heading } from "../parts/heading.tsx";
 import { Lately } from "../parts/lately.tsx";
@@ -18,11 +19,15 @@ type FrameProps = {
   readonly children: (service: LiveService) => ComponentChildren;
 };
 
-/** What all views of one service have above them. */
+/** What all views of one service have above them. With it they follow its tasks and its needs. */
 export function ServiceFrame({ place, children }: FrameProps) {
   const page = usePage();
   const { service: id } = place;
-  const service = page.live.mirror.services.get(id);
+  const [service] = useLive(({ mirror }) => [
+    mirror.services.get(id),
+    mirror.tasksOf(id),
+    mirror.attentionOf(`service/${id}`),
+  ]);
   if (service === undefined) return <Gone what={`service ${id}`} among={{ kind: "services" }} />;
   const { namespace, name, revision, image, endpoints } = service;
   const tabs: readonly (readonly [string, string, Place])[] = [
@@ -164,14 +169,17 @@ function Changes({ lines }: { readonly lines: readonly string[] }) {
 
 function Revision({ of }: { readonly of: RevisionView }) {
   const { image, createdAt, status, hasFailed, changes } = of;
-  const nowMs = usePage().live.now();
   return (
     <>
       <span class="spread">
         <code>{imageText(image)}</code>
         <span class={hasFailed ? "broken" : "quiet"}>
           {hasFailed ? "failed, " : status === "current" && "current, "}
-          {createdAt && `${ageText(createdAt, nowMs)} ago`}
+          {createdAt && (
+            <>
+              <Age since={createdAt} /> ago
+            </>
+          )}
         </span>
       </span>
       {status === "current" && (

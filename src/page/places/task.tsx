@@ -1,7 +1,6 @@
 import { useState } from "preact/hooks";
 import type { LiveTask, TaskView } from "../../api/index.ts";
 import {
-  ageText,
   logObject,
   type Place,
   shortImage,
@@ -9,9 +8,10 @@ import {
   taskObject,
   taskState,
 } from "../../views/index.ts";
+import { useLive } from "../hooks.ts";
 import { update, usePage } from "../page.ts";
 import { Needs } from "../parts/attention.tsx";
-import { Answered, Facts, Link, Said, Section } from "../parts/bits.tsx";
+import { Age, Answered, Facts, Link, Said, Section } from "../parts/bits.tsx";
 import { Charts, workCharts } from "../parts/figure-charts.tsx";
 import { Actions, Gone, Heading } from "../parts/heading.tsx";
 import { Lately } from "../parts/lately.tsx";
@@ -20,15 +20,17 @@ import { reasonsOf, useWhy } from "./why.tsx";
 
 /** Once the task is replaced, its successor. */
 export function Task({ place }: { readonly place: Extract<Place, { readonly kind: "task" }> }) {
-  const { live } = usePage();
-  const { mirror } = live;
   const { service } = place;
-  const task = taskAt(place, mirror.tasksOf(service));
+  const [task, ofService, needs] = useLive(({ mirror }) => [
+    taskAt(place, mirror.tasksOf(service)),
+    mirror.services.get(service),
+    mirror.attentionOf(`service/${service}`),
+  ]);
   const why = useWhy(service, task);
   const [container, setContainer] = useState<string>();
   if (task === undefined)
     return <Gone what={`task ${place.name}`} among={{ kind: "why", service }} />;
-  const state = taskState(task, mirror.services.get(service));
+  const state = taskState(task, ofService);
   const whole = why?.value?.tasks.find(({ id }) => id === task.id);
   const objects = [logObject(task)];
   return (
@@ -47,7 +49,7 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
             </span>
             <span>
               on <Link to={{ kind: "machine", name: task.node }}>{task.node}</Link> for{" "}
-              {ageText(task.createdAt, live.now())}
+              <Age since={task.createdAt} />
             </span>
             <span>
               revision <b>{task.revision}</b>
@@ -57,7 +59,8 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
       >
         <Actions of={place} />
       </Heading>
-      {state.mark === "fails" && <Needs all={mirror.attentionOf(`service/${service}`)} />}
+      {/* Also in the moments in which a task that keeps ending runs. */}
+      {(state.mark === "fails" || task.restarts > 0) && <Needs all={needs} />}
       <Charts object={taskObject(task)} charts={workCharts} />
       <div class="columns">
         <div class="column">
@@ -80,7 +83,7 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
           <Section title="Details">{whole && <Details task={whole} />}</Section>
           <Lately
             object={`${task.namespace}/${task.name}`}
-            isOwn={({ object }) => object === taskObject(task)}
+            isOwn={({ objectId }) => objectId === task.id}
           />
         </div>
       </div>

@@ -5,7 +5,7 @@ import { seldomMs, useAnswer, useSettled } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Needs } from "../parts/attention.tsx";
 import { Answered, Facts, Link, Nothing, Said, Section, Silent, Time } from "../parts/bits.tsx";
-import { EventList } from "../parts/event-list.tsx";
+import { BriefEvents, EventList, notable } from "../parts/event-list.tsx";
 import { Heading } from "../parts/heading.tsx";
 
 type WhyTask = WhyView["tasks"][number];
@@ -31,7 +31,9 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
       <Needs all={mirror.attentionOf(`service/${service.id}`)} />
       <Answered answer={why}>
         {({ rollout, scaling, pending, tasks, nodes, events }) => {
-          const asked = tasks.filter(({ name }) => task === undefined || name === task);
+          const asked = tasks
+            .filter(({ name }) => task === undefined || name === task)
+            .toSorted((a, b) => Number(a.desired === "stopped") - Number(b.desired === "stopped"));
           return (
             <div class="columns">
               <div class="column">
@@ -69,7 +71,7 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
                   </Section>
                 )}
                 <Section title="Lately">
-                  <EventList events={events.toSorted(newestFirst)} isBrief />
+                  <BriefEvents events={notable(events.toSorted(newestFirst))} />
                 </Section>
               </div>
             </div>
@@ -133,10 +135,10 @@ export function reasonsOf(task: WhyTask): readonly (readonly [string, string])[]
   const { reason, placement, restarts, message, throttledPercent: held, stopReason } = task;
   return [
     ["Started", reason],
-    ["There", placement],
+    ["Placed", placement],
     [restarts === 0 ? "Says" : counted(restarts, "restart"), message],
     ["Throttled", held === undefined ? "" : `${held}% of the time, by its CPU limit`],
-    ["Stopped", stopReason],
+    ["Stopped", message !== "" && stopReason.endsWith(message) ? "" : stopReason],
   ];
 }
 
