@@ -20,7 +20,7 @@ type Watched = {
 
 const viewport = { width: 1_440, height: 900 };
 
-const ofTheCrowd = { crowd: firstOfCrowd, change, hour };
+const ofTheCrowd = { crowd: firstOfCrowd, change, alone, hour };
 
 /** The page in Debian's chromium, by way of `skein ui --web`, against limits. */
 export const pageBench: Bench = {
@@ -103,38 +103,51 @@ async function busyMs(inside: CDPSession): Promise<number> {
   return 1_000 * (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN);
 }
 
-const changesASecond = 3;
-
 /** A container starts again, with its events; less what ages and figures cost in as long a time. */
-async function change({ crowd, page, inside }: Watched, options: BenchOptions) {
-  const { rounds, seconds, signal, say } = options;
-  const count = changesASecond * seconds;
+async function costOfChanges(
+  { crowd, page, inside }: Watched,
+  { rounds, seconds, signal, say }: BenchOptions,
+  { address, apartMs }: { readonly address: string; readonly apartMs: number },
+) {
+  const count = Math.max(1, Math.round((1_000 * seconds) / apartMs));
   const spentOn = async (each: () => unknown) => {
     const before = await busyMs(inside);
     for (let done = 0; done < count; done += 1) {
-      await Promise.all([each(), sleep(1_000 / changesASecond, 0, { signal })]);
+      await Promise.all([each(), sleep(apartMs, 0, { signal })]);
     }
     return (await busyMs(inside)) - before;
   };
   const restart = () => crowd.ask("restartOne");
+  await visit(page, address);
+  await spentOn(restart);
+  const [changes, rests] = [[], []] as [number[], number[]];
+  for (let round = 0; round < rounds; round += 1) {
+    const [busy, resting] = [await spentOn(restart), await spentOn(() => undefined)];
+    changes.push(Math.max(0.01, busy - resting) / count);
+    rests.push((100 * resting) / (count * apartMs));
+  }
+  if (!(await page.getByText(/^live from/).isVisible())) throw new Error("The page is not live.");
+  say(`a change at ${address}: ${changes.map((ms) => ms.toFixed(1)).join(", ")} ms`);
+  return { changes, rests };
+}
+
+async function change(watched: Watched, options: BenchOptions) {
   const cases: Case[] = [];
   for (const [name, address] of Object.entries({ tasks: "#/tasks", overview: "#/" })) {
-    await visit(page, address);
-    await spentOn(restart);
-    const [changes, rests] = [[], []] as [number[], number[]];
-    for (let round = 0; round < rounds; round += 1) {
-      const [busy, resting] = [await spentOn(restart), await spentOn(() => undefined)];
-      changes.push(Math.max(0.01, busy - resting) / count);
-      rests.push(resting / seconds / 10);
-    }
-    if (!(await page.getByText(/^live from/).isVisible())) throw new Error("The page is not live.");
-    say(`change, ${name}: ${changes.map((ms) => ms.toFixed(1)).join(", ")} ms`);
+    const pace = { address, apartMs: 1_000 / 3 };
+    const { changes, rests } = await costOfChanges(watched, options, pace);
     cases.push(
       against(`a change, seen in the view ${name}`, "ms", changes, 5),
       against("that view while nothing changes", "% of a core", rests),
     );
   }
   return cases;
+}
+
+/** So far apart that no two events share a frame. */
+async function alone(watched: Watched, options: BenchOptions) {
+  const { changes } = await costOfChanges(watched, options, { address: "#/", apartMs: 1_200 });
+  return [against("a change that has a frame of the overview to itself", "ms", changes)];
 }
 
 /** An hour's changes as fast as the page takes them; each ten minutes another view, and back. */
