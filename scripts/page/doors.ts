@@ -48,6 +48,7 @@ export async function shootDoors(
   await visit(page, "#/task/ops/toolbox?name=toolbox.1");
   await page.keyboard.press("s");
   await page.locator(".xterm-rows").getByText("#").first().waitFor();
-  await page.keyboard.insertText("ps; ls /\r");
-  await take("shell", "COMMAND");
+  await page.keyboard.insertText("ps; ls /");
+  await page.keyboard.press("Enter");
+  await take("shell", "PID");
 }

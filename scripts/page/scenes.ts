@@ -21,7 +21,7 @@ function viewsOf(service: string, machine: string): Scene["views"] {
     ...{ overview: "", services: "services", namespaces: "namespaces", tasks: "tasks" },
     ...{ service: `service/${service}`, details: `service/${service} d` },
     ...{ why: `why/${service}`, "why-then": `why/${service}?at=NOW` },
-    ...{ history: `history/${service}`, task, shell: `${task} s` },
+    ...{ history: `history/${service}`, task, shell: `service/${service} s` },
     ...{ machines: "machines", machine: `machine/${machine}`, doctor: "doctor" },
     ...{ events: "events", logs: "logs", waiting: "waiting" },
     ...{ "go-to": " : s h o p", keys: " ?" },

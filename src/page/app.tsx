@@ -43,7 +43,9 @@ export function App() {
       <main
         ref={main}
         tabIndex={-1}
-        class={shell ? `${live.condition} over-shell` : live.condition}
+        class={[live.condition, place.kind === "logs" && "filled", shell && "over-shell"]
+          .filter(Boolean)
+          .join(" ")}
       >
         <Banner />
         {live.mirror.cluster === undefined ? (

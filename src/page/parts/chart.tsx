@@ -66,7 +66,7 @@ export function Chart(props: ChartProps) {
           {level && level.value > 0 && <path class="level" d={`M0 ${yOf(level.value)}H100`} />}
           {pointed !== undefined && <path class="cursor" d={`M${xOf(pointed)} 0V100`} />}
         </svg>
-        <span class="scale">{format(top)}</span>
+        <span class="scale">{known.length > 0 ? format(top) : "Nothing is known"}</span>
         {marked.map(({ x, label }, at) => (
           <span
             key={label}

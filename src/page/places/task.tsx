@@ -92,12 +92,14 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
 }
 
 function Details({ task }: { readonly task: TaskView }) {
+  // What a machine said last is not told as true now.
+  const health = task.status === "unknown" ? task.status : task.health;
   const code = (text?: string | null) => text && <code>{text}</code>;
   return (
     <Facts
       of={[
         ["Image", code(shortImage(task.image))],
-        ["Health", task.health === "none" ? "no check" : task.health],
+        ["Health", task.health === "none" ? "no check" : health],
         ["Restarts", task.restarts],
         ["Exit code", task.exitCode],
         ["Address", code(task.address)],
