@@ -204,7 +204,10 @@ async function bring(
 ): Promise<void> {
   for (let now = standing; now?.staged.includes(given.version.name) === false; ) {
     const { parcel, pieces } = await given.shipmentFor(now);
-    session.note(`${name}: unpacking ${parcel.name}${parcel.node ? " and its Node" : ""}\n`);
+    // A machine answers in between, and is asked again.
+    if (now === standing) {
+      session.note(`${name}: unpacking ${parcel.name}${parcel.node ? " and its Node" : ""}\n`);
+    }
     now = await ask({ kind: "stage", parcel }, { signal: session.signal, pieces });
   }
 }

@@ -8,6 +8,7 @@ import type { Machine } from "./image-peers.ts";
 import { imageUses } from "./image-uses.ts";
 
 const listMs = 15_000;
+const notListed = "It is down, so its images are not listed.";
 const pruneMs = 600_000;
 const pushMs = 6 * 3_600_000;
 /** Before each new try at a machine whose line has broken. */
@@ -36,7 +37,8 @@ export function imageHandlers(parts: ImageParts): Pick<SupplyHandlers, keyof typ
         ...(uses.get(image) ?? { services: [], rollbacks: [] }),
         copies: (byImage.get(image) ?? []).map(({ image: _image, ...copy }) => copy),
       }));
-      return { images, failures };
+      const away = peers.away().map((node) => ({ node, message: notListed }));
+      return { images, failures: [...failures, ...away] };
     },
     pruneImages: async ({ body, signal }) => {
       await parts.catchUp({ signal });

@@ -86,14 +86,24 @@ export class ImagePeers {
 
   /** Those with a container engine that are not given up, by name. */
   machines(): readonly Machine[] {
-    const { members, reports } = this.#options.observations.get();
+    const { reports } = this.#options.observations.get();
     const found = [...this.#options.state.get().nodes.values()].flatMap(({ id, name }) => {
       const report = reports.get(id);
-      const isGone = ["failed", "left"].includes(members.get(id)?.status ?? "");
-      if (isGone || report?.runtime !== "docker") return [];
+      if (this.#isAway(id) || report?.runtime !== "docker") return [];
       return [{ id, name, platform: `${report.platform.os}/${report.platform.arch}` }];
     });
     return found.sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** The names of those that are not asked, because they are down. */
+  away(): readonly string[] {
+    const nodes = [...this.#options.state.get().nodes.values()];
+    return nodes.flatMap(({ id, name }) => (this.#isAway(id) ? name : [])).sort();
+  }
+
+  #isAway(id: NodeId): boolean {
+    const status = this.#options.observations.get().members.get(id)?.status;
+    return status === "failed" || status === "left";
   }
 
   async ask<K extends Kind>(
