@@ -7,7 +7,6 @@ import {
   type Member,
   type MemberStatus,
   maxAwaitedTasks,
-  type NodeReport,
   type Observations,
   type Service,
   type Task,
@@ -15,6 +14,7 @@ import {
 } from "../cluster/index.ts";
 import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
 import { fenceNoticeMs, PortClaims } from "../spec/index.ts";
+import type { PlannedReport } from "./planned-report.ts";
 
 export type SchedulerSettings = {
   /** How long a node must have been failed before its tasks are replaced. */
@@ -58,7 +58,7 @@ export type FactsInput = {
 export type NodeFacts = {
   readonly node: ClusterNode;
   readonly status: MemberStatus;
-  readonly report: NodeReport | undefined;
+  readonly report: PlannedReport | undefined;
   /** When its tasks count as lost, wall clock, ms; undefined while it is well or suspect. */
   readonly lostAtMs: number | undefined;
   /** When this leader learnt of the status, or of its engine's silence, wall clock, ms. */

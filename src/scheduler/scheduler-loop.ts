@@ -13,7 +13,9 @@ import {
 } from "../kernel/index.ts";
 import type { Explanations } from "./explain.ts";
 import { defaultSchedulerSettings, type SchedulerSettings } from "./facts.ts";
+import { Pace } from "./pace.ts";
 import { plan } from "./plan.ts";
+import { areReportsAlike } from "./planned-report.ts";
 import { SilenceWatch } from "./silence-watch.ts";
 import { StopWatch } from "./stop-watch.ts";
 import { WallTimes } from "./wall-times.ts";
@@ -49,7 +51,10 @@ export interface SchedulerLoop extends AsyncDisposable {
 
 type Leadership = { readonly monotonicMs: number };
 
-/** Plans after every change for as long as this node leads, and submits what it decides. */
+/**
+ * Plans after every change of what the planner reads, for as long as this node leads, and submits
+ * what it decides.
+ */
 export async function startSchedulerLoop(options: SchedulerLoopOptions): Promise<SchedulerLoop> {
   const loop = new RunningSchedulerLoop(options);
   loop.start();
@@ -68,12 +73,17 @@ class RunningSchedulerLoop implements SchedulerLoop {
   /** Whether there was a change since the last one that was acted on. */
   #hasGathered = false;
   #timer: AbortController | undefined;
+  /** While reports wait for the next pass. */
+  #resting: AbortController | undefined;
+  #observed: Observations;
   #leadership: Leadership | undefined;
+  readonly #pace = new Pace();
   readonly #silences = new SilenceWatch();
   readonly #stops = new StopWatch();
 
   constructor(options: SchedulerLoopOptions) {
     this.#options = options;
+    this.#observed = options.observations.get();
   }
 
   get explanations(): ReadableCell<Explanations> {
@@ -89,7 +99,7 @@ class RunningSchedulerLoop implements SchedulerLoop {
         this.#gather();
       }),
       state.subscribe(() => this.#gather()),
-      observations.subscribe(() => this.#gather()),
+      observations.subscribe(() => this.#noteObserved()),
     ];
     this.#running = runReconcileLoop(
       this.#wakeup,
@@ -109,12 +119,15 @@ class RunningSchedulerLoop implements SchedulerLoop {
     for (const undo of this.#undo) undo();
     this.#stopping.abort();
     this.#timer?.abort();
+    this.#resting?.abort();
     await this.#running;
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
     const { state, observations, submit, clock, random, logger } = this.#options;
     this.#timer?.abort();
+    this.#resting?.abort();
+    this.#resting = undefined;
     const leadership = this.#leadership;
     if (leadership === undefined) {
       if (this.#explanations.get().size > 0) this.#explanations.set(new Map());
@@ -137,6 +150,7 @@ class RunningSchedulerLoop implements SchedulerLoop {
       stoppedForMs: this.#stops.ages(facts.state, now.monotonicMs),
     });
     this.#explanations.set(explanations);
+    this.#pace.notePass(now.monotonicMs, clock.monotonic());
     if (nextWakeMs !== undefined) this.#wakeIn(nextWakeMs - now.wallMs);
     if (command === undefined) return;
     const outcome = await submit(command, { signal });
@@ -157,6 +171,25 @@ class RunningSchedulerLoop implements SchedulerLoop {
       this.#silences.forget();
       this.#stops.forget();
     } else this.#leadership ??= { monotonicMs: clock.monotonic() };
+  }
+
+  /** That a node comes or goes never waits, as little as what is agreed, or a deadline. */
+  #noteObserved(): void {
+    const { observations, clock } = this.#options;
+    const [before, observed] = [this.#observed, observations.get()];
+    this.#observed = observed;
+    if (this.#leadership === undefined) return;
+    if (observed.members !== before.members) {
+      this.#gather();
+      return;
+    }
+    if (this.#resting !== undefined || areReportsAlike(before.reports, observed.reports)) return;
+    const restMs = this.#pace.restsUntilMs - clock.monotonic();
+    if (restMs <= 0) this.#gather();
+    else {
+      this.#resting = new AbortController();
+      this.#after(restMs, this.#resting.signal, () => this.#gather());
+    }
   }
 
   #gather(): void {

@@ -1,6 +1,6 @@
 import t from "tap";
-import type { Outcome } from "../../src/cluster/index.ts";
-import { Cell, seededRandom, silentLogger } from "../../src/kernel/index.ts";
+import type { NodeReport, Outcome } from "../../src/cluster/index.ts";
+import { Cell, nodeId, seededRandom, silentLogger } from "../../src/kernel/index.ts";
 import { defaultSchedulerSettings } from "../../src/scheduler/facts.ts";
 import {
   type SchedulerLoopOptions,
@@ -13,7 +13,9 @@ import { failedAgo, fenced, lost, now, Scene, stopping } from "./scene.ts";
 async function lead(
   scene: Pick<Scene, "state" | "observations">,
   more: Partial<SchedulerLoopOptions> = {},
+  costsMs: readonly number[] = [],
 ) {
+  let spentMs = 0;
   const clock = new WatchedClock(now - 1_000);
   const cells = {
     isLeader: new Cell(false),
@@ -30,12 +32,19 @@ async function lead(
   const loop = await startSchedulerLoop({
     ...cells,
     submit,
-    clock,
+    clock: {
+      now: () => clock.now(),
+      monotonic: () => clock.monotonic() + spentMs,
+      sleep: (ms, options) => clock.sleep(ms, options),
+    },
     random: seededRandom(1),
     logger: { ...silentLogger, info: log, warn: log },
     ...more,
   });
-  loop.explanations.subscribe(() => passes.push(clock.now() - now));
+  loop.explanations.subscribe(() => {
+    spentMs += costsMs[passes.length % costsMs.length] ?? 0;
+    passes.push(clock.now() - now);
+  });
   await clock.advance(500);
   cells.state.set({ ...scene.state });
   await clock.advance(500);
@@ -47,6 +56,13 @@ async function lead(
     passes,
     submits,
     logged,
+    report: (change: Partial<NodeReport>) => {
+      const { members, reports } = cells.observations.get();
+      const before = reports.get(nodeId("n1"));
+      if (before === undefined) throw new Error("n1 has no report.");
+      const next = new Map(reports).set(before.nodeId, { ...structuredClone(before), ...change });
+      cells.observations.set({ members, reports: next });
+    },
     [Symbol.asyncDispose]: () => loop[Symbol.asyncDispose](),
   };
 }
@@ -59,6 +75,53 @@ t.test("changes within 20 ms of a pass are planned together, later ones at once"
   }
   await rig.clock.advance(1_000);
   t.strictSame([rig.passes, rig.logged], [[0, 20, 100], []]);
+});
+
+t.test("a report is planned for only if it changes what the planner reads", async (t) => {
+  await using rig = await lead(new Scene({}, { a: {} }));
+  const usage = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 2 };
+  for (const change of [{ usage }, { eventsHead: 7 }, {}, { routesIndex: 99 }, { tasks: [] }]) {
+    await rig.clock.advance(100);
+    rig.report(change);
+  }
+  await rig.clock.advance(100);
+  t.strictSame(rig.passes, [0, 400, 500]);
+});
+
+t.test("reports wait nine times as long as passes take, and a second at the most", async (t) => {
+  for (const [costsMs, passes] of [
+    [[1], [0, 100, 200, 300, 400, 500]],
+    [
+      [1, 1, 500],
+      [0, 100, 200, 300, 400, 500],
+    ],
+    [[50], [0, 100, 200, 650]],
+    [[500], [0, 100, 200, 1_200]],
+  ] as const) {
+    await using rig = await lead(new Scene({}, { a: {} }), {}, costsMs);
+    for (let routesIndex = 101; routesIndex <= 105; routesIndex += 1) {
+      await rig.clock.advance(100);
+      rig.report({ routesIndex });
+    }
+    await rig.clock.advance(2_000);
+    t.strictSame(rig.passes, passes, `passes of ${costsMs} ms`);
+  }
+});
+
+t.test("what is agreed, and a node that goes, do not wait with the reports", async (t) => {
+  await using rig = await lead(new Scene({}, { a: {} }), {}, [100]);
+  for (let routesIndex = 101; routesIndex <= 103; routesIndex += 1) {
+    await rig.clock.advance(100);
+    rig.report({ routesIndex });
+  }
+  await rig.clock.advance(100);
+  rig.state.set({ ...rig.state.get() });
+  await rig.clock.advance(100);
+  const { members, reports } = rig.observations.get();
+  const suspect = { status: "suspect", sinceMs: rig.clock.now() } as const;
+  rig.observations.set({ members: new Map(members).set(nodeId("n1"), suspect), reports });
+  await rig.clock.advance(2_000);
+  t.strictSame(rig.passes, [0, 100, 200, 400, 500]);
 });
 
 t.test(
