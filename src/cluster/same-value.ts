@@ -9,8 +9,11 @@ export function sameValue(a: unknown, b: unknown): boolean {
     return a.every((item, i) => sameValue(item, b[i]));
   }
   if (!isRecord(a) || !isRecord(b)) return false;
-  const keys = new Set([...Object.keys(a), ...Object.keys(b)]);
-  return [...keys].every((key) => sameValue(a[key], b[key]));
+  // Without a set of all keys: whole route tables and reports are compared at every change.
+  return (
+    Object.keys(a).every((key) => sameValue(a[key], b[key])) &&
+    Object.keys(b).every((key) => Object.hasOwn(a, key) || sameValue(a[key], b[key]))
+  );
 }
 
 function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
