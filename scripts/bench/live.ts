@@ -144,9 +144,11 @@ async function hour(crowd: Crowd, { signal, say }: BenchOptions) {
   for (let minute = 1; minute <= 60; minute += 1) {
     await using _visitor = await Page.open(crowd, signal, page.last.get()?.index);
     await crowd.ask("hasten", 60);
-    if (minute % 10 === 0) heldMb.push((await crowd.ask("heldBytes")) / 1e6);
+    if (minute % 10 !== 0) continue;
+    const mb = (await crowd.ask("heldBytes")) / 1e6;
+    heldMb.push(mb);
+    say(`hour: ${mb.toFixed(1)} MB after ${minute} minutes`);
   }
-  say(`hour: ${heldMb.map((mb) => mb.toFixed(1)).join(", ")} MB after each ten minutes`);
   const [, early = Number.NaN] = heldMb;
   const percent = (100 * Math.max(...heldMb.slice(2))) / early;
   return [against("memory, the most in an hour, of that at 20 minutes", "%", [percent], 110)];

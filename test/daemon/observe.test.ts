@@ -52,3 +52,19 @@ t.test(
     t.strictSame(hear(reportOf(3, "stopping")), reportOf(3, "stopping"));
   },
 );
+
+t.test("of a report with news of one task, nothing is kept but a copy of that", async (t) => {
+  const both = (phase: TaskStatus["phase"]): NodeReport => {
+    const others = reportOf(1, "running").tasks.map((each) => ({ ...each, taskId: taskId("t2") }));
+    return { ...reportOf(1, phase), tasks: [...reportOf(1, phase).tasks, ...others] };
+  };
+  const [first, second] = [both("running"), both("stopping")];
+  const records = new Cell<Records>(new Map([[n1, { body: new Uint8Array(1) }]]));
+  const members = new Cell<ReadonlyMap<NodeId, Member>>(new Map());
+  const { cell } = observe({ members, records }, ({ length }) => (length === 1 ? first : second));
+  records.set(new Map([[n1, { body: new Uint8Array(2) }]]));
+  const tasks = cell.get().reports.get(n1)?.tasks ?? [];
+  t.strictSame(tasks, second.tasks);
+  t.not(tasks[0], second.tasks[0]);
+  t.equal(tasks[1], first.tasks[1]);
+});

@@ -55,12 +55,20 @@ export function observe(
 
 /**
  * Most reports say something new of the node only. The list of tasks stays the very same then,
- * so that whoever looks at the tasks alone sees that there is nothing to do.
+ * so that whoever looks at the tasks alone sees that there is nothing to do; else each status does
+ * that has not changed. One that has is copied: its strings are slices of one that holds all the
+ * text of the report, which would stay for as long as anything that was made of the status.
  */
 function withKnownTasks(
   report: NodeReport | undefined,
   before: NodeReport | undefined,
 ): NodeReport | undefined {
   if (report === undefined || before === undefined) return report;
-  return sameValue(report.tasks, before.tasks) ? { ...report, tasks: before.tasks } : report;
+  if (sameValue(report.tasks, before.tasks)) return { ...report, tasks: before.tasks };
+  const known = new Map(before.tasks.map((status) => [status.taskId, status]));
+  const tasks = report.tasks.map((status) => {
+    const old = known.get(status.taskId);
+    return old !== undefined && sameValue(old, status) ? old : structuredClone(status);
+  });
+  return { ...report, tasks };
 }
