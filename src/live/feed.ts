@@ -17,7 +17,7 @@ export const signOfLifeMs = 10_000;
 /** Some things become wrong, or right, by time alone; and some that are read here tell nobody. */
 const resyncMs = 1_000;
 /** The pause between two looks is so many times what one took, within these bounds. */
-const pauseFactor = 60;
+const pauseFactor = 100;
 const pauseMinMs = 200;
 const pauseMaxMs = 1_000;
 const retryMaxMs = 5_000;
