@@ -32,9 +32,9 @@ export function rollBack(key: ServiceKey): Action {
   return { kind: "rollback", label: "Roll back", command: `skein rollback ${key}`, target: key };
 }
 
-export function resumeRollout(key: ServiceKey): Action {
+export function resumeRollout(key: ServiceKey, label = "Go on"): Action {
   const command = `skein rollout resume ${key}`;
-  return { kind: "resume_rollout", label: "Go on", command, target: key };
+  return { kind: "resume_rollout", label, command, target: key };
 }
 
 export function restart(key: ServiceKey): Action {

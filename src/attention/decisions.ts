@@ -32,7 +32,8 @@ function noQuorum(scene: Scene): Finding {
   const silent = silentVoters(scene);
   const answering = log.voters.length - silent.length;
   const waiting = intents.filter(({ state: is }) => is === "waiting").length;
-  const queued = waiting === 0 ? "" : ` (${counted(waiting, "change")} queued here)`;
+  const queued =
+    waiting === 0 ? "" : ` (${counted(waiting, "change")} queued on ${nodeName(state, self)})`;
   const effect = `containers run and traffic flows, but changes have to wait${queued}`;
   const common = {
     ...ofCluster("no_quorum"),

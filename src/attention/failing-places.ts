@@ -11,6 +11,7 @@ import {
   taskOnsetMemoryMs,
   templateOf,
 } from "../cluster/index.ts";
+import type { Pending } from "../scheduler/index.ts";
 import { type Failure, failureOf, isInterruption, unhealthy } from "./failure.ts";
 import { type Case, isWanted, onsetOf, placeOf, type Scene } from "./scene.ts";
 import type { Sighting } from "./survey.ts";
@@ -39,17 +40,34 @@ export type FailingPlace = {
 
 type Ailment = Pick<FailingPlace, "failure" | "sinceMs"> & { readonly isMild?: boolean };
 
-/** In the order of their slots. */
-export function failingPlaces(scene: Scene, found: Case): readonly FailingPlace[] {
+/** Most lists are the very same at the next look. */
+const unwellAmong = new WeakMap<readonly Sighting[], readonly Sighting[]>();
+
+/**
+ * In the order of their slots.
+ * @param unplaced those that are told of as having no place: what failed there is over
+ */
+export function failingPlaces(
+  scene: Scene,
+  found: Case,
+  unplaced: readonly Pending[],
+): readonly FailingPlace[] {
   const { service, sightings } = found;
-  const unwell = sightings.filter(({ isWell }) => !isWell);
+  const unwell = unwellAmong.getOrInsertComputed(sightings, () =>
+    sightings.filter(({ isWell }) => !isWell),
+  );
   if (unwell.length === 0) return [];
   const placesOf = (some: readonly Sighting[]) =>
     new Set(some.map(({ task }) => placeOf(service, task)));
   const filled = placesOf(sightings.filter(({ task }) => isWanted(task)));
   // What failed at a place is remembered also after the place was scaled away.
-  const empty = placesOf(unwell).difference(filled).values();
-  const vacant = new Set(empty.take(Math.max(0, found.places - filled.size)));
+  const isUnplaced = ({ task }: Sighting) =>
+    unplaced.some(({ slot, nodeName: only }) =>
+      only === undefined ? slot === task.slot : only === nodeName(scene.state, task.nodeId),
+    );
+  const empty = placesOf(unwell.filter((each) => !isUnplaced(each))).difference(filled);
+  const room = Math.max(0, found.places - filled.size - unplaced.length);
+  const vacant = new Set(empty.values().take(room));
   const inDoubt = placesOf(unwell).intersection(filled.union(vacant));
   const inOrder = sightings
     .filter(({ task }) => inDoubt.has(placeOf(service, task)))

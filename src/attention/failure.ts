@@ -2,7 +2,7 @@ import { memory } from "../scheduler/index.ts";
 import { containersOf, type TaskTemplate, withoutPin } from "../spec/index.ts";
 import { type Action, typed } from "./actions.ts";
 import type { Reason } from "./concern.ts";
-import { byCount, clause, sentence, sentencesOf } from "./words.ts";
+import { byCount, clause, naming, sentence, sentencesOf } from "./words.ts";
 
 /** What is wrong with a task, in words that fit any number of them. */
 export type Failure = {
@@ -139,7 +139,7 @@ function notListening(_: Said, { ports, others }: Groups): Failure {
   };
 }
 
-export function noImage({ message }: Pick<Said, "message">): Failure {
+export function noImage({ message, node }: Pick<Said, "message" | "node">): Failure {
   const [first = "", ...others] = sentencesOf(message);
   const command = /: (skein (?:registry login|image push) [^\s;]+)/.exec(others.join(" "))?.[1];
   const isLogin = command?.includes("login") === true;
@@ -154,17 +154,17 @@ export function noImage({ message }: Pick<Said, "message">): Failure {
       : sentence(advice ?? others.at(-1) ?? "correct the image's name and deploy again");
   return {
     reason: "image_unavailable",
-    predicate: () => `cannot start: ${cause}`,
-    remedy,
+    predicate: () => `cannot start: ${naming(node, cause)}`,
+    remedy: naming(node, remedy),
     actions: command === undefined ? [] : [typed(isLogin ? "Log in" : "Push", command)],
   };
 }
 
 /** What quotes a command stays in one piece, so that it can be hidden from who may not see it. */
-function noProgram(_: Said, { words = "" }: Groups): Failure {
+function noProgram({ node }: Said, { words = "" }: Groups): Failure {
   return {
     reason: "start_failed",
-    predicate: () => `cannot start: ${clause(words.replace(/: unknown\.?$/, ""))}`,
+    predicate: () => `cannot start: ${naming(node, clause(words.replace(/: unknown\.?$/, "")))}`,
     remedy:
       "Correct command or entrypoint in the service's file, or the image, and deploy again: the first item has to be a program that can be run.",
   };
@@ -178,12 +178,14 @@ function notStarted({ message, node }: Said): Failure {
   const remedy = advice ?? others.at(-1);
   const cause = clause([what, ...others.slice(0, -1)].join(". "))
     .replace(/, so the container \S+ cannot start/, "")
-    .replace(/ of the container \S+/, "")
-    .replaceAll("this machine", node);
+    .replace(/ of the container \S+/, "");
   return {
     reason: "start_failed",
-    predicate: () => `cannot start: ${cause}`,
-    remedy: sentence(remedy ?? `mend that in the service's file and deploy again, or on ${node}`),
+    predicate: () => `cannot start: ${naming(node, cause)}`,
+    remedy: naming(
+      node,
+      sentence(remedy ?? `mend that in the service's file and deploy again, or on ${node}`),
+    ),
   };
 }
 

@@ -1,14 +1,21 @@
 import { compareText, onsetKeys } from "../cluster/index.ts";
 import type { NodeId, ServiceKey } from "../kernel/index.ts";
 import { type Explanations, explainPending } from "../scheduler/index.ts";
-import type { Concern, Finding } from "./concern.ts";
+import { type Concern, type Finding, ofService } from "./concern.ts";
 import { decisionFindings } from "./decisions.ts";
 import { certificateFindings } from "./host-names.ts";
 import { machineFindings } from "./machines.ts";
-import { dependencyFindings, mayBePending, unplacedFindings, vacancies } from "./pending.ts";
+import {
+  dependencyFindings,
+  isPendingAtLeader,
+  mayBePending,
+  unplacedFindings,
+  vacancies,
+} from "./pending.ts";
 import { type Case, type Circumstances, caseOf, onsetOf, type Scene } from "./scene.ts";
 import { serviceFindings } from "./services.ts";
 import { type Sightings, Survey } from "./survey.ts";
+import { WaysBack } from "./ways-back.ts";
 
 /** The planner is asked again after this, or when something is agreed, or a machine comes or goes. */
 const replanMs = 5_000;
@@ -39,25 +46,36 @@ type Planned = {
  */
 export class Lookout {
   #survey = new Survey();
+  #waysBack = new WaysBack();
   #planned: Planned | undefined;
+  /** What may have been pending at the last look. */
+  #doubted: ReadonlySet<ServiceKey> = new Set();
   #sinceMs: ReadonlyMap<string, number> = new Map();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
-  look(circumstances: Circumstances): Outlook {
+  /** @param options.looksAgain soon, so that a task which has just gone may be replaced first */
+  look(circumstances: Circumstances, { looksAgain = false } = {}): Outlook {
     const { state, observations, nowMs } = circumstances;
     const sightings = this.#survey.look(state, observations, nowMs);
-    const scene = { ...circumstances, sightings };
+    const revisionBack = (found: Case) => this.#waysBack.revisionOf(circumstances, found);
+    const scene = { ...circumstances, sightings, revisionBack };
     const cases = [...state.services]
       .filter(([, { spec }]) => spec.isStopped !== true)
       .map(([key, service]) => caseOf(scene, key, service));
-    const unsure = cases.filter((each) => mayBePending(scene, each));
+    const unsure = this.#worthAsking(scene, cases, looksAgain);
     const explanations = this.#explain(scene, unsure);
     const pendingOf = ({ key }: Case) => explanations.get(key) ?? [];
+    const placeless = unsure.flatMap((each) => unplacedFindings(scene, each, pendingOf(each)));
+    const told = new Set(this.#concerns(placeless, nowMs).map(({ id }) => id));
+    const toldVacant = (each: Case) =>
+      told.size > 0 && told.has(ofService(each.key, "no_place").id)
+        ? vacancies(scene, each, pendingOf(each))
+        : [];
     const findings = [
       ...decisionFindings(scene),
       ...state.nodes.values().flatMap((node) => machineFindings(scene, node)),
-      ...cases.flatMap((each) => serviceFindings(scene, each)),
-      ...unsure.flatMap((each) => unplacedFindings(scene, each, pendingOf(each))),
+      ...cases.flatMap((each) => serviceFindings(scene, each, toldVacant(each))),
+      ...placeless,
       ...certificateFindings(scene),
     ];
     const broken = new Set(
@@ -72,7 +90,7 @@ export class Lookout {
     this.#sinceMs = new Map(findings.map((each) => [each.id, this.#sinceOf(each, nowMs)]));
     this.#lookedAtMs = nowMs;
     const unplaced = new Map(
-      unsure.map((each) => [each.key, vacancies(scene, each, pendingOf(each))]),
+      unsure.map((each) => [each.key, vacancies(scene, each, pendingOf(each)).length]),
     );
     return { concerns, sightings, unplaced };
   }
@@ -80,7 +98,17 @@ export class Lookout {
   /** Lets go of all that is as large as the cluster. */
   rest(): void {
     this.#survey = new Survey();
+    this.#waysBack = new WaysBack();
     this.#planned = undefined;
+  }
+
+  /** To ask the planner costs as much as the cluster is large, and most gaps close by themselves. */
+  #worthAsking(scene: Scene, cases: readonly Case[], looksAgain: boolean): readonly Case[] {
+    const unsure = cases.filter((each) => mayBePending(scene, each));
+    const before = this.#doubted;
+    this.#doubted = new Set(unsure.map(({ key }) => key));
+    if (!looksAgain || !scene.log.hasQuorum) return unsure;
+    return unsure.filter(({ key }) => before.has(key) || isPendingAtLeader(scene, key));
   }
 
   #explain(scene: Scene, cases: readonly Case[]): Explanations {

@@ -13,7 +13,7 @@ import { doctor, removeNode, typed } from "./actions.ts";
 import { type Finding, ofNode, type Reason } from "./concern.ts";
 import { isToldOfByQuorum } from "./decisions.ts";
 import { isWanted, onsetOf, type Scene, silentSinceMs } from "./scene.ts";
-import { byCount, clause, sentence, sentencesOf } from "./words.ts";
+import { byCount, clause, naming, sentence, sentencesOf } from "./words.ts";
 
 /** What is wrong with a machine. What one said that is silent since may be true no more. */
 export function machineFindings(scene: Scene, node: ClusterNode): readonly Finding[] {
@@ -106,7 +106,7 @@ function closedPort(scene: Scene, { id, name }: ClusterNode, problem: PortProble
     severity: "broken",
     tasks: 0,
     sinceMs: onsetOf(scene, id, key)?.sinceMs,
-    cause: `On ${name}, ${clause(cause).replace(" here:", ":")}.`,
+    cause: `On ${name}, ${naming(name, clause(cause)).replace(" here:", ":")}.`,
     remedy: sentence(advice.at(-1) ?? `free the port on ${name}, or publish another`),
     actions: [doctor(name)],
   };
@@ -120,9 +120,7 @@ const knownWarnings: readonly (readonly [RegExp, Reason])[] = [
 /** Machines send sentences, of which the last says what helps. */
 function warning(scene: Scene, { id, name }: ClusterNode, text: string): Finding {
   const key = onsetKeys.warning(text);
-  const parts = sentencesOf(
-    text.replace(/: use /, ". Use ").replace(/\b[Tt]his (?:machine|node)\b/g, name),
-  );
+  const parts = sentencesOf(naming(name, text.replace(/: use /, ". Use ")));
   const advice = parts.length > 1 && !parts.at(-1)?.startsWith("The ") ? parts.at(-1) : undefined;
   const cause = clause(parts.slice(0, advice === undefined ? undefined : -1).join(". "));
   const [remedy = `have ${name} examined`, command] = advice?.split(/: (?=skein )/) ?? [];

@@ -1,6 +1,6 @@
 import { type ClusterNode, unmetConstraint } from "../cluster/index.ts";
 import { counted } from "../kernel/index.ts";
-import { cpus, memory, type Refusal, type RefusalCode } from "../scheduler/index.ts";
+import { cpus, leastShort, memory, type Refusal, type RefusalCode } from "../scheduler/index.ts";
 import { reservationOf } from "../spec/index.ts";
 import { type Action, doctor, resumeNode } from "./actions.ts";
 import { type Case, type Scene, silentSinceMs } from "./scene.ts";
@@ -33,8 +33,16 @@ const tests: readonly RefusalCode[] = [
 
 type Refused = Refusal & { readonly node: ClusterNode };
 
-/** Tells of the machines that came nearest to taking it: why the others did not is beside the point. */
-export function obstacleOf(scene: Scene, found: Case, refusals: readonly Refusal[]): Obstacle {
+/**
+ * Tells of the machines that came nearest to taking so many tasks: why the others did not is beside
+ * the point.
+ */
+export function obstacleOf(
+  scene: Scene,
+  found: Case,
+  refusals: readonly Refusal[],
+  tasks: number,
+): Obstacle {
   const all = refusals
     .flatMap((refusal) => refusedBy(scene, found, refusal))
     .sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
@@ -46,7 +54,7 @@ export function obstacleOf(scene: Scene, found: Case, refusals: readonly Refusal
   }
   const data = all.find(({ code }) => code === "volume_elsewhere")?.message ?? "";
   const volume = /^the data of volume (\S+) is on /.exec(data)?.[1];
-  const obstacle = obstacleAt(scene, found, { first, nearest, all, volume });
+  const obstacle = obstacleAt(scene, found, { first, nearest, all, volume, tasks });
   const away = all.filter(({ code }) => code === "not_alive");
   if (away.some(({ node }) => silentSinceMs(scene, node) === undefined)) {
     return { ...obstacle, isPassing: true };
@@ -71,16 +79,19 @@ type Refusals = {
   readonly all: readonly Refused[];
   /** Whose data ties it to some machines. */
   readonly volume: string | undefined;
+  /** How many the sentence speaks of. */
+  readonly tasks: number;
 };
 
 function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
-  const { first, nearest, volume } = refusals;
+  const { first, nearest, volume, tasks } = refusals;
   const names = namesOf(nearest);
   const count = nearest.length;
-  const only =
+  const them = byCount(tasks, "it", "them");
+  const only = (state: string) =>
     volume === undefined
-      ? `only ${names} could take it, which`
-      : `the data of volume ${volume} is on ${names}, which`;
+      ? `only ${names}, which ${state}, could take ${them}`
+      : `the data of volume ${volume} is on ${names}, which ${state}`;
   const orAnother = volume === undefined ? ", or add a machine that fits" : "";
   switch (first.code) {
     case "volume_elsewhere":
@@ -93,31 +104,31 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
       return unmet(scene, found, refusals);
     case "not_alive":
       return {
-        cause: `${only} ${byCount(count, "does", "do")} not answer`,
+        cause: only(`${byCount(count, "does", "do")} not answer`),
         remedy: `bring back ${names}${orAnother}`,
         actions: [doctor(first.nodeName)],
       };
     case "draining":
       return {
-        cause: `${only} ${byCount(count, "is", "are")} drained`,
+        cause: only(`${byCount(count, "is", "are")} drained`),
         remedy: `resume ${first.nodeName}${orAnother || ", or copy the volume to another machine"}`,
         actions: [resumeNode(first.nodeName)],
       };
     case "engine_silent":
       return {
-        cause: `${only} ${byCount(count, "has", "have")} no container engine that answers`,
+        cause: only(`${byCount(count, "has", "have")} no container engine that answers`),
         remedy: `start the engine on ${names}`,
       };
     case "max_replicas_per_node": {
       const most = found.service.spec.placement.maxReplicasPerNode ?? 0;
       return {
-        cause: `every machine that is open to it has the ${counted(most, "task")} that max_replicas_per_node allows`,
+        cause: `every machine that is open to ${them} has the ${counted(most, "task")} that max_replicas_per_node allows`,
         remedy: "raise max_replicas_per_node, run fewer replicas, or add a machine",
       };
     }
     case "equipment":
       return {
-        cause: `no machine has the devices that it asks for (${first.nodeName}: ${first.message})`,
+        cause: `no machine has the devices that the service asks for (${first.nodeName}: ${first.message})`,
         remedy: "add a machine that has them, or take them out of the service's file",
       };
     case "insufficient_cpu":
@@ -125,7 +136,7 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
       return shortage(found, refusals);
     case "host_port_in_use":
       return {
-        cause: `no machine has its host port free (${first.nodeName}: ${first.message})`,
+        cause: `no machine has the service's host port free (${first.nodeName}: ${first.message})`,
         remedy: "publish the port in mode ingress, which all replicas share, or add a machine",
       };
     case "no_report":
@@ -138,7 +149,8 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
   }
 }
 
-function unmet(scene: Scene, { service }: Case, { first, nearest, volume }: Refusals): Obstacle {
+function unmet(scene: Scene, { service }: Case, refusals: Refusals): Obstacle {
+  const { first, nearest, volume } = refusals;
   const { spec } = service;
   const isMet = (constraint: (typeof spec.placement.constraints)[number]) =>
     nearest.some(({ node }) => {
@@ -148,7 +160,7 @@ function unmet(scene: Scene, { service }: Case, { first, nearest, volume }: Refu
   const address = /the address (\S+) of a host port/.exec(first.message)?.[1];
   if (address !== undefined) {
     return {
-      cause: `no machine that is open to it has the address ${address} of its host port`,
+      cause: `no machine that is open to the service has the address ${address} of its host port`,
       remedy: "name an address that a machine has, and deploy again",
       isPassing: true,
     };
@@ -172,28 +184,34 @@ function unmet(scene: Scene, { service }: Case, { first, nearest, volume }: Refu
   };
 }
 
-function shortage({ service }: Case, { first, nearest, volume }: Refusals): Obstacle {
-  const what = first.code === "insufficient_cpu" ? "cpuMillis" : "memoryBytes";
+function shortage({ service }: Case, { first, nearest, all, volume, tasks }: Refusals): Obstacle {
+  // The machine that `skein why` names.
+  const best = leastShort(all);
+  const { code } = best ?? first;
+  const what = code === "insufficient_cpu" ? "cpuMillis" : "memoryBytes";
   const text = what === "cpuMillis" ? cpus : memory;
   const needed = reservationOf(service.spec.template)[what] ?? 0;
-  const needs = `each reserves ${text(needed)}${what === "memoryBytes" ? " of memory" : ""}`;
+  const needs = `${byCount(tasks, "it", "each")} reserves ${text(needed)}${what === "memoryBytes" ? " of memory" : ""}`;
   const less = "reserve less in deploy.resources.reservations";
   const tied = volume === undefined ? "" : `, where the data of volume ${volume} is`;
-  const [best] = nearest
-    .filter(({ tooSmall }) => (tooSmall?.capacity[what] ?? needed) >= needed)
-    .toSorted((a, b) => (a.missing?.[what] ?? 0) - (b.missing?.[what] ?? 0));
   if (best === undefined) {
     const most = Math.max(...nearest.map(({ tooSmall }) => tooSmall?.capacity[what] ?? 0));
-    const who =
-      tied === "" ? "the largest machine that is open to it" : `${namesOf(nearest)}${tied},`;
+    const open = `open to ${byCount(tasks, "it", "them")}`;
+    const who = tied === "" ? `the largest machine that is ${open}` : `${namesOf(nearest)}${tied},`;
     return {
-      cause: `${needs}, and ${who} has ${text(most)}`,
+      cause:
+        most < needed
+          ? `${needs}, and ${who} has ${text(most)}`
+          : `no machine that is ${open} has both the CPUs and the memory that the service reserves`,
       remedy: tied === "" ? `${less}, or add a larger machine` : less,
     };
   }
   const missing = best.missing?.[what] ?? 0;
+  const free = `${text(Math.max(0, needed - missing))} on ${best.nodeName}${tied}`;
+  // One that is short of the other may have more of this.
+  const isMost = all.every((each) => each.missing === undefined || each.code === code);
   return {
-    cause: `${needs}, and the most that is free is ${text(Math.max(0, needed - missing))} on ${best.nodeName}${tied}`,
+    cause: `${needs}, and ${isMost ? "the most that is free" : "what is free"} is ${free}`,
     remedy: `free ${text(missing)} on ${best.nodeName}, ${tied === "" ? `${less}, or add a machine` : `or ${less}`}`,
   };
 }

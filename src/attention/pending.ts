@@ -5,18 +5,26 @@ import { isJobMode } from "../spec/index.ts";
 import { resumeNode, scale, start, why } from "./actions.ts";
 import { type Finding, ofNode, ofService } from "./concern.ts";
 import { type Obstacle, obstacleOf } from "./obstacle.ts";
-import { type Case, isWanted, onsetOf, type Scene, wayBack } from "./scene.ts";
+import { type Case, isUpdating, isWanted, onsetOf, type Scene } from "./scene.ts";
 import type { Sighting } from "./survey.ts";
+import { rolloutName, wayBack } from "./ways-back.ts";
 import { byCount, sentence, tasksText } from "./words.ts";
 
 /** Room that stopping tasks still hold is free within their grace, which mostly is ten seconds. */
 const passingMs = 20_000;
 
+/** Whether the leader's report says so. It has room for the first ones only. */
+export function isPendingAtLeader(
+  { log: { leader }, observations }: Scene,
+  key: ServiceKey,
+): boolean {
+  const said = leader === undefined ? undefined : observations.reports.get(leader)?.pending;
+  return said?.some((each) => each.service === key) ?? false;
+}
+
 /** Whether the planner has to be asked about it: it may lack a task, or have one to replace. */
 export function mayBePending(scene: Scene, { key, service, sightings, places }: Case): boolean {
-  const { leader } = scene.log;
-  const said = leader === undefined ? undefined : scene.observations.reports.get(leader)?.pending;
-  if (said?.some((each) => each.service === key)) return true;
+  if (isPendingAtLeader(scene, key)) return true;
   if (isJobMode(service.spec.mode))
     return (service.runs ?? []).some(({ state }) => state === "active");
   let settled = 0;
@@ -31,10 +39,14 @@ export function mayBePending(scene: Scene, { key, service, sightings, places }: 
 }
 
 /** Of the places that no machine takes, those without any task. */
-export function vacancies(scene: Scene, found: Case, pending: readonly Pending[]): number {
+export function vacancies(
+  scene: Scene,
+  found: Case,
+  pending: readonly Pending[],
+): readonly Pending[] {
   return pending.filter(
     (each) => each.cause === "unplaceable" && tenantsOf(scene, found, each).length === 0,
-  ).length;
+  );
 }
 
 /** What the planner cannot place: for good, for an update, or away from a machine that drains. */
@@ -52,7 +64,8 @@ export function unplacedFindings(
     },
   );
   return [...groups].map(([kind, places]) => {
-    const obstacle = obstacleOf(scene, found, places[0]?.nodes ?? []);
+    const tasks = kind === "held" && isUpdating(found) ? 1 : places.length;
+    const obstacle = obstacleOf(scene, found, places[0]?.nodes ?? [], tasks);
     const finding =
       kind === "empty"
         ? noPlace(scene, found, obstacle, places.length)
@@ -85,32 +98,30 @@ function noPlace(scene: Scene, found: Case, obstacle: Obstacle, count: number): 
       why(key),
       ...(obstacle.actions ?? []),
       ...(mayScale ? [scale(key, fitting)] : []),
-      ...(isWhole && obstacle.actions === undefined ? wayBack(scene, key) : []),
+      ...(isWhole && obstacle.actions === undefined ? wayBack(scene, found) : []),
     ],
   };
 }
 
 function noSuccessor(scene: Scene, found: Case, obstacle: Obstacle, count: number): Told {
-  const { key, service, sightings } = found;
-  const isUpdate = sightings.some(
-    ({ task }) => isWanted(task) && !isAlike(service, task.revision, service.revision),
-  );
+  const { key, service } = found;
+  const isUpdate = isUpdating(found);
   const what = isUpdate
-    ? `The update to revision ${service.revision} finds no place for a new task`
+    ? `${rolloutName(service)} finds no place for a new task`
     : `${counted(count, "task")} should move and ${byCount(count, "finds", "find")} no place`;
   return {
     ...ofService(key, "no_place", "successor"),
     severity: "warning",
     cause: `${what}: ${obstacle.cause}.`,
     remedy: sentence(obstacle.remedy),
-    actions: [why(key), ...(obstacle.actions ?? []), ...(isUpdate ? wayBack(scene, key) : [])],
+    actions: [why(key), ...(obstacle.actions ?? []), ...(isUpdate ? wayBack(scene, found) : [])],
   };
 }
 
 function blockedDrain({ key }: Case, name: string, obstacle: Obstacle, count: number): Told {
   const isOnlyOne = obstacle.actions?.[0]?.kind === "resume_node";
   const cause = isOnlyOne
-    ? obstacle.cause.replace(/, which (?:is|are) drained$/, "")
+    ? obstacle.cause.replace(/, which (?:is|are) drained(?:,|$)/, "")
     : obstacle.cause;
   return {
     ...ofNode(name, "drain_blocked", key),

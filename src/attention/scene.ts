@@ -1,7 +1,7 @@
 import {
-  apply,
   type ClusterNode,
   type ClusterState,
+  isAlike,
   type LogStatus,
   type Observations,
   type Onset,
@@ -13,7 +13,6 @@ import {
 } from "../cluster/index.ts";
 import type { NodeId, ServiceKey } from "../kernel/index.ts";
 import { runsPerNode } from "../spec/index.ts";
-import { type Action, rollBack } from "./actions.ts";
 import type { Sighting, Sightings } from "./survey.ts";
 
 /** All that one machine knows at one moment. Times are of its wall clock, ms. */
@@ -43,7 +42,11 @@ export type Circumstances = {
   ) => string | undefined;
 };
 
-export type Scene = Circumstances & { readonly sightings: Sightings };
+export type Scene = Circumstances & {
+  readonly sightings: Sightings;
+  /** The revision that a roll-back would bring back, where that would find a place. */
+  readonly revisionBack: (found: Case) => number | undefined;
+};
 
 /** A service that is to be looked at. */
 export type Case = {
@@ -83,6 +86,13 @@ export function isWanted({ desired, run, result }: Task): boolean {
   return desired === "running" && (run === undefined || result === undefined);
 }
 
+/** Whether tasks that should run are still to be replaced by the newest revision. */
+export function isUpdating({ service, sightings }: Case): boolean {
+  return sightings.some(
+    ({ task }) => isWanted(task) && !isAlike(service, task.revision, service.revision),
+  );
+}
+
 export function onsetOf({ observations }: Scene, node: NodeId, key: string): Onset | undefined {
   return observations.reports.get(node)?.onsets?.find((onset) => onset.key === key);
 }
@@ -99,17 +109,4 @@ export function silentSinceMs(scene: Scene, { id, admittedAtMs }: ClusterNode): 
   const isSure = member !== undefined && member.status !== "suspect";
   const patienceMs = isUpgrading ? upgradeMs : isSure ? 0 : unknownAfterMs;
   return patienceMs === 0 || scene.nowMs - sinceMs > patienceMs ? sinceMs : undefined;
-}
-
-/** None where the cluster would refuse it, as without an earlier revision. */
-export function wayBack(scene: Scene, key: ServiceKey): readonly Action[] {
-  return revisionBack(scene, key) === undefined ? [] : [rollBack(key)];
-}
-
-/** The one that a roll-back would bring back. */
-export function revisionBack({ state, nowMs }: Scene, key: ServiceKey): number | undefined {
-  const command = { kind: "roll_back_service", service: key, nowMs } as const;
-  const after = apply(state, state.index + 1, command);
-  if (after.outcome.kind !== "accepted") return undefined;
-  return after.state.services.get(key)?.revisions?.at(-1)?.source;
 }

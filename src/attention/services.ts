@@ -1,11 +1,13 @@
 import { imagesAhead, isAlike, isServing, nodeName, templateOf } from "../cluster/index.ts";
 import { counted } from "../kernel/index.ts";
+import type { Pending } from "../scheduler/index.ts";
 import { isJobMode } from "../spec/index.ts";
 import { type Action, logs, restart, resumeRollout, rollBack, typed, why } from "./actions.ts";
 import { type Finding, ofService, type Reason } from "./concern.ts";
 import { type FailingPlace, failingPlaces } from "./failing-places.ts";
 import { type Failure, failureOf, noImage } from "./failure.ts";
-import { type Case, isWanted, revisionBack, type Scene, wayBack } from "./scene.ts";
+import { type Case, isUpdating, isWanted, type Scene } from "./scene.ts";
+import { rolloutName, sourceOf, wayBack } from "./ways-back.ts";
 import { byCount, sentence, tasksText } from "./words.ts";
 
 const rolledBackMs = 86_400_000;
@@ -20,9 +22,13 @@ const haveRun: ReadonlySet<Reason> = new Set([
 ]);
 
 /** What is wrong with the tasks that a service has, and with its update. */
-export function serviceFindings(scene: Scene, found: Case): readonly Finding[] {
+export function serviceFindings(
+  scene: Scene,
+  found: Case,
+  unplaced: readonly Pending[],
+): readonly Finding[] {
   const { service } = found;
-  const failing = failingPlaces(scene, found);
+  const failing = failingPlaces(scene, found, unplaced);
   const hasFailed = service.rollout === "paused" && (service.pauseCause ?? "failed") === "failed";
   const ofUpdate = failing.filter(({ isNew }) => hasFailed && isNew);
   const others = failing.filter((each) => !ofUpdate.includes(each));
@@ -30,7 +36,7 @@ export function serviceFindings(scene: Scene, found: Case): readonly Finding[] {
     ...Map.groupBy(others, ({ failure }) => failure.reason)
       .values()
       .flatMap((places) => failingTasks(scene, found, places)),
-    ...(hasFailed ? [failedUpdate(scene, found, ofUpdate)] : []),
+    ...(hasFailed ? [failedRollout(scene, found, ofUpdate)] : []),
     ...(service.rollout === "paused" && !hasFailed ? [waitingUpdate(scene, found)] : []),
     ...rolledBack(scene, found),
     ...imageAhead(scene, found),
@@ -39,15 +45,12 @@ export function serviceFindings(scene: Scene, found: Case): readonly Finding[] {
 }
 
 function failingTasks(scene: Scene, found: Case, places: readonly FailingPlace[]): Finding[] {
-  const { key, service } = found;
+  const { key } = found;
   const [first] = places;
   if (first === undefined) return [];
   const { failure } = first;
   const count = places.length;
-  const isUpdating = found.sightings.some(
-    ({ task }) => isWanted(task) && !isAlike(service, task.revision, service.revision),
-  );
-  const who = isUpdating && first.isNew ? newTasks(count) : tasksText(count, found.places);
+  const who = isUpdating(found) && first.isNew ? newTasks(count) : tasksText(count, found.places);
   const isRevisionsFault = first.isNew && failure.reason !== "task_paused";
   return [
     {
@@ -66,12 +69,35 @@ function failingTasks(scene: Scene, found: Case, places: readonly FailingPlace[]
   ];
 }
 
-function failedUpdate(scene: Scene, found: Case, places: readonly FailingPlace[]): Finding {
-  const { key, service, sightings } = found;
+function failedRollout(scene: Scene, found: Case, places: readonly FailingPlace[]): Finding {
+  const { key, service } = found;
   const failure = places[0]?.failure ?? recalled(scene, found, service.revision);
   const what = places[0]
     ? `${newTasks(places.length)} ${places[0].failure.predicate(places.length)}`
     : pastFailure(failure);
+  const failed = { what, isFailing: places.length > 0, back: wayOutOf(scene, found, failure) };
+  const told =
+    sourceOf(service) === undefined ? failedUpdate(found, failed) : failedRollBack(found, failed);
+  return {
+    ...ofService(key, "update_failed"),
+    severity: places.every(({ isServed }) => isServed) ? "warning" : "broken",
+    tasks: places.length,
+    sinceMs: service.revisions?.at(-1)?.atMs ?? service.updatedAtMs,
+    ...told,
+    actions: [...lookingAt(found, failure), ...told.actions],
+  };
+}
+
+type Failed = {
+  readonly what: string;
+  /** Else that is past. */
+  readonly isFailing: boolean;
+  readonly back: readonly Action[];
+};
+
+type Told = Pick<Finding, "cause" | "remedy" | "actions">;
+
+function failedUpdate({ key, service, sightings }: Case, { what, isFailing, back }: Failed): Told {
   const old = sightings.filter(
     ({ task, status, isHeard }) =>
       isWanted(task) &&
@@ -80,35 +106,43 @@ function failedUpdate(scene: Scene, found: Case, places: readonly FailingPlace[]
       isServing(status) &&
       !isAlike(service, task.revision, service.revision),
   ).length;
-  const back = wayOutOf(scene, found, failure);
   const meanwhile =
     old === 0 ? "" : `${counted(old, "older task")} ${byCount(old, "serves", "serve")} meanwhile: `;
-  const ways = `mend the cause and deploy again${places.length === 0 ? " or let it go on" : ""}`;
+  const ways = `mend the cause and deploy again${isFailing ? "" : " or let it go on"}`;
   return {
-    ...ofService(key, "update_failed"),
-    severity: places.every(({ isServed }) => isServed) ? "warning" : "broken",
-    tasks: places.length,
-    sinceMs: service.revisions?.at(-1)?.atMs ?? service.updatedAtMs,
-    cause: `The update to revision ${service.revision} is paused: ${what}.`,
+    cause: `${rolloutName(service)} is paused: ${what}.`,
     remedy: sentence(`${meanwhile}${ways}${back.length === 0 ? "" : "; else roll back"}`),
-    actions: [
-      ...lookingAt(found, failure),
-      ...back,
-      ...(places.length === 0 ? [resumeRollout(key)] : []),
-    ],
+    actions: [...back, ...(isFailing ? [] : [resumeRollout(key)])],
   };
 }
 
-function waitingUpdate(scene: Scene, { key, service }: Case): Finding {
+/** What ran before fails as well: the change may not be to blame. */
+function failedRollBack({ key, service }: Case, { what, isFailing, back }: Failed): Told {
+  const isAutomatic = service.revisions?.at(-1)?.cause === "failed";
+  const failed = isAutomatic
+    ? `The update to revision ${service.revision - 1} failed, and so did the roll-back to revision ${sourceOf(service)}`
+    : `${rolloutName(service)} failed`;
+  const ways = isFailing
+    ? "what ran before fails too: look for a cause outside the service, such as its data or what it calls"
+    : "no task fails now: finish the roll-back, or deploy a mended version";
+  return {
+    cause: `${failed}: ${what}.`,
+    remedy: sentence(`${ways}${back.length === 0 ? "" : "; else roll back further"}`),
+    actions: [...back, ...(isFailing ? [] : [resumeRollout(key, "Finish the roll-back")])],
+  };
+}
+
+function waitingUpdate(scene: Scene, found: Case): Finding {
+  const { key, service } = found;
   const isCanary = service.pauseCause === "canary";
   return {
     ...ofService(key, "update_waits"),
     severity: "warning",
     tasks: 0,
     sinceMs: service.updatedAtMs,
-    cause: `The update to revision ${service.revision} ${isCanary ? "waits after its canary" : "was paused by hand"}.`,
+    cause: `${rolloutName(service)} ${isCanary ? "waits after its canary" : "was paused by hand"}.`,
     remedy: "Let it go on if the new tasks do well, else roll back.",
-    actions: [logs(key), resumeRollout(key), ...wayBack(scene, key)],
+    actions: [logs(key), resumeRollout(key), ...wayBack(scene, found)],
   };
 }
 
@@ -139,7 +173,7 @@ function rolledBack(scene: Scene, found: Case): Finding[] {
 
 /** A roll-back, unless it leads to a revision that does not serve either and failed the same way. */
 function wayOutOf(scene: Scene, found: Case, failure: Failure | undefined): readonly Action[] {
-  const revision = revisionBack(scene, found.key);
+  const revision = scene.revisionBack(found);
   if (revision === undefined) return [];
   const serves = found.sightings.some(
     ({ task, isWell }) =>
@@ -185,17 +219,17 @@ function imageAhead(scene: Scene, found: Case): Finding[] {
         return !isThere && failures > 0 && wanted.includes(image);
       });
     if (missing === undefined) continue;
-    const failure = noImage({ message: missing.message ?? "" });
-    const where = `on ${nodeName(state, task.nodeId)}`;
+    const node = nodeName(state, task.nodeId);
+    const failure = noImage({ message: missing.message ?? "", node });
     return [
       {
         ...ofService(key, "image_unavailable", "ahead"),
         severity: "warning",
         tasks: 0,
         sinceMs: service.updatedAtMs,
-        cause: `The update to revision ${service.revision} ${failure.predicate(1).replace(":", ` ${where}:`)}.`,
+        cause: `${rolloutName(service)} ${failure.predicate(1).replace(":", ` on ${node}:`)}.`,
         remedy: failure.remedy,
-        actions: [...lookingAt(found, failure), ...wayBack(scene, key)],
+        actions: [...lookingAt(found, failure), ...wayBack(scene, found)],
       },
     ];
   }

@@ -23,6 +23,11 @@ export function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 }
 
+/** What a machine has said of itself, for a reader who may be anywhere. */
+export function naming(node: string, text: string): string {
+  return text.replace(/\bthis (?:machine|node)\b/gi, () => node);
+}
+
 /** The sentences of a message, without their full stops. */
 export function sentencesOf(message: string): readonly string[] {
   return message

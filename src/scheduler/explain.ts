@@ -1,3 +1,4 @@
+import { compareText } from "../cluster/index.ts";
 import { counted, type NodeId, type ServiceKey } from "../kernel/index.ts";
 
 export type RefusalCode =
@@ -142,16 +143,26 @@ export function explainDependency(place: Replica, what: string): Pending {
 export function whatWouldHelp(refusals: readonly Refusal[]): string {
   // Where its data lies is where it runs: no other node can help, not even a new one.
   if (refusals.some(({ code }) => code === "volume_elsewhere")) {
-    const home = refusals.find(({ code }) => code !== "volume_elsewhere");
+    const homes = refusals.filter(({ code }) => code !== "volume_elsewhere");
+    const home = leastShort(homes) ?? homes.toSorted(byName)[0];
     return home === undefined ? "" : whatWouldHelpAtHome(home);
   }
-  const [least] = refusals
-    .filter(({ missing, tooSmall }) => missing !== undefined && tooSmall === undefined)
-    .sort((a, b) => shortfall(a) - shortfall(b));
+  const least = leastShort(refusals);
   const others = "adding a node that fits";
   return least === undefined
     ? (largerMachine(refusals) ?? others)
     : `${freeing(least)}, or ${others}`;
+}
+
+/** Where the least would have to be freed; of equal ones the first by name, as people see them. */
+export function leastShort(refusals: readonly Refusal[]): Refusal | undefined {
+  return refusals
+    .filter(({ missing, tooSmall }) => missing !== undefined && tooSmall === undefined)
+    .sort((a, b) => shortfall(a) - shortfall(b) || byName(a, b))[0];
+}
+
+function byName(a: Refusal, b: Refusal): number {
+  return compareText(a.nodeName, b.nodeName);
 }
 
 /** What a machine would have to have, where nothing that is freed makes room enough. */

@@ -5,6 +5,7 @@
 export {
   cpus,
   type Explanations,
+  leastShort,
   memory,
   type Pending,
   type Refusal,
@@ -31,4 +32,5 @@ export {
   explainService,
   type NodeVerdict,
   type ServiceExplanation,
+  wouldFindPlace,
 } from "./why.ts";

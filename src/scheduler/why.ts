@@ -3,10 +3,11 @@ import { type NodeId, type ServiceKey, taskId } from "../kernel/index.ts";
 import { runsPerNode } from "../spec/index.ts";
 import { countByNode, Draft } from "./draft.ts";
 import type { Pending } from "./explain.ts";
-import { defaultSchedulerSettings, Facts } from "./facts.ts";
+import { defaultSchedulerSettings, Facts, priorityOf } from "./facts.ts";
+import { NodeUsages } from "./node-usage.ts";
 import { describeLoad } from "./placement.ts";
 import { type Plan, type PlanInput, plan } from "./plan.ts";
-import { refusalOf } from "./refusal.ts";
+import { fitsWhenEmpty, refusalOf } from "./refusal.ts";
 
 /** What one node says to one more task of a service. */
 export type NodeVerdict = {
@@ -63,6 +64,35 @@ export function explainService(
     return { nodeId: id, nodeName: name, fits: refusal === undefined, message };
   });
   return { pending: explanations.get(key) ?? [], nodes };
+}
+
+/** Whether some node would take a task of a service, if the room of those that it has were free. */
+export function wouldFindPlace(
+  input: Pick<PlanInput, "state" | "observations" | "now">,
+  key: ServiceKey,
+): boolean {
+  const service = input.state.services.get(key);
+  if (service === undefined) return false;
+  const tasks = new Map(input.state.tasks.entries().filter(([, task]) => task.service !== key));
+  const facts = new Facts({
+    ...input,
+    state: { ...input.state, tasks },
+    settings: defaultSchedulerSettings,
+    leaderSinceMs: Number.NEGATIVE_INFINITY,
+  });
+  const request = {
+    service,
+    template: service.spec.template,
+    slot: 1,
+    siblings: new Map<NodeId, number>(),
+    failures: new Map<NodeId, number>(),
+    only: undefined,
+    leaving: new Set<never>(),
+  };
+  // Others may have to make room for it.
+  if (priorityOf(service) > facts.lowestPriority) return fitsWhenEmpty(facts, request);
+  const usages = new NodeUsages(facts);
+  return facts.nodesInOrder.some((node) => refusalOf(facts, usages, request, node) === undefined);
 }
 
 /** Why replicas of these services are pending, and when that may change by itself. */

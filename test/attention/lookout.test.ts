@@ -64,7 +64,7 @@ t.test("tasks without a place are one thing, with the one cause that counts", as
     ],
     [
       reserving({ memoryBytes: 16 * GiB }),
-      "All 3 tasks have no place: each reserves 16 GiB of memory, and the largest machine that is open to it has 8 GiB.",
+      "All 3 tasks have no place: each reserves 16 GiB of memory, and the largest machine that is open to them has 8 GiB.",
       "Reserve less in deploy.resources.reservations, or add a larger machine.",
       "skein why shop/web",
     ],
@@ -92,7 +92,7 @@ t.test("a lost machine is told first, and then what it alone could run", async (
     looking.concerns().map(({ cause }) => cause),
     [
       "n3 does not answer, and 1 task of it is not replaced yet.",
-      "Its task has no place: only n3 could take it, which does not answer.",
+      "Its task has no place: only n3, which does not answer, could take it.",
     ],
   );
   t.equal(looking.concerns()[0]?.sinceMs, lostAtMs);

@@ -32,6 +32,17 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
   await using scene = new Scene(directory, "127.0.205");
   await scene.add({ runtime: "docker", variables: [`DOCKER_HOST=unix://${socket}`] });
 
+  await t.test("a limit of more CPUs than the machine has needs nobody", async (t) => {
+    const deploy = { resources: { limits: { cpus: "1000" } } };
+    await scene.up("greedy", { web: container(rests, { deploy }) });
+    await scene.serves("greedy/web");
+    t.strictSame(
+      scene.shown.filter(({ namespace }) => namespace === "greedy"),
+      [],
+    );
+    await scene.clear();
+  });
+
   await t.test("somebody pauses a container", async (t) => {
     await scene.up("frozen", { web: container(rests) });
     await scene.serves("frozen/web");
@@ -124,6 +135,7 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
       cause: /^The container engine of n1 does not answer/,
       remedy: /^Start the engine on n1/,
     });
+    await scene.examine(t, item, /^problem: The container engine of n1 does not answer/m);
     engine.mend();
     await scene.isOver(t, item);
   });

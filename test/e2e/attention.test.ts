@@ -1,5 +1,7 @@
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import t from "tap";
 import type { EventView, StatusView, TaskView } from "../../src/api/index.ts";
@@ -15,7 +17,7 @@ import { shortDirectory } from "./directory.ts";
 
 const long = { skip: notLong ?? false };
 
-t.test("what needs a person, on three machines", { timeout: 900_000 }, async (t) => {
+t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (t) => {
   await using scene = new Scene(shortDirectory(t), "127.0.202");
   const flags = ["--https-port=18443"];
   for (let i = 0; i < 3; i += 1) await scene.add({ flags });
@@ -33,7 +35,9 @@ t.test("what needs a person, on three machines", { timeout: 900_000 }, async (t)
       const healthcheck = { test: ["CMD", "true"], interval: "1s" };
       const depends_on = { db: { condition: "service_healthy" } };
       const db = program(rests, { healthcheck });
-      await scene.up("calm", { db, web: program(rests, { ...rest, depends_on }) });
+      // It waits for longer than a timer can.
+      const yearly = program("true", { "x-schedule": { cron: "0 0 29 2 *" } });
+      await scene.up("calm", { db, yearly, web: program(rests, { ...rest, depends_on }) });
       await scene.serves("calm/web", 2);
       await scene.type("skein restart calm/web");
       t.strictSame(
@@ -104,10 +108,11 @@ t.test("what needs a person, on three machines", { timeout: 900_000 }, async (t)
     const missing = await scene.tells(t, {
       object: "service/alone/db",
       reason: "no_place",
-      cause: /^Its task has no place: only n3 could take it, which does not answer\.$/,
+      cause: /^Its task has no place: only n3, which does not answer, could take it\.$/,
       remedy: /^Bring back n3/,
       askedOn: n2,
     });
+    if (isLong) await scene.examine(t, item, /^problem: .*\bn3\b/m);
     await n3.start(undefined);
     await scene.isOver(t, item);
     await scene.isOver(t, missing);
@@ -124,6 +129,8 @@ t.test("what needs a person, on three machines", { timeout: 900_000 }, async (t)
       askedOn: n1,
     });
     if (isLong) {
+      await scene.examine(t, item, /^problem: .*\bn2\b/m);
+      await scene.type(`skein up -f ${join(scene.directory, "alone.yaml")}`, { statuses: [5] });
       await scene.type("skein scale alone/db=5", { statuses: [5] });
       await n1.stop("SIGTERM");
     }
@@ -150,15 +157,46 @@ t.test("what needs a person, on three machines", { timeout: 900_000 }, async (t)
     await scene.isOver(t, item);
   });
 
+  await t.test("a machine joins whose HTTP port another program has", long, async (t) => {
+    const other = createServer().listen(8080, "127.0.202.4");
+    t.teardown(() => void other.close());
+    await once(other, "listening");
+    await scene.add({ flags });
+    const item = await scene.tells(t, {
+      object: "node/n4",
+      reason: "port_closed",
+      cause: /^On n4, port 8080 .*wanted by the HTTP routes, is taken by another process\.$/,
+      remedy: /^Stop that process/,
+      askedOn: n2,
+    });
+    await scene.examine(t, item, /^problem: n4 does not answer on a port/m);
+    other.close();
+    await scene.isOver(t, item);
+  });
+
+  await t.test("a daemon is told another issuer", long, async (t) => {
+    // Nobody asks there: the cluster keeps the one that it has.
+    await scene.restart(4, { flags: [...flags, "--issuer=https://127.0.202.4:14000/dir"] });
+    const item = await scene.tells(t, {
+      object: "cluster",
+      reason: "issuer_differs",
+      severity: "warning",
+      cause: /^The cluster's issuer is local, not that of n4\.$/,
+      remedy: /the same --issuer/,
+      askedOn: n2,
+      hasOwnTime: true,
+    });
+    await scene.act(item, /Certificates/);
+    await scene.restart(4, { flags: [...flags, "--issuer=local"] });
+    await scene.isOver(t, item);
+  });
+
   await t.test("a clock is hours ahead when its machine starts", long, async (t) => {
     const file = join(scene.directory, "ahead");
-    writeFileSync(file, "1");
+    writeFileSync(file, String(3 * 3_600_000));
     const clock = import.meta.resolve("../certificates/moved-clock.mjs");
     const variables = [`NODE_OPTIONS=--import=${clock}`, `CLOCK_AHEAD_FILE=${file}`];
-    const n4 = await scene.add({ flags, variables });
-    await n4.stop("SIGTERM");
-    writeFileSync(file, String(3 * 3_600_000));
-    await n4.start(undefined);
+    await scene.restart(4, { flags, variables });
     const item = await scene.tells(t, {
       object: "node/n4",
       reason: "clock_wrong",
@@ -169,8 +207,26 @@ t.test("what needs a person, on three machines", { timeout: 900_000 }, async (t)
       hasOwnTime: true,
     });
     t.ok(Date.parse(item.since) <= Date.now(), "since a time that is past");
+    await scene.examine(t, item, /The clock of n4 is 3 h ahead/);
     writeFileSync(file, "1");
     await scene.isOver(t, item);
+  });
+
+  // That it goes takes ten minutes: `test/attention/truth.test.ts` lets them pass.
+  await t.test("a copy of a machine is started", long, async (t) => {
+    const copy = join(scene.directory, "copy");
+    execFileSync("cp", ["--archive", scene.node(4).dataDirectory, copy]);
+    const daemon = `skein daemon --data-dir ${copy} --listen 127.0.202.5:7946 --runtime process`;
+    await scene.type(`${daemon} --names off --issuer local`, { statuses: [8] });
+    const item = await scene.tells(t, {
+      object: "node/n4",
+      reason: "node_copied",
+      severity: "warning",
+      cause: /^A copy of n4's data directory was started: \S+\/copy on \S+; it refused to run\.$/,
+      remedy: /^Delete the copy/,
+      askedOn: n2,
+    });
+    await scene.examine(t, item, /^problem: n4: a copy of/m);
   });
 
   await t.test("a machine is gone for good", long, async (t) => {
@@ -184,6 +240,24 @@ t.test("what needs a person, on three machines", { timeout: 900_000 }, async (t)
     });
     await scene.act(item, /Remove/);
     await scene.isOver(t, item);
+  });
+
+  await t.test("most voters are gone for good", long, async (t) => {
+    await scene.clear();
+    await votersAre(3);
+    await Promise.all([n2.stop("SIGKILL"), n3.stop("SIGKILL")]);
+    const item = await scene.tells(t, {
+      object: "cluster",
+      reason: "no_quorum",
+      cause: /^There is no quorum, as n2 and n3 do not answer/,
+      remedy: /recover the cluster/,
+      askedOn: n1,
+    });
+    await scene.act(item, /Recover/, "recover");
+    await scene.isOver(t, item);
+    await scene.up("after", { web: program(rests) });
+    await scene.serves("after/web");
+    t.strictSame(scene.mirror.rows("attention"), []);
   });
 });
 

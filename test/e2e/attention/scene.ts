@@ -1,5 +1,5 @@
 import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
@@ -20,6 +20,13 @@ export type Expected = {
   readonly askedOn?: DemoNode;
   /** The facts hold no time for it, so that each machine has its own. */
   readonly hasOwnTime?: true;
+};
+
+type Settings = {
+  readonly runtime?: string;
+  readonly flags?: readonly string[];
+  /** Of its daemon alone. */
+  readonly variables?: readonly string[];
 };
 
 /** Real daemons on loopback, of which the first is watched all the time. */
@@ -45,26 +52,10 @@ export class Scene implements AsyncDisposable {
     return node;
   }
 
-  /** `variables` are those of its daemon alone. */
-  async add({
-    runtime = "process",
-    flags = [],
-    variables = [],
-  }: {
-    readonly runtime?: string;
-    readonly flags?: readonly string[];
-    readonly variables?: readonly string[];
-  } = {}): Promise<DemoNode> {
+  async add(settings: Settings = {}): Promise<DemoNode> {
     const [first] = this.nodes;
     const number = this.nodes.length + 1;
-    const node = new DemoNode({
-      name: `n${number}`,
-      address: `${this.#subnet}.${number}`,
-      directory: this.directory,
-      runtime,
-      flags: ["--timing=lan", "--names=off", ...flags],
-      program: ["env", ...variables, skein],
-    });
+    const node = this.#daemon(number, settings);
     this.nodes.push(node);
     const token = (await first?.skein("token", "create"))?.stdout.trim() ?? "";
     await node.start(first && { seed: `${first.address}:7946`, token });
@@ -73,6 +64,14 @@ export class Scene implements AsyncDisposable {
       this.#mirror.rows("nodes").some(({ name, cpu }) => name === node.name && cpu.capacityMillis),
     );
     return node;
+  }
+
+  /** Stops a daemon, and starts it with other settings. */
+  async restart(number: number, settings: Settings): Promise<void> {
+    await this.node(number).stop("SIGTERM");
+    const node = this.#daemon(number, settings);
+    this.nodes[number - 1] = node;
+    await node.start(undefined);
   }
 
   get mirror(): Pick<Mirror, "rows"> {
@@ -91,18 +90,25 @@ export class Scene implements AsyncDisposable {
   async type(line: string, { on = this.node(1), statuses = [0] } = {}): Promise<string> {
     const folder = join(this.directory, "elsewhere");
     mkdirSync(folder, { recursive: true });
-    const script = `skein() { "${skein}" "$@"; }; cd ${folder}; ${line}`;
-    const env = { SKEIN_HOST: on.socketPath };
+    const script = `cd ${folder}; ${line}`;
+    const env = { SKEIN_HOST: on.socketPath, PATH: `${dirname(skein)}:${process.env["PATH"]}` };
     const { status, stdout, stderr } = await capture("sh", ["-c", script], { env });
     if (statuses.includes(status)) return stdout;
     throw new Error(`\`${line}\` ends with ${status}: ${stdout}${stderr}`);
   }
 
-  /** Types the command of one of its actions. */
-  async act({ actions }: Attention, label: RegExp): Promise<void> {
+  /** Types the command of one of its actions; with an answer, on a terminal. */
+  async act({ actions }: Attention, label: RegExp, answer?: string): Promise<void> {
     const action = actions.find((each) => label.test(each.label));
     if (action === undefined) throw new Error(`no ${label} among ${JSON.stringify(actions)}`);
-    await this.type(action.command);
+    const { command } = action;
+    await this.type(answer ? `echo ${answer} | script -qec '${command}' /dev/null` : command);
+  }
+
+  /** Types the examination that it offers, which has to find the same. */
+  async examine(t: Test, { actions }: Attention, finding: RegExp): Promise<void> {
+    const { command = "false" } = actions.find(({ kind }) => kind === "doctor") ?? {};
+    t.match(await this.type(command, { statuses: [0, 1] }), finding);
   }
 
   async serves(id: string, count = 1): Promise<void> {
@@ -176,6 +182,17 @@ export class Scene implements AsyncDisposable {
       await this.#watching;
       await Promise.all(this.nodes.map((node) => node.remove()));
     }
+  }
+
+  #daemon(number: number, { runtime = "process", flags = [], variables = [] }: Settings): DemoNode {
+    return new DemoNode({
+      name: `n${number}`,
+      address: `${this.#subnet}.${number}`,
+      directory: this.directory,
+      runtime,
+      flags: ["--timing=lan", "--names=off", ...flags],
+      program: ["env", ...variables, skein],
+    });
   }
 
   #find({ object, reason }: Pick<Attention, "object" | "reason">): readonly Attention[] {

@@ -1,6 +1,7 @@
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
+import { machine } from "node:os";
 import { join } from "node:path";
 import type { Test } from "tap";
 import { mint } from "../../../src/certificates/io/mint.ts";
@@ -78,7 +79,7 @@ export const serviceFaults: readonly Fault[] = [
         cause: /no machine meets the constraint node\.platform\.arch == s390x/,
         remedy: /^Change the constraints/,
       });
-      await scene.up("arch", { web: on("arch != s390x") });
+      await scene.up("arch", { web: on(`arch == ${machine()}`) });
       await scene.isOver(t, item);
     },
   },
@@ -222,6 +223,35 @@ export const serviceFaults: readonly Fault[] = [
       });
       await scene.act(item, /What changed/);
       await scene.up("back", { web: program(`true; ${rests}`, updating("rollback")) });
+      await scene.isOver(t, item);
+    },
+  },
+  {
+    name: "an update fails, and so does its roll-back",
+    run: async (t, scene) => {
+      const flag = join(scene.directory, "down-flag");
+      const update_config = { monitor: "2s", failure_action: "rollback", order: "stop-first" };
+      const version = (number: number) =>
+        program(`test -e ${flag} && { echo no database; exit ${number}; }; ${rests}`, {
+          deploy: { update_config },
+        });
+      await scene.up("twice", { web: version(1) });
+      await scene.serves("twice/web");
+      writeFileSync(flag, "");
+      await scene.up("twice", { web: version(2) });
+      const told = { object: "service/twice/web", reason: "update_failed" };
+      await scene.tells(t, {
+        ...told,
+        cause: /^The update to revision 2 failed, and so did the roll-back to revision 1: its new/,
+        remedy: /^What ran before fails too/,
+      });
+      rmSync(flag);
+      const item = await scene.tells(t, {
+        ...told,
+        severity: "warning",
+        cause: /so did the roll-back to revision 1: a new task ended .* "no database"\.$/,
+      });
+      await scene.act(item, /Finish the roll-back/);
       await scene.isOver(t, item);
     },
   },
