@@ -27,8 +27,8 @@ const firstEventsMs = 150;
 
 export type FeedOptions = {
   readonly tables: Tables;
-  /** All rows but the events, as they are now. */
-  readonly read: () => Contents;
+  /** All rows but the events, as they are now. Who looks again within a second may say so. */
+  readonly read: (options?: { readonly looksAgain: boolean }) => Contents;
   /** When one of these changes, rows may have. */
   readonly cells: readonly ReadableCell<unknown>[];
   readonly history: Pick<EventsBackend, "followEvents">;
@@ -135,7 +135,7 @@ export class Feed {
       await clock.sleep(Math.max(0, nextAtMs - clock.monotonic()), { signal });
       this.#due.reset();
       const fromMs = clock.monotonic();
-      this.#update(read());
+      this.#update(read({ looksAgain: true }));
       const pauseMs = pauseFactor * (clock.monotonic() - fromMs);
       nextAtMs = clock.monotonic() + Math.min(Math.max(pauseMs, pauseMinMs), pauseMaxMs);
     });

@@ -9,7 +9,7 @@ import {
   randomName,
   Wakeup,
 } from "../kernel/index.ts";
-import { Feed } from "./feed.ts";
+import { Feed, type FeedOptions } from "./feed.ts";
 import { type Asking, isShown, readerOf } from "./reader.ts";
 import { Recollection } from "./recollection.ts";
 import { attentionRow, RowMaker } from "./row-maker.ts";
@@ -80,21 +80,22 @@ export class Live {
     }
   }
 
-  #look(facts: Facts): Outlook {
+  #look(facts: Facts, options?: { readonly looksAgain: boolean }): Outlook {
     const { backend, own, clock } = this.#options;
     const { self, state, observations, log, nowMs = clock.now() } = facts;
     const { recall } = this.#recollection;
     const intents = backend.intents.views();
-    return this.#lookout.look({ self, state, observations, log, nowMs, intents, recall, ...own() });
+    const circumstances = { self, state, observations, log, nowMs, intents, recall, ...own() };
+    return this.#lookout.look(circumstances, options);
   }
 
   #newFeed(): Feed {
     const { backend, cells, backlog, clock, random, logger } = this.#options;
     const maker = new RowMaker();
-    const read = () => {
+    const read: FeedOptions["read"] = (options) => {
       const facts = backend.facts();
       const intents = backend.intents.views().map((view) => ({ id: String(view.number), ...view }));
-      return { ...maker.rows(facts, this.#look(facts)), intents };
+      return { ...maker.rows(facts, this.#look(facts, options)), intents };
     };
     const tables = new Tables(randomName(random, 8), backlog);
     return new Feed({ tables, read, cells, history: backend, clock, logger });

@@ -81,9 +81,10 @@ export class Tables {
   #replace(topic: Topic, list: readonly Rows[Topic][]): void {
     const table = this.#tables.getOrInsertComputed(topic, () => ({ list: [], rows: new Map() }));
     if (table.list === list) return;
+    const { rows, list: before } = table;
     table.list = list;
-    const { rows } = table;
-    for (const row of list) {
+    // Most are where they were, and need not be looked up.
+    for (const row of list.filter((each, i) => each !== before[i])) {
       const known = rows.get(row.id);
       if (known === row) continue;
       rows.set(row.id, row);
