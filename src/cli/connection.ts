@@ -8,13 +8,16 @@ import type { ChosenContext } from "./contexts/chosen-context.ts";
 export { chosenContext } from "./contexts/chosen-context.ts";
 
 const defaultPort = 7946;
+const systemSocket = "/run/skein/skein.sock";
+const toStartService =
+  "Name another node with --host, or look after the service here.\nWhy it has ended: sudo journalctl -u skein\nTo start it: sudo systemctl start skein";
 
 /** Where the daemon's local socket may be: as root, else under the user's own data directory. */
 export function defaultSocketPaths(environment: NodeJS.ProcessEnv): readonly string[] {
   const own = environment["SKEIN_DATA_DIR"];
   return [
     ...(own === undefined ? [] : [`${own}/skein.sock`]),
-    "/run/skein/skein.sock",
+    systemSocket,
     ...(environment["HOME"] === undefined
       ? []
       : [`${environment["HOME"]}/.local/share/skein/skein.sock`]),
@@ -40,7 +43,8 @@ export function connect(
   if (wanted === undefined || wanted === "") {
     const paths = defaultSocketPaths(environment);
     const path = paths.find(isUsable) ?? paths.find((each) => existsSync(each)) ?? paths[0] ?? "";
-    return new ApiClient(socketTransport(path));
+    const isService = path === systemSocket && existsSync("/etc/systemd/system/skein.service");
+    return new ApiClient(socketTransport(path, isService ? toStartService : undefined));
   }
   return new ApiClient(transportTo([wanted], () => readToken(options.tokenFile, environment)));
 }

@@ -4,6 +4,7 @@ import type { PinOptions } from "../../src/api/server.ts";
 import { noObservations } from "../../src/cluster/index.ts";
 import { Bringer } from "../../src/daemon/images/bringer.ts";
 import { cleanImages } from "../../src/daemon/images/cleaner.ts";
+import { imageHandlers } from "../../src/daemon/images/image-handlers.ts";
 import type { ImageParts } from "../../src/daemon/images/image-parts.ts";
 import { ImagePeers } from "../../src/daemon/images/image-peers.ts";
 import { Ledger } from "../../src/daemon/images/ledger.ts";
@@ -73,6 +74,16 @@ async function machine(t: Test, rules = 3) {
     },
   };
 }
+
+t.test("a list of images names the machines that are down", async (t) => {
+  const { parts, signal } = await machine(t);
+  const [id] = parts.state.get().nodes.keys();
+  const members = new Map([[id, { status: "failed" }]]);
+  const observations = new Cell({ ...noObservations, members });
+  const peers = new ImagePeers({ network: { self: id }, state: parts.state, observations });
+  const { failures } = await imageHandlers({ ...parts, peers }).listImages({ signal });
+  t.match(failures, [{ node: "a", message: /is down/ }]);
+});
 
 t.test("a pull policy says when the registry is asked again", async (t) => {
   const { world, pin } = await machine(t);

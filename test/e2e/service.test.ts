@@ -139,6 +139,8 @@ t.test(
       stdout: /DELETE the volume shop_data/,
     });
     await a.must("skein exec shop/db sh -c 'echo kept >/data/file'");
+    // As after a data directory was moved away: the table is there, and nothing tells of it.
+    await a.must("rm /var/lib/skein/firewall.json");
     await a.must(typing("y", "sudo skein uninstall"), "ann");
     matchWhole(t, await tracesOn(a, clean), ["/var/lib/skein", /^hello:skein-/, "shop_data"]);
 
@@ -175,6 +177,10 @@ t.test(
     t.strictSame(await tracesOn(b, clean), ["/var/lib/skein"]);
 
     const token = await a.must("skein token create --uses 1");
+    await b.must("mkdir -p /srv/skein/proxy.log");
+    const halfway = await b.shell(`${joining(token)} --data-dir /srv/skein`, "ann");
+    t.match(halfway, { status: 1, stderr: /taken back.*has joined by now/s });
+    await b.must("rmdir /srv/skein/proxy.log");
     t.match(
       await b.must(`${joining(token)} --data-dir /srv/skein`, "ann"),
       "cluster of 2 machines",
@@ -288,7 +294,12 @@ t.test("what pages and messages say of the service works as typed", { ...options
     SYSTEMD_EDITOR='cp /tmp/edited' script -qec 'systemctl edit skein' /dev/null`);
   await a.must("sudo systemctl restart skein", "ann");
   t.equal(await a.must("systemctl show -p Nice skein"), "Nice=3");
-  await a.must("sudo systemctl stop skein; sudo systemctl start skein", "ann");
+  await a.must("sudo systemctl stop skein", "ann");
+  t.match(await a.shell("skein ls", "ann"), {
+    status: 9,
+    stderr: /: sudo systemctl start skein$/m,
+  });
+  await a.must("sudo systemctl start skein", "ann");
   await a.eventually("skein ls");
   t.match(await a.must("sudo journalctl -u skein", "ann"), "cluster entered");
   await a.must(

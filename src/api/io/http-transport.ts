@@ -14,14 +14,17 @@ import { TransportError } from "./transport-error.ts";
 
 export type HttpTransport = Required<ApiTransport>;
 
-/** The API on this machine's unix socket. */
-export function socketTransport(socketPath: string): HttpTransport {
+const isItRunning =
+  'Is "skein daemon" running on this machine? Name another node with --host, or the socket in a data directory of your own.';
+
+/** The API on this machine's unix socket. `remedy` is told where no daemon answers. */
+export function socketTransport(socketPath: string, remedy = isItRunning): HttpTransport {
   const describe = (error: Error): TransportError =>
     new TransportError(
       "unreachable",
       codeOf(error) === "EACCES"
         ? `No access to ${socketPath}: run as the daemon's user (root) or as a member of the group skein, or name a node with --host.`
-        : `No daemon answers at ${socketPath} (${codeOf(error) ?? error.message}). Is "skein daemon" running on this machine? Name another node with --host, or the socket in a data directory of your own.`,
+        : `No daemon answers at ${socketPath} (${codeOf(error) ?? error.message}). ${remedy}`,
       { cause: error },
     );
   // Without a name for TLS, Node would look for one, which takes 5 % of a command's time.

@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { isInRange, rangeOf } from "../../cluster/index.ts";
 import { removalOf } from "../../names/index.ts";
 import { removeOtherWays, resolversWithRules } from "../../names/io/choose-way.ts";
@@ -8,11 +7,13 @@ import { nft } from "../../names/io/nftables.ts";
 import { notedResolver } from "../../names/io/seat.ts";
 import { firewallTableName } from "../firewall/firewall-rules.ts";
 import type { Paths } from "../paths.ts";
-import { run } from "./system.ts";
+import { run, succeeds } from "./system.ts";
 
 /** Removes the rules and the route that outlive a daemon and its proxy; those of others stay. */
 export async function clearNetwork(paths: Paths): Promise<void> {
-  if (existsSync(paths.firewall)) await nft(removalOf(firewallTableName));
+  // The table may be that of a former data directory.
+  const hasTable = await succeeds("nft", "list", "table", ...firewallTableName.split(" "));
+  if (hasTable) await nft(removalOf(firewallTableName));
   const resolver = await notedResolver(paths.resolver);
   if (resolver === undefined) return;
   await removeOtherWays("off", resolver);

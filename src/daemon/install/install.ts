@@ -87,6 +87,7 @@ export async function install(
   if (isFirst && settings.operatorGroup === undefined && flags.operatorGroup === undefined)
     session.note(groupTaken);
   if (dryRun) return;
+  const isJoining = settings.join.length > 0 && loadCredentials(paths.data) === undefined;
   try {
     await takeSteps(session, steps);
   } catch (error) {
@@ -95,6 +96,11 @@ export async function install(
     session.note(
       `These steps were taken back${wasRunning ? ", and the daemon is started as before" : ""}.\n`,
     );
+    if (isJoining && loadCredentials(paths.data) !== undefined) {
+      session.note(
+        `But ${settings.name} has joined by now: the same command goes on from here. To give it up, type on another machine: skein node rm --force ${settings.name}\n`,
+      );
+    }
     throw error;
   } finally {
     await rm(places.joinToken, { force: true });
