@@ -11,11 +11,26 @@ import { root } from "../../scripts/run.ts";
 import { listeningSockets } from "../../src/kernel/io/listening.ts";
 import { shortDirectory } from "./directory.ts";
 import { Documented, type OpenApi } from "./documented.ts";
+import { eventually } from "./figures/pair.ts";
 import { startLoggingRelay } from "./logging-relay.ts";
 
 /** Two daemons as they come, and commands that know nothing of them but a relay that takes notes. */
 
 const port = 18_237;
+
+function commandOf(pid: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, "utf8");
+  } catch {
+    return ""; // It has just ended.
+  }
+}
+
+/** A daemon's other children hold the tasks, which here are plain processes. */
+function helpersOf(pid: number): readonly string[] {
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ");
+  return children.filter((child) => !/^(?:\/\S*\/)?sh\0/.test(commandOf(child)));
+}
 
 t.test("one API on one port", { timeout: 400_000 }, async (t) => {
   const directory = shortDirectory(t);
@@ -60,12 +75,11 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
     async (t) => {
       for (const { pid = 0, address } of [n1, n2]) {
         t.match(await request({ host: address, port }), /^version 1/);
-        const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8")
-          .trim()
-          .split(" ");
-        const commandOf = (child: string) => readFileSync(`/proc/${child}/cmdline`, "utf8");
-        // The others hold the tasks, which here are plain processes.
-        const helpers = children.filter((child) => !/^(?:\/\S*\/)?sh\0/.test(commandOf(child)));
+        // What has signed the certificate of n2 ends some seconds later.
+        const helpers = await eventually(
+          async () => helpersOf(pid),
+          ({ length }) => length <= 1,
+        );
         t.strictSame(
           helpers.map((child) => commandOf(child).includes("\0proxy\0")),
           [true],

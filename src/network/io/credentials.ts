@@ -74,8 +74,8 @@ export async function createCluster(options: {
 }): Promise<Credentials & ClusterKey> {
   const { clusterId, self, nowMs, lifetimeMs = certificateLifetimeMs } = options;
   const cluster = generateKeyPairSync("ed25519");
-  const { createAuthority } = await loadX509();
-  const { caPem, caKeyPem } = await createAuthority(`CN=skein cluster ${clusterId}`);
+  const { runApart } = await loadX509();
+  const { caPem, caKeyPem } = await runApart("createAuthority", `CN=skein cluster ${clusterId}`);
   const trust = {
     clusterId,
     clusterPublicKey: cluster.publicKey.export({ format: "jwk" }).x ?? "",
@@ -89,9 +89,9 @@ export async function createCluster(options: {
   return { ...trust, ...issued, tlsKeyPem: tls.privateKeyPem, seeds: [] };
 }
 
-/** Only who issues certificates needs the library, whose loading takes a tenth of a start. */
+/** Loaded late, it is a file of its own in the bundle too, which can be run as a program. */
 async function loadX509() {
-  return await import("./x509.ts");
+  return await import("./x509-process.ts");
 }
 
 type Trust = Pick<Credentials, "clusterId" | "clusterPublicKey" | "caPem"> & ClusterKey;
@@ -114,8 +114,8 @@ export async function issue(
     expiresAtMs,
   });
   const signature = sign(null, body, createPrivateKey(trust.clusterKeyPem));
-  const { createNodeCertificate } = await loadX509();
-  const tlsCertificatePem = await createNodeCertificate({
+  const { runApart } = await loadX509();
+  const tlsCertificatePem = await runApart("createNodeCertificate", {
     caPem: trust.caPem,
     caKeyPem: trust.caKeyPem,
     publicKeyPem: of.publicKeyPem,

@@ -1,0 +1,99 @@
+import { type ChildProcess, fork } from "node:child_process";
+import type * as x509 from "./x509.ts";
+
+/** After its last answer: machines join in groups. */
+const idleMs = 3_000;
+/** For the next answer, on a machine that is very busy. */
+const patienceMs = 8_000;
+
+type Works = typeof x509;
+type Result<Name extends keyof Works> = Awaited<ReturnType<Works[Name]>>;
+type Job = { readonly id: number; readonly name: keyof Works; readonly given: unknown };
+/** Without a result where the work has failed. */
+type Answer = { readonly id: number; readonly result?: unknown };
+
+let running: X509Process | undefined;
+let jobs = 0;
+
+/**
+ * Has a function of `x509.ts` run by a process that ends soon after. Its library takes 7 MiB, which
+ * neither a process nor a thread gives back, and a daemon needs it only when a machine joins or
+ * renews its certificate. What cannot be done there is done here, and fails with its own error.
+ */
+export async function runApart<Name extends keyof Works>(
+  name: Name,
+  given: Parameters<Works[Name]>[0],
+): Promise<Result<Name>> {
+  jobs += 1;
+  const job = { id: jobs, name, given };
+  const result = await handOver(job).catch(() => undefined);
+  return (result ?? (await perform(job))) as Result<Name>;
+}
+
+async function handOver(job: Job): Promise<unknown> {
+  if (running === undefined || running.isOver) running = new X509Process();
+  return await running.ask(job);
+}
+
+async function perform({ name, given }: Job): Promise<unknown> {
+  return await (await import("./x509.ts"))[name](given as never);
+}
+
+/** Keeps this process alive only while an answer is due, and ends with it. */
+class X509Process {
+  isOver = false;
+  readonly #child: ChildProcess;
+  readonly #waiting = new Map<number, (result: unknown) => void>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor() {
+    this.#child = fork(import.meta.filename, {
+      // It is given the cluster's key: no signal may open its debugger.
+      execArgv: ["--disable-sigusr1"],
+      stdio: ["ignore", "ignore", "ignore", "ipc"],
+    });
+    this.#child.on("message", (answer: Answer) => this.#take(answer));
+    this.#child.on("error", () => this.#end());
+    this.#child.on("exit", () => this.#end());
+    this.#child.unref();
+    this.#child.channel?.unref();
+  }
+
+  /** Undefined where the work has failed, or the process. */
+  ask(job: Job): Promise<unknown> {
+    if (this.#waiting.size === 0) this.#endIn(patienceMs);
+    return new Promise((resolve) => {
+      this.#waiting.set(job.id, resolve);
+      this.#child.send(job);
+    });
+  }
+
+  #take({ id, result }: Answer): void {
+    this.#waiting.get(id)?.(result);
+    this.#waiting.delete(id);
+    if (this.#waiting.size > 0) this.#endIn(patienceMs);
+    else this.#endIn(idleMs).unref();
+  }
+
+  #endIn(ms: number): NodeJS.Timeout {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#end(), ms);
+    return this.#timer;
+  }
+
+  #end(): void {
+    this.isOver = true;
+    clearTimeout(this.#timer);
+    if (this.#child.connected) this.#child.disconnect();
+    if (this.#waiting.size > 0 && this.#child.pid !== undefined) this.#child.kill("SIGKILL");
+    for (const resolve of this.#waiting.values()) resolve(undefined);
+    this.#waiting.clear();
+  }
+}
+
+if (import.meta.main) {
+  process.on("message", async (job: Job) => {
+    const answer: Answer = { id: job.id, result: await perform(job).catch(() => undefined) };
+    process.send?.(answer);
+  });
+}

@@ -1,0 +1,53 @@
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import t from "tap";
+import { nodeId } from "../../src/kernel/index.ts";
+import { newTlsKey } from "../../src/network/io/credentials.ts";
+import { runApart } from "../../src/network/io/x509-process.ts";
+import { until } from "../proxy/fixtures/rig.ts";
+
+function signers(): readonly number[] {
+  const children = readFileSync(`/proc/self/task/${process.pid}/children`, "utf8").match(/\d+/g);
+  const isSigner = (pid: string) =>
+    readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("x509-process");
+  return (children ?? []).filter(isSigner).map(Number);
+}
+
+const authority = await runApart("createAuthority", "CN=ours");
+const request = {
+  ...authority,
+  publicKeyPem: newTlsKey().publicKeyPem,
+  nodeId: nodeId("n1"),
+  hostName: "node.test",
+  untilMs: Date.now() + 60_000,
+};
+const isSigned = (pem: string) =>
+  new X509Certificate(pem).verify(new X509Certificate(authority.caPem).publicKey);
+
+t.test("one process signs for all who ask, each its own, and then ends", async (t) => {
+  const names = ["n1", "n2", "n3"];
+  const asked = names.map((name) =>
+    runApart("createNodeCertificate", { ...request, nodeId: nodeId(name) }),
+  );
+  t.equal(signers().length, 1);
+  const pems = await Promise.all(asked);
+  t.ok(pems.every(isSigned));
+  t.strictSame(
+    pems.map((pem) => new X509Certificate(pem).subject),
+    names.map((name) => `CN=${name}`),
+  );
+  t.notOk("getMetadata" in Reflect, "the library, which brings that along, was not loaded here");
+  await until(() => signers().length === 0, "it has ended");
+});
+
+t.test("a certificate is made also when that process is killed", async (t) => {
+  const asked = runApart("createNodeCertificate", request);
+  t.equal(signers().length, 1);
+  for (const pid of signers()) process.kill(pid, "SIGKILL");
+  t.ok(isSigned(await asked));
+});
+
+t.test("what cannot be signed fails with the cause", async (t) => {
+  const asked = runApart("createNodeCertificate", { ...request, caKeyPem: "none" });
+  await t.rejects(asked, { code: /^ERR_OSSL/ });
+});
