@@ -1,0 +1,72 @@
+import { closeSync, openSync, readSync } from "node:fs";
+import { type Clock, codeOf } from "../../kernel/index.ts";
+
+/** A link that is set up has its carrier a little later, and only then its addresses count. */
+const settleMs = 5_000;
+/** That a cable is pulled or plugged need not show in any table. */
+const maxAgeMs = 15_000;
+/** Some hundreds of addresses and routes. A router may have a million. */
+const maxTableBytes = 2 ** 16;
+
+/**
+ * The addresses of this machine, for whoever asks every second. To list them the kernel describes
+ * each interface in full, and every container has one: milliseconds, which are spent only when the
+ * sign has changed, and now and then.
+ */
+export function addressLook(options: {
+  readonly list: () => readonly string[];
+  /** Changes when an address comes or goes; undefined where that cannot be told. */
+  readonly sign: () => string | undefined;
+  readonly clock: Pick<Clock, "monotonic">;
+}): () => readonly string[] {
+  const { list, sign, clock } = options;
+  let addresses: readonly string[] = [];
+  let known: string | undefined;
+  let changedAtMs = 0;
+  let listedAtMs = 0;
+  return () => {
+    const [present, nowMs] = [sign(), clock.monotonic()];
+    if (present === undefined || present !== known) changedAtMs = nowMs;
+    known = present;
+    if (nowMs - changedAtMs < settleMs || nowMs - listedAtMs >= maxAgeMs) {
+      addresses = list();
+      listedAtMs = nowMs;
+    }
+    return addresses;
+  };
+}
+
+/** The kernel's routes of IPv4, which have each own address, and its addresses of IPv6. */
+export function addressTables(): string | undefined {
+  try {
+    const four = readTable("/proc/net/fib_trie");
+    if (four === undefined) return undefined;
+    // A kernel without IPv6 has no file for it. Link-local addresses come and go with containers.
+    return four + (readTable("/proc/net/if_inet6") ?? "").replaceAll(/^fe80.*\n/gm, "");
+  } catch {
+    return undefined;
+  }
+}
+
+const scratch = Buffer.allocUnsafeSlow(maxTableBytes);
+
+/** Undefined where there is none. @throws RangeError where it is too long to be worth reading. */
+function readTable(path: string): string | undefined {
+  let file: number;
+  try {
+    file = openSync(path, "r");
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return undefined;
+    throw error;
+  }
+  try {
+    for (let length = 0; length < maxTableBytes; ) {
+      const read = readSync(file, scratch, length, maxTableBytes - length, null);
+      if (read === 0) return scratch.toString("latin1", 0, length);
+      length += read;
+    }
+    throw new RangeError(`${path} has more than ${maxTableBytes} bytes.`);
+  } finally {
+    closeSync(file);
+  }
+}
