@@ -12,6 +12,7 @@ import {
   type NodeReport,
 } from "./observations.ts";
 import { maxOnsetKeyLength, maxOnsets } from "./onsets.ts";
+import { sameValue } from "./same-value.ts";
 import { maxListeningPorts } from "./task.ts";
 import { maxSoughtNameLength, maxSoughtVolumes } from "./volume-uses.ts";
 
@@ -180,15 +181,24 @@ export function encodeReport(report: NodeReport): Uint8Array {
   return packr.pack(report);
 }
 
-/** Undefined when the bytes hold no report of that node. */
-export function decodeReport(bytes: Uint8Array, owner: string): NodeReport | undefined {
+/**
+ * Undefined when the bytes hold no report of that node. Tasks are most of a report, and mostly
+ * those of the one `before`: then they are taken from there, and not checked and copied again.
+ */
+export function decodeReport(
+  bytes: Uint8Array,
+  owner: string,
+  before?: NodeReport,
+): NodeReport | undefined {
   let value: unknown;
   try {
     value = packr.unpack(bytes);
   } catch {
     return undefined;
   }
-  const parsed = reportSchema.safeParse(value);
+  if (typeof value !== "object" || value === null || !("tasks" in value)) return undefined;
+  const known = before && sameValue(value.tasks, before.tasks) ? before.tasks : undefined;
+  const parsed = reportSchema.safeParse(known ? { ...value, tasks: [] } : value);
   if (!parsed.success || parsed.data.nodeId !== owner) return undefined;
-  return parsed.data as NodeReport;
+  return { ...parsed.data, tasks: known ?? parsed.data.tasks } as NodeReport;
 }

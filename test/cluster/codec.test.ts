@@ -156,6 +156,18 @@ t.test("a report counts only when it is of its owner", async (t) => {
   t.equal(decodeReport(bytes, "n2"), undefined);
 });
 
+t.test("tasks that are as before are taken from there, and all else is checked", async (t) => {
+  const before = { ...report, tasks: [taskStatus()] };
+  const after = (change: Partial<NodeReport>) =>
+    decodeReport(encodeReport({ ...before, ...change }), "n1", before);
+  t.strictSame(after({ routesIndex: 77 }), { ...before, routesIndex: 77 });
+  t.equal(after({ routesIndex: 77 })?.tasks, before.tasks);
+  const tasks = [taskStatus({ restarts: 7 })];
+  t.strictSame(after({ tasks })?.tasks, tasks);
+  t.equal(after({ tasks: [taskStatus({ restarts: -1 })] }), undefined);
+  t.equal(after({ httpPort: -1 }), undefined);
+});
+
 t.test("a newer daemon's report is read as far as it is understood", async (t) => {
   const newer = {
     ...report,

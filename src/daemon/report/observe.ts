@@ -34,7 +34,7 @@ export function observe(
       const entry =
         known?.body === body
           ? known
-          : { body, report: withKnownTasks(decode(body, node), known?.report) };
+          : { body, report: withKnownTasks(decode(body, node, known?.report), known?.report) };
       next.set(node, entry);
       if (entry.report !== undefined) reports.set(node, entry.report);
     }
