@@ -1,10 +1,10 @@
-import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeView, ServiceView } from "../../src/api/index.ts";
+import { testImage, whyNoDocker } from "../../test/runtime/docker-fixture.ts";
 import { DemoNode } from "../demo/cluster.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
@@ -35,7 +35,6 @@ const loads: readonly Load[] = [
 
 /** Of a core, for a daemon. */
 const limitPercent = 1;
-const image = "busybox";
 const startMs = 240_000;
 const pollMs = 500;
 /** After the last start, until what Node compiles when it is found to run often is compiled. */
@@ -77,6 +76,8 @@ async function runLoad(
 ): Promise<readonly Case[]> {
   const { program, options } = parts;
   const { signal, say } = options;
+  const lack = load.tasksPerNode > 0 ? await whyNoDocker() : undefined;
+  if (lack !== undefined) throw new UnableToRun(`This load has containers, but ${lack}.`);
   const directory = join(parts.directory, load.name);
   const nodes = makeNodes(load, { directory, program });
   await mkdir(directory);
@@ -130,9 +131,6 @@ function makeNodes(
   { directory, program }: { readonly directory: string; readonly program: readonly string[] },
 ): readonly DemoNode[] {
   const runtime = tasksPerNode > 0 ? "docker" : "process";
-  if (runtime === "docker" && spawnSync("docker", ["image", "inspect", image]).status !== 0) {
-    throw new UnableToRun(`The tasks of this load need a Docker engine, with the image ${image}.`);
-  }
   return Array.from(
     { length: nodes },
     (_, place) =>
@@ -177,7 +175,7 @@ async function runTasks(
   const count = nodes.length * tasksPerNode;
   const services = {
     rest: {
-      image,
+      image: testImage,
       command: ["sleep", "1000000"],
       stop_grace_period: "1ms",
       deploy: { replicas: count },

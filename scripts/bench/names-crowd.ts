@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiClient } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { UnableToRun } from "./errors.ts";
 import { image, importLoad, type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
 import { untilWorks } from "./orchestrate-sides.ts";
 import { cpuSeconds, residentMib } from "./processes.ts";
@@ -42,11 +43,15 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
   const rounds = [];
   for (let round = 1; round <= rig.rounds; round++) {
     const [on, off] = await Promise.all([percentOf(named), percentOf(nameless)]);
+    const { leader } = await apiOf(rig).call("status", { signal: rig.signal });
     const addedMb = ((residentMib(proxy) - emptyMib) * 2 ** 20) / 1e6;
     const [a, b, c] = [on, off, addedMb].map((value) => value.toFixed(2));
     rig.say(`crowd, round ${round}: ${a} % with names, ${b} % without; ${c} MB more in the proxy`);
-    rounds.push({ on, off, addedMb });
+    // A leader has other work, with names or without.
+    if (leader === "m1") rounds.push({ on, off, addedMb });
+    else rig.say(`crowd, round ${round} does not count: ${leader ?? "nobody"} leads, not m1`);
   }
+  if (rounds.length === 0) throw new UnableToRun("This host is too busy to keep m1 the leader.");
   const common = { better: "less", bar: 1 } as const;
   return [
     toCase({
@@ -68,6 +73,10 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
   ];
 }
 
+function apiOf({ machines }: NamesRig): ApiClient {
+  return new ApiClient(socketTransport(machines.pathOf(1, "/run/skein/skein.sock")));
+}
+
 async function deploy(rig: NamesRig): Promise<void> {
   const file = join(rig.directory, "crowd.yaml");
   for (let project = 0; project < projects; project++) {
@@ -85,8 +94,7 @@ async function deploy(rig: NamesRig): Promise<void> {
 
 async function untilRunning(rig: NamesRig, services: number): Promise<void> {
   const allRun = async () => {
-    const api = new ApiClient(socketTransport(rig.machines.pathOf(1, "/run/skein/skein.sock")));
-    const list = await api.call("listServices", { signal: rig.signal });
+    const list = await apiOf(rig).call("listServices", { signal: rig.signal });
     const whole = list.filter(({ running }) => running === replicas).length;
     if (whole < services) throw new Error(`only ${whole} do`);
   };
