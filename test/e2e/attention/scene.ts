@@ -131,8 +131,12 @@ export class Scene implements AsyncDisposable {
       );
       if (!isAlike) return undefined;
       const text = await this.type("skein status", { on: askedOn });
-      const lines = [found.cause, found.remedy, ...found.actions.map(({ command }) => command)];
-      return lines.every((line) => text.includes(line)) && found;
+      // The words may have changed meanwhile, as when a task is tried on the next machine.
+      return this.shown.slice(this.shown.lastIndexOf(found)).find((each) => {
+        const lines = [each.cause, each.remedy, ...each.actions.map(({ command }) => command)];
+        const isIt = each.id === found.id && cause.test(each.cause);
+        return isIt && lines.every((line) => text.includes(line));
+      });
     });
     t.comment(`${item.cause} ${item.remedy} [${item.actions.map(({ label }) => label)}]`);
     t.equal(item.severity, expected.severity ?? "broken");
