@@ -27,7 +27,8 @@ export const pageBench: Bench = {
   name: "page",
   summary: "the page in a browser: its first view, and what 5,000 tasks cost it",
   loads: ["first", ...Object.keys(ofTheCrowd)],
-  defaults: { rounds: 3, seconds: 8 },
+  // As often as figures come: each span has their cost once, with changes or without.
+  defaults: { rounds: 5, seconds: 10 },
   run,
 };
 
