@@ -1,5 +1,12 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { clusterName, linkText, type Place, pollFigures, titleOf } from "../views/index.ts";
+import {
+  clusterName,
+  FigureIndex,
+  linkText,
+  type Place,
+  pollFigures,
+  titleOf,
+} from "../views/index.ts";
 import { addressOf } from "./address.ts";
 import { Overlays } from "./dialogs/overlays.tsx";
 import { useCell, useLive, useWhileSeen } from "./hooks.ts";
@@ -77,12 +84,16 @@ function useKeptCurrent(): void {
   }, []);
   const wanted = figuresFor(page.screen.get().place);
   useWhileSeen(
-    (lasting) =>
-      pollFigures(
+    async (lasting) => {
+      // Those of the view before may be thousands. Not while this one is being drawn.
+      await lasting.clock.sleep(0, lasting);
+      figures.set(new FigureIndex());
+      await pollFigures(
         (signal) => client.call("listFigures", { query: wanted, signal }),
         (index) => figures.set(index),
         lasting,
-      ),
+      );
+    },
     [JSON.stringify(wanted), live.link.kind === "cut_off"],
   );
   useWhileSeen(
