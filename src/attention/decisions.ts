@@ -13,10 +13,15 @@ export function decisionFindings(scene: Scene): readonly Finding[] {
   return [...(scene.log.hasQuorum ? [] : [noQuorum(scene)]), ...refusedChanges(scene)];
 }
 
+/** Whether the quorum is lost, and not only an election under way. */
+export function isQuorumLost(scene: Scene): boolean {
+  return !scene.log.hasQuorum && silentVoters(scene).length >= scene.log.voters.length / 2;
+}
+
 /** Whether that a machine is silent is what takes the quorum, or this one hears nobody at all. */
 export function isToldOfByQuorum(scene: Scene, id: NodeId): boolean {
   const { log, observations, self } = scene;
-  if (log.hasQuorum || silentVoters(scene).length < log.voters.length / 2) return false;
+  if (!isQuorumLost(scene)) return false;
   const isAlone = observations.members
     .entries()
     .every(([each, { status }]) => each === self || status !== "alive");

@@ -4,6 +4,7 @@ import type { Pending } from "../scheduler/index.ts";
 import { isJobMode } from "../spec/index.ts";
 import { resumeNode, scale, start, why } from "./actions.ts";
 import { type Finding, ofNode, ofService } from "./concern.ts";
+import { isQuorumLost } from "./decisions.ts";
 import { type Obstacle, obstacleOf } from "./obstacle.ts";
 import { type Case, isUpdating, isWanted, onsetOf, type Scene } from "./scene.ts";
 import type { Sighting } from "./survey.ts";
@@ -55,8 +56,11 @@ export function unplacedFindings(
   found: Case,
   pending: readonly Pending[],
 ): readonly Finding[] {
+  // Without a quorum nothing is replaced, and the tasks of silent machines may well run.
   const groups = Map.groupBy(
-    pending.filter(({ cause }) => cause === "unplaceable"),
+    isQuorumLost(scene)
+      ? vacancies(scene, found, pending)
+      : pending.filter(({ cause }) => cause === "unplaceable"),
     (each) => {
       const tenant = tenantsOf(scene, found, each).find(({ isHeard }) => isHeard);
       const node = tenant && scene.state.nodes.get(tenant.task.nodeId);
@@ -72,8 +76,10 @@ export function unplacedFindings(
         : kind === "held"
           ? noSuccessor(scene, found, obstacle, places.length)
           : blockedDrain(found, kind.name, obstacle, places.length);
-    const onset = typeof kind === "string" ? undefined : onsetOf(scene, kind.id, onsetKeys.drain);
-    const sinceMs = onset?.sinceMs ?? pendingSinceMs(scene, found);
+    const sinceMs =
+      typeof kind === "string"
+        ? pendingSinceMs(scene, found)
+        : onsetOf(scene, kind.id, onsetKeys.drain)?.sinceMs;
     const isPassing = obstacle.isPassing === true || isRoomComing(scene, places[0]);
     return { ...finding, tasks: places.length, sinceMs, patienceMs: isPassing ? passingMs : 0 };
   });

@@ -68,7 +68,7 @@ export const marks = {
   runs: { text: "runs", tone: "good" },
   older: { text: "runs an older revision", tone: "good" },
   starts: { text: "starts", tone: "good" },
-  fails: { text: "fails", tone: "broken" },
+  fails: { text: "fails or is not heard from", tone: "broken" },
   unplaced: { text: "has no place", tone: "broken" },
   rests: { text: "waits or has ended", tone: "quiet" },
 } as const satisfies Readonly<Record<string, Phrase>>;
@@ -139,6 +139,7 @@ function noteOf(service: LiveService, nowMs: number): Phrase {
   if (service.isAsleep) return quiet("asleep");
   if (nextDueAt !== null) return quiet(`next run ${clockText(nextDueAt, nowMs).slice(0, -3)}`);
   if (mode.endsWith("-job")) return quiet(desired === 0 ? "job, not running" : "job");
+  if (running < desired) return { text: `${desired - running} not running`, tone: "warning" };
   if (service.completed > 0) return quiet(`${service.completed} completed`);
   if (mode === "global") return quiet("one on every machine");
   return quiet(desired === 0 ? "no replicas" : "");

@@ -237,6 +237,14 @@ t.test("without a quorum the silent voters are one thing; an election is none", 
   );
 });
 
+t.test("without a quorum nobody is told to give up what runs on the silent ones", async (t) => {
+  const { world, looking } = running({ ...replicas(1), ...only("n3") });
+  const log = { ...leading, leader: undefined, hasQuorum: false };
+  looking.own = { log, leaderlessSinceMs: world.now };
+  for (const name of ["n2", "n3"]) world.setMember(name, "failed");
+  t.equal(looking.run(120_000).at(-1), "cluster:no_quorum");
+});
+
 t.test("a lost leader is still told of while the others elect the next", async (t) => {
   const { world, looking } = running(replicas(0));
   world.setMember("n2", "failed");

@@ -77,11 +77,15 @@ async function machine(t: Test, rules = 3) {
 
 t.test("a list of images names the machines that are down", async (t) => {
   const { parts, signal } = await machine(t);
-  const [id] = parts.state.get().nodes.keys();
-  const members = new Map([[id, { status: "failed" }]]);
+  const [id = parts.self] = parts.state.get().nodes.keys();
+  const members = new Map([[id, { status: "failed" as const, sinceMs: 0, incarnation: 0 }]]);
   const observations = new Cell({ ...noObservations, members });
-  const peers = new ImagePeers({ network: { self: id }, state: parts.state, observations });
-  const { failures } = await imageHandlers({ ...parts, peers }).listImages({ signal });
+  const peers = new ImagePeers({
+    network: { self: id } as never,
+    state: parts.state,
+    observations,
+  });
+  const { failures } = await imageHandlers({ ...parts, peers }).listImages({ signal } as never);
   t.match(failures, [{ node: "a", message: /is down/ }]);
 });
 

@@ -9,6 +9,7 @@ t.test("a machine that is agreed on is not hung up while its answer is being mad
     admitting: new Set(["join"]),
     onShownOut: () => t.fail("shown out"),
     clock: {
+      now: () => world.nowMs,
       monotonic: () => world.nowMs,
       sleep: (ms: number) =>
         new Promise<void>((resolve) => {
@@ -27,9 +28,9 @@ t.test("a machine that is agreed on is not hung up while its answer is being mad
   const deafAfterALook = async () => {
     world.wake();
     await nextTurn();
-    return watch.deaf([connection], { getPeers: () => [] }).length;
+    return watch.deaf([connection as never], { getPeers: () => [] } as never).length;
   };
-  watch.opened(connection);
+  watch.opened(connection as never);
   world.isAdmitted = true;
   t.strictSame([await deafAfterALook(), await deafAfterALook()], [0, 0]);
   connection.streams = [];

@@ -54,6 +54,7 @@ t.test("a service's state is a count and a note", async (t) => {
     [{}, "2|"],
     [{ desired: 3, running: 1, updated: 1, unplaced: 2 }, "1 of 3|2 have no place"],
     [{ updated: 0, rollout: "paused", pauseCause: "failed" }, "2|update paused"],
+    [{ running: 0, updated: 0 }, "0 of 2|2 not running"],
     [{ updated: 1 }, "2|updating, 1 of 2 new"],
     [{ desired: 0, isStopped: true }, "|stopped"],
     [{ desired: 0, isAsleep: true }, "|asleep"],

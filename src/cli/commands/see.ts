@@ -28,6 +28,8 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
   // What is left is on its way. An older daemon has only these, and warnings.
   const unsettled = view.unsettled.filter(({ service }) => !told.has(`service/${service}`));
   const warnings = attention === undefined ? view.warnings : [];
+  const isShort = attention?.some(({ reason }) => reason === "no_place");
+  const placeless = isShort ? ", not counting those that have no place" : "";
   const rows: Facts = [
     ["cluster", view.clusterName ? `${view.clusterName} (${view.clusterId})` : view.clusterId],
     ["node", `${view.node.name} (skein ${view.version})`],
@@ -38,7 +40,7 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
     ["services", servicesText(view)],
     ...unsettled.flatMap(unsettledRows),
     ...transfers.map((transfer) => ["fetching", transferText(transfer)] as const),
-    ["tasks", `${view.tasks.running} of ${view.tasks.desired} running`],
+    ["tasks", `${view.tasks.running} of ${view.tasks.desired} running${placeless}`],
     ...certificateRows(view, nowMs),
     ...warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],
