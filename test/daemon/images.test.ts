@@ -15,6 +15,7 @@ import { Cell, silentLogger as logger } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../builders.ts";
 import { threeMembers } from "../content/members.ts";
+import { matchWhole } from "../match-whole.ts";
 
 const dayMs = 86_400_000;
 const built = (id: string) => `web:1@content:${id.repeat(64)}`;
@@ -86,7 +87,7 @@ t.test("a list of images names the machines that are down", async (t) => {
     observations,
   });
   const { failures } = await imageHandlers({ ...parts, peers }).listImages({ signal } as never);
-  t.match(failures, [{ node: "a", message: /is down/ }]);
+  matchWhole(t, failures, [{ node: "a", message: /is down/ }]);
 });
 
 t.test("a pull policy says when the registry is asked again", async (t) => {
