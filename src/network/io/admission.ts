@@ -204,10 +204,11 @@ export class AdmissionDesk {
     if (wanted.nodeId !== stranger) {
       throw new CodedError("not_admitted", "The request to join is another machine's.");
     }
-    // Before the cluster agrees, and a use of the token is spent.
-    checkTlsKey(publicKeyPem);
+    // Before the cluster agrees, for signing may fail or be slow: from then on a use of the token is
+    // spent, and the machine is a member that is hung up if it does not answer pings.
+    const issued = await this.#issue(stranger, publicKeyPem);
     const members = await admit({ ...wanted, nodeId: stranger }, { signal });
-    return { ...(await this.#issue(stranger, publicKeyPem)), clusterId, caPem, members };
+    return { ...issued, clusterId, caPem, members };
   }
 
   async #issue(node: NodeId, publicKeyPem: string): Promise<Issued> {

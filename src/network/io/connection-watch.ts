@@ -71,10 +71,9 @@ export class ConnectionWatch {
     try {
       for (let waitedMs = strangerMs; ; waitedMs += strangerMs) {
         await clock.sleep(strangerMs, { signal });
-        const isAtIt = connection.streams.some(({ protocol }) => admitting.has(protocol));
-        // Also one that is agreed on: its certificate may still be in the making.
-        if (isAtIt && waitedMs < admissionMs) continue;
         if (isAdmitted(connection.remotePeer.toString())) break;
+        const isAtIt = connection.streams.some(({ protocol }) => admitting.has(protocol));
+        if (isAtIt && waitedMs < admissionMs) continue;
         connection.abort(new Error("not admitted in time"));
         onShownOut(connection.remotePeer);
         break;
