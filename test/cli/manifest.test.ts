@@ -118,6 +118,13 @@ t.test("skein config", async (t) => {
     t.match(stderr, /No daemon answers at .*none.sock/);
   });
 
+  t.test("down gets past keys that are not supported, as far as to the daemon", async (t) => {
+    const own = t.testdir({ "compose.yaml": "services: {web: {image: a, develop: {watch: []}}}" });
+    const host = ["--host", join(directory, "none.sock")];
+    t.equal((await skein(own, [...host, "up"])).status, 2);
+    t.equal((await skein(own, [...host, "down"])).status, 9);
+  });
+
   t.test("takes several files, profiles and other variables, as JSON", async (t) => {
     const files = ["-f", "compose.yaml", "-f", "prod.yaml"];
     const { stdout } = await skein(directory, [

@@ -181,7 +181,9 @@ const ofServices: readonly Situation[] = [
   { fits: /^skein registry logout /, before: [login, `${login} -n shop`] },
   { fits: /^skein plan --load web/, manifest: scaling, readsFile: true },
   { fits: /^skein (?:config|lint|convert)(?: |$)/, readsFile: true, isFirst: true },
-  { fits: /^skein (?:plan|pull|up .*--dry-run)(?: |$)/, readsFile: true },
+  // No registry can be reached from the stage.
+  { fits: /^skein pull(?: |$)/, readsFile: true, status: 1, shows: /could be looked up/ },
+  { fits: /^skein (?:plan|up .*--dry-run)(?: |$)/, readsFile: true },
   { fits: /^skein ns quota /, after: ["skein ns quota shop --none"] },
   {
     fits: /^curl --cacert /,

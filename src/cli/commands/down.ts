@@ -99,7 +99,8 @@ async function ofFile(
   options: DownOptions,
   names: readonly string[],
 ): Promise<Going> {
-  const flags = { profile: ["*"], ...options };
+  // What was deployed without some keys is to go without them too.
+  const flags = { profile: ["*"], ...options, allowIgnored: true };
   const files = { ...(await manifestOptions(session, flags)), services: names };
   const manifest = readManifest(session, flags, files);
   const specs = namedServices(manifest, names);

@@ -42,10 +42,12 @@ export async function leaveCluster(session: Session, leaving: Leaving): Promise<
         `${name} may still be drained. Give it work again with: skein node resume ${name}\n`,
       );
     });
-    // The first line of that one says that it stays drained.
+    // The first line of that one says that it stays drained, and a later one how to end that.
     const why =
       codeOf(error) === "not_placeable"
-        ? messageOf(error).replace(/.*/, "Some of its tasks cannot run elsewhere:")
+        ? messageOf(error)
+            .replace(/.*/, "Some of its tasks cannot run elsewhere:")
+            .replace(/\n.*drain back: .*/, "")
         : messageOf(error);
     throw new CliError("conflict", `${name} has not left its cluster. ${why}\n${forceHint}`);
   }

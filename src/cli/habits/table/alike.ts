@@ -29,7 +29,7 @@ export const ofContainers = [
   near(
     "kill -s|--signal=SIGNAL SERVICE",
     "exec SERVICE kill -s SIGNAL 1",
-    "A signal is sent from inside, to one task.",
+    "A signal is sent from inside, to one task. That takes an image with the program `kill`.",
   ),
   near("kill [SERVICE...]", "stop [SERVICE...]", "What is killed would be started again."),
   near("pause [SERVICE...]", "stop [SERVICE...]", "Services are stopped, not frozen."),
