@@ -1,10 +1,10 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { nodeId } from "../../src/kernel/index.ts";
 import { newTlsKey } from "../../src/network/io/credentials.ts";
 import { runApart } from "../../src/network/io/x509-process.ts";
-import { until } from "../proxy/fixtures/rig.ts";
 
 function signers(): readonly number[] {
   const children = readFileSync(`/proc/self/task/${process.pid}/children`, "utf8").match(/\d+/g);
@@ -37,7 +37,8 @@ t.test("one process signs for all who ask, each its own, and then ends", async (
     names.map((name) => `CN=${name}`),
   );
   t.notOk("getMetadata" in Reflect, "the library, which brings that along, was not loaded here");
-  await until(() => signers().length === 0, "it has ended");
+  // Not by the `until` of the proxy's tests, whose file loads the library.
+  while (signers().length > 0) await sleep(50);
 });
 
 t.test("a certificate is made also when that process is killed", async (t) => {

@@ -77,7 +77,7 @@ class X509Process {
 
   #endIn(ms: number): NodeJS.Timeout {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#end(), ms);
+    this.#timer = setTimeout(() => this.#end(), Math.min(ms, patienceMs));
     return this.#timer;
   }
 
