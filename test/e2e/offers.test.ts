@@ -21,7 +21,7 @@ const crossings = (Object.keys(kinds) as Crossing["kind"][])
 /** Of each kind, one that has to be among them: to offer nothing would never fail. */
 const expected: Readonly<Record<string, string | undefined>> = {
   replicated: "skein --here stop web",
-  global: "skein --here exec web kill -s HUP 1",
+  global: "skein --here stop web",
   stopped: "skein start shop/web",
   ended: "skein --here start fetch",
   job: "skein job run shop/migrate",

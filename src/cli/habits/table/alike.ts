@@ -1,4 +1,4 @@
-import { near, same } from "../habit.ts";
+import { near, none, same } from "../habit.ts";
 
 // What is to be said to the users of several tools.
 
@@ -26,10 +26,9 @@ export const ofContainers = [
   ),
   same("stats [SERVICE...]", "top [SERVICE...]"),
   near("port SERVICE [PORT]", "inspect SERVICE", "A published port answers on every machine."),
-  near(
+  none(
     "kill -s|--signal=SIGNAL SERVICE",
-    "exec SERVICE kill -s SIGNAL 1",
-    "A signal is sent from inside, to one task. That takes an image with the program `kill`.",
+    "No command sends a signal. Where the image has a shell or `kill`, `exec` can send one to process 1.",
   ),
   near("kill [SERVICE...]", "stop [SERVICE...]", "What is killed would be started again."),
   near("pause [SERVICE...]", "stop [SERVICE...]", "Services are stopped, not frozen."),
