@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { isInRange, rangeOf } from "../../cluster/index.ts";
 import { removalOf } from "../../names/index.ts";
 import { removeOtherWays, resolversWithRules } from "../../names/io/choose-way.ts";
@@ -13,7 +14,7 @@ import { run, succeeds } from "./system.ts";
 export async function clearNetwork(paths: Paths): Promise<void> {
   // The table may be that of a former data directory.
   const hasTable = await succeeds("nft", "list", "table", ...firewallTableName.split(" "));
-  if (hasTable) await nft(removalOf(firewallTableName));
+  if (hasTable || existsSync(paths.firewall)) await nft(removalOf(firewallTableName));
   const resolver = await notedResolver(paths.resolver);
   if (resolver === undefined) return;
   await removeOtherWays("off", resolver);
