@@ -209,7 +209,8 @@ services:
     await all.until("the global task runs there", 120_000, async () => {
       return (await running(1)).some(({ name }) => name === "agent.m4");
     });
-    t.ok(performance.now() - from < limitMs);
+    const tookMs = Math.round(performance.now() - from);
+    t.ok(tookMs < allowedMs(limitMs), `after ${tookMs} ms`);
     const agents = (await running(1)).filter(({ service }) => service === "agent");
     t.strictSame(agents.map(({ node }) => node).toSorted(), ["m1", "m2", "m3", "m4"]);
     const onFourth = agents.find(({ node }) => node === "m4")?.containerId;
