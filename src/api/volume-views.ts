@@ -7,8 +7,8 @@ export const volumeViewSchema = z.object({
   name: z.string(),
   node: z.string(),
   /**
-   * `used` by a service or container; `left` behind, as its services have it elsewhere; `unused`;
-   * `incomplete`, while or since a copy or an import is not over.
+   * `used` by a service or container; `kept` for a replica that was scaled away; `left` behind, as
+   * its services have it elsewhere; `unused`; `incomplete`, while or since a copy or an import is not over.
    */
   status: z.string(),
   /** Where its files lie: `engine`, `server`, `directory`, `memory`, `device`, `plugin`. */

@@ -185,6 +185,7 @@ export {
 export { boundVolumes, type VolumeHomes, type VolumeLock, volumeName } from "./volume-homes.ts";
 export {
   homesOfVolume,
+  isHomeOfReplica,
   maxSoughtNameLength,
   maxSoughtVolumes,
   mayName,

@@ -78,6 +78,19 @@ export function homesOfVolume({ volumeHomes }: ClusterState, volume: string): Re
   );
 }
 
+/** Whether a node's volume is that of a replica which its service has, or would after a roll-back. */
+export function isHomeOfReplica(state: ClusterState, volume: string, node: NodeId): boolean {
+  if (!homesOfVolume(state, volume).has(node)) return false;
+  return usesOfVolume(state, volume).some(({ service, spec, mount }) => {
+    const agreed = state.services.get(service);
+    // Of an earlier revision it is not known how many replicas it would have.
+    if (agreed === undefined || !mountsOf(spec.template).includes(mount)) return true;
+    return placesOf(state, service, agreed).some(
+      (place) => place.volume === volume && state.volumeHomes.get(place.key) === node,
+    );
+  });
+}
+
 /** A volume of a node and all that have to move with it, as a replica needs its own on one node. */
 export function volumesTiedTo(
   state: ClusterState,

@@ -135,6 +135,32 @@ t.test("an incomplete volume that the engine has lost is listed, and can be remo
   await t.resolves(start(rig));
 });
 
+t.test("the volume of a replica that was scaled away is kept, until it is removed", async (t) => {
+  const rig = await volumeRig(t, { mode: { kind: "replicated", replicas: 3 } });
+  const { a, b, c, world, settle, signal } = rig;
+  for (const { store } of [b, c]) await store.create({ name: "data" }, { signal });
+  const request = { ...about, body: undefined, signal };
+  const listed = async () => (await a.handlers.listVolumes({ ...request, params: {} })).volumes;
+  const remove = (node: string) => a.handlers.removeVolume({ ...request, query: { node } });
+  await t.rejects(remove("c"), /is used by shop\/web/);
+
+  world.scale(2);
+  settle();
+  const kept = (await listed()).filter(({ status }) => status !== "used");
+  matchWhole(t, kept, [{ status: "kept" }]);
+  const node = kept[0]?.node ?? "";
+  const [busy = ""] = Object.keys(world.perNode());
+  await t.rejects(copy(rig, { from: busy, to: node, replace: true }), /with data of its own/);
+  await t.rejects(remove(busy), /is used by shop\/web/);
+  await remove(node);
+  matchWhole(t, await listed(), [{ status: "used" }, { status: "used" }]);
+
+  world.scale(0);
+  settle();
+  const statuses = (await listed()).map(({ status }) => status);
+  t.strictSame(statuses.toSorted(), ["kept", "used"], "a stopped service holds its first");
+});
+
 t.test("nothing is replaced while a machine that is silent may be the one meant", async (t) => {
   const rig = await volumeRig(t, { template: template() });
   const archive = await archiveOf("imported");

@@ -136,7 +136,7 @@ function refuseTaken(
   to: ClusterNode,
   { replace }: Request["body"],
 ): void {
-  if (status === "used" && homesOfVolume(state.get(), name).has(to.id)) {
+  if (["used", "kept"].includes(status) && homesOfVolume(state.get(), name).has(to.id)) {
     throw conflict(
       `${to.name} has a volume ${name} in use, with data of its own. Choose another machine.`,
     );

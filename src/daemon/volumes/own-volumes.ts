@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { ApiError, type VolumeView } from "../../api/index.ts";
 import {
   homesOfVolume,
+  isHomeOfReplica,
   maxSoughtNameLength,
   nodeName,
   tasksWithVolumes,
@@ -144,7 +145,7 @@ export class OwnVolumes {
       .filter((key) => isOwn && key === labels[containerLabels.service]);
     const services = [...usesOfVolume(state, name).map(({ service }) => service), ...owners];
     const isMounted = users.some((user) => user.isRunning || !user.isOwn);
-    const need = services.length === 0 ? "unused" : this.#isLeft(name) ? "left" : "used";
+    const need = services.length === 0 ? "unused" : this.#needOf(name);
     return {
       name,
       node: this.node,
@@ -163,19 +164,21 @@ export class OwnVolumes {
     };
   }
 
-  #isLeft(name: string): boolean {
+  /** Of a volume that services mount. */
+  #needOf(name: string): "used" | "kept" | "left" {
     const { self } = this.#parts;
     const state = this.#parts.state.get();
     const homes = homesOfVolume(state, name);
-    return (
+    const isSpare =
       homes.size > 0 &&
-      !homes.has(self) &&
+      !isHomeOfReplica(state, name, self) &&
       usesOfVolume(state, name).every(
         ({ spec, mount }) => tiesToMachine(mount) && !runsPerNode(spec.mode),
       ) &&
       tasksWithVolumes(state, { volumes: [name], nodes: [self] }).every(
         ({ desired, result }) => desired === "stopped" || result !== undefined,
-      )
-    );
+      );
+    if (!isSpare) return "used";
+    return homes.has(self) ? "kept" : "left";
   }
 }
