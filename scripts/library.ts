@@ -13,8 +13,10 @@ export async function buildLibrary(directory: string): Promise<void> {
     cwd: root,
     platform: "node",
     transform: {
-      target: "node20",
+      target: "node18",
       inject: {
+        "Array.fromAsync": [olderNode, "fromAsync"],
+        "process.getBuiltinModule": [olderNode, "getBuiltinModule"],
         "Promise.withResolvers": [olderNode, "withResolvers"],
         "Uint8Array.fromBase64": [olderNode, "fromBase64"],
       },

@@ -28,20 +28,28 @@ await cluster.call("logs");
 await cluster.call("steerService", { params: service, body: { action: "explode" } });
 `;
 
-const failing = `import { connect, SkeinError } from "skein";
+/** Its arguments: the socket and the address of a daemon that has no service `shop/none`. */
+export const failing = `import { writeFileSync } from "node:fs";
+import { connect, SkeinError } from "skein";
 const codeOf = (asking) => asking.then(() => "none", (error) => error instanceof SkeinError ? error.code : error.name);
 const body = { role: "viewer", ttlMs: 600000 };
 const { token } = await connect({ host: process.argv[2] }).call("createToken", { body });
 const cluster = connect({ host: process.argv[3], token });
+const none = process.argv[1] + ".sock";
+const contexts = { two: { hosts: [none, process.argv[3]], token } };
+process.env.SKEIN_CONFIG = process.argv[1] + ".json";
+writeFileSync(process.env.SKEIN_CONFIG, JSON.stringify({ version: 1, contexts }), { mode: 0o600 });
 console.log(
   (await cluster.call("whoami")).role,
+  (await connect({ context: "two" }).call("whoami")).role,
   await codeOf(cluster.call("getService", { params: { namespace: "shop", name: "none" } })),
   await codeOf(cluster.call("listTokens")),
   await codeOf(cluster.call("status", { signal: AbortSignal.abort() })),
   await codeOf(cluster.call("misspelt")),
-  await codeOf(connect({ host: import.meta.dirname + "/none.sock" }).call("status")),
+  await codeOf(connect({ host: none }).call("status")),
   ["package.json", "dist/main.mjs"].every((file) => import.meta.resolve("skein/" + file).endsWith(file)),
 );`;
+export const failingSays = "viewer viewer not_found forbidden AbortError usage unreachable true";
 
 /** A project with the packed package and nothing else, while `shop/web` has one task. */
 export async function usesLibrary(
@@ -77,21 +85,9 @@ export async function usesLibrary(
   t.strictSame(said, ["web: 1 of 1\n", "asked for 2\n", "both run\n"]);
 
   const args = [write("failing.js", failing), node.socketPath, node.address];
-  const expected = "viewer not_found forbidden AbortError usage unreachable true\n";
+  const expected = `${failingSays}\n`;
   t.strictSame(await capture(process.execPath, args), { status: 0, stdout: expected, stderr: "" });
-  const own = await ownNode();
-  await t.test(
-    "also with this machine's own Node",
-    { skip: own === undefined && "there is none from 20.16 on" },
-    async (t) => {
-      t.strictSame(await capture(own ?? "", args), { status: 0, stdout: expected, stderr: "" });
-    },
-  );
-}
-
-/** The one that started npm, which is mostly older than the pinned one. */
-async function ownNode(): Promise<string | undefined> {
-  const program = process.env["npm_node_execpath"] ?? process.execPath;
-  const { stdout } = await capture(program, ["-p", "typeof process.getBuiltinModule"]);
-  return stdout === "function\n" ? program : undefined;
+  // The one that started npm, which is mostly older than the pinned one.
+  const own = process.env["npm_node_execpath"] ?? process.execPath;
+  t.strictSame(await capture(own, args), { status: 0, stdout: expected, stderr: "" });
 }

@@ -8,6 +8,7 @@ import { notLong } from "../long.ts";
 import { matchWhole } from "../match-whole.ts";
 import { type DebianMachine, DebianMachines } from "./debian-machine.ts";
 import { shortDirectory } from "./directory.ts";
+import { failing, failingSays } from "./library-user.ts";
 import { build, faults, pack } from "./upgrade/packages.ts";
 
 /** `skein install` and `uninstall` with the real systemd, typed as the README has them. */
@@ -90,6 +91,11 @@ t.test(
       "ann",
     );
     t.equal(await a.eventually(page), "hello");
+
+    const client = `mkdir -p node_modules/skein; tar -xf ${file} -C node_modules/skein --strip 1
+cat >app.mjs <<'END'\n${failing}\nEND
+node app.mjs /run/skein/skein.sock localhost`;
+    t.equal(await a.must(client, "ann"), failingSays, "the client runs on that Node too");
   },
 );
 
