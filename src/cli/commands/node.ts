@@ -165,11 +165,7 @@ async function followDrain(
     const isStopping = node.taskList.some(({ desired }) => desired === "stopped");
     const isStuck = node.pending.length > 0 && !isStopping;
     if (isStuck && session.now() - progressedAt > patienceMs) {
-      const reasons = node.pending.map((reason) => `\n  ${reason}`).join("");
-      throw new CliError(
-        "not_placeable",
-        `${name} stays drained, but ${counted(node.taskList.length, "task")} cannot run elsewhere now. What is left there runs on. ${await wayOut(session, node)}To take the drain back: skein node resume ${name}${reasons}`,
-      );
+      throw new StuckDrain(node, await wayOut(session, node));
     }
     if (limitMs !== undefined && session.now() - startedAt > limitMs) {
       throw new CliError(
@@ -178,6 +174,22 @@ async function followDrain(
       );
     }
     await new Promise((resolve) => setTimeout(resolve, pollMs));
+  }
+}
+
+/** What is left on a drained machine has no other place. */
+export class StuckDrain extends CliError {
+  /** Why, and what helps; for whoever takes the drain back. */
+  readonly reasons: string;
+
+  constructor({ name, taskList, pending }: NodeDetail, wayOut: string) {
+    const lines = pending.map((reason) => `\n  ${reason}`).join("");
+    const what = `${counted(taskList.length, "task")} cannot run elsewhere now`;
+    super(
+      "not_placeable",
+      `${name} stays drained, but ${what}. What is left there runs on. ${wayOut}To take the drain back: skein node resume ${name}${lines}`,
+    );
+    this.reasons = `${what}:${lines}\n${wayOut.trimEnd()}`;
   }
 }
 

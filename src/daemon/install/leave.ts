@@ -1,6 +1,6 @@
 import type { ApiClient } from "../../api/index.ts";
 import { CliError } from "../../cli/cli-error.ts";
-import { drainNode } from "../../cli/commands/node.ts";
+import { drainNode, StuckDrain } from "../../cli/commands/node.ts";
 import type { Session } from "../../cli/session.ts";
 import { type Clock, codeOf, messageOf } from "../../kernel/index.ts";
 
@@ -42,13 +42,7 @@ export async function leaveCluster(session: Session, leaving: Leaving): Promise<
         `${name} may still be drained. Give it work again with: skein node resume ${name}\n`,
       );
     });
-    // The first line of that one says that it stays drained, and a later one how to end that.
-    const why =
-      codeOf(error) === "not_placeable"
-        ? messageOf(error)
-            .replace(/.*/, "Some of its tasks cannot run elsewhere:")
-            .replace(/\n.*drain back: .*/, "")
-        : messageOf(error);
+    const why = error instanceof StuckDrain ? error.reasons : messageOf(error);
     throw new CliError("conflict", `${name} has not left its cluster. ${why}\n${forceHint}`);
   }
 }
