@@ -44,7 +44,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The daemon of {{ $labels.node }} has lost its proxy.
-          description: The proxy's log is beside its socket.
+          description: See proxy.log in the daemon's data directory.
       - alert: SkeinMachineMemoryLow
         expr: skein_node_memory_used_bytes / skein_node_memory_capacity_bytes > 0.9
         for: 10m

@@ -12,7 +12,10 @@ export function addDaemonCommand(program: Command, skein: Launched): void {
     .command("daemon")
     .description("run this machine's daemon; without --join it starts a new cluster")
     .option("--name <NAME>", "name in the cluster (default: the host name)")
-    .option("--data-dir <DIR>", "where state is kept (default: /var/lib/skein)")
+    .option(
+      "--data-dir <DIR>",
+      "where state is kept (default: /var/lib/skein; without root ~/.local/share/skein)",
+    )
     .option(
       "--listen <ADDR:PORT>",
       "the one port between machines (default: *:7946, every address)",

@@ -88,7 +88,7 @@ export const eventReasons = {
   NodeSuspect: warning("A machine does not answer; it gets no traffic."),
   NodeFailed: warning("A machine was given up; its tasks are started elsewhere."),
   NodeLeft: normal(
-    "A machine has said that it leaves. A daemon that is only stopped says nothing.",
+    "A machine has said that it leaves. No daemon says so: expect `NodeFailed` of one that is stopped, and `NodeRemoved` of one that is uninstalled.",
   ),
   NodeAlive: normal("A machine answers again."),
   NodeIsolated: warning("No other machine answers this one."),

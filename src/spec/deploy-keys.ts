@@ -80,7 +80,7 @@ export const updateKeys: SectionRules = {
   order: supported(
     choice(updateOrders),
     "stop-first",
-    "Default `start-first`: the new task is healthy before the old one stops. A service with a named volume, a writable directory of the machine, a generic resource, `network_mode: host` or a fixed port in mode `host` defaults to `stop-first`, because two tasks cannot hold these at once.",
+    "Default `start-first`: the new task is healthy before the old one stops. A service with a named volume, a writable directory of the machine, a generic resource, `network_mode: host` or a fixed port in mode `host` defaults to `stop-first`, because two tasks cannot hold these at once. A task with a volume without a name always stops first.",
   ),
   monitor: supported(
     duration(),
@@ -116,12 +116,12 @@ export const restartPolicyKeys: SectionRules = {
   max_attempts: supported(
     integer(0, 1_000_000),
     "3",
-    "How often a task is restarted on its node before it counts as failed. Default, and 0: no bound. In a job: how often it is tried again; default 3.",
+    "How often a task is restarted on its node before it counts as failed. Default, and 0: no bound. It also counts as failed after six runs in a row that failed within 10s. In a job: how often it is tried again; default 3.",
   ),
   window: supported(
     duration(),
     "1m",
-    "How long a container must run for its restart to count as a success. Default 0s.",
+    "After a container has run for so long, `max_attempts` counts anew. Default 0s: never.",
   ),
 };
 

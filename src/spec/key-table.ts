@@ -75,7 +75,7 @@ const topKeys: SectionRules = {
   include: supported(
     { kind: "items", section: "include", shape: "PATH", isPath: true },
     "[./other.yaml]",
-    "Other manifests, whose services and volumes are taken in. Their paths are seen from their own directories.",
+    "Other manifests, whose services, networks, volumes, configs and secrets are taken in. Their paths are seen from their own directories.",
   ),
   "x-namespace": supported(
     text,

@@ -262,13 +262,13 @@ export const portKeys: SectionRules = {
   published: supported(
     text,
     '"8081"',
-    "The port that answers; 0 means a free one, a range a free one of these. Default: a free port of the task's node.",
+    "The port that answers; 0 means a free one, a range a free one of these. Default: a free port of the task's node; in mode `ingress` one from 30000 to 32767.",
   ),
   protocol: supported(choice(protocols), "udp", "Default `tcp`."),
   mode: supported(
     choice(portModes),
     "host",
-    "`ingress` (the default) answers on every node and is balanced; `host` is bound on the node of each task.",
+    "`ingress` answers on every node and is balanced; `host` is bound on the node of each task. Default: `ingress` where `published` is there and not 0, else `host`.",
   ),
   "x-sticky": supported(
     boolean,
@@ -333,7 +333,7 @@ export const bindKeys: SectionRules = {
   create_host_path: supported(
     boolean,
     "true",
-    "Whether a missing directory is made. Default: only while no machine that could run the task has it.",
+    "Whether a missing directory is made. Default: only while no machine that could run the task has it; in a global mode always.",
   ),
   selinux: noEffect(`SELinux labels; ${selinuxRemedy}.`),
   recursive: supported(

@@ -29,8 +29,7 @@ function coveragePage(found: ReadonlyMap<string, readonly Found[]>): string {
   const lines = [
     "# What the tests cover",
     "",
-    "Each requirement, and the tests that carry its number. Generated from the tests' names:",
-    "`SKEIN_WRITE_DOCS=1 tap test/docs/coverage.test.ts` writes it anew.",
+    "Each requirement, and the tests that carry its number. Generated from the tests' names.",
   ];
   for (const [group, requirements] of rows) {
     lines.push("", `## ${group}`);

@@ -39,7 +39,9 @@ export function addVolumes(program: Command): void {
   client(
     volume
       .command("prune")
-      .description("list what this cluster has made and uses no more")
+      .description(
+        "delete what this cluster has made and uses no more; without a terminal or -y, only list it",
+      )
       .option("-y, --yes", "delete it without asking")
       .option(...onNode),
     async (session, _, options) => (await load.volume()).pruneVolumes(session, options),

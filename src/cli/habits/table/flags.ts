@@ -49,7 +49,7 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "-V|--renew-anon-volumes",
         "--force-recreate",
-        "Volumes without a name belong to one task.",
+        "Volumes without a name are not renewed: new containers keep them.",
       ),
       near("-w|--watch", "--build", "Files are not watched: submit them after a change."),
       near(
@@ -128,7 +128,7 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--since-time=TIME", "--since TIME"),
       same("--prefix|--job|--no-task-ids", ""),
       same("--raw", "--no-log-prefix"),
-      near("--previous", "", "What a task printed before a restart is shown with the rest."),
+      near("--previous", "", "A container that is started again keeps what it printed."),
       near("--stderr|--stdout|--details", "--json", "In JSON each line names its stream."),
     ],
   },

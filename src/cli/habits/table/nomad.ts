@@ -66,7 +66,7 @@ export const nomad: Tool = {
     near(
       "acl [ARGS...]",
       "token --help",
-      "There are tokens for machines and for admins, and no policies.",
+      "A token has a role and perhaps namespaces; there are no policies.",
     ),
     same("operator raft list-peers", "node ls"),
     same("operator snapshot save FILE", "backup FILE"),
