@@ -10,7 +10,7 @@ const ofJobs = /^skein (?:job|cron) |run-jobs/;
  * gives only the name of a service fails.
  */
 const holes: readonly Filling[] = [
-  [/^(?:reasons|unless|lines\.join.*)$/, ""],
+  [/^(?:reasons|unless|lines|lines\.join.*)$/, ""],
   [/^ownSocket$/, "/run/stage/n1/skein.sock"],
   [/^replicas$/, "1"],
   [/^revision$/, "1", /@src\/views/],
