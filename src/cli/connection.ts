@@ -4,6 +4,7 @@ import { type HttpTransport, socketTransport, tlsTransport } from "../api/io/htt
 import { messageOf } from "../kernel/index.ts";
 import { CliError } from "./cli-error.ts";
 import type { ChosenContext } from "./contexts/chosen-context.ts";
+import { isInstalled } from "./service-unit.ts";
 
 export { chosenContext } from "./contexts/chosen-context.ts";
 
@@ -43,7 +44,7 @@ export function connect(
   if (wanted === undefined || wanted === "") {
     const paths = defaultSocketPaths(environment);
     const path = paths.find(isUsable) ?? paths.find((each) => existsSync(each)) ?? paths[0] ?? "";
-    const isService = path === systemSocket && existsSync("/etc/systemd/system/skein.service");
+    const isService = path === systemSocket && isInstalled();
     return new ApiClient(socketTransport(path, isService ? toStartService : undefined));
   }
   return new ApiClient(transportTo([wanted], () => readToken(options.tokenFile, environment)));

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
+import { isInstalled } from "../../cli/service-unit.ts";
 import { type ClusterState, knownRules } from "../../cluster/index.ts";
 import {
   type Clock,
@@ -124,10 +125,13 @@ async function refuseTakenPort({ listen: { host, port } }: Settings): Promise<vo
     await once(probe, "listening");
   } catch (error) {
     if (codeOf(error) !== "EADDRINUSE") return;
+    const ofService = isInstalled()
+      ? " If it is the installed service, whose settings you mean to change, give your flags to: sudo skein install"
+      : "";
     // Nothing is wrong with the settings: who starts it again may find the port free.
     throw new CodedError(
       "port_taken",
-      `Port ${port}${host === everyAddress ? "" : ` on ${host}`}, where the cluster is to reach this machine, is taken by another process. Stop that process, or choose another port with --listen.`,
+      `Port ${port}${host === everyAddress ? "" : ` on ${host}`}, where the cluster is to reach this machine, is taken by another process. Stop that process, or choose another port with --listen.${ofService}`,
     );
   } finally {
     probe.close();

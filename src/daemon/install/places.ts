@@ -1,11 +1,13 @@
+import { serviceUnit } from "../../cli/service-unit.ts";
+
 /** All that `skein install` puts on a machine, and `skein uninstall` takes away. */
 export const places = {
   /** A folder for each copy of the program. */
   copies: "/usr/local/lib/skein",
   /** A link into the copy that counts. */
   command: "/usr/local/bin/skein",
-  unit: "/etc/systemd/system/skein.service",
-  dropIns: "/etc/systemd/system/skein.service.d",
+  unit: serviceUnit,
+  dropIns: `${serviceUnit}.d`,
   settings: "/etc/skein/daemon.env",
   run: "/run/skein",
   /** In memory, and only until the daemon has joined. */
