@@ -4,6 +4,7 @@ import { authorityKey, certificateKey } from "../secrets/index.ts";
 import { CertificateError } from "./errors.ts";
 import { agree } from "./host-file.ts";
 import { type Job, orderCertificate } from "./order.ts";
+import { toStore } from "./own-secrets.ts";
 import type { IssuingParts, KeyPair, Wanted } from "./parts.ts";
 import { afterFailure, withCertificate } from "./schedule.ts";
 import { isAcme, type Wish } from "./wanted.ts";
@@ -40,7 +41,7 @@ async function ownCertificate(job: Job): Promise<KeyPair> {
   if (secrets.length > 1) await clock.sleep(secondSecretMs, { signal });
   throw new CertificateError("setup", {
     cause: `What is in ${secrets.join(" and ")} cannot be used: ${pair}`,
-    remedy: `Store the chain and its key as PEM: skein secret set ${secrets[0]} FILE`,
+    remedy: `Store ${toStore(secrets)}`,
   });
 }
 

@@ -1,6 +1,7 @@
 import { type ClusterState, compareText, storedHost } from "../cluster/index.ts";
 import { counted } from "../kernel/index.ts";
 import type { IngressRule } from "../spec/index.ts";
+import { toStore } from "./own-secrets.ts";
 import { dayMs, renewalAtMs } from "./schedule.ts";
 import { ingressRules, type Wish, wantedHosts } from "./wanted.ts";
 
@@ -52,12 +53,11 @@ function problemOf(state: ClusterState, wish: Wish, nowMs: number): CertificateV
     const { cause, remedy, retryAtMs } = problem;
     return { cause, remedy, ...(retryAtMs !== undefined && { retryAt: timeText(retryAtMs) }) };
   }
-  const [secret] = wish.secrets;
-  if (secret === undefined || certificate?.source !== wish.source) return undefined;
+  if (wish.secrets.length === 0 || certificate?.source !== wish.source) return undefined;
   if (certificate.untilMs - nowMs > 30 * dayMs) return undefined;
   return {
     cause: "An own certificate is not renewed by the cluster.",
-    remedy: `Store its successor: skein secret set ${secret} FILE`,
+    remedy: `Of its successor, store ${toStore(wish.secrets)}`,
   };
 }
 

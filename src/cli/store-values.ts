@@ -60,6 +60,11 @@ export const storeValues: SubmissionStep = async (session, manifest, options) =>
     }
     const { version, before } = await put(isDryRun);
     versions.set(valueKey(file), version);
+    // No service changes for it, so nothing else would tell.
+    if (!isStaged && before !== undefined && version !== before.version) {
+      const what = `${valueKey(file)} of a certificate ${isDryRun ? "would be" : "is"} replaced`;
+      session.note(`notice: the ${what}\n`);
+    }
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
     if (!isStaged || version === before?.version || others.length === 0) continue;
     session.note(`notice: the ${valueKey(file)} changes, which rolls ${others.join(", ")} too\n`);

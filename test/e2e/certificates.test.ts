@@ -110,13 +110,23 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     const trust = { ca: company.rootPem };
     const { serial } = await served("own.test", trust);
     const next = await mint.sign(company, "own.test", Date.now());
-    const store = (name: string, pem: string) =>
-      api.call("putValue", { params: { kind: "secret", name }, body: { data: btoa(pem) }, signal });
-    await store("shop_chain", next.chainPem);
-    t.match(await problemOf("own.test"), { cause: /the key is not that of the certificate/ });
+    const store = (name: string, pem: string) => {
+      writeFileSync(file(name), pem);
+      return node.skein("secret", "set", name, file(name));
+    };
+    t.match(await store("shop_chain", next.chainPem), {
+      status: 0,
+      stderr: /own.test is served with it only if .* fits the secret shop_key/,
+    });
+    t.match(await problemOf("own.test"), {
+      cause: /the key is not that of the certificate/,
+      remedy: /skein secret set shop_chain FILE.*skein secret set shop_key FILE/,
+    });
     t.equal((await served("own.test", trust)).serial, serial);
     await store("shop_key", next.keyPem);
     await served("own.test", { ...trust, not: serial });
+    const planned = await node.skein("plan", "-f", file("compose.yaml"));
+    t.match(planned.stderr, /secret shop_chain of a certificate would be replaced/);
   });
 
   await t.test("a limit is waited for as long as the issuer says", async (t) => {

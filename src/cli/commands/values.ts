@@ -3,6 +3,7 @@ import { buffer } from "node:stream/consumers";
 import type { ValueView } from "../../api/index.ts";
 import type { ValueName } from "../../cluster/index.ts";
 import { maxValueBytes, type ValueKind } from "../../spec/value-spec.ts";
+import { certificateSecretsOf } from "../../spec/value-uses.ts";
 import { nameInProject, nameToFill } from "../bare-names.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
@@ -66,7 +67,20 @@ export async function setValue(
     const remedy = "change its source as well, or write `external: true`";
     session.note(`notice: the next \`skein up\` of its manifest sets the ${it} again; ${remedy}\n`);
   }
+  if (kind === "secret" && stored.isNew && stored.before?.usedBy.length && !dryRun)
+    await noteCertificate(session, value.name);
   if (!dryRun && !detach) await followNamespaces(session, stored.changes);
+}
+
+/** Half of a certificate is stored like any secret, and not served before the other half fits. */
+async function noteCertificate({ client, signal, note }: Session, name: string): Promise<void> {
+  const rule = (await client.call("listServices", { signal }))
+    .flatMap(({ spec }) => spec.ingress)
+    .find((each) => certificateSecretsOf(each).includes(name));
+  if (rule === undefined) return;
+  const other = certificateSecretsOf(rule).find((each) => each !== name);
+  const fitting = other === undefined ? "it is valid" : `it is valid and fits the secret ${other}`;
+  note(`notice: ${rule.host} is served with it only if ${fitting}. See: skein certificate ls\n`);
 }
 
 function labelOf(text: string): readonly [string, string] {

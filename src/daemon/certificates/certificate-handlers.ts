@@ -5,6 +5,7 @@ import {
   certificateViews,
   ensureAuthority,
   type IssuingParts,
+  toStore,
   type Wanted,
   wantedHosts,
 } from "../../certificates/index.ts";
@@ -49,9 +50,8 @@ function renewalOf(state: ClusterState, host: string, nowMs: number): HttpsComma
   if (wish === undefined) {
     throw new ApiError("not_found", `${host} is not served over HTTPS. See: skein certificate ls`);
   }
-  const [secret] = wish.secrets;
-  if (secret !== undefined) {
-    const remedy = `Store its successor: skein secret set ${secret} FILE`;
+  if (wish.secrets.length > 0) {
+    const remedy = `Of its successor, store ${toStore(wish.secrets)}`;
     throw new ApiError("invalid", `${host} has a certificate of its own. ${remedy}`);
   }
   const { version: seen, record } = storedHost(state, host);
