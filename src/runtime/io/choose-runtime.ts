@@ -61,7 +61,7 @@ export async function chooseRuntime(
     }
     if (!options.signal.aborted && (await isInstalled(error, options))) {
       const reason = `A container engine is there, and cannot be used now. ${messageOf(error)} For plain processes in its place: --runtime process`;
-      options.logger.warn({ reason }, "no tasks run here until the container engine answers");
+      options.logger.warn({ reason }, "the container engine cannot be used");
       return { runtime, kind: "docker", reason };
     }
     await runtime[Symbol.asyncDispose]();
