@@ -418,7 +418,7 @@ export const dependsOnKeys: SectionRules = {
   condition: supported(
     choice(dependencyConditions),
     "service_healthy",
-    "`service_started` (the default), `service_healthy`, or `service_completed_successfully`, which makes a job of that service where its mode is not said.",
+    "`service_started` (the default), `service_healthy`, or `service_completed_successfully`, which makes a job of that service unless its mode is `global`.",
   ),
   restart: supported(
     boolean,
