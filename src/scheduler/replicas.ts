@@ -1,4 +1,4 @@
-import { replicasOf, rolloutOf, type Service, type Task } from "../cluster/index.ts";
+import { boundVolumes, replicasOf, rolloutOf, type Service, type Task } from "../cluster/index.ts";
 import { counted, type ServiceKey } from "../kernel/index.ts";
 import { countByNode, type Draft } from "./draft.ts";
 import { mayRunUnseen } from "./fencing.ts";
@@ -8,8 +8,8 @@ import { hasProven } from "./rollout.ts";
 
 /**
  * Stops what a replicated service has too much of: first what does not serve, then what has not
- * shown for long enough that it does, then what would be replaced anyway, then the newest, then
- * what shares its node with the most siblings.
+ * shown for long enough that it does, then what nobody knows by its number, then what would be
+ * replaced anyway, then the newest, then what shares its node with the most siblings.
  */
 export function stopExcessReplicas(draft: Draft, key: ServiceKey, service: Service): void {
   const wanted = replicasOf(service);
@@ -77,8 +77,14 @@ function chooseVictim(
     Math.max(0, ...tasksAt(slot).map((task) => siblings.get(task.nodeId) ?? 0));
   const loadOf = (slot: Position) =>
     Math.max(0, ...tasksAt(slot).map((task) => draft.usages.of(task.nodeId).tasks));
+  const provenOf = (slot: Position) => Math.min(standingOf(draft, service, slot), 2);
+  // `db.1` is called as the primary. Replicas with data of their own go in the order of numbers.
+  const hasData = boundVolumes(service.spec, service.spec.template, 1).some((v) => !v.isRoaming);
+  const numberOf = ({ slot }: Position) => (hasData ? slot : Math.min(slot, 2));
   return slots.toSorted(
     (a, b) =>
+      provenOf(a) - provenOf(b) ||
+      numberOf(b) - numberOf(a) ||
       standingOf(draft, service, a) - standingOf(draft, service, b) ||
       createdMs(b) - createdMs(a) ||
       crowdOf(b) - crowdOf(a) ||

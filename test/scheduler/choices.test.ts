@@ -28,10 +28,13 @@ import {
 function loserOf(
   service: ServiceSketch,
   [stays, goes]: readonly [TaskSketch, TaskSketch],
-  { slot = 1, nodes = {} }: { readonly slot?: number; readonly nodes?: Nodes } = {},
+  {
+    slots = [1, 1],
+    nodes = {},
+  }: { readonly slots?: readonly [number, number]; readonly nodes?: Nodes } = {},
 ) {
   const stopped = (a: TaskSketch, b: TaskSketch) =>
-    planOf(service, { a, b: { ...b, slot } }, nodes)
+    planOf(service, { a: { ...a, slot: slots[0] }, b: { ...b, slot: slots[1] } }, nodes)
       .command?.stop.map(({ id }) => id)
       .join();
   const both = `${stopped(stays, goes)} ${stopped(goes, stays)}`;
@@ -49,7 +52,7 @@ for (const [what, pair] of Object.entries(pairs)) {
   t.test(`of two tasks that one goes which ${what}`, async (t) => {
     t.equal(loserOf({}, pair), "the second", "in one place");
     t.equal(loserOf({ revision: 2 }, pair), "the second", "both outdated");
-    t.equal(loserOf({}, pair, { slot: 2 }), "the second", "when scaling down");
+    t.equal(loserOf({}, pair, { slots: [2, 3] }), "the second", "when scaling down");
   });
 }
 
@@ -58,7 +61,10 @@ t.test("of two revisions the older goes, unless the roll-out is paused", async (
     loserOf({ revision: 2, template: { image: "same" } }, [{ ...young, revision: 2 }, {}]),
     "the second",
   );
-  t.equal(loserOf({ revision: 2 }, [{ ...young, revision: 2 }, {}], { slot: 2 }), "the second");
+  t.equal(
+    loserOf({ revision: 2 }, [{ ...young, revision: 2 }, {}], { slots: [2, 3] }),
+    "the second",
+  );
   t.equal(loserOf({ revision: 2, ...paused }, [young, { revision: 2 }]), "the second");
 });
 
@@ -96,17 +102,37 @@ t.test(
     const busy = (on: string) => many(3, () => ({ ...stopping, of: "db", on }));
     const c = { slot: 3, on: "n2" };
     t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { slot: 2 }, c, ...busy("n2") }), ["stop b"]);
-    t.strictSame(stepsOf({}, { a: {}, c, ...busy("n1") }), ["stop a"]);
+    t.strictSame(stepsOf({}, { a: { slot: 2 }, c, ...busy("n1") }), ["stop a"]);
     t.strictSame(
       stepsOf(
         { revision: 2 },
-        { a: {}, b: { ...starting, revision: 2, createdAtMs: 9 }, c: { ...c, ...young } },
+        {
+          a: { slot: 2 },
+          b: { ...starting, slot: 2, revision: 2, createdAtMs: 9 },
+          c: { ...c, ...young },
+        },
       ),
       ["stop c"],
       "an update makes no replica younger",
     );
   },
 );
+
+t.test("scaling down keeps the first replica, and the lowest of those with data", async (t) => {
+  const [first, second, third] = [{ ...young }, { ...young, slot: 2 }, { slot: 3 }];
+  t.strictSame(stepsOf({}, { first, third }), ["stop third"], "however young it is");
+  t.strictSame(
+    stepsOf({ revision: 2 }, { first, third: { ...third, revision: 2 } }).slice(0, 1),
+    ["stop third"],
+    "also before an update has reached it",
+  );
+  t.strictSame(stepsOf({}, { first: starting, third }), ["stop first"], "unless it does not serve");
+  t.strictSame(stepsOf({ replicas: 2 }, { first, second, third }), ["stop second"]);
+  const mounts = [{ kind: "volume" as const, source: "data", target: "/data", readOnly: false }];
+  t.strictSame(stepsOf({ replicas: 2, template: { mounts } }, { first, second, third }), [
+    "stop third",
+  ]);
+});
 
 t.test("packing takes the node that is fullest by its scarcest part, then by tasks", async (t) => {
   const chosen = (first: NonNullable<TaskSketch["held"]>, second: typeof first, more: Tasks = {}) =>
