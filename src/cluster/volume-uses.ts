@@ -83,7 +83,7 @@ export function isHomeOfReplica(state: ClusterState, volume: string, node: NodeI
   if (!homesOfVolume(state, volume).has(node)) return false;
   return usesOfVolume(state, volume).some(({ service, spec, mount }) => {
     const agreed = state.services.get(service);
-    // Of an earlier revision it is not known how many replicas it would have.
+    // What only an earlier revision mounts stays for a roll-back.
     if (agreed === undefined || !mountsOf(spec.template).includes(mount)) return true;
     return placesOf(state, service, agreed).some(
       (place) => place.volume === volume && state.volumeHomes.get(place.key) === node,

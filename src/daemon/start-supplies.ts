@@ -23,6 +23,8 @@ export type Supplies = {
   readonly ensureImage: ContainerRuntime["ensureImage"];
   readonly pinImage: PinImage;
   readonly soughtVolumes: ReadableCell<readonly SoughtVolume[]>;
+  /** Of this machine, for its reports. */
+  readonly ownWarnings: () => readonly string[];
   /** Of the whole cluster, for `skein status`. */
   readonly warnings: () => readonly string[];
   readonly handlers: SupplyHandlers;
@@ -53,6 +55,7 @@ export async function startSupplies(
     ensureImage: images.ensure,
     pinImage: images.pin,
     soughtVolumes: volumes.sought,
+    ownWarnings: volumes.warnings,
     warnings: certificates.warnings,
     handlers: {
       ...images.handlers,

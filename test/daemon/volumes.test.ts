@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { gunzipSync } from "node:zlib";
@@ -232,6 +232,17 @@ t.test("exports make up for a missed time, keep their number, and tell of failur
   t.match((await told(2))[1], /^VolumeExportFailed: .*breaks off/);
   t.strictSame(readdirSync(directory), [named(2), named(5), "notes"]);
   t.strictSame(world.perNode(), { a: 1 });
+  matchWhole(t, a.warnings(), [/last export of the volume data has failed.*breaks off/]);
+
+  a.files.set("data", await archiveOf("mended"));
+  rmSync(directory, { recursive: true });
+  time.day = 7;
+  await told(3);
+  matchWhole(t, a.warnings(), [/There is no directory/]);
+  mkdirSync(directory);
+  time.day = 8;
+  t.match((await told(4))[3], /^VolumeExported/);
+  t.strictSame(a.warnings(), [], "it goes when it is over");
 });
 
 t.test("an export that hangs is given up, and its tasks start again", async (t) => {

@@ -12,6 +12,7 @@ import { clockWarnings } from "../doctor/clock-warning.ts";
 import type { Firewall } from "../firewall/start-firewall.ts";
 import { namesWarnings, ownNames } from "../names/own-names.ts";
 import type { startNodeAgent, startRuntime } from "../start-agent.ts";
+import type { Supplies } from "../start-supplies.ts";
 import { watchPortAddresses } from "../traffic/machine-ports.ts";
 import type { Trust } from "../trust/start-trust.ts";
 import type { TokenTime } from "../trust/token-time.ts";
@@ -29,7 +30,7 @@ export async function startReporting(
   parts: {
     readonly runtime: ContainerRuntime;
     readonly kind: Awaited<ReturnType<typeof startRuntime>>["kind"];
-    readonly supplies: Pick<ContainerRuntime, "ensureImage">;
+    readonly supplies: Pick<Supplies, "ensureImage" | "ownWarnings">;
     readonly agent: Awaited<ReturnType<typeof startNodeAgent>>;
     readonly meter: MachineMeter;
     readonly volumes: ReadableCell<readonly SoughtVolume[]>;
@@ -84,6 +85,7 @@ export async function startReporting(
     ...trust.warnings(),
     ...parts.proxy.warnings(),
     ...parts.firewall.warnings(),
+    ...parts.supplies.ownWarnings(),
     ...namesWarnings({
       self,
       state: store.state.get(),

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import {
@@ -19,6 +20,7 @@ import type { Wanted } from "./volume-parts.ts";
 
 type Plan = NonNullable<VolumeCare["export"]> & { readonly volume: string; readonly node: NodeId };
 
+const maxCauseLength = 150;
 const stamp = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar\.gz$/;
 
 /** Each machine exports the volumes that it has, one at a time. The archives are its only memory. */
@@ -27,10 +29,22 @@ export class ScheduledExports {
   readonly #own: OwnVolumes;
   /** By plan: times up to this one are dealt with; wall clock, ms. */
   #doneUntilMs = new Map<string, number>();
+  /** By plan, of those whose last export on this machine has failed. */
+  readonly #failures = new Map<string, string>();
 
   constructor(desk: VolumeDesk, own: OwnVolumes) {
     this.#desk = desk;
     this.#own = own;
+  }
+
+  /** For `skein status`: nobody looks at the events of a backup before he needs it. */
+  warnings(): readonly string[] {
+    if (this.#failures.size === 0) return [];
+    return [...this.#plans()].flatMap(([key, { volume }]) => {
+      const why = this.#failures.get(key)?.replace(/\.?$/, ".");
+      const what = `the last export of the volume ${volume} has failed.`;
+      return why === undefined ? [] : `${what} ${why} Mend that before the next one is due.`;
+    });
   }
 
   /** However many times were missed, one export makes up for them. */
@@ -45,10 +59,11 @@ export class ScheduledExports {
         parsed.kind === "valid" ? nextDueMs(parsed.cron, plan.timezone, afterMs) : undefined;
       const nowMs = clock.now();
       const isDue = dueMs !== undefined && dueMs <= nowMs;
-      if (isDue) await this.#attempt(plan, wanted);
+      if (isDue) await this.#attempt(key, plan, wanted);
       doneUntilMs.set(key, isDue ? nowMs : afterMs);
     }
     this.#doneUntilMs = doneUntilMs;
+    for (const key of this.#failures.keys()) if (!doneUntilMs.has(key)) this.#failures.delete(key);
   }
 
   /** Of all machines. A volume that they share is exported by one. */
@@ -80,7 +95,7 @@ export class ScheduledExports {
     );
   }
 
-  async #attempt(plan: Plan, wanted: Wanted): Promise<void> {
+  async #attempt(key: string, plan: Plan, wanted: Wanted): Promise<void> {
     const { self, state, isLeader, tell } = this.#desk;
     const { volume, node } = plan;
     const what = `${volume} on ${nodeName(state.get(), node)}`;
@@ -93,8 +108,10 @@ export class ScheduledExports {
         );
       else if (isLeader.get() && isAway(this.#desk, node))
         throw new Error("The machine does not answer.");
+      this.#failures.delete(key);
     } catch (error) {
       wanted.signal.throwIfAborted();
+      if (node === self) this.#failures.set(key, messageOf(error).slice(0, maxCauseLength));
       tell(
         "VolumeExportFailed",
         volume,
@@ -111,6 +128,7 @@ export class ScheduledExports {
     const { directory, prefix } = this.#placeOf(plan);
     // One that is named may be where a disk should be mounted.
     if (plan.directory === undefined) await mkdir(directory, { recursive: true, mode: 0o700 });
+    else if (!existsSync(directory)) throw new Error(`There is no directory ${directory}.`);
     const time = new Date(this.#desk.clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
     const pathOf = (end: string) => join(directory, `${prefix}${end}`);
     const earlier = (await this.#archives(plan)).filter((end) => !end.startsWith(time));

@@ -117,6 +117,7 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
 
   return {
     sought,
+    warnings: () => exports.warnings(),
     prepare: prepareMounts(desk, own),
     handlers: volumeHandlers(desk),
     [Symbol.asyncDispose]: () => undo.disposeAsync(),
