@@ -95,6 +95,26 @@ t.test("only what was confirmed in time outlasts the minute and the daemon", asy
   t.strictSame(scripts.at(-1)?.match(/dport 9\d/g), ["dport 91"]);
 });
 
+t.test("the table of a former data directory is noticed, and goes only on request", async (t) => {
+  let table = "goto confirmed";
+  const firewall = new MachineFirewall({
+    file: join(shortDirectory(t), "firewall.json"),
+    clock: { monotonic: () => 0 },
+    nft: async ([first = ""]) => {
+      if (!first.startsWith("list ")) table = "";
+      return table;
+    },
+    needs: async () => ({ ports: [], bridges: [] }),
+  });
+  await Promise.all([firewall.mend(), firewall.follow(), firewall.lookForStray()]);
+  t.ok(firewall.hasStray);
+  t.not(table, "");
+  await firewall.disable();
+  t.notOk(firewall.hasStray);
+  await firewall.lookForStray();
+  t.notOk(firewall.hasStray);
+});
+
 t.test("the hook is told to close all that it may have opened, also after a restart", async (t) => {
   const program = join(shortDirectory(t), "hook");
   const script = '#!/bin/sh\ntee "$0.in" | grep -q broken || exit 0\necho no quota >&2; exit 3\n';

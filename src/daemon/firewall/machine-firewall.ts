@@ -10,7 +10,7 @@ import { type FirewallRules, firewallTable, firewallTableName } from "./firewall
 
 const trialMs = 60_000;
 
-/** The file is there for as long as the table may be. Without it, `nft` is never run unasked. */
+/** The file is there for as long as the table may be. Without it, no rule is changed unasked. */
 const fileSchema = z.object({ confirmed: exceptionsSchema.optional() });
 
 type Trial = { readonly exceptions: Exceptions; readonly untilMs: number };
@@ -27,6 +27,7 @@ type Options = {
 export class MachineFirewall {
   readonly #options: Options;
   #isKept: boolean;
+  #hasStray = false;
   #confirmed: Exceptions | undefined;
   #trial: Trial | undefined;
   #written: FirewallRules | undefined;
@@ -46,6 +47,11 @@ export class MachineFirewall {
   /** Whether there is a table to look after. */
   get isKept(): boolean {
     return this.#isKept;
+  }
+
+  /** Whether a table closes ports that this daemon has not made: that of a former data directory. */
+  get hasStray(): boolean {
+    return this.#hasStray && !this.#isKept;
   }
 
   get confirmed(): Exceptions | undefined {
@@ -97,11 +103,20 @@ export class MachineFirewall {
 
   /** Brings back a table that a boot or somebody's flush has taken. */
   async mend(): Promise<void> {
-    if (!this.#isKept) return;
-    const listing = this.#options.nft([`list chain ${firewallTableName} judge`]);
-    if ((await listing.catch(() => "")).includes("goto confirmed")) return;
+    if (!this.#isKept || (await this.#isInForce())) return;
     this.#written = undefined;
     await this.follow();
+  }
+
+  lookForStray(): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#hasStray = !this.#isKept && (await this.#isInForce());
+    });
+  }
+
+  async #isInForce(): Promise<boolean> {
+    const listing = this.#options.nft([`list chain ${firewallTableName} judge`]);
+    return (await listing.catch(() => "")).includes("goto confirmed");
   }
 
   async #write(trial: Trial | undefined): Promise<void> {
@@ -117,6 +132,7 @@ export class MachineFirewall {
     await this.#run(removalOf(firewallTableName));
     rmSync(this.#options.file, { force: true });
     this.#isKept = false;
+    this.#hasStray = false;
     this.#confirmed = undefined;
     this.#trial = undefined;
   }

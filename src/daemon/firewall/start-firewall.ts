@@ -19,6 +19,9 @@ const lookAgainMs = 20_000;
 /** With neither a table nor a hook there is nothing to look at. */
 const unusedMs = 86_400_000;
 
+const strayWarning =
+  "this machine still has the firewall rules of a former data directory, which open no port for new services. Enable the firewall anew, or remove them: skein firewall disable";
+
 export type Firewall = {
   readonly handlers: FirewallHandlers;
   readonly warnings: () => readonly string[];
@@ -44,13 +47,14 @@ export function startFirewall(base: Base, parts: Parts): Firewall {
     needs: async () => ({ ports: await needs.ports(), bridges: needs.bridges() }),
   });
   const hook = settings.firewallHook && new FirewallHook(settings.firewallHook, paths.hookedPorts);
-  const resyncMs = () => (firewall.isKept || hook ? lookAgainMs : unusedMs);
+  const resyncMs = () => (firewall.isKept || firewall.hasStray || hook ? lookAgainMs : unusedMs);
   const shared = { logger: base.logger, starting, resyncMs };
   // Each by itself: a cloud that is slow holds up no rule of the machine.
   const loops = [
     startLoop(shared, async () => {
       needs.forgetSsh();
       await firewall.mend();
+      if (settings.names !== "off") await firewall.lookForStray();
     }),
     startLoop(shared, async () => {
       if (isReady.get()) await firewall.follow();
@@ -75,7 +79,10 @@ export function startFirewall(base: Base, parts: Parts): Firewall {
       if (report !== before) wake();
     }),
   );
-  const warnings = () => [...new Set(loops.flatMap(({ failure }) => failure() ?? []))];
+  const warnings = () => [
+    ...new Set(loops.flatMap(({ failure }) => failure() ?? [])),
+    ...(firewall.hasStray ? [strayWarning] : []),
+  ];
   const wakeAll = () => {
     for (const loop of loops) loop.wake();
   };
