@@ -63,6 +63,8 @@ export function withSession(
       const session = sessionOf(await withProjectOfFile(command, options, sessionOf(options)));
       await fitTables(options);
       const explain = async (error: unknown) => {
+        if (codeOf(error) === "unauthorized" && context && options.tokenFile === undefined)
+          return (await import("./contexts/refused-token.ts")).refusedToken(context, error);
         if (codeOf(error) !== "not_found") return error;
         const { withNearNames } = await import("./near-names.ts");
         return await withNearNames(session, command, error);

@@ -404,4 +404,24 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       await t.rejects(local.call("getService", { params, signal }), { code: "not_found" });
     },
   );
+
+  await t.test("a context whose token is revoked is mended as its refusal says", async (t) => {
+    const env = { SKEIN_CONFIG: join(directory, "contexts.json") };
+    const type = (line: string) => capture(skein, line.split(" "), { env });
+    const made = await node.json<CreatedToken>("token", "create", "--role=admin", "--name=ci");
+    await type(`ctx add prod ${address} -n ${shop} --token-file ${write("token", made.token)}`);
+    await type("ctx use prod");
+    t.match(await type("token revoke ci"), { status: 6, stderr: `Did you mean ${made.id}?` });
+    t.match(await type(`token revoke ${made.id}`), { status: 0, stdout: /^revoked/ }, "its own");
+
+    const { status, stderr } = await type("ls");
+    t.equal(status, 8);
+    t.notMatch(stderr, "SKEIN_TOKEN");
+    const [create = "", replace = ""] = stderr.match(/(?<=: skein )[^:\n]+$/gm) ?? [];
+    const here = { ...env, SKEIN_DATA_DIR: node.dataDirectory };
+    const next = await capture(skein, create.split(" "), { env: here });
+    t.match(await type(replace.replace("FILE", write("token", next.stdout))), { status: 0 });
+    t.match(await type("whoami"), { status: 0, stdout: /prod/ });
+    t.match(await type("ctx ls"), { stdout: shop }, "with its namespace");
+  });
 });

@@ -11,6 +11,7 @@ const ofJobs = /^skein (?:job|cron) |run-jobs/;
  */
 const holes: readonly Filling[] = [
   [/^(?:reasons|unless|lines|lines\.join.*)$/, ""],
+  [/^key$/, "tls", /^skein secret set /],
   [/^ownSocket$/, "/run/stage/n1/skein.sock"],
   [/^replicas$/, "1"],
   [/^revision$/, "1", /@src\/views/],
@@ -27,9 +28,10 @@ const holes: readonly Filling[] = [
   [/^volume$/, "shop_data"],
   [/(?:^|\.)name$|^shown$/, "n3", /^skein node /],
   [/^name$|^volumes\.join/, "shop_data", /^skein volume /],
-  [/name$|^secret/, "tls", /^skein (?:secret|config-file|«valueCommands)/],
+  [/name$|^secret|^chain$/, "tls", /^skein (?:secret|config-file|«valueCommands)/],
   [/name$|^registry/, "registry.example.com", /^skein registry /],
   [/^name$|^wanted$/, "prod", /^skein (?:ctx|cluster-name) /],
+  [/^where\.join/, "10.0.0.1 -n shop", /^skein ctx add /],
   [/^name$/, "paused", /^docker unpause/],
   [/(?:^|\.)name$|^service$/, "web"],
   [/^host\.slice/, "db"],
@@ -71,6 +73,7 @@ const blanks: readonly Filling[] = [
   [/^FILE$/, "debug.tar.gz", /^skein debug /],
   [/^FILE$/, "cluster.json", /^skein (?:backup|restore) /],
   [/^FILE$/, "compose.yaml", /-f FILE/],
+  [/^FILE$/, "prod.token", /^skein ctx add /],
   [/^FILE$/, "copy", /> FILE/],
   [/^FILE$/, "key.pem"],
   [/^IMAGE$/, "example/web:1"],

@@ -143,16 +143,32 @@ function tokenTable(tokens: readonly TokenView[], nowMs: number): string {
 
 /** `skein token revoke ID …` */
 export async function revokeTokens(session: Session, ids: readonly string[]): Promise<void> {
-  for (const id of ids) {
-    if (!/^[\w-]{1,64}$/.test(id)) {
-      // Not repeated in the message: it may be the secret token itself.
-      throw new CliError("usage", "Name a token by its id, as listed by: skein token ls");
-    }
-    await session.client.call("revokeToken", { params: { id }, signal: session.signal });
+  const { client, signal } = session;
+  // Not repeated in the message: it may be the secret token itself.
+  if (!ids.every((id) => /^[\w-]{1,64}$/.test(id)))
+    throw new CliError("usage", "Name a token by its id, as listed by: skein token ls");
+  const own = (await client.call("whoami", { signal }).catch(() => undefined))?.tokenId;
+  for (const id of ids.toSorted((a, b) => Number(a === own) - Number(b === own))) {
+    await client.call("revokeToken", { params: { id }, signal }).catch(async (error: unknown) => {
+      // What a revoked token has under way is ended, and so is this request.
+      if (id === own && codeOf(error) === "unauthorized") return;
+      throw codeOf(error) === "not_found" ? await withNamesakes(session, id, error) : error;
+    });
     session.print(
       session.output === "json" ? `${JSON.stringify({ revoked: id })}\n` : `revoked ${id}\n`,
     );
   }
+}
+
+/** Several tokens may have one name, so a name revokes none. */
+async function withNamesakes({ client, signal }: Session, name: string, error: unknown) {
+  const named = (await client.call("listTokens", { signal })).filter((each) => each.name === name);
+  if (named.length === 0) return error;
+  const ids = named.map(({ id }) => id).join(", ");
+  return new CliError(
+    "not_found",
+    `${name} is a name; a token goes by its id. Did you mean ${ids}?`,
+  );
 }
 
 /** The token alone on stdout, so that a script can take it. */
