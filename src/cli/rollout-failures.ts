@@ -51,10 +51,14 @@ async function whatFailed(
   const failures = events.filter(
     ({ object, revision, reason }) =>
       object.startsWith("task/") &&
+      // That of a task which is stopped because it has failed.
+      reason !== "HookFailed" &&
       (wanted === undefined || revision === wanted || reason === "Pending"),
   );
   // The last words of each kind; a pause by hand needs no reason.
-  const texts = failures.map(({ message }) => message.replace(nextStep, ""));
+  const texts = failures.map(({ reason, message }) =>
+    reason === "Unhealthy" ? `The health check fails. ${message}` : message.replace(nextStep, ""),
+  );
   return [...new Set(texts.reverse())].slice(0, maxReasons);
 }
 

@@ -168,7 +168,7 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
         const { status, stderr } = await up;
         t.equal(status, 1, "not what was asked for");
         t.match(stderr, /was rolled back: new tasks failed/);
-        t.match(stderr, /unhealthy|status 404/, "and why");
+        t.match(stderr, /unhealthy|The health check fails.*status 404/, "and why");
       });
       t.strictSame(failures(samples), []);
       t.strictSame([...new Set(samples.map(versionOf))], ["2"], "the bad one got no request");
