@@ -84,7 +84,7 @@ function checkThere(state: ClusterState, named: Named): void {
     throw new ApiError("not_found", `There is no service ${service}. See: skein ls`);
   }
   if (task !== undefined && !tasks.some((each) => isNamedBy(named, each, state))) {
-    throw new ApiError("not_found", `There is no task ${service}/${task}. See: skein ps`);
+    throw new ApiError("not_found", `There is no task ${service}.${task}. See: skein ps`);
   }
 }
 

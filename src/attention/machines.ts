@@ -75,7 +75,7 @@ function silentEngine(scene: Scene, { id, name }: ClusterNode): Finding {
     sinceMs: onsetOf(scene, id, onsetKeys.engine)?.sinceMs,
     cause: `The container engine of ${name} does not answer: nothing new is placed there, and what ran there starts elsewhere.`,
     remedy: `Start the engine on ${name}.`,
-    actions: [typed(`On ${name}`, "systemctl start docker", name), doctor(name)],
+    actions: [typed(`On ${name}`, "sudo systemctl start docker", name), doctor(name)],
   };
 }
 

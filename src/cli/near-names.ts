@@ -5,7 +5,7 @@ import { nearest, slips } from "../spec/nearest.ts";
 import { CliError } from "./cli-error.ts";
 import { namesOf } from "./companions.ts";
 import type { Session } from "./session.ts";
-import { aboutTask } from "./task-for-service.ts";
+import { aboutTask, takesTasks } from "./task-for-service.ts";
 
 const maxNear = 5;
 /** The error is known already, and is not to wait long for a hint. */
@@ -83,7 +83,11 @@ export async function withNearNames(
     const better = await aboutTask(asking, command, { text, message }).catch(() => undefined);
     if (better !== undefined) return new CliError("not_found", better, { cause: error });
   }
-  const near = await nearTo(session, blamed);
+  const found = await nearTo(session, blamed);
+  const isForServices = !takesTasks(command) && blamed.some(({ kind }) => kind === "SERVICE");
+  const near = isForServices
+    ? [...new Set(found.map((name) => name.replace(/\.\d+$/, "")))]
+    : found;
   if (near.length === 0) return error;
   return new CliError("not_found", `${message}\nDid you mean ${near.join(", ")}?`, {
     cause: error,

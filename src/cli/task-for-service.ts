@@ -14,7 +14,7 @@ export async function aboutTask(
   if (task === undefined) return undefined;
   const key = `${task.namespace}/${task.service}`;
   const full = `${task.namespace}/${task.name}`;
-  if (command.registeredArguments.some((each) => /TASK|SLOT|OBJECT/.test(each.name()))) {
+  if (takesTasks(command)) {
     return [full, task.name].includes(text) ? undefined : `${message}\nDid you mean ${full}?`;
   }
   const what = `"${text}" is a task of the service ${key}.`;
@@ -22,6 +22,10 @@ export async function aboutTask(
   const advice = await adviceOn(session, pathOf(command).join(" "), { service, task });
   if (advice === undefined) return `${what} This command takes a service.\nDid you mean ${key}?`;
   return `${what} ${adviceText(advice)}`;
+}
+
+export function takesTasks({ registeredArguments }: Command): boolean {
+  return registeredArguments.some((each) => /TASK|SLOT|OBJECT/.test(each.name()));
 }
 
 /** Also as other tools call its container: `shop-web-1`, `shop_web_1`, `shop_web.1`, `web-1`. */

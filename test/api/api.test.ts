@@ -631,7 +631,7 @@ t.test("log lines are of the services and tasks that are named, or of all", asyn
   t.strictSame(await printed({ object: "shop/web/t1" }), ["t1"], "by its id");
   const refused = { code: "not_found" };
   await t.rejects(printed({ object: "shop/nope" }), { ...refused, message: /service shop\/nope/ });
-  await t.rejects(printed({ object: "shop/web/9" }), { ...refused, message: /task shop\/web\/9/ });
+  await t.rejects(printed({ object: "shop/web/9" }), { ...refused, message: /task shop\/web\.9/ });
 });
 
 t.test("events are asked for by object, reason, type and time, and followed", async (t) => {

@@ -103,8 +103,14 @@ t.test("a drain that a volume holds up names the copy", async (t) => {
     nowMs += 20_000;
     return nowMs;
   };
-  const session = sessionWith({ setEligibility: node, getNode: node, listNodes }, { now });
-  await t.rejects(drainNode(session, "n1", {}), /skein volume copy shop_data --to m3\n/);
+  const drainBeside = (...volumes: readonly object[]) => {
+    const answers = { setEligibility: node, getNode: node, listNodes, listVolumes: { volumes } };
+    return drainNode(sessionWith(answers, { now }), "n1", {});
+  };
+  const copy = { name: "shop_data", node: "m3" };
+  await t.rejects(drainBeside(), /skein volume copy shop_data --to m3\n/);
+  await t.rejects(drainBeside({ ...copy, status: "left" }), /--to m3 --replace\n/);
+  await t.rejects(drainBeside({ ...copy, status: "kept" }), /--to m3\n/, "another replica's data");
 });
 
 t.test("the drain of a lost machine says that it lasts", async (t) => {

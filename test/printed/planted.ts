@@ -22,6 +22,7 @@ const typos = [
   ["logs wbe", "shop/web, staging/web"],
   ["scale shop/db=2 shpo/web=2", "shop/web, staging/web"],
   ["exec shop/db.7 sh", "shop/db.1, shop/db.2"],
+  ["restart shop/db.7", "shop/db"],
   ["job run shop/bakup", "shop/backup, staging/backup"],
   ["describe shop/wbe", "shop/web, staging/web"],
   ["node inspect nn2", "n2"],

@@ -202,10 +202,16 @@ async function wayOut({ client, signal }: Session, { pending }: NodeDetail): Pro
     .filter(({ status, eligibility }) => status === "ready" && eligibility === "active")
     .sort((a, b) => a.tasks - b.tasks)
     .map(({ name }) => name);
+  const there = await client.call("listVolumes", { signal }).then(
+    (list) => list.volumes.filter(({ node }) => node === target),
+    () => [],
+  );
+  const copyOf = (volume: string) =>
+    there.some(({ name, status }) => name === volume && status === "left")
+      ? `To move it, over the older copy there: skein volume copy ${volume} --to ${target} --replace\n`
+      : `To move it: skein volume copy ${volume} --to ${target}\n`;
   const copies =
-    target === undefined
-      ? ["No other machine could take that now.\n"]
-      : volumes.map((volume) => `To move it: skein volume copy ${volume} --to ${target}\n`);
+    target === undefined ? ["No other machine could take that now.\n"] : volumes.map(copyOf);
   const rest = held.includes(undefined) ? "The others move when there is room. " : "";
   return `A task stays where the data of its volume is.\n${copies.join("")}${rest}`;
 }
