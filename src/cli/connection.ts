@@ -2,9 +2,9 @@ import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { ApiClient } from "../api/index.ts";
 import { type HttpTransport, socketTransport, tlsTransport } from "../api/io/http-transport.ts";
 import { messageOf } from "../kernel/index.ts";
+import { isInstalled } from "../kernel/io/service-unit.ts";
 import { CliError } from "./cli-error.ts";
 import type { ChosenContext } from "./contexts/chosen-context.ts";
-import { isInstalled } from "./service-unit.ts";
 
 export { chosenContext } from "./contexts/chosen-context.ts";
 

@@ -3,7 +3,6 @@ import { buffer } from "node:stream/consumers";
 import type { ValueView } from "../../api/index.ts";
 import type { ValueName } from "../../cluster/index.ts";
 import { maxValueBytes, type ValueKind } from "../../spec/value-spec.ts";
-import { certificateSecretsOf } from "../../spec/value-uses.ts";
 import { nameInProject, nameToFill } from "../bare-names.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
@@ -74,6 +73,7 @@ export async function setValue(
 
 /** Half of a certificate is stored like any secret, and not served before the other half fits. */
 async function noteCertificate({ client, signal, note }: Session, name: string): Promise<void> {
+  const { certificateSecretsOf } = await import("../../spec/index.ts");
   const rule = (await client.call("listServices", { signal }))
     .flatMap(({ spec }) => spec.ingress)
     .find((each) => certificateSecretsOf(each).includes(name));

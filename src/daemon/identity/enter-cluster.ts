@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { isInstalled } from "../../cli/service-unit.ts";
 import { type ClusterState, knownRules } from "../../cluster/index.ts";
 import {
   type Clock,
@@ -14,6 +13,7 @@ import {
   type Random,
   randomName,
 } from "../../kernel/index.ts";
+import { isInstalled } from "../../kernel/io/service-unit.ts";
 import { decodeToken } from "../../network/index.ts";
 import { type ClusterKey, loadClusterKey, saveClusterKey } from "../../network/io/cluster-key.ts";
 import {

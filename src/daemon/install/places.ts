@@ -1,4 +1,4 @@
-import { serviceUnit } from "../../cli/service-unit.ts";
+import { serviceUnit } from "../../kernel/io/service-unit.ts";
 
 /** All that `skein install` puts on a machine, and `skein uninstall` takes away. */
 export const places = {
