@@ -99,7 +99,7 @@ t.test("a unit of one's own gives its settings, and loses no other line", async 
   t.equal(setupOf(t, unitWith(link)).dropIns.size, 0, "but for the link of earlier packages");
   const later = { "a.conf": "[Service]\nEnvironment=A=b" };
   t.equal(
-    setupOf(t, unitText(shipped, "/data"), later).dropIns.size,
+    setupOf(t, unitText(shipped, "/data", "/copy/bin/skein"), later).dropIns.size,
     0,
     "nor is one taken over twice",
   );

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from "node:fs";
-import { rm } from "node:fs/promises";
+import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Option } from "commander";
 import { CliError } from "../../cli/cli-error.ts";
@@ -15,7 +15,7 @@ import { type Paths, pathsOf, systemDataDirectory } from "../paths.ts";
 import { type DaemonFlags, readSettings, type Settings } from "../settings.ts";
 import { addingGroup, defaultGroup, groupTaken } from "./group.ts";
 import { places } from "./places.ts";
-import { copying, isLedByCommand, removeUnusedCopies } from "./program-copy.ts";
+import { copying, copyOf, isLedByCommand, removeUnusedCopies } from "./program-copy.ts";
 import { listOf, type Step, takeSteps, writing } from "./steps.ts";
 import {
   findUnit,
@@ -67,12 +67,14 @@ export async function install(
     SKEIN_TOKEN: "",
     SKEIN_TOKEN_FILE: settings.join.length > 0 ? places.joinToken : "",
   };
+  const isLed = await isLedByCommand(environment);
+  const program = isLed ? await readlink(places.command) : copyOf(root).program;
   const changes = [
-    ...((await isLedByCommand(environment)) ? [] : await copying(root, process.execPath)),
+    ...(isLed ? [] : await copying(root, process.execPath)),
     ...(await addingGroup(settings)),
     ...writing(places.settings, variablesText({ ...variables, ...kept }), 0o600),
     ...[...setup.dropIns].flatMap(([path, text]) => writing(path, text, 0o644)),
-    ...writing(places.unit, unitText(shipped, paths.data), 0o644),
+    ...writing(places.unit, unitText(shipped, paths.data, program), 0o644),
     ...handingToken(settings),
   ];
   const wasRunning = (await unitProperty("MainPID")) !== "0";

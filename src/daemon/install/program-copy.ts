@@ -30,10 +30,7 @@ export async function copying(
   at: Places = places,
 ): Promise<readonly Step[]> {
   refuseUnbuilt(root);
-  const names = filesIn(root, ["{bin,dist}/**", "deploy/skein.service", "package.json", "LICENSE"]);
-  const hash = createHash("sha256");
-  for (const name of names) hash.update(`${name}\0`).update(readFileSync(join(root, name)));
-  const copy = join(at.copies, hash.digest("hex").slice(0, 12));
+  const { names, copy, program } = copyOf(root, at);
   const files = new Map(names.map((name) => [name, join(root, name)]));
   files.set(`node_modules/node-linux-${process.arch}/bin/node`, node);
   const draft = `${copy}.new`;
@@ -50,10 +47,16 @@ export async function copying(
     },
     undo: () => removeWithFolder(existsSync(copy) ? copy : draft),
   };
-  return [
-    ...(existsSync(copy) ? [] : [step]),
-    ...(await linking(at.command, join(copy, "bin/skein"))),
-  ];
+  return [...(existsSync(copy) ? [] : [step]), ...(await linking(at.command, program))];
+}
+
+/** What is copied of the package in `root`, and the folder that its content names. */
+export function copyOf(root: string, at: Places = places) {
+  const names = filesIn(root, ["{bin,dist}/**", "deploy/skein.service", "package.json", "LICENSE"]);
+  const hash = createHash("sha256");
+  for (const name of names) hash.update(`${name}\0`).update(readFileSync(join(root, name)));
+  const copy = join(at.copies, hash.digest("hex").slice(0, 12));
+  return { names, copy, program: join(copy, "bin/skein") };
 }
 
 /**

@@ -9,11 +9,14 @@ import { readVariables, type Variables, variablesOf, wordsOf } from "./variables
 const strayLink = "Documentation=https://www.npmjs.com/package/skein";
 const mark = "# Written anew by each install. Add to it with: systemctl edit skein";
 
-/** `shipped` is deploy/skein.service. */
-export function unitText(shipped: string, dataDirectory: string): string {
+/** `shipped` is deploy/skein.service; `program` is where the command's link leads. */
+export function unitText(shipped: string, dataDirectory: string, program: string): string {
+  // npm deletes the link with a package of that name, whoever has made it.
+  const relink = `ExecStartPre=-/bin/sh -c '[ -e ${places.command} ] || ln -sf ${program} ${places.command}'`;
   const quoted = JSON.stringify(dataDirectory.replaceAll("%", "%%"));
   return shipped
     .replace(/^#.*/, mark)
+    .replace(/^(?=ExecStart=)/m, () => `${relink}\n`)
     .replace(/^RequiresMountsFor=.*/m, () => `RequiresMountsFor=${quoted}`);
 }
 
