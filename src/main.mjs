@@ -36,9 +36,8 @@ if (command === "proxy") {
     );
     process.exitCode = 2;
   } else if (args.includes("--stop")) {
-    // A proxy outlives its daemon; this ends one whose daemon is gone for good.
-    const { stopProxyAt } = await import("./proxy/io/proxy-client.ts");
-    await stopProxyAt(socketPath);
+    const { stopCommand } = await import("./proxy/io/stop-command.ts");
+    process.exitCode = await stopCommand(socketPath);
   } else {
     const { runProxyProcess } = await import("./proxy/io/proxy-process.ts");
     await runProxyProcess({ socketPath });

@@ -9,6 +9,7 @@ export const reasons = {
   disk_full: "The disk with a daemon's data is 90 % full or more.",
   port_closed: "A machine cannot open a port that it should serve.",
   clock_wrong: "A machine's clock is 30 s or more from those of the others.",
+  proxy_old: "A machine's proxy is of a version that cannot hand over to the upgraded one.",
   node_copied: "A copy of a machine's data directory was started in the last ten minutes, or runs.",
   node_warning: "A machine says something else of itself, in its own words.",
   drain_blocked: "Tasks cannot leave a machine that is drained.",

@@ -115,6 +115,7 @@ function closedPort(scene: Scene, { id, name }: ClusterNode, problem: PortProble
 const knownWarnings: readonly (readonly [RegExp, Reason])[] = [
   [/^the clock of this machine/, "clock_wrong"],
   [/^a copy of this node|^something was said in this node's name/, "node_copied"],
+  [/^the proxy of this machine runs since before the upgrade/, "proxy_old"],
 ];
 
 /** Machines send sentences, of which the last says what helps. */
@@ -123,7 +124,7 @@ function warning(scene: Scene, { id, name }: ClusterNode, text: string): Finding
   const parts = sentencesOf(naming(name, text.replace(/: use /, ". Use ")));
   const advice = parts.length > 1 && !parts.at(-1)?.startsWith("The ") ? parts.at(-1) : undefined;
   const cause = clause(parts.slice(0, advice === undefined ? undefined : -1).join(". "));
-  const [remedy = `have ${name} examined`, command] = advice?.split(/: (?=skein )/) ?? [];
+  const [remedy = `have ${name} examined`, command] = advice?.split(/: (?=(?:sudo )?skein )/) ?? [];
   return {
     ...ofNode(name, knownWarnings.find(([is]) => is.test(text))?.[1] ?? "node_warning", key),
     severity: "warning",

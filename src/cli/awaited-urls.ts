@@ -32,6 +32,8 @@ export async function withAwaitedUrls(
   const warnings = [...new Set(routes.flatMap(warningsOf))];
   const more = warnings.splice(maxWarnings).length;
   if (more > 0) warnings.push(`the like for ${counted(more, "more name")}. See: skein route ls`);
+  if (routes.some(({ urls }) => urls.some((url) => url.startsWith("https:"))))
+    warnings.push(...(await oldProxies(session)));
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
   return services.map((view) => {
     const urls = view.spec.ingress.flatMap(
@@ -41,6 +43,15 @@ export async function withAwaitedUrls(
     const ports = view.endpoints.filter((endpoint) => !endpoint.includes("://"));
     return urls.length === 0 ? view : { ...view, endpoints: [...ports, ...urls] };
   });
+}
+
+/** A certificate is not enough for a URL to answer there. */
+async function oldProxies({ client, signal }: Session): Promise<readonly string[]> {
+  const { attention = [] } = (await client.call("status", { signal }).catch(() => undefined)) ?? {};
+  const [first, ...others] = attention.filter(({ reason }) => reason === "proxy_old");
+  if (first === undefined) return [];
+  const more = others.length === 0 ? "" : ` The like on ${counted(others.length, "more machine")}.`;
+  return [`${first.cause}${more} See: skein status`];
 }
 
 function isPending({ certificate }: RouteView): boolean {

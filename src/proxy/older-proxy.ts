@@ -14,6 +14,11 @@ const rulesRevision = 4;
 
 type Process = { readonly revision: number; readonly socketPath: string };
 
+/** Its socket is for the daemon's user alone. */
+export function toStopProxy(socketPath: string): string {
+  return `sudo skein proxy --stop --socket ${socketPath}`;
+}
+
 /** The ports that a proxy leaves closed without a word, since it does not know their kind. */
 export function portsUnknownTo(
   { revision, socketPath }: Process,
@@ -32,7 +37,7 @@ export function portsUnknownTo(
     port,
     ...(protocol === "udp" && { protocol }),
     ...(address && { address }),
-    message: `Port ${atAddress(address, portsText(port, count))}/${protocol} is closed: the proxy runs since before the upgrade. Have it replaced: skein proxy --stop --socket ${socketPath}`,
+    message: `Port ${atAddress(address, portsText(port, count))}/${protocol} is closed: the proxy runs since before the upgrade. Have it replaced: ${toStopProxy(socketPath)}`,
   }));
 }
 

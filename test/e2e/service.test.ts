@@ -259,6 +259,13 @@ t.test("a machine that was set up by hand is taken over as it runs", { ...option
   t.match(bad, { status: 1, stderr: /started as before/ });
   await a.eventually("skein ls");
   t.equal(await a.eventually(page), "hello");
+
+  const stop = "skein proxy --stop --socket /run/skein/proxy.sock";
+  t.match(await a.shell(stop, "ann"), { status: 8, stderr: `Run: sudo ${stop}` });
+  await a.must("npm uninstall -g skein; ! [ -e /usr/local/bin/skein ]");
+  await a.reboot();
+  t.equal(await a.eventually(page), "hello", "also without the package that it was set up from");
+  t.match(await a.must("skein ls", "ann"), "web");
 });
 
 t.test("a unit, a daemon and a group that install has not made", { ...options }, async (t) => {

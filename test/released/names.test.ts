@@ -45,11 +45,17 @@ t.test(`containers of ${release} come to have names`, { skip, timeout: 600_000 }
     await machines.signalDaemon(number, "SIGTERM");
     machines.startDaemon(number);
     await cluster.untilWhole();
-    await cluster.run(number, skein, "proxy", "--stop", "--socket", "/run/skein/proxy.sock");
   }
   await watch.until("services have addresses", 30_000, async () =>
     (await cluster.skein("ls")).includes("198.18."),
   );
+  const site = { ...probing("serve site 80", [1]), "x-ingress": ["site.localhost:80"] };
+  t.match(await cluster.up("site", { services: { site } }), /warning: .* serves no HTTPS/);
+  for (const number of numbers)
+    await cluster.run(number, skein, "proxy", "--stop", "--socket", "/run/skein/proxy.sock");
+  await watch.until("the proxies are new", 30_000, async () => {
+    return !(await cluster.skein("status")).includes("before the upgrade");
+  });
   const services = { ...old, client: probing("serve client 7000", [1]) };
   const said = await cluster.up("shop", { services });
 

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { type ClusterState, compareText } from "../../cluster/index.ts";
 import type { NodeId } from "../../kernel/index.ts";
 import { type NamesStatus, namesStatusSchema } from "../../names/index.ts";
+import { toStopProxy } from "../../proxy/index.ts";
 import type { ProxyClient } from "../../proxy/io/proxy-client.ts";
 import type { Base } from "../base.ts";
 
@@ -24,7 +25,7 @@ export function ownNames({ settings, store, paths }: Base, proxy: ProxyClient): 
     return { ...off, reason: "not all machines of the cluster are upgraded" };
   }
   if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set them up yet" };
-  const remedy = `skein proxy --stop --socket ${paths.proxySocket}`;
+  const remedy = toStopProxy(paths.proxySocket);
   return { ...off, reason: "its proxy runs since before the upgrade", remedy, isProxyOld: true };
 }
 

@@ -21,7 +21,7 @@ import type {
   ServingKeys,
   TableAck,
 } from "../index.ts";
-import { hostsClosedAt, httpsRevision, portsUnknownTo } from "../older-proxy.ts";
+import { hostsClosedAt, httpsRevision, portsUnknownTo, toStopProxy } from "../older-proxy.ts";
 import { allBindings } from "./bindings.ts";
 import { HeldPorts } from "./held-ports.ts";
 import {
@@ -108,9 +108,10 @@ export class ProxyClient implements AsyncDisposable {
   warnings(): readonly string[] {
     const revision = this.#session.get()?.revision ?? proxyRevision;
     if (revision >= proxyRevision) return [];
+    const lack = revision < httpsRevision ? "serves no HTTPS" : "lacks what that has mended";
     const closed = [...hostsClosedAt(revision, this.#tables.newest)].join(", ");
     return [
-      `the proxy of this machine runs since before the upgrade, and lacks what that has mended.${closed && ` It answers 503 for ${closed}, whose rules it does not know.`} To have it replaced, which cuts its open connections, run there: skein proxy --stop --socket ${this.#options.socketPath}`,
+      `the proxy of this machine runs since before the upgrade, and ${lack}.${closed && ` It answers 503 for ${closed}, whose rules it does not know.`} Have it replaced, which closes its ports for a moment: ${toStopProxy(this.#options.socketPath)}`,
     ];
   }
 
