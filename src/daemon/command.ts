@@ -102,7 +102,7 @@ function addInstalling(program: Command, own: Package): void {
     program
       .command("uninstall")
       .description("take this machine out of its cluster, and Skein off it")
-      .option("--purge", "delete its data too: volumes, images and the data directory")
+      .option("--purge", "delete its data too: volumes, images and /var/lib/skein")
       .option("--data-dir <DIR>", "where its data is, once no service says so any more")
       .option("--force", "also where it cannot leave its cluster in good order")
       .option(...dryRun)

@@ -59,7 +59,9 @@ export const eventReasons = {
 
   VolumeCopied: normal("A volume was copied to another machine and checked; its tasks follow."),
   VolumeImported: normal("A volume has got the files of an archive."),
-  VolumeWorkFailed: warning("Work on a volume broke off; its tasks start again where they were."),
+  VolumeWorkFailed: warning(
+    "Work on a volume broke off; its tasks start again where they were, unless it is left `incomplete`.",
+  ),
   VolumeExported: normal("A volume was exported on its schedule."),
   VolumeExportFailed: warning("An export was due and could not be made."),
   VolumeRemoved: normal("Somebody deleted a volume on a machine."),

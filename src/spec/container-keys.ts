@@ -103,7 +103,7 @@ export const containerKeys: SectionRules = {
   oom_kill_disable: supported(
     boolean,
     "true",
-    "Keeps the container from being killed for want of memory. Default false.",
+    "Keeps the container from being killed for want of memory, with control groups v1 only. Default false.",
   ),
   oom_score_adj: supported(
     integer(-1_000, 1_000),

@@ -26,7 +26,7 @@ export const rows: readonly (readonly [group: string, rows: Readonly<Record<stri
       B2: "Containers that vanish are noticed by event and replaced",
       B3: "The count is right after each of many random kills",
       B4: "Scaling up adds exactly what is missing",
-      B5: "Scaling down stops the unhealthy, then the newest, from the fullest node first",
+      B5: "Scaling down stops the unhealthy, then the newest, from the fullest node first; the first replica last",
       B6: "A failed container is restarted with back-off, then placed elsewhere; all of it visible",
       B7: "What runs where, with which image and ports, is known and true",
       B8: "What was exported makes an equivalent service",
