@@ -69,7 +69,7 @@ async function startNode(
   return { network, members, removed, toldRemovedBy, addresses, address, identity, know };
 }
 
-async function startSeed(t: Test) {
+async function startSeed(t: Test, damage: { readonly caKeyPem?: string } = {}) {
   const identity = await newIdentity(t);
   const self = identity.nodeId;
   const credentials = await createCluster({ clusterId: "c1", self, nowMs: Date.now() });
@@ -79,7 +79,7 @@ async function startSeed(t: Test) {
   const formerMembers = new Set<NodeId>();
   const desk = openDesk(seed.network, {
     identity,
-    holds: credentials,
+    holds: { ...credentials, ...damage },
     voters: () => [self],
     keyHolders: () => [...keyHolders],
     isMember: (node) => !formerMembers.has(node),
@@ -397,6 +397,16 @@ t.test("a peer that gossip has dropped is dialled anew", async (t) => {
   t.ok(performance.now() - droppedAt < 10_000);
   t.ok(seed.network.connected.get().has(other.network.self));
 });
+
+t.test(
+  "a machine for which nothing can be signed is not agreed on, and spends no token",
+  async (t) => {
+    const seed = await startSeed(t, { caKeyPem: "no key" });
+    const token = tokenFor(seed.credentials, {});
+    await t.rejects(joinWith(t, { seeds: [seed.address], token }));
+    t.strictSame(seed.admissions, []);
+  },
+);
 
 t.test("a membership certificate is the cluster key's alone", async (t) => {
   const { nodeId: self } = await newIdentity(t);
