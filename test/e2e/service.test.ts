@@ -188,8 +188,9 @@ t.test(
     t.match(halfway, { status: 1, stderr: /taken back.*has joined by now/s });
     await b.must("rmdir /srv/skein/proxy.log");
     t.match(
-      await b.must(`${joining(token)} --data-dir /srv/skein`, "ann"),
-      "cluster of 2 machines",
+      await b.must(`${joining(token)} --data-dir /srv/skein; ${page}`, "ann"),
+      /cluster of 2 machines.*\nhello$/s,
+      "and its ports answer at once",
     );
     const places = `/etc /run/skein /srv/skein /proc/$(${daemonId})/{environ,cmdline}`;
     t.match(await b.shell(`grep -rl ${token} ${places}`), { status: 1 });

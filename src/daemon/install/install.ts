@@ -5,9 +5,10 @@ import type { Option } from "commander";
 import { CliError } from "../../cli/cli-error.ts";
 import type { Session } from "../../cli/session.ts";
 import { counted, messageOf } from "../../kernel/index.ts";
-import { systemClock as clock } from "../../kernel/io/system.ts";
+import { systemClock as clock, timeoutSignal } from "../../kernel/io/system.ts";
 import { decodeToken } from "../../network/index.ts";
 import { loadCredentials } from "../../network/io/credentials.ts";
+import { ControlConnection } from "../../proxy/io/control-connection.ts";
 import { stopProxyAt } from "../../proxy/io/proxy-client.ts";
 import { joinToken, refuseOtherCluster } from "../identity/enter-cluster.ts";
 import { refuseRemoved } from "../identity/removal.ts";
@@ -30,6 +31,7 @@ import { readSetup, unitText } from "./unit.ts";
 import { readVariables, type Variables, variablesOf, variablesText } from "./variables.ts";
 
 const startTimeoutMs = 180_000;
+const routesTimeoutMs = 15_000;
 const lookMs = 200;
 
 /** The package that runs, and the flags that its daemon takes. */
@@ -108,6 +110,7 @@ export async function install(
     await rm(places.joinToken, { force: true });
   }
   await removeUnusedCopies();
+  if (isStartDue && settings.join.length > 0) await untilRouting(paths, signal);
   await tellOutcome(session, settings);
 }
 
@@ -196,6 +199,18 @@ async function untilAnswering({ apiSocket }: Paths, signal: AbortSignal): Promis
     }
     await clock.sleep(lookMs, { signal });
   }
+}
+
+/** Who has joined tries the cluster's ports next. They open once it has heard of the others. */
+async function untilRouting({ proxySocket }: Paths, signal: AbortSignal): Promise<void> {
+  const hasRoutes = async () => {
+    using control = await ControlConnection.open(proxySocket);
+    const asking = { signal: AbortSignal.any([signal, timeoutSignal(routesTimeoutMs)]) };
+    return (await control.request({ kind: "hello" }, asking)).tableVersion > 0;
+  };
+  const deadlineMs = clock.monotonic() + routesTimeoutMs;
+  while (!(await hasRoutes().catch(() => false)) && clock.monotonic() < deadlineMs)
+    await clock.sleep(lookMs, { signal });
 }
 
 const seeLog = "See: sudo journalctl -u skein";
