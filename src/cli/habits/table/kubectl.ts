@@ -111,8 +111,8 @@ export const kubectl: Tool = {
     same("create job [NAME] --from=cronjob/JOB", "cron trigger JOB"),
     near(
       `create ${namespaces} NAME`,
-      "up -n NAME",
-      "A namespace is there once something runs in it.",
+      "ns ls",
+      "A namespace is there once something runs in it, by a file's `name` or by `-n`.",
     ),
     near(
       "create secret docker-registry [ARGS...]",

@@ -56,8 +56,8 @@ export const nomad: Tool = {
     near("namespace delete|rm NAME", "ns rm NAME", "A namespace goes with all that runs in it."),
     near(
       "namespace|ns apply|create NAME",
-      "up -n NAME",
-      "A namespace is there once something runs in it.",
+      "ns ls",
+      "A namespace is there once something runs in it, by a file's `name` or by `-n`.",
     ),
     same("quota list", "ns ls"),
     same("volume status", "volume ls"),
