@@ -62,7 +62,7 @@ function volumeRefusal({ state }: Facts, { id, name }: ClusterNode): string | un
   if (volumes.length === 0) return undefined;
   const list = volumes.map(({ volume, services }) => `${volume} (${services.join(", ")})`);
   const which = `volume${list.length === 1 ? "" : "s"} ${list.join(", ")}`;
-  return `Only ${name} has the data of ${which}, and elsewhere it would start empty. Remove the service or its volume first. Or move the data with \`skein volume copy\`, or give it up, and then: skein node rm --force ${name}`;
+  return `Only ${name} has the data of ${which}, and elsewhere it would start empty, or on an older copy. Remove the service or its volume first. Or move the data with \`skein volume copy\`, or give it up, and then: skein node rm --force ${name}`;
 }
 
 function useRefusal(

@@ -244,7 +244,7 @@ export async function removeNodes(
     }
     const left = volumes.map(
       ({ volume, services }) =>
-        `the data of volume ${volume} stays behind on ${name}: ${services.join(", ")} will start without it\n`,
+        `the data of volume ${volume} stays behind on ${name}: ${services.join(", ")} will start without it: empty, or on an older copy\n`,
     );
     session.print(`removed ${name}\n${left.join("")}`);
   }
