@@ -85,7 +85,10 @@ export class OnSite {
     if (network === undefined) return { names, untried: "no container runs there" };
     const { address, pid } = network;
     if (address !== undefined && pid === undefined) {
-      return { names, untried: "the daemon does not see the processes of its containers" };
+      return {
+        names,
+        untried: "its container has just ended, or the daemon does not see its processes",
+      };
     }
     if (this.#underWay >= maxParallel) return { names, untried: "too many tries are under way" };
     this.#underWay += 1;
