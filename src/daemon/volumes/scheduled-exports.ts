@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import {
@@ -9,7 +8,7 @@ import {
   tasksOf,
   volumesOfTask,
 } from "../../cluster/index.ts";
-import { messageOf, type NodeId } from "../../kernel/index.ts";
+import { codeOf, messageOf, type NodeId } from "../../kernel/index.ts";
 import { nextDueMs, parseCron, type VolumeCare } from "../../spec/index.ts";
 import { writeArchiveFile } from "./archive-file.ts";
 import { isAway } from "./errands.ts";
@@ -128,7 +127,6 @@ export class ScheduledExports {
     const { directory, prefix } = this.#placeOf(plan);
     // One that is named may be where a disk should be mounted.
     if (plan.directory === undefined) await mkdir(directory, { recursive: true, mode: 0o700 });
-    else if (!existsSync(directory)) throw new Error(`There is no directory ${directory}.`);
     const time = new Date(this.#desk.clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
     const pathOf = (end: string) => join(directory, `${prefix}${end}`);
     const earlier = (await this.#archives(plan)).filter((end) => !end.startsWith(time));
@@ -169,8 +167,11 @@ export class ScheduledExports {
   /** The ends of their names, the newest first. */
   async #archives(plan: Plan): Promise<readonly string[]> {
     const { directory, prefix } = this.#placeOf(plan);
-    const names = (await readdir(directory)).filter((name) => name.startsWith(prefix));
+    const names = await readdir(directory).catch((error: unknown) => {
+      throw codeOf(error) === "ENOENT" ? new Error(`There is no directory ${directory}.`) : error;
+    });
     return names
+      .filter((name) => name.startsWith(prefix))
       .map((name) => name.slice(prefix.length))
       .filter((end) => stamp.test(end))
       .sort()
