@@ -19,7 +19,7 @@ const memberReasons = {
 
 const memberTexts: Readonly<Record<MemberStatus, string>> = {
   alive: "answers again.",
-  suspect: "does not answer; it gets no traffic.",
+  suspect: "does not answer; requests go to other replicas where there are any.",
   failed:
     "does not answer for too long: it was given up; with a quorum, its tasks start elsewhere.",
   left: "has left: its daemon was stopped.",

@@ -87,7 +87,9 @@ export const eventReasons = {
   NodeDrained: normal("No task should run on a draining machine any more."),
   NodeResumed: normal("A drained machine gets work again."),
   NodeRemoved: normal("A machine is no member any more."),
-  NodeSuspect: warning("A machine does not answer; it gets no traffic."),
+  NodeSuspect: warning(
+    "A machine does not answer; requests go to other replicas where there are any.",
+  ),
   NodeFailed: warning("A machine was given up; its tasks are started elsewhere."),
   NodeLeft: normal(
     "A machine has said that it leaves. No daemon says so: expect `NodeFailed` of one that is stopped, and `NodeRemoved` of one that is uninstalled.",
