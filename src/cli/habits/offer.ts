@@ -6,6 +6,7 @@ import { optionOf, pathOf } from "../command-tree.ts";
 import { findNamed, taskOf } from "../find-task.ts";
 import type { Shared } from "../process-session.ts";
 import type { Session } from "../session.ts";
+import { choiceOf } from "../top/choice.ts";
 import { type Offer, offerText } from "./translate.ts";
 
 /** A hint is not to wait long for a daemon. */
@@ -20,14 +21,16 @@ export async function fittedOffer(program: Command, offer: Offer): Promise<strin
   let text = offerText(offer.notes, [offer.line]);
   const { command } = offer;
   const argument = command.registeredArguments[0]?.name() ?? "";
-  if (!/^SERVICE(?:\[|$)/.test(argument) && pathOf(command).join() !== "inspect") return text;
+  const path = pathOf(command).join(" ");
+  if (!/^SERVICE(?:\[|$)/.test(argument) && !["inspect", "top"].includes(path)) return text;
   // The offer is read as if it were typed, and then only looked at.
   withSession(command, async (session, [first], options: Shared) => {
     const names = [first ?? []].flat().map(String);
     const signal = AbortSignal.any([session.signal, AbortSignal.timeout(answerMs)]);
     const asking = { ...session, signal, note: () => undefined };
     if (names.length === 0) return;
-    if (optionOf(command, "--file") !== undefined) await checkInFile(asking, names, options);
+    if (path === "top") await choiceOf(asking, names);
+    else if (optionOf(command, "--file") !== undefined) await checkInFile(asking, names, options);
     else text = (await adviceText(asking, offer, names)) ?? text;
   });
   try {
