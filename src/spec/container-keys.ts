@@ -88,7 +88,7 @@ export const containerKeys: SectionRules = {
   logging: supported(
     section("logging"),
     '{driver: local, options: {max-size: "10m"}}',
-    "The engine's log driver. Default: the engine's; where that is `json-file` without a limit, three files of 10 MB are kept. `skein logs` needs one that can be read, such as `json-file` or `local`.",
+    "The engine's log driver. Default: the engine's; where that is `json-file` without a limit, three files of 10 MB are kept. `skein logs` reads all but `none`: of one that cannot be read, the engine keeps a copy, unless `cache-disabled` is set.",
   ),
   mem_swappiness: supported(
     integer(0, 100),

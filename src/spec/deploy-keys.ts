@@ -143,7 +143,7 @@ export const limitsKeys: SectionRules = {
   memory: supported(
     bytes(minMemoryLimitBytes),
     "256M",
-    "Memory; beyond it the container is killed. Default: no limit.",
+    "Memory; beyond it the container is killed. Where the machine has swap, it may first use as much again of that, unless `memswap_limit` says otherwise. Default: no limit.",
   ),
   pids: supported(integer(1, 2 ** 22), "100", "The number of processes. Default: no limit."),
 };

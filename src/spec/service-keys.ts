@@ -358,7 +358,7 @@ export const mountVolumeKeys: SectionRules = {
 };
 
 export const mountTmpfsKeys: SectionRules = {
-  size: supported(bytes(), "64m", "How much it may hold. Default: no bound."),
+  size: supported(bytes(), "64m", "How much it may hold. Default: half the node's memory."),
   mode: supported(text, "0o1777", "Its permissions, an octal number. Default `1777`."),
 };
 

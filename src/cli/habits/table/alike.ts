@@ -25,7 +25,11 @@ export const ofContainers = [
     "Single processes are not listed: what all of a task use is shown together.",
   ),
   same("stats [SERVICE...]", "top [SERVICE...]"),
-  near("port SERVICE [PORT]", "inspect SERVICE", "A published port answers on every machine."),
+  near(
+    "port SERVICE [PORT]",
+    "inspect SERVICE",
+    "A published port answers on every machine, unless it is in mode `host` or on one address.",
+  ),
   none(
     "kill -s|--signal=SIGNAL SERVICE",
     "No command sends a signal. Where the image has a shell or `kill`, `exec` can send one to process 1.",

@@ -10,7 +10,11 @@ export const compose: Tool = {
   habits: [
     same("up [SERVICE...]"),
     same("down [SERVICE...]", "down --if-deployed [SERVICE...]"),
-    same("ps --services", "config --services"),
+    near(
+      "ps --services",
+      "config --services",
+      "That names the services of the file, whether they run or not.",
+    ),
     same("ps [SERVICE...]", "ps --here [SERVICE...]"),
     same("logs --index=N SERVICE", "logs SERVICE.N"),
     same("logs [SERVICE...]", "logs --here [SERVICE...]"),

@@ -16,6 +16,7 @@ const lists = [
   "cron ls",
   "route ls",
 ];
+const listsBut = (...others: readonly string[]) => lists.filter((list) => !others.includes(list));
 
 /**
  * An empty right side: the flag is left out. A flag that our command has keeps its meaning, except
@@ -97,7 +98,10 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["volume prune"],
     habits: [near("-f|--force", "--yes", "It deletes also volumes that have a name.")],
   },
-  { commands: [...lists, "image prune", "volume prune"], habits: [same("-a|--all", "")] },
+  {
+    commands: [...listsBut("volume ls"), "image prune", "volume prune"],
+    habits: [same("-a|--all", "")],
+  },
   {
     commands: lists,
     habits: [
@@ -107,9 +111,10 @@ export const flagHabits: readonly FlagHabits[] = [
         "--json",
         "Lists are filtered and sorted as JSON, by jq for one.",
       ),
-      near("-q|--quiet|--no-headers|--show-labels", "--json", "Scripts read JSON."),
+      near("--no-headers|--show-labels", "--json", "Scripts read JSON."),
     ],
   },
+  { commands: listsBut("ps", "ls"), habits: [near("-q|--quiet", "--json", "Scripts read JSON.")] },
   { commands: ["ps", "ls"], habits: [same("-o|--output=name", "-q")] },
   {
     commands: ["top"],
@@ -129,7 +134,8 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--prefix|--job|--no-task-ids", ""),
       same("--raw", "--no-log-prefix"),
       near("--previous", "", "A container that is started again keeps what it printed."),
-      near("--stderr|--stdout|--details", "--json", "In JSON each line names its stream."),
+      near("--stderr|--stdout", "--json", "In JSON each line names its stream."),
+      near("--details", "", "Lines carry no labels and no variables."),
     ],
   },
   { commands: ["cp"], habits: [same("--no-preserve", ""), same("--retries=N", "")] },
@@ -178,7 +184,8 @@ export const flagHabits: readonly FlagHabits[] = [
         "--cap-add|--cap-drop|--security-opt|--device|--gpus|--group-add|--pid|--ipc=VALUE",
         inFile,
       ),
-      none("--hostname|--add-host|--dns|--link|--ip|--network-alias|--expose=VALUE", inFile),
+      none("--hostname|--add-host|--dns|--link|--network-alias|--expose=VALUE", inFile),
+      none("--ip=ADDRESS", "No container gets an address of one's choice: call it by its name."),
       none(
         "--mount|--tmpfs|--volumes-from|--shm-size|--ulimit|--sysctl|--pids-limit=VALUE",
         inFile,
@@ -197,7 +204,7 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--no-tty|--no-TTY", "-T"),
       near("-p|--publish=PORT", "", noTraffic),
       near("-P|--service-ports|--use-aliases", "", noTraffic),
-      near("--remove-orphans", "", "Services that the file lacks are removed by up and down."),
+      near("--remove-orphans", "", "Give that to up or down."),
       none("-l|--label|--pull|--cap-add|--cap-drop|--env-from-file=VALUE", inFile),
     ],
   },

@@ -21,7 +21,7 @@ export const kubectl: Tool = {
   names: ["kubectl"],
   habits: [
     same("apply", "up"),
-    same("diff", "plan"),
+    same("diff", "plan --exit-code"),
     near(
       "create|replace -f|--filename=FILE",
       "up -f FILE",
@@ -122,6 +122,7 @@ export const kubectl: Tool = {
     near("create secret generic NAME --from-file=KEY=FILE", "secret create NAME FILE", oneValue),
     near("create secret generic NAME --from-file=FILE", "secret create NAME FILE", oneValue),
     near("create secret [ARGS...]", "secret create --help", oneValue),
+    near(`create ${configs} NAME --from-file=KEY=FILE`, "config-file create NAME FILE", oneValue),
     near(`create ${configs} NAME --from-file=FILE`, "config-file create NAME FILE", oneValue),
     near(`create ${configs} [ARGS...]`, "config-file create --help", oneValue),
     near(
