@@ -46,6 +46,14 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     },
   );
 
+  await t.test("-dit keeps a shell waiting, as with Docker", async (t) => {
+    const started = await run("-dit", "--name", "waiting", testImage, "sh");
+    t.same(started, { status: 0, stdout: "waiting\n", stderr: "" });
+    const input = await node.skein("exec", "waiting", "busybox", "readlink", "/proc/1/fd/0");
+    t.match(input.stdout, /^\/dev\/pts\//);
+    t.equal((await node.skein("rm", "waiting")).status, 0);
+  });
+
   await t.test("[D8] in the foreground: all that it prints, and its exit code", async (t) => {
     const script = "echo $A; printf err >&2; printf 'no end'; exit 42";
     const ran = await run("--name", "once", "-e", "A=$B", testImage, "sh", "-c", script);

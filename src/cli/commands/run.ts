@@ -1,5 +1,4 @@
 import { randomBytes } from "node:crypto";
-import { CliError } from "../cli-error.ts";
 import { noteUnreadInput, requireTerminal } from "../console.ts";
 import { launch } from "../launch.ts";
 import { oneOffSpec, type RunOptions } from "../one-off.ts";
@@ -18,10 +17,7 @@ export async function run(
   options: RunOptions & { readonly registryAuth?: boolean },
 ): Promise<void> {
   const { detach = false, tty = false, interactive = false, rm = false } = options;
-  if (detach && (tty || interactive)) {
-    throw new CliError("usage", "With -d nobody is there to type: leave -i and -t out.");
-  }
-  if (tty && interactive) requireTerminal(process);
+  if (tty && interactive && !detach) requireTerminal(process);
   if (!interactive && !detach) noteUnreadInput(session);
   const namespace = session.namespace ?? defaultNamespace;
   const name = options.name ?? `${nameOf(image)}-${randomBytes(3).toString("hex")}`;
