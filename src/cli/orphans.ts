@@ -1,6 +1,8 @@
 import type { ServiceView } from "../api/index.ts";
+import { CodedError, codeOf, messageOf } from "../kernel/index.ts";
 import { isJobMode, type ParseManifestOptions, parseManifest } from "../spec/index.ts";
 import { CliError } from "./cli-error.ts";
+import type { Session } from "./session.ts";
 
 /**
  * What `--remove-orphans` takes of a namespace's services: those that no profile of the files has.
@@ -21,4 +23,22 @@ export function orphansAmong(
   return present.filter(
     ({ name, spec }) => !known.has(name) && (spec.schedule !== undefined || !isJobMode(spec.mode)),
   );
+}
+
+/** A service that was renamed in the file finds its address taken, by its own former name. */
+export async function withRenameHint(
+  { client, signal }: Session,
+  error: unknown,
+  { namespace, files }: { readonly namespace: string; readonly files: ParseManifestOptions },
+): Promise<unknown> {
+  if (codeOf(error) !== "port_taken") return error;
+  const message = messageOf(error);
+  const orphans = await client
+    .call("listServices", { query: { namespace }, signal })
+    .then((present) => orphansAmong(present, files))
+    .catch(() => []);
+  const holder = orphans.find(({ name }) => message.endsWith(` ${namespace}/${name}`));
+  if (holder === undefined) return error;
+  const hint = `The file has no ${holder.name}. If it was renamed, add --remove-orphans to this command.`;
+  return new CodedError("port_taken", `${message}\n${hint}`, { cause: error });
 }

@@ -66,10 +66,11 @@ t.test(
       const server = { ...service, ...shell("exec busybox httpd -f -p 80") };
       const services = { [name]: { ...server, ports: ["18196:80"], secrets: ["pin"] } };
       const file = { name: "renamed", services, secrets: { pin: { environment: "HOME" } } };
-      return printed(`echo '${JSON.stringify(file)}' | skein up -f - --remove-orphans`);
+      return `echo '${JSON.stringify(file)}' | skein up -f -`;
     };
-    await callIt("old");
-    await callIt("new");
+    await printed(callIt("old"));
+    t.match(await typed(callIt("new")), { status: 7, stderr: /no old\. .* add --remove-orphans/ });
+    await printed(`${callIt("new")} --remove-orphans`);
     t.equal(await printed("skein exec renamed/new busybox cat /run/secrets/pin"), directory);
     t.match(await typed("skein inspect renamed/old"), { status: 6 });
     await printed("skein ns rm renamed");

@@ -9,7 +9,7 @@ import { followRollout } from "../follow.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
-import { orphansAmong } from "../orphans.ts";
+import { orphansAmong, withRenameHint } from "../orphans.ts";
 import { refusedStarts } from "../refused-starts.ts";
 import type { Session } from "../session.ts";
 import { warnOfSilentNodes } from "../silent-nodes.ts";
@@ -59,7 +59,11 @@ export async function up(
     only: names.length === 0 ? undefined : chosen,
   });
   const since = new Date(session.now());
-  const applied = await submit(session, { namespace, specs, named, files }, options);
+  const applied = await submit(session, { namespace, specs, named, files }, options).catch(
+    async (error: unknown) => {
+      throw await withRenameHint(session, error, { namespace, files });
+    },
+  );
   if (!options.dryRun) remember();
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
