@@ -59,12 +59,16 @@ export function askerOf(state: ClusterState, asked: Asked & { readonly self: Nod
   };
 }
 
+/** The end of a refusal, for one who may be an admin. */
+export const adminRemedy =
+  "Set SKEIN_TOKEN to one made on a member with: skein token create --role admin";
+
 /** Why whoever had a good token for clients may do nothing with it now; undefined while he may. */
 export function endOfAccess(token: Token | undefined, nowMs: number): string | undefined {
   const remedy =
     token?.role === "viewer" || token?.role === "deploy"
       ? "Ask an admin for a new one."
-      : "Set SKEIN_TOKEN to one made on a member with: skein token create --role admin";
+      : adminRemedy;
   if (token === undefined) return `The token was revoked. ${remedy}`;
   if (token.role === "node") return `This token only lets machines join. ${remedy}`;
   return token.expiresAtMs > nowMs ? undefined : `The token has expired. ${remedy}`;

@@ -17,6 +17,7 @@ export { servicesIn } from "./apply-namespaces.ts";
 export { refusalOf } from "./apply-nodes.ts";
 export {
   type Asked,
+  adminRemedy,
   askerOf,
   authorOf,
   endOfAccess,

@@ -1,7 +1,13 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { forMetrics, isProved, publicKeyOf } from "../../api/io/token-proof.ts";
 import type { TokenUse } from "../../api/server.ts";
-import { type ClusterState, endOfAccess, refusalOf, type Token } from "../../cluster/index.ts";
+import {
+  adminRemedy,
+  type ClusterState,
+  endOfAccess,
+  refusalOf,
+  type Token,
+} from "../../cluster/index.ts";
 import type { NodeId } from "../../kernel/index.ts";
 
 /** What the agreed state keeps of a secret. */
@@ -49,8 +55,6 @@ export function joinRefusal(
   if (isSecretOf(token, secretHash)) return undefined;
   return "The join token's secret is wrong. Make a new token with: skein token create";
 }
-
-const adminRemedy = "Set SKEIN_TOKEN to one made on a member with: skein token create --role admin";
 
 /**
  * Why a client with the bearer token `ID.SECRET`, or `ID.PROOF` for the node that is asked, may
