@@ -143,6 +143,7 @@ t.test("A guess with one meaning does what our own words do", async (t) => {
       "-n shop once --rm -T --no-deps web rake -T",
     "compose run --interactive=false migrate": "once --no-stdin migrate",
     "compose down": "down --if-deployed",
+    "compose --dry-run up -d": "up --dry-run -d",
     "status web": "inspect web",
     "compose exec -T db psql -c --format": "--here exec -i -T db psql -c --format",
     "docker run --net host -p 80:80 nginx -p --net":
@@ -176,6 +177,7 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
     "stop -t 5 web": "stop web",
     "volume prune -f": "volume prune --yes",
     "ls -o yaml": "ls --json",
+    "docker ps -l": "ps",
     "service update --force --image web:2 web": "up",
     "job run web.nomad.hcl": "up",
     "rollout promote web": "rollout resume web",
@@ -206,6 +208,8 @@ t.test("A flag that spares something is never dropped", async (t) => {
     "delete deploy web -l a=b",
     "delete deploy web --cascade=orphan",
     "rm --force=false web",
+    "compose --dry-run stop web",
+    "compose --dry-run down -v",
   ]) {
     const said = await outcome(line);
     t.ok(typeof said === "string" && !said.includes("nearest"), line);

@@ -95,11 +95,19 @@ function withoutCommand({ tool, before }: Line): Translation | undefined {
 }
 
 function translationOf(
-  { habit, command, captured, flags }: Fit,
-  before: readonly OurFlag[],
+  { habit, command, captured, flags: given }: Fit,
+  leading: readonly OurFlag[],
 ): Translation {
   if (habit.kind === "none") return hint([habit.note]);
   const path = pathOf(command);
+  // Compose takes `--dry-run` before the command too, where we take it only behind.
+  const isTaken = ({ kind, name }: OurFlag) =>
+    kind === "none" && optionOf(command, name)?.required === false;
+  const before = leading.filter((flag) => !isTaken(flag));
+  const flags = [
+    ...leading.filter(isTaken).map(({ name }) => ourFlag(command, { name })),
+    ...given,
+  ];
   const kept = habit.kind === "near" ? flags.filter((flag) => carriesOver(flag, habit)) : flags;
   const refusal = objection(before) ?? objection(kept, path);
   if (refusal !== undefined) return refusal;

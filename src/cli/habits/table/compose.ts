@@ -32,8 +32,11 @@ export const compose: Tool = {
     same("pull [SERVICE...]"),
     same("config|convert", "config"),
     same("events [SERVICE...]", "events -f [SERVICE...]"),
-    same("images", "image ls"),
-    near("images SERVICE...", "image ls", "Images are listed with the services that use them."),
+    near(
+      "images [SERVICE...]",
+      "image ls",
+      "The images of all projects are listed, with the services that use them.",
+    ),
     same("volumes", "volume ls"),
     same("ls", "ns ls"),
     same("version"),

@@ -11,6 +11,7 @@ export const docker: Tool = {
   habits: [
     same("run IMAGE [COMMAND...]"),
     same("ps|ls|list", "ps"),
+    near("ps -l", "ps", "All tasks are listed."),
     same("logs SERVICE"),
     same("cp FROM TO"),
     same("exec SERVICE COMMAND..."),
