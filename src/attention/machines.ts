@@ -130,7 +130,7 @@ function warning(scene: Scene, { id, name }: ClusterNode, text: string): Finding
     severity: "warning",
     tasks: 0,
     sinceMs: onsetOf(scene, id, key)?.sinceMs,
-    cause: cause.startsWith(name) || cause.startsWith("-") ? `${cause}.` : sentence(cause),
+    cause: /^(?:this (?:machine|node)\b|-)/i.test(text) ? `${cause}.` : sentence(cause),
     remedy: sentence(remedy === "See" ? `have ${name} examined` : remedy),
     actions: [command && remedy !== "See" ? typed(`On ${name}`, command, name) : doctor(name)],
   };

@@ -44,6 +44,6 @@ async function otherFirewalls(): Promise<readonly string[]> {
   if (!rules.includes("-P INPUT DROP")) return [];
   const other = rules.includes("-j ufw-") ? "ufw" : "iptables";
   return [
-    `${other} denies by default too, and a port is open only where both let it in. Allow these in ${other}, by hand or by the daemon's --firewall-hook.`,
+    `${other} denies by default too, and a port that the proxy serves is open only where both let it in. Allow these in ${other}, by hand or by the daemon's --firewall-hook.`,
   ];
 }
