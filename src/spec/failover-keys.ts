@@ -11,7 +11,7 @@ export const xFailoverKeys: SectionRules = {
   reconnect: supported(
     choice(reconnectPolicies),
     "keep-original",
-    "Which task stays when a node that was given up comes back. `keep-newest` (the default): the replacement. `keep-original`: the one that it still runs, if that serves.",
+    "Which task stays when a node that was given up comes back. `keep-newest` (the default): the replacement. `keep-original`: the one that it still runs, if that is up to date and has served for the time of `monitor`.",
   ),
   fence: supported(
     boolean,
