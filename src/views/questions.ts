@@ -202,7 +202,7 @@ async function aboutMachine(
     return {
       title: `Remove machine ${node} for good?`,
       effect: [
-        warning("It can return only with a new token. The data of its volumes stays behind."),
+        warning("It returns only by joining with a token. The data of its volumes stays behind."),
         ...(status === "ready" ? [plain("It has to be drained first.")] : []),
       ],
       command: `skein node rm ${node}`,

@@ -16,7 +16,7 @@ export function addNodes(program: Command): void {
   client(
     node
       .command("rm")
-      .description("remove machines for good; they can return only with a new token")
+      .description("remove machines for good; they return only by joining with a token")
       .argument("<NODE...>")
       .option("--force", "also one that is gone, or still has tasks: they start elsewhere")
       .option(...yes),

@@ -90,7 +90,7 @@ export const kubectl: Tool = {
     near(
       `delete ${nodes} NODE...`,
       "node rm NODE...",
-      "A machine that is removed returns only with a new token.",
+      "A machine that is removed returns only by joining with a token.",
     ),
     near("delete SERVICE", "rm SERVICE", "A service goes together with its containers."),
     same("drain NODE", "node drain NODE"),
