@@ -238,7 +238,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     routesIndex: routes.routesIndex,
     starting,
   });
-  const warnings = await startReporting(base, {
+  const { warnings, troubles } = await startReporting(base, {
     upgrade: upgrades.news,
     meter: figures.machineMeter,
     firewall,
@@ -276,7 +276,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     tokenTime,
     pending,
     warnings: () => [...digests.warnings(), ...warnings()],
-    troubles: () => [...gossip.warnings(), ...trust.warnings(), ...firewall.warnings()],
+    troubles,
     portProblems: routes.problems,
     submit,
     events,

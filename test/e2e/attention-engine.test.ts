@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { mkdirSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -124,6 +125,23 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
     await scene.type(`echo sesame | ${command} -u deploy --password-stdin`);
     await scene.isOver(t, item);
     await scene.clear();
+  });
+
+  await t.test("the directory for a volume's exports is missing", async (t) => {
+    const exports = join(directory, "exports");
+    const volumes = { data: { "x-export": { cron: "* * * * *", directory: exports } } };
+    await scene.up("saved", { db: container(rests, { volumes: ["data:/data"] }) }, { volumes });
+    const item = await scene.tells(t, {
+      object: "node/n1",
+      reason: "node_warning",
+      severity: "warning",
+      cause: /^The last export of the volume saved_data has failed; there is no directory /,
+    });
+    await scene.examine(t, item, /^problem: n1: the last export .* There is no directory /m);
+    mkdirSync(exports);
+    await scene.isOver(t, item);
+    await scene.clear();
+    await scene.type("skein volume rm --yes saved_data");
   });
 
   await t.test("the engine does not answer", async (t) => {

@@ -49,7 +49,11 @@ export async function startReporting(
     readonly tokenTime: TokenTime;
     readonly starting: AsyncDisposableStack;
   },
-): Promise<() => readonly string[]> {
+): Promise<{
+  readonly warnings: () => readonly string[];
+  /** Those of the warnings that an examination does not find by itself. */
+  readonly troubles: () => readonly string[];
+}> {
   const { self, store, paths, settings, version, logger, signal } = base;
   const {
     runtime,
@@ -80,12 +84,15 @@ export async function startReporting(
   starting.defer(
     others.clockAheadMs.subscribe(() => parts.tokenTime.compared(others.clockAheadMs.get())),
   );
-  const warnings = () => [
+  const troubles = () => [
     ...gossip.warnings(),
     ...trust.warnings(),
     ...parts.proxy.warnings(),
     ...parts.firewall.warnings(),
     ...parts.supplies.ownWarnings(),
+  ];
+  const warnings = () => [
+    ...troubles(),
     ...namesWarnings({
       self,
       state: store.state.get(),
@@ -152,5 +159,5 @@ export async function startReporting(
       clock,
     }),
   );
-  return warnings;
+  return { warnings, troubles };
 }
