@@ -56,7 +56,7 @@ export async function noteServiceAsImage(session: Session, image: string): Promi
   const own = namesakes.find(({ namespace }) => namespace === project);
   if (own === undefined) return;
   const isInFile = (await session.projectWith?.(image)) === project;
-  const instead = isInFile ? ` For the service of the file: skein once -n ${project} ${image}` : "";
+  const instead = isInFile ? " For the service of the file, type once in the place of run." : "";
   session.note(`notice: "${image}" is taken for an image, not for the service.${instead}\n`);
   if (own.image.split(/[:@]/)[0] === image) return;
   await confirm(session, { question: `Fetch and run an image that is called "${image}"?` });

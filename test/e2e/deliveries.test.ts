@@ -116,5 +116,7 @@ await t.test(
     await skein("rollback", "app");
     t.equal(await seen(), `one both:later old:1 ours:1 ${kept}`);
     t.match((await skein("events")).stdout, /FilesKept.*: both/);
+    const restarted = await skein("restart", "-d", "app");
+    t.match(restarted.stderr, /keeps .*\.\/conf, .*\.\/site as submitted\. Only `up` brings/);
   },
 );

@@ -86,6 +86,7 @@ export async function steer(
   await eachEvenIfQueued(found, async (service) => {
     const { namespace, name } = service;
     if (action !== "stop") noteNoReplicas(session, service);
+    if (action !== "stop") noteSubmittedFiles(session, service);
     if (action === "start" && (await hasEnded(session, service))) await clear(session, service);
     const applied = await session.client.call("steerService", {
       params: { namespace, name },
@@ -154,6 +155,18 @@ function noteNoReplicas(session: Session, { namespace, name, spec }: ServiceView
   const key = `${namespace}/${name}`;
   if (spec.mode.kind === "replicated" && spec.mode.replicas === 0 && !spec.autoscale)
     session.note(`notice: ${key} has no replicas. To run one: skein scale ${key}=1\n`);
+}
+
+/** With Compose, people edit a mounted file and restart. */
+function noteSubmittedFiles(session: Session, { namespace, name, spec }: ServiceView): void {
+  const { template } = spec;
+  const paths = [template, ...(template.pod?.others ?? [])]
+    .flatMap(({ mounts }) => mounts)
+    .flatMap(({ delivery }) => (delivery?.pieces.length ? delivery.path : []));
+  if (paths.length === 0) return;
+  session.note(
+    `notice: ${namespace}/${name} keeps ${[...new Set(paths)].join(", ")} as submitted. Only \`up\` brings what you have edited since.\n`,
+  );
 }
 
 /** Whether all of its tasks have, by themselves. Says where else a start changes nothing. */
