@@ -100,6 +100,6 @@ async function failedTasks(
   const { namespace, name } = service;
   const key = `${namespace}/${name}`;
   const reasons = (await whatFailed(session, service, told)).map((text) => `\n  ${text}`);
-  const what = `The tasks of ${name} do not start, or do not stay up. The cluster goes on trying. See: skein logs ${key}, skein ps ${key}`;
+  const what = `The tasks of ${name} do not start, or do not stay up. The cluster goes on trying. See: skein ps ${key}; for what has started: skein logs ${key}`;
   return new ServiceError(name, "failed", what + reasons.join(""));
 }

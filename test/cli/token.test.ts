@@ -31,7 +31,11 @@ async function create(
       said.stderr += text;
     },
   });
-  await createToken(session, { role: "node", ttl: "24h", ...options }, isTerminal);
+  await createToken(
+    session,
+    { role: "node", ttl: "24h", version: "1.2.3", ...options },
+    isTerminal,
+  );
   return said;
 }
 
@@ -48,7 +52,10 @@ t.test("a script gets a token for any number of machines, and nothing beside it"
 t.test("a person gets the command for the next machine, good for that one", async (t) => {
   const said = await create({}, { isTerminal: true });
   t.strictSame(said.asked, { role: "node", ttlMs, uses: 1 });
-  t.match(said.stderr, /join another machine with \(good for 1 machine\):\n {2}SKEIN_TOKEN=/);
+  t.match(
+    said.stderr,
+    /good for 1 machine.*\n {2}sudo npx -y \.\/skein-1\.2\.3\.tgz install --join a:1 --token skein1_x\n.*\n {2}SKEIN_TOKEN=/,
+  );
   t.strictSame((await create({ uses: "3" }, { isTerminal: true })).asked, {
     ...{ role: "node", ttlMs, uses: 3 },
   });

@@ -101,13 +101,11 @@ const nothingListed = `skein status --json >status && grep -q '"attention": \\[\
 t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, async (t) => {
   await using machines = new DebianMachines();
   const [a, b] = [await machines.add("a"), await machines.add("b")];
-  for (const machine of [a, b]) await machine.copy(await packed(), "/root/skein.tgz");
-  await a.must("npx -y ./skein.tgz install && docker volume create team-files");
-  const addressOf = (machine: DebianMachine) =>
-    machine.must("ip -o -4 address show eth0 | awk '{ print $4 }'");
-  const [seed] = (await addressOf(a)).split("/");
-  const token = await a.must("skein token create");
-  await b.must(`npx -y ./skein.tgz install --join ${seed}:7946 --token ${token}`);
+  const file = `skein-${manifest.version}.tgz`;
+  for (const machine of [a, b]) await machine.copy(await packed(), `/root/${file}`);
+  await a.must(`npx -y ./${file} install && docker volume create team-files`);
+  const told = await a.must("script -qec 'skein token create' /dev/null");
+  await b.must(/sudo npx [^\r\n]+/.exec(told)?.[0] ?? "false");
 
   await t.test("a file was copied from a web page", async (t) => {
     const copied = `\`\`\`yaml${oddProject.replace("image: ", "image:\u00a0")}\n\`\`\``;
@@ -129,7 +127,7 @@ t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, as
   });
 
   await t.test("a machine gets another address", async (t) => {
-    const before = await addressOf(b);
+    const before = await b.must("ip -o -4 address show eth0 | awk '{ print $4 }'");
     const after = before.replace(/\d+(?=\/)/, "200");
     await b.must(`ip address del ${before} dev eth0 && ip address add ${after} dev eth0`);
     await a.eventually(`skein node ls | grep -E '^b .*ready' | grep -F ${after.split("/")[0]}`);

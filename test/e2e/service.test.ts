@@ -201,7 +201,7 @@ t.test(
       stderr: /has not left.*shop_data/s,
     });
     t.match(JSON.parse(await a.must("skein node inspect a --json")), { eligibility: "active" });
-    await a.must("skein rm shop/db; skein uninstall --yes");
+    t.match(await a.must("skein rm shop/db; skein uninstall --yes"), /move \/var\/lib\/skein away/);
     t.match(JSON.parse(await b.must("skein node ls --json", "ann")), {
       0: { name: "b" },
       length: 1,

@@ -40,7 +40,8 @@ function unlessUnknown(error: unknown): readonly string[] {
   if (codeOf(error) === "ENOTFOUND" || codeOf(error) === "ENODATA") return [];
   throw new CertificateError("setup", {
     cause: `The name cannot be looked up (${codeOf(error) ?? messageOf(error)})`,
-    remedy: "See to the DNS of the machines. A cluster without a way out takes --issuer local.",
+    remedy:
+      "See to the DNS of the leader, or give all daemons an --issuer-resolver. A cluster without a way out takes --issuer local.",
   });
 }
 

@@ -30,7 +30,7 @@ const maxTtlMs = 365 * 86_400_000;
  */
 export async function createToken(
   session: Session,
-  options: TokenOptions,
+  options: TokenOptions & { readonly version: string },
   isTerminal = process.stdout.isTTY === true && process.stderr.isTTY === true,
 ): Promise<void> {
   const { name } = options;
@@ -67,9 +67,14 @@ export async function createToken(
   // What a script writes on stderr is kept in its log.
   if (created.joinCommand === "" || !isForPerson) return;
   const machines = uses === undefined ? "any number of machines" : counted(uses, "machine");
-  session.note(`join another machine with (good for ${machines}):\n  ${created.joinCommand}\n`);
-  const flags = `--join ${created.joinCommand.split(" ").at(-1)} --token ${created.token}`;
-  session.note(`or, to run it as a service, add to its install command:\n  ${flags}\n`);
+  const address = created.joinCommand.split(" ").at(-1);
+  const lines = [
+    `join another machine with (good for ${machines}), beside a copy of the package:`,
+    `  sudo npx -y ./skein-${options.version}.tgz install --join ${address} --token ${created.token}`,
+    "or, where Skein is installed and you run the daemon yourself:",
+    `  ${created.joinCommand}`,
+  ];
+  session.note(`${lines.join("\n")}\n`);
 }
 
 export function ttlOf(text: string): number {
