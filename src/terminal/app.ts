@@ -100,7 +100,7 @@ export class App {
     const isOld = live.link.kind === "cut_off" && live.link.asOfMs !== undefined;
     const isReadOnly = this.#rights.isReadOnly || this.role === "viewer";
     return [
-      titleLine(live, { namespace, isReadOnly }, width),
+      titleLine(live, { namespace, isReadOnly, figures: here.feeds.knownFigures }, width),
       placeLine(here, sheet.count, width),
       ...(rows < 12 ? [] : [[]]),
       ...Array.from({ length: this.#window.height }, (_, y) =>

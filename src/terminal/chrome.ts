@@ -2,6 +2,7 @@ import {
   bindings,
   clusterName,
   crumbsOf,
+  type FigureIndex,
   type Live,
   linkText,
   titleOf,
@@ -22,10 +23,15 @@ export function titleLine(
   {
     namespace,
     isReadOnly,
-  }: { readonly namespace: string | undefined; readonly isReadOnly: boolean },
+    figures,
+  }: {
+    readonly namespace: string | undefined;
+    readonly isReadOnly: boolean;
+    readonly figures: FigureIndex | undefined;
+  },
   width: number,
 ): Line {
-  const { text, tone } = titleOf(live);
+  const { text, tone } = titleOf(live, figures);
   const left = [
     bold(clusterName(live.mirror)),
     span(namespace ? ` (only ${namespace})` : ""),
@@ -35,10 +41,12 @@ export function titleLine(
   ];
   const right = [quiet(isReadOnly ? "read-only, " : ""), said(linkText(live))];
   const totals = totalsOf(live.mirror).map(({ figure, what }) => [span(figure), quiet(` ${what}`)]);
+  const [worst] = figures?.failing ?? [];
+  const failing = worst ? [[span(worst.join(": "), "broken")]] : [];
   const room = width - lengthOf(left) - lengthOf(right) - 2;
   if (room < -3) return left;
   return apart(
-    room < 0 ? left.slice(0, -1) : [...left, ...asManyAs(totals, room, 3)],
+    room < 0 ? left.slice(0, -1) : [...left, ...asManyAs([...failing, ...totals], room, 3)],
     right,
     width,
   );

@@ -77,6 +77,11 @@ export class Feeds {
     return told ?? new FigureIndex();
   }
 
+  /** What {@link figures} has told, in a place that asks for them. */
+  get knownFigures(): FigureIndex | undefined {
+    return this.#feeds.get("figures")?.value as FigureIndex | undefined;
+  }
+
   history(object: string): FigureHistory | undefined {
     return this.polled(
       "figures of the past",

@@ -1,4 +1,5 @@
 import type { EventView, LiveNode, LiveService, LiveTask } from "../api/index.ts";
+import type { Mirror } from "./mirror.ts";
 import { machineState, serviceState, taskState } from "./words.ts";
 
 /**
@@ -27,8 +28,13 @@ export function filterOf(typed: string): (text: string) => boolean {
 
 /** What a filter looks at in each kind of row. */
 export const searched = {
-  service: (service: LiveService): string =>
-    [service.id, service.image, serviceState(service, 0).note.text, ...service.endpoints].join(" "),
+  service: (service: LiveService, mirror: Mirror): string =>
+    [
+      service.id,
+      service.image,
+      serviceState(service, mirror, 0).note.text,
+      ...service.endpoints,
+    ].join(" "),
   task: (task: LiveTask): string =>
     `${task.namespace}/${task.name} ${taskState(task, undefined).text} ${task.node} ${task.message}`,
   machine: (node: LiveNode): string =>

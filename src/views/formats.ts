@@ -25,6 +25,11 @@ export const cpuText: (millis: Figure) => string = known((millis) =>
   (millis / 1_000).toFixed(millis < 9_995 ? 2 : 1),
 );
 
+/** The same in a view, where `0.00` would say that nothing runs. */
+export const cpuUseText: (millis: Figure) => string = known((millis) =>
+  millis < 5 ? "<0.01" : cpuText(millis),
+);
+
 /** Of what is reserved, or there: `0.5`, `4`. */
 export const coresText: (millis: Figure) => string = known((millis) =>
   String(Math.round(millis / 10) / 100),

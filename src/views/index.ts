@@ -3,6 +3,7 @@
  * It runs in a browser, too: of the API it takes types only.
  */
 
+export { mergedFindings, needsOf } from "./causes.ts";
 export {
   type Change,
   changeKinds,
@@ -20,6 +21,7 @@ export {
   clockText,
   coresText,
   cpuText,
+  cpuUseText,
   durationText,
   imageText,
   latencyText,
@@ -38,10 +40,17 @@ export { type LogLine, LogLines } from "./log-lines.ts";
 export { Mirror, newestFirst } from "./mirror.ts";
 export { logObject, objectName, paramsOf, serviceOf, taskObject } from "./objects.ts";
 export { crumbsOf, type Place, placeOfObject, placeOfTask, taskAt } from "./places.ts";
-export { FigureIndex, figuresEveryMs, type Polled, poll, pollFigures } from "./polling.ts";
+export {
+  FigureIndex,
+  failedShare,
+  figuresEveryMs,
+  type Polled,
+  poll,
+  pollFigures,
+} from "./polling.ts";
 export { type Question, questionOf } from "./questions.ts";
 export { keepTrying, type Lasting } from "./retry.ts";
-export { SortedRows } from "./sorted-rows.ts";
+export { byName, SortedRows } from "./sorted-rows.ts";
 export {
   clusterName,
   firstService,
@@ -54,11 +63,15 @@ export {
   marks,
   marksOf,
   mostMarks,
+  namesText,
   type Phrase,
   serviceState,
   type TaskState,
   type Tone,
   taskState,
+  tasksText,
   titleOf,
   totalsOf,
+  troubleFirst,
+  unplacedText,
 } from "./words.ts";

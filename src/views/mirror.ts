@@ -8,12 +8,15 @@ import type {
   LiveTask,
   WatchDocument,
 } from "../api/index.ts";
-import { serviceOf } from "./objects.ts";
+import { isGivenUp, serviceOf } from "./objects.ts";
 import { byName, byText, GroupedRows, type Order, type Rows, SortedRows } from "./sorted-rows.ts";
 
+/** What is to stop comes last in its service, and what is given up last of all. */
 const taskOrder: Order<LiveTask> = (a, b) =>
+  Number(isGivenUp(a)) - Number(isGivenUp(b)) ||
   byText(a.namespace, b.namespace) ||
   byText(a.service, b.service) ||
+  byText(a.desired, b.desired) ||
   a.slot - b.slot ||
   byName(a.name, b.name) ||
   byText(a.createdAt, b.createdAt);

@@ -1,10 +1,20 @@
 import type { LiveTask } from "../api/index.ts";
 
-/** The names by which routes know things. */
+/** The names by which routes know things, and what tells kinds of tasks apart. */
 
 /** `shop/web`. */
 export function serviceOf({ namespace, service }: Pick<LiveTask, "namespace" | "service">): string {
   return `${namespace}/${service}`;
+}
+
+/** It should run, and its machine does not say whether it does. */
+export function isUnheard({ desired, status }: LiveTask): boolean {
+  return desired === "running" && status === "unknown";
+}
+
+/** Nobody counts on it any more, and its machine cannot say that it has ended. */
+export function isGivenUp({ desired, status }: LiveTask): boolean {
+  return desired === "stopped" && status === "unknown";
 }
 
 /** What the routes of a service take. */

@@ -38,7 +38,9 @@ export function taskAt(
   ofService: readonly LiveTask[],
 ): LiveTask | undefined {
   return (
-    ofService.find((task) => task.id === id) ?? ofService.findLast((task) => task.name === name)
+    ofService.find((task) => task.id === id) ??
+    ofService.findLast((task) => task.name === name && task.desired === "running") ??
+    ofService.findLast((task) => task.name === name)
   );
 }
 

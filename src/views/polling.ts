@@ -1,5 +1,7 @@
 import type { Figures, FiguresView, LiveTask } from "../api/index.ts";
 import { messageOf } from "../kernel/index.ts";
+import { percentText } from "./formats.ts";
+import { objectName } from "./objects.ts";
 import type { Lasting } from "./retry.ts";
 
 /** Machines measure so often. */
@@ -32,15 +34,33 @@ export async function poll<T>(
   }
 }
 
+/** In per cent; unknown without requests. */
+export function failedShare(failures?: number | null, requests?: number | null): number | null {
+  return requests && typeof failures === "number" ? (100 * failures) / requests : null;
+}
+
 /** The newest figures, by what they are of. Without an answer none is known. */
 export class FigureIndex {
   readonly #rows: ReadonlyMap<string, Figures>;
   /** Machines whose share is missing. */
   readonly unreachable: readonly string[];
+  /** Of `shop/web`, `9% of requests fail`: where it is one in a hundred or more, the worst first. */
+  readonly failing: ReadonlyMap<string, string>;
 
   constructor(view?: FiguresView) {
     this.#rows = new Map(view?.rows.map((row) => [row.taskId ?? row.object, row]));
     this.unreachable = view?.unreachable ?? [];
+    this.failing = new Map(
+      view?.rows
+        .filter(({ object }) => object.startsWith("service/"))
+        .map(({ object, failuresPerSecond, requestsPerSecond }) => ({
+          service: objectName(object),
+          share: failedShare(failuresPerSecond, requestsPerSecond) ?? 0,
+        }))
+        .filter(({ share }) => share >= 1)
+        .sort((a, b) => b.share - a.share)
+        .map(({ service, share }) => [service, `${percentText(share)} of requests fail`]),
+    );
   }
 
   /** `service/shop/web`, `node/n1` or `route/shop.example/api`. */

@@ -47,13 +47,24 @@ export async function questionOf(change: Change, asking: Asking): Promise<Questi
   return {
     ...question,
     label: changeKinds[change.kind].label,
-    effect: [...(waits ? [warning("It waits until there is a quorum.")] : []), ...question.effect],
+    effect: [
+      ...(waits ? [warning("It waits until there is a quorum.")] : []),
+      ...("service" in change ? queuedFor(change.service, asking.mirror) : []),
+      ...question.effect,
+    ],
     perform: (signal) =>
       send(signal).then(
         () => done,
         (error: unknown) => (codeOf(error) === "queued" ? messageOf(error) : Promise.reject(error)),
       ),
   };
+}
+
+/** A question is made of what is agreed, which these will have changed by then. */
+function queuedFor(service: string, { intents }: Mirror): readonly Phrase[] {
+  return intents.all
+    .filter(({ state, services }) => state === "waiting" && services.includes(service))
+    .map(({ change }) => warning(`"${change}" waits already, and is not counted in here.`));
 }
 
 async function draftOf(change: Change, asking: Asking): Promise<Draft> {

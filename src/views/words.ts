@@ -1,15 +1,19 @@
 import type { LiveNode, LiveService, LiveTask } from "../api/index.ts";
 import { counted } from "../kernel/index.ts";
+import { loopingTasks } from "./causes.ts";
 import { clockText } from "./formats.ts";
 import type { Live } from "./live.ts";
 import type { Mirror } from "./mirror.ts";
+import { isGivenUp, isUnheard } from "./objects.ts";
+import type { FigureIndex } from "./polling.ts";
+import { byName } from "./sorted-rows.ts";
 
 /** Colour says only "look here": every state has a word, too. */
 export type Tone = "plain" | "quiet" | "good" | "warning" | "broken";
 export type Phrase = { readonly text: string; readonly tone: Tone };
 
 /** The answer to "is all well?". What was true when the line broke is not told as true now. */
-export function titleOf({ condition, mirror, link }: Live): Phrase {
+export function titleOf({ condition, mirror, link }: Live, figures?: FigureIndex): Phrase {
   if (condition === "connecting") return { text: "Connecting", tone: "quiet" };
   if (link.kind === "cut_off") {
     return { text: link.asOfMs === undefined ? "No answer" : "Cut off", tone: "warning" };
@@ -21,6 +25,8 @@ export function titleOf({ condition, mirror, link }: Live): Phrase {
   }
   if (condition === "no_quorum") return { text: "No quorum", tone: "warning" };
   if (condition === "empty") return { text: "Nothing runs yet", tone: "plain" };
+  // Attention is made without figures.
+  if (figures?.failing.size) return { text: "Nothing needs you", tone: "warning" };
   return { text: "All is well", tone: "good" };
 }
 
@@ -46,21 +52,40 @@ export function clusterName({ cluster }: Mirror): string {
 }
 
 /** Below the title: `33 of 36` `tasks run`. */
-export function totalsOf({
-  services,
-  nodes,
-  cluster,
-}: Mirror): readonly { readonly figure: string; readonly what: string }[] {
+export function totalsOf(
+  mirror: Mirror,
+): readonly { readonly figure: string; readonly what: string }[] {
+  const { services, nodes, cluster } = mirror;
   if (cluster === undefined) return [];
   const sum = (of: (service: LiveService) => number) =>
     services.all.reduce((total, service) => total + of(service), 0);
-  const running = sum((service) => Math.min(service.running, service.desired));
+  const running = sum((service) => Math.min(steadyOf(service, mirror), service.desired));
+  const wanted = sum(({ desired }) => desired);
   const ready = nodes.all.filter(({ status }) => status === "ready").length;
   return [
-    { figure: `${running} of ${sum(({ desired }) => desired)}`, what: "tasks run" },
+    ...(wanted === 0 ? [] : [{ figure: `${running} of ${wanted}`, what: "tasks run" }]),
     { figure: `${ready} of ${nodes.all.length}`, what: "machines answer" },
     { figure: `${cluster.quorum.votersAlive} of ${cluster.quorum.voters}`, what: "voters" },
   ];
+}
+
+/** `19 tasks, 4 given up, 2 have no place`, of tasks in the mirror's order. */
+export function tasksText(tasks: readonly LiveTask[], unplaced: number): string {
+  const kept = tasks.findLastIndex((task) => !isGivenUp(task)) + 1;
+  return [
+    counted(kept, "task"),
+    ...(kept < tasks.length ? [`${tasks.length - kept} given up`] : []),
+    ...(unplaced > 0 ? [unplacedText(unplaced)] : []),
+  ].join(", ");
+}
+
+export function unplacedText(count: number): string {
+  return `${count} ${count === 1 ? "has" : "have"} no place`;
+}
+
+/** `n2, n10`. */
+export function namesText(names: Iterable<string>): string {
+  return [...names].sort(byName).join(", ");
 }
 
 /** One for each task, with its word in a legend. */
@@ -81,6 +106,7 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
   const fails = (text: string): TaskState => ({ mark: "fails", text, tone: "broken" });
   const rests = (text: string): TaskState => ({ mark: "rests", text, tone: "quiet" });
   if (status === "completed") return rests(task.run === null ? "completed" : "succeeded");
+  if (isGivenUp(task)) return rests("given up");
   if (desired === "stopped") return rests(status === "running" ? "draining" : status);
   if (status === "failed" || status === "unknown") return fails(status);
   if (status === "stopping") return rests(status);
@@ -100,49 +126,79 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
 export const mostMarks = 24;
 
 /** Of the tasks that should run, and of those that have no place. */
-export function marksOf(service: LiveService, tasks: readonly LiveTask[]): readonly Mark[] {
-  const shown = tasks
+export function marksOf(service: LiveService, mirror: Mirror): readonly Mark[] {
+  const looping = new Set(loopingTasks(service, mirror));
+  const shown = mirror
+    .tasksOf(service.id)
     .filter(({ desired, run, status }) => {
       const isPast = run !== null && (status === "completed" || status === "failed");
       return desired === "running" && !isPast;
     })
-    .map((task) => taskState(task, service).mark);
+    .map((task) => (looping.has(task) ? "fails" : taskState(task, service).mark));
   const all = [...shown, ...Array<Mark>(service.unplaced).fill("unplaced")];
   return all.length === 0 ? ["rests"] : all;
+}
+
+/** How many run, without those that are about to end again. */
+function steadyOf(service: LiveService, mirror: Mirror): number {
+  const brief = loopingTasks(service, mirror).filter(
+    (task) => taskState(task, undefined).mark === "runs",
+  );
+  return Math.max(0, service.running - brief.length);
 }
 
 /** `4`, or `1 of 3`; and what else is to be said: `2 have no place`. Either may be empty. */
 export function serviceState(
   service: LiveService,
+  mirror: Mirror,
   nowMs: number,
 ): { readonly count: Phrase; readonly note: Phrase } {
-  const { running, desired, unplaced } = service;
-  const note = noteOf(service, nowMs);
+  const { desired } = service;
+  const running = steadyOf(service, mirror);
+  const note = noteOf(service, mirror, nowMs);
   if (desired === 0 && running === 0) return { count: { text: "", tone: "quiet" }, note };
   if (running >= desired) return { count: { text: String(running), tone: "plain" }, note };
-  const tone = unplaced > 0 ? "broken" : "warning";
+  const tone = note.tone === "broken" || isDown(service, mirror) ? "broken" : "warning";
   return { count: { text: `${running} of ${desired}`, tone }, note };
 }
 
-function noteOf(service: LiveService, nowMs: number): Phrase {
+/** None runs, and not because they are only starting. */
+function isDown(service: LiveService, mirror: Mirror): boolean {
+  return service.running === 0 && marksOf(service, mirror).includes("fails");
+}
+
+function noteOf(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
   const { unplaced, rollout, pauseCause, running, updated, desired, mode, nextDueAt } = service;
   const quiet = (text: string): Phrase => ({ text, tone: "quiet" });
-  if (unplaced > 0) {
-    return { text: `${unplaced} ${unplaced === 1 ? "has" : "have"} no place`, tone: "broken" };
-  }
+  if (unplaced > 0) return { text: unplacedText(unplaced), tone: "broken" };
   if (service.isStopped) return quiet(service.stopping > 0 ? "stopping" : "stopped");
   if (rollout === "paused") {
     return { text: pauseCause === "canary" ? "canary waits" : "update paused", tone: "warning" };
+  }
+  const [worst] = mirror.attentionOf(`service/${service.id}`);
+  if (worst?.severity === "broken") {
+    return { text: worst.reason === "crash_loop" ? "keeps ending" : "needs you", tone: "broken" };
   }
   if (updated < running) return { text: `updating, ${updated} of ${desired} new`, tone: "plain" };
   if (rollout === "rolled_back") return { text: "update rolled back", tone: "warning" };
   if (service.isAsleep) return quiet("asleep");
   if (nextDueAt !== null) return quiet(`next run ${clockText(nextDueAt, nowMs).slice(0, -3)}`);
   if (mode.endsWith("-job")) return quiet(desired === 0 ? "job, not running" : "job");
-  if (running < desired) return { text: `${desired - running} not running`, tone: "warning" };
+  if (running < desired) return shortfallOf(service, mirror);
   if (service.completed > 0) return quiet(`${service.completed} completed`);
   if (mode === "global") return quiet("one on every machine");
   return quiet(desired === 0 ? "no replicas" : "");
+}
+
+/** Of a task on a silent machine nobody knows that it does not run. */
+function shortfallOf(service: LiveService, mirror: Mirror): Phrase {
+  const missing = service.desired - service.running;
+  const unheard = Math.min(missing, mirror.tasksOf(service.id).filter(isUnheard).length);
+  const parts = [
+    ...(unheard > 0 ? [`${unheard} not heard from`] : []),
+    ...(unheard < missing ? [`${missing - unheard} not running`] : []),
+  ];
+  return { text: parts.join(", "), tone: isDown(service, mirror) ? "broken" : "warning" };
 }
 
 export function machineState({ status, eligibility, tasks }: LiveNode): Phrase {
@@ -154,15 +210,27 @@ export function machineState({ status, eligibility, tasks }: LiveNode): Phrase {
 }
 
 /** For "only trouble". */
-export function isServiceTroubled(service: LiveService, mirror: Mirror): boolean {
+export function isServiceTroubled(
+  service: LiveService,
+  mirror: Mirror,
+  figures: FigureIndex,
+): boolean {
   return (
-    service.running < service.desired || mirror.attentionOf(`service/${service.id}`).length > 0
+    service.running < service.desired ||
+    figures.failing.has(service.id) ||
+    mirror.attentionOf(`service/${service.id}`).length > 0
   );
 }
 
 export function isTaskTroubled(task: LiveTask): boolean {
   const { mark } = taskState(task, undefined);
   return mark === "fails" || mark === "starts";
+}
+
+/** For an account of tasks: those in trouble first, those that are to stop last. */
+export function troubleFirst(a: LiveTask, b: LiveTask): number {
+  const rank = (task: LiveTask) => (task.desired === "stopped" ? 2 : Number(!isTaskTroubled(task)));
+  return rank(a) - rank(b);
 }
 
 export function isMachineTroubled(node: LiveNode, mirror: Mirror): boolean {

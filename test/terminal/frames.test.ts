@@ -140,11 +140,32 @@ t.test("a service shows its past as sparklines, with the moment of its change", 
   t.match(
     await viewer.type(":web\r"),
     `The last 50s
-  requests/s      70  ▂▃▅██  max 80
-  failures/s       0  ▁▁▁█▁  max 4
+  requests/s     182  ▂▃▅██  max 80
+  failures/s       -  ▁▁▁█▁  max 4
                          ↑ changed
 `,
   );
+});
+
+t.test("all is not well while requests fail, and only trouble keeps that service", async (t) => {
+  const viewer = new Viewer(t);
+  const rows = Object.entries({ api: 0.5, web: 9 }).map(([name, failuresPerSecond]) => ({
+    ...{ object: `service/shop/${name}`, requestsPerSecond: 100, failuresPerSecond },
+  }));
+  viewer.daemon.answers["listFigures"] = { rows, unreachable: [] };
+  const frame = await viewer.tell("snapshot", { services: put(service("api"), service("web")) });
+  t.match(frame, /^prod {2}Nothing needs you {3}shop\/web: 9% of requests fail/);
+  const troubled = await viewer.type("\x1a");
+  t.match(troubled, /shop\/web .* 9% of requests fail/);
+  t.notMatch(troubled, "shop/api");
+});
+
+t.test("logs that cannot be reached are not called empty", async (t) => {
+  const viewer = await before(t);
+  t.match(await viewer.type("6"), "No line so far.");
+  viewer.daemon.send("logs", logged("", 1, { stream: "missing", node: "n2" }));
+  t.match(await viewer.look(), "is missing: n2");
+  t.notMatch(await viewer.look(), "No line");
 });
 
 t.test("before an answer, without one, and cut off, the view says so", async (t) => {

@@ -1,7 +1,16 @@
 import t from "tap";
 import { ApiError } from "../../src/api/index.ts";
 import { type Change, questionOf } from "../../src/views/index.ts";
-import { mirrorOf, node, nothingWouldChange, put, ScriptedDaemon, service, task } from "./rows.ts";
+import {
+  mirrorOf,
+  node,
+  nothingWouldChange,
+  now,
+  put,
+  ScriptedDaemon,
+  service,
+  task,
+} from "./rows.ts";
 
 const { signal } = new AbortController();
 const mirror = mirrorOf({
@@ -92,6 +101,23 @@ t.test("the effect leaves out what happens without the change, too", async (t) =
     effect.map(({ text }) => text),
     ["shop/jobs: 1 task starts on n3.", "shop/web: 1 task stops on n5."],
     "what gets the freed room is told; an update and a lost machine are not",
+  );
+});
+
+t.test("a question warns of a change of the same service that waits", async (t) => {
+  const waiting = (number: number, of: string) => ({
+    ...{ id: String(number), number, node: "n1", change: `scale ${of}=8`, services: [of] },
+    ...{ author: "local", takenAt: now, state: "waiting" as const, message: "" },
+  });
+  const { client } = asking({ whatIf: nothingWouldChange }).daemon;
+  const intents = put(waiting(1, "shop/api"), waiting(2, "shop/web"));
+  const { effect } = await questionOf(
+    { kind: "scale", service: "shop/web", replicas: 2 },
+    { client, mirror: mirrorOf({ services: put(service("web")), intents }), signal },
+  );
+  t.strictSame(
+    effect.filter(({ tone }) => tone === "warning").map(({ text }) => text),
+    ['"scale shop/web=8" waits already, and is not counted in here.'],
   );
 });
 

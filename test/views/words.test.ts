@@ -3,23 +3,31 @@ import type { LiveService, LiveTask } from "../../src/api/index.ts";
 import {
   bindings,
   cpuText,
+  cpuUseText,
   destinations,
   filterOf,
   imageText,
   marksOf,
+  namesText,
   placeOfObject,
   rateText,
   serviceState,
   sizeText,
+  taskAt,
   taskState,
+  tasksText,
+  totalsOf,
+  troubleFirst,
   verbOf,
 } from "../../src/views/index.ts";
-import { mirrorOf, node, put, service, task } from "./rows.ts";
+import { attention, mirrorOf, node, put, service, task } from "./rows.ts";
 
 t.test("figures are short, and what is not known is a dash", async (t) => {
   const sizes = [null, 0, 999, 1_000, 1_536, 96 * 2 ** 20, 1_023 * 2 ** 20, 2 ** 42];
   t.equal(sizes.map(sizeText).join(" "), "- 0B 999B 1K 1.5K 96M 1G 4T");
   t.equal([undefined, 0, 20, 1_500, 12_000].map(cpuText).join(" "), "- 0.00 0.02 1.50 12.0");
+  t.equal([null, 0, 4, 20].map(cpuUseText).join(" "), "- <0.01 <0.01 0.02");
+  t.equal(namesText(["n10", "n3", "n2"]), "n2, n3, n10");
   t.equal([0, 0.01, 0.44, 182.4, 1_234].map(rateText).join(" "), "0 <0.1 0.4 182 1.2k");
   const digest = `@sha256:${"a".repeat(64)}`;
   t.equal(imageText(`host:5000/web:2${digest}`), "host:5000/web:2");
@@ -37,6 +45,7 @@ t.test("a task has a mark and a word", async (t) => {
     [{ status: "starting", restarts: 3 }, "fails restarting"],
     [{ status: "unknown" }, "fails unknown"],
     [{ desired: "stopped" }, "rests draining"],
+    [{ desired: "stopped", status: "unknown" }, "rests given up"],
     [{ status: "completed", run: 4 }, "rests succeeded"],
   ];
   for (const [more, expected] of cases) {
@@ -46,7 +55,11 @@ t.test("a task has a mark and a word", async (t) => {
   const rolledBack = service("web", { revision: 3 });
   t.equal(taskState(task("web.1"), rolledBack).mark, "runs", "a roll-back makes it current again");
   const tasks = [task("web.1"), task("web.2", { desired: "stopped" })];
-  t.strictSame(marksOf(service("web", { unplaced: 2 }), tasks), ["runs", "unplaced", "unplaced"]);
+  t.strictSame(marksOf(service("web", { unplaced: 2 }), mirrorOf({ tasks: put(...tasks) })), [
+    "runs",
+    "unplaced",
+    "unplaced",
+  ]);
 });
 
 t.test("a service's state is a count and a note", async (t) => {
@@ -60,10 +73,68 @@ t.test("a service's state is a count and a note", async (t) => {
     [{ desired: 0, isAsleep: true }, "|asleep"],
   ];
   for (const [more, expected] of cases) {
-    const { count, note } = serviceState(service("web", more), 0);
+    const { count, note } = serviceState(service("web", more), mirrorOf({}), 0);
     t.equal(`${count.text}|${note.text}`, expected);
   }
 });
+
+t.test("of a task on a silent machine it is not said that it does not run", async (t) => {
+  const said = (...statuses: LiveTask["status"][]) => {
+    const tasks = statuses.map((status, at) => task(`web.${at + 1}`, { status }));
+    const running = statuses.filter((status) => status === "running").length;
+    const web = service("web", { running, updated: running });
+    const { count, note } = serviceState(web, mirrorOf({ tasks: put(...tasks) }), 0);
+    return `${count.tone}: ${note.text}`;
+  };
+  t.equal(said("running", "unknown"), "warning: 1 not heard from");
+  t.equal(said("unknown", "unknown"), "broken: 2 not heard from");
+  t.equal(said("unknown", "preparing"), "broken: 1 not heard from, 1 not running");
+  t.equal(said("failed", "failed"), "broken: 2 not running");
+  t.equal(said("preparing", "preparing"), "warning: 2 not running");
+});
+
+t.test("a service that is broken does not look well while its tasks run", async (t) => {
+  const web = service("web");
+  const broken = (reason: "crash_loop" | "certificate") =>
+    mirrorOf({
+      attention: put(attention("service/shop/web", { reason })),
+      services: put(web),
+      tasks: put(task("web.1", { restarts: 1 }), task("web.2", { restarts: 6 })),
+    });
+  const looping = broken("crash_loop");
+  t.strictSame(marksOf(web, looping), ["runs", "fails"]);
+  t.strictSame(serviceState(web, looping, 0), {
+    count: { text: "1 of 2", tone: "broken" },
+    note: { text: "keeps ending", tone: "broken" },
+  });
+  t.strictSame(totalsOf(looping)[0], { figure: "1 of 2", what: "tasks run" });
+  t.match(serviceState(web, broken("certificate"), 0), {
+    count: { text: /^2$/ },
+    note: { text: "needs you", tone: "broken" },
+  });
+  t.equal(totalsOf(mirrorOf({}))[0]?.what, "machines answer", "no tasks, no total of them");
+});
+
+t.test(
+  "tasks that are not meant to run come last, and those given up are counted apart",
+  async (t) => {
+    const mirror = mirrorOf({
+      tasks: put(
+        task("api.1", { id: "lost", desired: "stopped", status: "unknown" }),
+        task("api.1"),
+        task("web.1", { desired: "stopped" }),
+        task("web.2"),
+        task("web.3", { status: "unknown" }),
+      ),
+    });
+    const ids = (tasks: readonly LiveTask[]) => tasks.map(({ id }) => id).join(" ");
+    t.equal(ids(mirror.tasks.all), "id-api.1 id-web.2 id-web.3 id-web.1 lost");
+    t.equal(tasksText(mirror.tasks.all, 2), "4 tasks, 1 given up, 2 have no place");
+    t.equal(tasksText(mirror.tasksOf("shop/web"), 0), "3 tasks");
+    t.equal(taskAt({ name: "api.1" }, mirror.tasksOf("shop/api"))?.id, "id-api.1");
+    t.equal(ids(mirror.tasksOf("shop/web").toSorted(troubleFirst)), "id-web.3 id-web.2 id-web.1");
+  },
+);
 
 t.test("a filter wants every word, in any case, and none with a !", async (t) => {
   const rows = ["shop/web n1", "shop/api n2", "blog/web (n2)"];

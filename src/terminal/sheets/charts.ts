@@ -1,6 +1,6 @@
 import type { FigureHistory, Figures } from "../../api/index.ts";
 import {
-  cpuText,
+  cpuUseText,
   durationText,
   latencyText,
   msOf,
@@ -26,7 +26,7 @@ const charts: readonly Chart[] = [
   { figure: "requestsPerSecond", label: "requests/s", text: rateText },
   { figure: "failuresPerSecond", label: "failures/s", text: rateText, unlessZero: "broken" },
   { figure: "p95Ms", label: "slowest 5%", text: latencyText },
-  { figure: "cpuMillis", label: "CPU", text: cpuText },
+  { figure: "cpuMillis", label: "CPU", text: cpuUseText },
   { figure: "throttledPercent", label: "throttled", text: percentText, unlessZero: "broken" },
   { figure: "memoryBytes", label: "memory", text: sizeText },
   {
@@ -43,7 +43,16 @@ const lead = 22;
 /** The past as far as it is known, the present at the right. A column shows its highest value. */
 export function chartRows(
   history: FigureHistory | undefined,
-  { width, changedAt }: { readonly width: number; readonly changedAt?: string },
+  {
+    width,
+    changedAt,
+    now,
+  }: {
+    readonly width: number;
+    readonly changedAt?: string;
+    /** Where the sheet has the newest figures elsewhere, too: the last step is a mean. */
+    readonly now?: Partial<Figures>;
+  },
 ): readonly Row[] {
   if (history === undefined) return [];
   const known = charts
@@ -57,7 +66,7 @@ export function chartRows(
     end - Math.min(...known.map(({ values }) => values.findIndex((each) => each !== null)));
   const perColumn = Math.ceil(steps / Math.max(8, Math.min(90, width - lead - 14)));
   const columns = Math.ceil(steps / perColumn);
-  const rows = known.map(({ label, text, values, unlessZero }) => {
+  const rows = known.map(({ figure, label, text, values, unlessZero }) => {
     const highest = Array.from({ length: columns }, (_, column) => {
       const to = end - (columns - 1 - column) * perColumn;
       const some = values.slice(Math.max(0, to - perColumn), to).filter((value) => value !== null);
@@ -65,7 +74,7 @@ export function chartRows(
     });
     return row(
       quiet(`  ${label.padEnd(11)}`),
-      span(`${text(values[end - 1]).padStart(7)}  `),
+      span(`${text(now ? now[figure] : values[end - 1]).padStart(7)}  `),
       span(sparkline(highest), unlessZero),
       quiet(`  max ${text(Math.max(...highest.map((value) => value ?? 0)))}`),
     );

@@ -1,4 +1,4 @@
-import type { Verb } from "../../views/index.ts";
+import { namesText, type Verb } from "../../views/index.ts";
 import type { Logs, LogsPlace } from "../feeds.ts";
 import { quiet, span } from "../line.ts";
 import { type LogLook, LogPane } from "../log-pane.ts";
@@ -29,7 +29,7 @@ function opened(place: LogsPlace, scene: Scene) {
 }
 
 function notesOf({ lines, broken }: Logs, { width, typedHere }: Scene): readonly Row[] {
-  const missing = `Not answering, so what their tasks printed is missing: ${[...lines.missing].join(", ")}`;
+  const missing = `Not answering, so what their tasks printed is missing: ${namesText(lines.missing)}`;
   return [broken, lines.missing.size > 0 ? missing : undefined].flatMap((text) =>
     text === undefined ? [] : sentence(span(typedHere(text), "warning"), width),
   );
@@ -39,8 +39,9 @@ function notesOf({ lines, broken }: Logs, { width, typedHere }: Scene): readonly
 export function logsSheet(place: LogsPlace, scene: Scene): Sheet {
   const { lines, notes, look } = opened(place, scene);
   const nothing = look.match === "" ? "No line so far." : `No line with "${look.match}" so far.`;
-  const rows =
-    lines.all.length === 0 ? [row(quiet(nothing))] : rowsOf(scene.visit.pane.draw(lines, look));
+  // Of logs that cannot be reached it is not known that they are empty.
+  const none = notes.length === 0 ? [row(quiet(nothing))] : [];
+  const rows = lines.all.length === 0 ? none : rowsOf(scene.visit.pane.draw(lines, look));
   return { rows: [...notes, ...rows] };
 }
 

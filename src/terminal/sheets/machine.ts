@@ -58,7 +58,10 @@ export function machineSheet(node: LiveNode, whole: Scene): Sheet {
         ),
         ...(needs.length > 0 ? [gap, ...needs] : []),
         ...(rows.length > 0 ? [gap, ...rows] : []),
-        ...chartRows(visit.feeds.history(object), scene),
+        ...chartRows(visit.feeds.history(object), {
+          width: scene.width,
+          now: figures.of(object) ?? {},
+        }),
       ],
       offers: offersOfMachine(node),
       count,

@@ -1,7 +1,7 @@
 import type { LiveNode } from "../../api/index.ts";
 import {
   coresText,
-  cpuText,
+  cpuUseText,
   type FigureIndex,
   isMachineTroubled,
   machineState,
@@ -33,7 +33,7 @@ export function loadsOf(
   return {
     cpu: {
       bar: bar(cpuMillis, cpu.reservedMillis, cpu.capacityMillis),
-      used: cpuText(cpuMillis),
+      used: cpuUseText(cpuMillis),
       reserved: `${coresText(cpu.reservedMillis)} of ${coresText(cpu.capacityMillis)}`,
     },
     memory: {

@@ -18,7 +18,7 @@ export function overviewSheet(whole: Scene): Sheet {
     const needs = visit.kept(mirror.attention.all, ({ object, cause }) => `${object} ${cause}`);
     const above = [...attentionRows(needs, scene), ...waitingRows(scene)];
     const { length } = mirror.services.all;
-    const services = keptServices(mirror.services.all, scene);
+    const services = keptServices(mirror.services.all, figures, scene);
     const below =
       length === 0
         ? [row(span(`${firstService.text} `), bold(firstService.command))]

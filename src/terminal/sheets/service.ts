@@ -1,5 +1,5 @@
 import type { LiveService } from "../../api/index.ts";
-import { ageText, imageText, mostMarks, serviceState } from "../../views/index.ts";
+import { ageText, imageText, mostMarks, needsOf, serviceState } from "../../views/index.ts";
 import { blank, bold, quiet, said, span } from "../line.ts";
 import { offersOfService } from "../offers.ts";
 import { facts, gap, type Row, row, type Sheet, section } from "../sheet.ts";
@@ -18,9 +18,9 @@ export function serviceSheet(service: LiveService, whole: Scene): Sheet {
   const { id, namespace, name, updatedAt } = service;
   const tasks = mirror.tasksOf(id);
   const main = (scene: Scene): Sheet => {
-    const figures = visit.feeds.figures({ of: ["tasks"], namespace, service: name });
+    const figures = visit.feeds.figures({ of: ["tasks", "services"], namespace, service: name });
     const { rows, count } = taskRows({ services: [service], tasks }, figures, scene);
-    const needs = attentionRows(mirror.attentionOf(`service/${id}`), scene);
+    const needs = attentionRows(needsOf(id, mirror), scene);
     const history = visit.feeds.history(`service/${id}`);
     // Each task is a stream: of many, logs wait until they are asked for.
     const isFew = tasks.length <= mostMarks;
@@ -29,7 +29,11 @@ export function serviceSheet(service: LiveService, whole: Scene): Sheet {
         ...headRows(service, scene),
         ...(needs.length > 0 ? [gap, ...needs] : []),
         ...(rows.length > 0 ? [gap, ...rows] : []),
-        ...chartRows(history, { width: scene.width, changedAt: updatedAt }),
+        ...chartRows(history, {
+          width: scene.width,
+          changedAt: updatedAt,
+          now: figures.of(`service/${id}`) ?? {},
+        }),
         ...section(
           "Printed last",
           isFew ? lastLines({ kind: "logs", objects: [id] }, 6, scene) : [],
@@ -47,7 +51,7 @@ export function serviceSheet(service: LiveService, whole: Scene): Sheet {
 
 function headRows(service: LiveService, scene: Scene): readonly Row[] {
   const { id, revision, image, endpoints, updatedAt } = service;
-  const { note } = serviceState(service, scene.nowMs);
+  const { note } = serviceState(service, scene.mirror, scene.nowMs);
   return [
     {
       ...row(bold(id), blank(2), ...tasksLine(service, scene), blank(2), said(note)),

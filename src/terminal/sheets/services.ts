@@ -2,7 +2,7 @@ import type { LiveService } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import {
   ageText,
-  cpuText,
+  cpuUseText,
   type FigureIndex,
   imageText,
   isServiceTroubled,
@@ -19,14 +19,22 @@ import type { Row, Sheet } from "../sheet.ts";
 import { table } from "../table.ts";
 import type { Scene } from "../visit.ts";
 
-export function keptServices(all: readonly LiveService[], { visit, mirror }: Scene) {
-  return visit.kept(all, searched.service, (service) => isServiceTroubled(service, mirror));
+export function keptServices(
+  all: readonly LiveService[],
+  figures: FigureIndex,
+  { visit, mirror }: Scene,
+) {
+  return visit.kept(
+    all,
+    (service) => searched.service(service, mirror),
+    (service) => isServiceTroubled(service, mirror, figures),
+  );
 }
 
 /** `■✗◌ 1 of 3` */
 export function tasksLine(service: LiveService, { mirror, nowMs }: Scene, room?: number): Line {
-  const { count } = serviceState(service, nowMs);
-  return [...marksLine(marksOf(service, mirror.tasksOf(service.id)), room), blank(1), said(count)];
+  const { count } = serviceState(service, mirror, nowMs);
+  return [...marksLine(marksOf(service, mirror), room), blank(1), said(count)];
 }
 
 export function serviceRows(
@@ -41,8 +49,15 @@ export function serviceRows(
     return [worst ? severityMark(worst.severity) : blank(1), quiet(` ${namespace}/`), span(name)];
   };
   const requests = (service: LiveService): Line => {
-    const { requestsPerSecond: rate = null, failuresPerSecond: failures } = of(service) ?? {};
-    return rate === null ? [] : [span(rateText(rate), failures ? "broken" : "plain")];
+    const rate = of(service)?.requestsPerSecond ?? null;
+    const tone = figures.failing.has(service.id) ? "broken" : "plain";
+    return rate === null ? [] : [span(rateText(rate), tone)];
+  };
+  const state = (service: LiveService): Line => {
+    const { note } = serviceState(service, mirror, nowMs);
+    const failing = figures.failing.get(service.id);
+    if (failing === undefined) return [said(note)];
+    return [said(note), span(note.text && ", "), span(failing, "broken")];
   };
   return table(visit.sorted(services, of), {
     width,
@@ -50,7 +65,7 @@ export function serviceRows(
     columns: [
       { heading: "  SERVICE", cell: name },
       { heading: "TASKS", cell: (each) => tasksLine(each, scene, width < 100 ? 8 : 16) },
-      { heading: "STATE", least: 20, cell: (each) => [said(serviceState(each, nowMs).note)] },
+      { heading: "STATE", least: 20, cell: state },
       { heading: "IMAGE", spare: 3, least: 20, cell: ({ image }) => [span(imageText(image))] },
       {
         heading: "REACHED AT",
@@ -63,7 +78,7 @@ export function serviceRows(
         heading: "CPU",
         spare: 6,
         side: "right",
-        cell: (each) => [span(cpuText(of(each)?.cpuMillis))],
+        cell: (each) => [span(cpuUseText(of(each)?.cpuMillis))],
       },
       {
         heading: "MEMORY",
@@ -90,8 +105,8 @@ export function servicesSheet(namespace: string | undefined, scene: Scene): Shee
   const all = scene.mirror.services.all.filter(
     (each) => each.namespace === (namespace ?? each.namespace),
   );
-  const shown = keptServices(all, scene);
   const figures = scene.visit.feeds.figures({ of: ["services"], namespace });
+  const shown = keptServices(all, figures, scene);
   return {
     rows: serviceRows(shown, figures, scene),
     count: { shown: shown.length, all: all.length },

@@ -1,7 +1,7 @@
 import type { LiveService, LiveTask } from "../../api/index.ts";
 import {
   ageText,
-  cpuText,
+  cpuUseText,
   type FigureIndex,
   isTaskTroubled,
   logObject,
@@ -104,7 +104,7 @@ function columnsOf(
       heading: "CPU",
       spare: 3,
       side: "right",
-      cell: placed((task) => cpuText(figures.ofTask(task)?.cpuMillis)),
+      cell: placed((task) => cpuUseText(figures.ofTask(task)?.cpuMillis)),
     },
     {
       heading: "MEMORY",

@@ -1,5 +1,5 @@
 import type { LiveService, PendingView, WhyView } from "../../api/index.ts";
-import { ageText, paramsOf, taskState } from "../../views/index.ts";
+import { ageText, needsOf, paramsOf, taskState, troubleFirst } from "../../views/index.ts";
 import { markOf } from "../glyphs.ts";
 import { blank, bold, flowed, quiet, said, span } from "../line.ts";
 import { offersOfService } from "../offers.ts";
@@ -30,7 +30,7 @@ export function whySheet(service: LiveService, task: string | undefined, scene: 
     { everyMs: 3_000, stamp: `${version} ${unplaced === 0}` },
   );
   const explained = answered(polled, width, (view) => {
-    const tasks = view.tasks.filter(({ name }) => name === (task ?? name));
+    const tasks = view.tasks.filter(({ name }) => name === (task ?? name)).sort(troubleFirst);
     const more = `and ${tasks.length - mostTasks} more: w on a task tells of that one`;
     const waiting = task === undefined ? view.pending : [];
     return [
@@ -46,7 +46,7 @@ export function whySheet(service: LiveService, task: string | undefined, scene: 
       ),
     ];
   });
-  const rows = [...attentionRows(mirror.attentionOf(`service/${id}`), scene), ...explained];
+  const rows = [...attentionRows(needsOf(id, mirror), scene), ...explained];
   return { rows: rows[0] === gap ? rows.slice(1) : rows, offers: offersOfService(id, mirror) };
 }
 
@@ -90,16 +90,16 @@ function placedRows(
 ): readonly Row[] {
   const { name, node, revision, restarts, throttledPercent: throttled } = task;
   const state = taskState(task, service);
-  const where = ` on ${node} for ${ageText(task.createdAt, scene.nowMs)}, revision ${revision}`;
+  const where = ` on ${node}, ${ageText(task.createdAt, scene.nowMs)} old, revision ${revision}`;
   return [
     gap,
     row(markOf(state.mark), blank(1), bold(name), blank(2), said(state), quiet(where)),
     ...facts(
       [
+        ["says", task.message === task.stopReason ? "" : task.message],
         ["started", task.reason],
         ["there", task.placement],
         ["restarts", restarts === 0 ? "" : String(restarts)],
-        ["says", task.message === task.stopReason ? "" : task.message],
         [
           "throttled",
           throttled === undefined ? "" : `${throttled} % of the time, by its CPU limit`,

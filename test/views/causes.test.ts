@@ -1,0 +1,38 @@
+import t from "tap";
+import type { Attention } from "../../src/api/index.ts";
+import { mergedFindings, needsOf } from "../../src/views/index.ts";
+import { attention, mirrorOf, put, task } from "./rows.ts";
+
+t.test(
+  "what needs a person about a service includes why its tasks are not heard from",
+  async (t) => {
+    const tasks = put(
+      task("web.1"),
+      task("web.2", { node: "n2", status: "unknown" }),
+      task("web.3", { node: "n3", status: "unknown" }),
+      task("web.4", { node: "n4", status: "unknown", desired: "stopped" }),
+    );
+    const told = (...all: Attention[]) =>
+      needsOf("shop/web", mirrorOf({ tasks, attention: put(...all) })).map(({ object }) => object);
+    const objects = ["node/n1", "node/n2", "node/n4", "service/shop/web"];
+    t.strictSame(told(...objects.map((each) => attention(each))), ["service/shop/web", "node/n2"]);
+    t.strictSame(told(attention("cluster", { reason: "no_quorum" })), ["cluster"]);
+    t.strictSame(told(attention("cluster", { reason: "issuer_differs" })), []);
+  },
+);
+
+t.test("findings that differ only by their machine are told once", async (t) => {
+  const findings = [
+    ...["n1", "n2", "n10"].map((name) => `Names are off on ${name}.`),
+    "The disk of n1 takes 80 ms.",
+    "The disk of n2 takes 90 ms.",
+    "n1 cannot reach n2.",
+    "n10 cannot reach n2.",
+  ].map((message) => ({ severity: "warning", message, remedy: "" }) as const);
+  const merged = mergedFindings(findings, ["n1", "n2", "n10"]);
+  t.strictSame(merged[0], { ...findings[0], alsoOn: ["n2", "n10"] });
+  t.strictSame(
+    merged.slice(1),
+    findings.slice(3).map((each) => ({ ...each, alsoOn: [] })),
+  );
+});
