@@ -23,21 +23,17 @@ import { ShellPanel } from "./shell-panel.tsx";
 export function App() {
   const page = usePage();
   const { live } = page;
+  const answer = () => titleOf(live, page.figures.get()).text;
   const { place, shell, said } = useCell(page.screen);
   useKeptCurrent();
-  useLive(({ mirror }) => [
-    mirror.cluster,
-    live.condition,
-    titleOf(live).text,
-    linkText(live).text,
-  ]);
+  useLive(({ mirror }) => [mirror.cluster, live.condition, answer(), linkText(live).text]);
   const main = useRef<HTMLElement>(null);
   const address = addressOf(place);
   useLayoutEffect(() => {
     // A screen reader goes on from the new view.
     if (history.state === "inner") main.current?.focus({ preventScroll: true });
   }, [address]);
-  const title = `${titleOf(live).text} · ${clusterName(live.mirror)}`;
+  const title = `${answer()} · ${clusterName(live.mirror)}`;
   useLayoutEffect(() => {
     document.title = title;
   }, [title]);
@@ -56,7 +52,7 @@ export function App() {
       >
         <Banner />
         {live.mirror.cluster === undefined ? (
-          <h1>{titleOf(live).text}</h1>
+          <h1>{answer()}</h1>
         ) : (
           <View key={address} place={place} />
         )}
@@ -65,7 +61,7 @@ export function App() {
       <Overlays />
       <div role="status" class="said">
         {said && <p>{said}</p>}
-        <span class="unseen">{titleOf(live).text}</span>
+        <span class="unseen">{answer()}</span>
       </div>
     </>
   );
@@ -149,12 +145,12 @@ function Top({ place }: { readonly place: Place }) {
             )}
           </Link>
         ))}
-        {(waiting > 0 || place.kind === "waiting") && (
-          <Link to={{ kind: "waiting" }} class="waiting" isCurrent={place.kind === "waiting"}>
-            Waiting{waiting > 0 && <span class="count warning">{waiting}</span>}
-          </Link>
-        )}
       </nav>
+      {(waiting > 0 || place.kind === "waiting") && (
+        <Link to={{ kind: "waiting" }} class="waiting" isCurrent={place.kind === "waiting"}>
+          Waiting{waiting > 0 && <span class="count warning">{waiting}</span>}
+        </Link>
+      )}
       <button
         type="button"
         class="find"
@@ -187,12 +183,15 @@ function Banner() {
   useLive(() => [live.link.kind === "cut_off" && live.link.reason]);
   if (link.kind === "cut_off") {
     return (
-      <p class="banner" role="alert">
+      <div class="banner" role="alert">
         <Icon name="warning" />
-        <span>
-          <b>Cut off: {linkText(live).text}.</b> {link.reason}
-        </span>
-      </p>
+        <details>
+          <summary>
+            <b>Cut off: {linkText(live).text}.</b> <u>Why</u>
+          </summary>
+          {link.reason}
+        </details>
+      </div>
     );
   }
   // There it is among what needs a person.

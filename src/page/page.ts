@@ -47,6 +47,7 @@ export type RunShell = (
   where: {
     readonly element: HTMLElement;
     readonly onLeave: () => void;
+    readonly onOutput: () => void;
     /** Kept for screen readers too. Not as a rule: then it takes no text from a phone's keyboard. */
     readonly isSpoken: ReadableCell<boolean>;
   },

@@ -11,18 +11,26 @@ export function ShellPanel({ shell }: { readonly shell: Shell }) {
   const [isLarge, setLarge] = useState(false);
   const [isSpoken] = useState(() => new Cell(false));
   const [end, setEnd] = useState("");
+  const [hasOutput, setHasOutput] = useState(false);
+  // One that could not open has only its reason to show.
+  const isRefused = end !== "" && !hasOutput;
   useLayoutEffect(() => {
     const over = new AbortController();
     const onLeave = () => closer.current?.focus();
+    const onOutput = () => setHasOutput(true);
+    const element = holder.current as HTMLElement;
     void page
-      .runShell(shell, { element: holder.current as HTMLElement, onLeave, isSpoken }, over.signal)
+      .runShell(shell, { element, onLeave, onOutput, isSpoken }, over.signal)
       .catch(messageOf)
       .then(setEnd)
       .then(onLeave);
     return () => over.abort();
   }, []);
   return (
-    <section class={isLarge ? "shell large" : "shell"} aria-labelledby="shell-title">
+    <section
+      class={isRefused ? "shell refused" : isLarge ? "shell large" : "shell"}
+      aria-labelledby="shell-title"
+    >
       <div class="head">
         <h2 id="shell-title">
           Shell in {task.namespace}/{task.name}
@@ -35,7 +43,7 @@ export function ShellPanel({ shell }: { readonly shell: Shell }) {
           <input type="checkbox" onChange={(event) => isSpoken.set(event.currentTarget.checked)} />
           Screen reader
         </label>
-        <button type="button" class="act" onClick={() => setLarge(!isLarge)}>
+        <button type="button" class="act size" onClick={() => setLarge(!isLarge)}>
           {isLarge ? "Smaller" : "Larger"}
         </button>
         <button

@@ -54,6 +54,12 @@ export function shellTask({ live, role }: Page, subject: Subject): LiveTask | un
   );
 }
 
+function whyNoShell({ role }: Page, of: Extract<Place, { readonly service: string }>): string {
+  if (role === "viewer") return "No shell: the role viewer may not open one.";
+  if (of.kind === "task") return `No shell: ${of.name} is not known to run.`;
+  return `No shell: no task of ${of.service} is known to run.`;
+}
+
 export function placeFor(page: Page, verb: Verb, subject: Subject): Place | undefined {
   const { chosen } = page.screen.get();
   if (verb === "logs" && chosen.length > 0) return { kind: "logs", objects: chosen };
@@ -112,7 +118,7 @@ function screenAfter(page: Page, verb: Verb, subject: Subject): Partial<Screen> 
     byName: { order: "name" },
     wrap: { wraps: !wraps },
     times: { hasTimes: !hasTimes },
-    shell: task && { shell: { task } },
+    shell: task ? { shell: { task } } : ofService && { said: whyNoShell(page, ofService) },
     details: ofService && { overlay: { kind: "details", service: ofService.service } },
     mark: ofService?.kind === "task" ? { chosen: toggled(chosen, logsOf(ofService)) } : undefined,
   };

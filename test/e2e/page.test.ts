@@ -115,6 +115,12 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     for (const sentence of words) t.match(status, sentence, "as skein status says it");
     t.strictSame(await tab.barriers(), []);
 
+    await tab.press("3");
+    await page.getByText(/^\d tasks?, \d ha(s|ve) no place$/).waitFor();
+    await page.getByRole("link", { name: /shop\/web.*no place.*Why/ }).waitFor();
+    t.strictSame(await tab.barriers(), []);
+    await tab.press("1");
+
     await thing.getByRole("link", { name: "Why" }).click();
     const verdict = page.locator(".verdicts li", { hasText: /n2.*drain/ }).first();
     await verdict.waitFor();
@@ -231,8 +237,27 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
       .waitFor({ state: "attached" });
     await page.keyboard.type("exit 3\n");
     await page.getByText("The shell has ended with code 3.").waitFor();
+    t.ok(await page.locator(".xterm").isVisible(), "what it has printed stays");
     await page.getByRole("button", { name: "Close" }).click();
   });
+
+  await t.test(
+    "a shell that cannot open says why, and shows no terminal",
+    { timeout },
+    async (t) => {
+      await using own = await Tab.open(browser, await relay.address());
+      await own.page.routeWebSocket(/./, (socket) => socket.close());
+      await allRun(own);
+      await own.page.reload();
+      await visit(own.page, "#/task/shop/web?name=web.9");
+      await own.press("s");
+      await own.page.getByText("No shell: web.9 is not known to run.").waitFor();
+      await visit(own.page, "#/service/shop/web");
+      await own.press("s");
+      await own.page.getByText("The connection was refused, or broke.").waitFor();
+      t.notOk(await own.page.locator(".xterm").isVisible());
+    },
+  );
 
   await t.test("axe finds nothing in any view, by day or by night", { timeout }, async (t) => {
     await n1.skein("node", "label", "n1", `note=${markup}`);

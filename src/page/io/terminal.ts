@@ -20,7 +20,7 @@ const maxUnshownBytes = 8 * 1024 * 1024;
 
 export async function runShell(
   key: string,
-  ...[shell, { element, onLeave, isSpoken }, signal]: Parameters<RunShell>
+  ...[shell, { element, onLeave, onOutput, isSpoken }, signal]: Parameters<RunShell>
 ): Promise<string> {
   signal.throwIfAborted();
   const terminal = new Terminal({
@@ -44,6 +44,7 @@ export async function runShell(
   isSpoken.subscribe(() => {
     terminal.options.screenReaderMode = isSpoken.get();
   });
+  terminal.onWriteParsed(onOutput);
   terminal.focus();
 
   const socket = new WebSocket(consolePath, [consoleSubprotocol, keySubprotocol + key]);

@@ -72,7 +72,12 @@ function ActionButton({ action }: { readonly action: Action }) {
     ? { kind: "question", change }
     : { kind: "command", label, command };
   return (
-    <button type="button" class="act" onClick={() => update(page, { overlay })}>
+    <button
+      type="button"
+      class="act"
+      disabled={change && page.live.condition === "cut_off"}
+      onClick={() => update(page, { overlay })}
+    >
       {label}…
     </button>
   );

@@ -1,6 +1,13 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { ageText, clockText, type Phrase, type Place, type Polled } from "../../views/index.ts";
+import {
+  ageText,
+  clockText,
+  namesText,
+  type Phrase,
+  type Place,
+  type Polled,
+} from "../../views/index.ts";
 import { addressOf } from "../address.ts";
 import { useParts } from "../hooks.ts";
 import { usePage } from "../page.ts";
@@ -143,8 +150,10 @@ export function Answered<T>(props: {
 
 /** Whose share of an answer is missing. */
 export function Silent({ nodes }: { readonly nodes: Iterable<string> }) {
-  const names = [...nodes].join(", ");
-  return names ? <p class="warning note">No answer from {names}: that share is missing.</p> : null;
+  const names = namesText(nodes);
+  return names ? (
+    <p class="warning note">No answer from {names}: what is kept there is missing here.</p>
+  ) : null;
 }
 
 /** `image web:1 -> web:2`, with what goes and what comes set off. */

@@ -8,6 +8,8 @@ export type ChartProps = {
   readonly title: string;
   /** The oldest first; null where nothing is known, which is a gap and not a 0. */
   readonly values: readonly (number | null)[];
+  /** As the tables have it: the last of the values is the mean of a step. */
+  readonly now: number | null | undefined;
   readonly fromMs: number;
   readonly stepMs: number;
   readonly format: (value: number | null | undefined) => string;
@@ -38,9 +40,7 @@ export function Chart(props: ChartProps) {
     .filter(({ x }) => x >= 0);
   const point = ({ offsetX, currentTarget }: PointerEvent) =>
     setPointed(Math.round((last * offsetX) / (currentTarget as Element).clientWidth));
-  const shown = format(
-    pointed === undefined ? (values[last] ?? values[last - 1]) : values[pointed],
-  );
+  const shown = format(pointed === undefined ? props.now : values[pointed]);
   const range = `from ${format(Math.min(...known))} to ${format(highest)}`;
   const told = [known.length > 0 ? range : "not known", ...marked.map(({ label }) => label)];
   return (
@@ -63,6 +63,10 @@ export function Chart(props: ChartProps) {
             d={runs.map(({ from, line }) => `M${from} 100L${line}V100`).join("")}
           />
           <path class="curve" d={runs.map(({ line }) => `M${line}h0`).join("")} />
+          <path
+            class="curve lone"
+            d={runs.map(({ line, isLone }) => (isLone ? `M${line}h0` : "")).join("")}
+          />
           {level && level.value > 0 && <path class="level" d={`M0 ${yOf(level.value)}H100`} />}
           {pointed !== undefined && <path class="cursor" d={`M${xOf(pointed)} 0V100`} />}
         </svg>
@@ -79,7 +83,9 @@ export function Chart(props: ChartProps) {
       </div>
       <p class="axis">
         <span>{timeAt(0).slice(0, -3)}</span>
-        <span>{level && level.value > 0 && `╌ ${format(level.value)} ${level.label}`}</span>
+        <span class="level">
+          {level && level.value > 0 && `${format(level.value)} ${level.label}`}
+        </span>
         <span>{pointed === undefined ? "now" : timeAt(pointed)}</span>
       </p>
     </figure>
@@ -96,14 +102,15 @@ function roundedUp(value: number): number {
 function runsOf(
   values: ChartProps["values"],
   pointOf: (value: number, at: number) => readonly [number, number],
-): readonly { readonly from: number; readonly line: string }[] {
-  const runs: { from: number; line: string }[] = [];
+): readonly { readonly from: number; readonly line: string; readonly isLone: boolean }[] {
+  const runs: { from: number; line: string; isLone: boolean }[] = [];
   values.forEach((value, at) => {
     if (value === null) return;
     const [x, y] = pointOf(value, at);
     const text = `${x.toFixed(2)} ${y.toFixed(1)}`;
     const run = typeof values[at - 1] === "number" ? runs.at(-1) : undefined;
-    if (run === undefined) runs.push({ from: x, line: text });
+    if (run === undefined)
+      runs.push({ from: x, line: text, isLone: typeof values[at + 1] !== "number" });
     else run.line += ` ${text}`;
   });
   return runs;

@@ -1,7 +1,8 @@
 import { useMemo } from "preact/hooks";
 import type { FigureHistory, Figures, LiveNode } from "../../api/index.ts";
 import {
-  cpuText,
+  cpuUseText,
+  failedShare,
   figuresEveryMs,
   latencyText,
   msOf,
@@ -10,19 +11,21 @@ import {
   sizeText,
 } from "../../views/index.ts";
 import { useAnswer } from "../hooks.ts";
+import { usePage } from "../page.ts";
 import { Answered, Silent } from "./bits.tsx";
 import { Chart, type ChartProps, type Moment } from "./chart.tsx";
-import { failedShare } from "./service-table.tsx";
 
 /** The time axis begins with the first known figure, but has at least so many steps. */
 const leastSteps = 18;
 
-type SeriesOf = (name: keyof Figures) => ChartProps["values"];
+type SeriesOf = (name: keyof Figures) => Pick<ChartProps, "values" | "now">;
 type Drawn = Omit<ChartProps, "fromMs" | "stepMs">;
 
 type ChartsProps = {
   /** `service/shop/web`, `task/shop/web.2` or `node/n1`. */
   readonly object: string;
+  /** Of a task: during an update two have one name. */
+  readonly taskId?: string;
   readonly moments?: readonly Moment[];
   /** Not one of many, each of which would say whose share is missing. */
   readonly isAlone?: boolean;
@@ -30,7 +33,9 @@ type ChartsProps = {
 };
 
 /** The last hour of an object. */
-export function Charts({ object, moments = [], isAlone, charts }: ChartsProps) {
+export function Charts({ object, taskId, moments = [], isAlone, charts }: ChartsProps) {
+  const figures = usePage().figures.get();
+  const now = taskId === undefined ? figures.of(object) : figures.ofTask({ id: taskId });
   const answer = useAnswer(
     (client, signal) => client.call("figureHistory", { query: { object }, signal }),
     [object],
@@ -41,7 +46,7 @@ export function Charts({ object, moments = [], isAlone, charts }: ChartsProps) {
     () => (
       <Answered answer={answer}>
         {(history) => {
-          const { seriesOf, ...axis } = trimmed(history);
+          const { seriesOf, ...axis } = trimmed(history, now);
           return (
             <div>
               <div class="charts">
@@ -55,37 +60,43 @@ export function Charts({ object, moments = [], isAlone, charts }: ChartsProps) {
         }}
       </Answered>
     ),
-    [answer, moments[0]?.label],
+    [answer, now, moments[0]?.label],
   );
 }
 
-function trimmed({ series, from, stepMs }: FigureHistory) {
+function trimmed({ series, from, stepMs }: FigureHistory, now: Figures | undefined) {
   const lists = Object.values(series);
   const length = Math.max(0, ...lists.map((list) => list.length));
   const firsts = lists.map((list) => list.findIndex((value) => value !== null));
   const start = Math.min(length - leastSteps, ...firsts.filter((first) => first >= 0));
-  const seriesOf: SeriesOf = (name) =>
-    Array.from({ length: length - start }, (_, at) => series[name]?.[start + at] ?? null);
+  const seriesOf: SeriesOf = (name) => ({
+    values: Array.from({ length: length - start }, (_, at) => series[name]?.[start + at] ?? null),
+    now: now?.[name],
+  });
   return { seriesOf, fromMs: msOf(from) + start * stepMs, stepMs };
 }
 
 /** Requests where there are any, and what it uses. */
 export function workCharts(seriesOf: SeriesOf): readonly Drawn[] {
   const requests = seriesOf("requestsPerSecond");
-  const failed = seriesOf("failuresPerSecond").map((each, at) => failedShare(each, requests[at]));
+  const failures = seriesOf("failuresPerSecond");
+  const failed = {
+    values: failures.values.map((each, at) => failedShare(each, requests.values[at])),
+    now: failedShare(failures.now, requests.now),
+  };
   const memory = seriesOf("memoryBytes");
-  const most = Math.max(2 ** 20, ...memory.map((bytes) => bytes ?? 0));
+  const most = Math.max(2 ** 20, ...memory.values.map((bytes) => bytes ?? 0));
   const traffic: readonly Drawn[] = [
-    { title: "Requests a second", values: requests, format: rateText },
-    { title: "Failed", values: failed, format: percentText, least: 5, isBad: true },
-    { title: "Slowest 5% take", values: seriesOf("p95Ms"), format: latencyText },
+    { title: "Requests a second", ...requests, format: rateText },
+    { title: "Failed", ...failed, format: percentText, least: 5, isBad: true },
+    { title: "Slowest 5%", ...seriesOf("p95Ms"), format: latencyText },
   ];
   return [
-    ...(requests.some((rate) => rate) ? traffic : []),
-    { title: "CPU", values: seriesOf("cpuMillis"), format: cpuText, least: 50 },
+    ...(requests.values.some((rate) => rate) ? traffic : []),
+    { title: "CPU", ...seriesOf("cpuMillis"), format: cpuUseText, least: 50 },
     {
       title: "Memory",
-      values: memory,
+      ...memory,
       format: sizeText,
       top: 2 ** Math.ceil(Math.log2(most * 1.25)),
     },
@@ -93,18 +104,18 @@ export function workCharts(seriesOf: SeriesOf): readonly Drawn[] {
 }
 
 export function requestChart(title: string): ChartsProps["charts"] {
-  return (seriesOf) => [{ title, values: seriesOf("requestsPerSecond"), format: rateText }];
+  return (seriesOf) => [{ title, ...seriesOf("requestsPerSecond"), format: rateText }];
 }
 
 /** Against what the machine has, and what is reserved of it. */
 export function machineCharts({ cpu, memory }: LiveNode): ChartsProps["charts"] {
   return (seriesOf) => [
     {
-      ...{ title: "CPU", values: seriesOf("cpuMillis"), format: cpuText, top: cpu.capacityMillis },
+      ...{ title: "CPU", ...seriesOf("cpuMillis"), format: cpuUseText, top: cpu.capacityMillis },
       level: { value: cpu.reservedMillis, label: "reserved" },
     },
     {
-      ...{ title: "Memory", values: seriesOf("memoryBytes"), format: sizeText },
+      ...{ title: "Memory", ...seriesOf("memoryBytes"), format: sizeText },
       top: memory.capacityBytes,
       level: { value: memory.reservedBytes, label: "reserved" },
     },

@@ -58,7 +58,12 @@ export function Actions({ of }: { readonly of: Place }) {
   return (
     <div class="acts">
       {shellTask(page, of) && (
-        <button type="button" class="act" onClick={() => perform(page, "shell", of)}>
+        <button
+          type="button"
+          class="act"
+          disabled={page.live.condition === "cut_off"}
+          onClick={() => perform(page, "shell", of)}
+        >
           Shell <Key>s</Key>
         </button>
       )}
@@ -80,7 +85,7 @@ export function ChangeButton(props: { readonly change: Change; readonly label?: 
   const { label, verb } = changeKinds[change.kind];
   const ask = () => update(page, { overlay: { kind: "question", change } });
   return (
-    <button type="button" class="act" onClick={ask}>
+    <button type="button" class="act" disabled={page.live.condition === "cut_off"} onClick={ask}>
       {props.label ?? label}… {props.label === undefined && <Key>{bindings[verb].keys[0]}</Key>}
     </button>
   );

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { counted } from "../../kernel/index.ts";
-import { followLogs, type LogLine, LogLines, type LogsPort } from "../../views/index.ts";
+import { followLogs, type LogLine, LogLines, type LogsPort, namesText } from "../../views/index.ts";
 import { useRedraw, useWhileSeen } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Silent, Time } from "./bits.tsx";
@@ -12,6 +12,8 @@ type LogBoxProps = {
   /** Sought by each machine in all that it has. */
   readonly match?: string;
   readonly container?: string | undefined;
+  /** A machine that is known not to answer, before asking it has failed. */
+  readonly silent?: string | undefined;
   /** At first, of each task. */
   readonly tail: number;
 };
@@ -80,9 +82,7 @@ export function LogBox(props: LogBoxProps) {
             </li>
           ))}
         </ol>
-        {all.length === 0 && (
-          <p class="nothing">{props.match ? "No line has this so far." : "No lines so far."}</p>
-        )}
+        {all.length === 0 && <p class="nothing">{whyNone(props, lines, broken)}</p>}
       </div>
       {isHeld && (
         <button type="button" class="act main follow" onClick={() => setHeld(undefined)}>
@@ -90,9 +90,16 @@ export function LogBox(props: LogBoxProps) {
         </button>
       )}
       {broken && <p class="warning note">{broken} Trying again.</p>}
-      <Silent nodes={lines.missing} />
+      {all.length > 0 && <Silent nodes={lines.missing} />}
     </div>
   );
+}
+
+function whyNone({ match, silent }: LogBoxProps, { missing }: LogLines, broken: string): string {
+  const names = namesText(missing) || silent;
+  if (names) return `No answer from ${names}: the logs there cannot be reached.`;
+  if (broken) return "The logs cannot be reached.";
+  return match ? "No line has this so far." : "No lines so far.";
 }
 
 function useLines({ objects, namespace, match, container, tail }: LogBoxProps) {

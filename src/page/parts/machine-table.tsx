@@ -1,5 +1,5 @@
 import type { LiveNode } from "../../api/index.ts";
-import { coresText, cpuText, machineState, sizeText } from "../../views/index.ts";
+import { coresText, cpuUseText, machineState, sizeText, unknown } from "../../views/index.ts";
 import { usePage } from "../page.ts";
 import { Link, Said } from "./bits.tsx";
 import { Table } from "./table.tsx";
@@ -29,28 +29,37 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
                   all={node.cpu.capacityMillis}
                   reserved={node.cpu.reservedMillis}
                   used={figuresOf(node)?.cpuMillis}
-                  texts={[cpuText, coresText]}
+                  texts={[cpuUseText, coresText]}
                 />
               ) : (
-                <span class="narrow">
-                  <Said phrase={machineState(node)} />
-                </span>
+                <>
+                  <span class="narrow">
+                    <Said phrase={machineState(node)} />
+                  </span>
+                  <span class="roomy">{unknown}</span>
+                </>
               ),
           },
           {
             ...{ title: "Memory", class: "load", order: "memory" },
             cell: (node) =>
-              node.status === "ready" && (
+              node.status === "ready" ? (
                 <Load
                   all={node.memory.capacityBytes}
                   reserved={node.memory.reservedBytes}
                   used={figuresOf(node)?.memoryBytes}
                   texts={[sizeText, sizeText]}
                 />
+              ) : (
+                unknown
               ),
           },
           { title: "Address", class: "word apart wide quiet", cell: ({ address }) => address },
-          { title: "Version", class: "short wide quiet", cell: ({ version }) => version },
+          {
+            title: "Version",
+            class: "short wide quiet",
+            cell: ({ version }) => version || unknown,
+          },
           { title: "Labels", class: "word widest quiet", cell: labelsText },
         ]}
       />

@@ -9,13 +9,14 @@ const kinds = Object.keys(marks) as Mark[];
 /** A mark for each task, or a bar for many; then the same in words. */
 export function ServiceMarks({ service }: { readonly service: LiveService }) {
   const { live } = usePage();
-  const [tasks] = useLive(({ mirror }) => [mirror.tasksOf(service.id)]);
-  const all = marksOf(service, tasks);
+  const { mirror } = live;
+  useLive(() => [mirror.tasksOf(service.id), mirror.attentionOf(`service/${service.id}`)]);
+  const all = marksOf(service, mirror);
   const counts = kinds
     .map((mark) => ({ mark, count: all.filter((each) => each === mark).length }))
     .filter(({ count }) => count > 0);
   const label = counts.map(({ mark, count }) => `${marks[mark].text}: ${count}`).join(", ");
-  const { count, note } = serviceState(service, live.now());
+  const { count, note } = serviceState(service, mirror, live.now());
   const isBar = all.length > mostMarks / 2;
   return (
     <span class="state">

@@ -1,5 +1,6 @@
 import type { Figures, LiveService } from "../../api/index.ts";
 import {
+  failedShare,
   imageText,
   isServiceTroubled,
   latencyText,
@@ -16,11 +17,12 @@ import { narrowed, Table, usageColumns } from "./table.tsx";
 export function ServiceTable({ services }: { readonly services: readonly LiveService[] }) {
   const { live, figures, screen } = usePage();
   const figuresOf = ({ id }: LiveService) => figures.get().of(`service/${id}`);
+  const { failing } = figures.get();
   // That of a job names the day of its next run, until this is near.
-  const noteOf = (service: LiveService) => serviceState(service, live.now()).note.text;
+  const noteOf = (service: LiveService) => serviceState(service, live.mirror, live.now()).note.text;
   const rows = narrowed(services, screen.get(), {
-    textOf: searched.service,
-    isTroubled: (service) => isServiceTroubled(service, live.mirror),
+    textOf: (service) => searched.service(service, live.mirror),
+    isTroubled: (service) => isServiceTroubled(service, live.mirror, figures.get()),
     figuresOf,
   });
   return (
@@ -43,7 +45,10 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             cell: (service) => (
               <>
                 <ServiceMarks service={service} />
-                <Failed figures={figuresOf(service)} isNote />
+                {/* It stands in for its column where that has no room. */}
+                {failing.has(service.id) && (
+                  <span class="narrow failing broken">{failing.get(service.id)}</span>
+                )}
               </>
             ),
           },
@@ -61,7 +66,11 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
           },
           {
             ...{ title: "Failed", class: "figure roomy" },
-            cell: (service) => <Failed figures={figuresOf(service)} />,
+            cell: (service) => (
+              <span class={failing.has(service.id) ? "broken" : undefined}>
+                {failedText(figuresOf(service))}
+              </span>
+            ),
           },
           {
             ...{ title: "p95", class: "figure widest" },
@@ -79,24 +88,11 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
   );
 }
 
+function failedText(figures: Figures | undefined): string {
+  return percentText(failedShare(figures?.failuresPerSecond, figures?.requestsPerSecond));
+}
+
 /** The end of an image's name says most, and a narrow column would cut it off. */
 function lastPart(image: string): string {
   return image.slice(image.lastIndexOf("/") + 1);
-}
-
-/** In per cent; unknown without requests. */
-export function failedShare(failures?: number | null, requests?: number | null): number | null {
-  return requests && typeof failures === "number" ? (100 * failures) / requests : null;
-}
-
-/** As a note, it stands in for its column where that has no room, and only when it is bad. */
-function Failed(props: { readonly figures: Figures | undefined; readonly isNote?: boolean }) {
-  const { figures } = props;
-  const share = failedShare(figures?.failuresPerSecond, figures?.requestsPerSecond);
-  const isBad = (share ?? 0) >= 1;
-  if (props.isNote)
-    return (
-      isBad && <span class="narrow failing broken">{percentText(share)} of requests fail</span>
-    );
-  return <span class={isBad ? "broken" : undefined}>{percentText(share)}</span>;
 }

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 import type { Figures } from "../../api/index.ts";
-import { cpuText, filterOf, sizeText } from "../../views/index.ts";
+import { cpuUseText, filterOf, sizeText } from "../../views/index.ts";
 import { type Screen, update, usePage } from "../page.ts";
 import { Icon, Key, Nothing } from "./bits.tsx";
 import { useDrawn } from "./drawn.tsx";
@@ -106,7 +106,12 @@ type FiguresOf<Row> = (row: Row) => Figures | undefined;
 export function usageColumns<Row>(figuresOf: FiguresOf<Row>): readonly Column<Row>[] {
   const kind = "figure roomy";
   return [
-    { title: "CPU", class: kind, order: "cpu", cell: (row) => cpuText(figuresOf(row)?.cpuMillis) },
+    {
+      title: "CPU",
+      class: kind,
+      order: "cpu",
+      cell: (row) => cpuUseText(figuresOf(row)?.cpuMillis),
+    },
     {
       ...{ title: "Memory", class: kind, order: "memory" },
       cell: (row) => sizeText(figuresOf(row)?.memoryBytes),

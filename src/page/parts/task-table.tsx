@@ -1,4 +1,4 @@
-import type { LiveTask } from "../../api/index.ts";
+import type { LiveService, LiveTask } from "../../api/index.ts";
 import {
   isTaskTroubled,
   logObject,
@@ -6,6 +6,8 @@ import {
   searched,
   serviceOf,
   taskState,
+  unknown,
+  unplacedText,
 } from "../../views/index.ts";
 import { useLive } from "../hooks.ts";
 import { update, usePage } from "../page.ts";
@@ -50,7 +52,12 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
         { title: "Revision", class: "figure roomy", cell: ({ revision }) => revision },
         {
           ...{ title: "Restarts", class: "figure roomy" },
-          cell: ({ restarts }) => <span class={restarts ? "warning" : "quiet"}>{restarts}</span>,
+          cell: ({ restarts, status }) =>
+            status === "unknown" ? (
+              unknown
+            ) : (
+              <span class={restarts ? "warning" : "quiet"}>{restarts}</span>
+            ),
         },
         ...usageColumns(figuresOf),
         {
@@ -64,6 +71,20 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
       ]}
     />
   );
+}
+
+/** Tasks without a place have no row: a line for each service that has some. */
+export function Unplaced({ services }: { readonly services: readonly LiveService[] }) {
+  return services
+    .filter(({ unplaced }) => unplaced > 0)
+    .map(({ id, unplaced }) => (
+      <p key={id} class="placeless" data-row>
+        <Link to={{ kind: "why", service: id }}>
+          <i class="mark unplaced" />
+          <Name of={id} />: <span class="broken">{unplacedText(unplaced)}.</span> <u>Why</u>
+        </Link>
+      </p>
+    ));
 }
 
 function Choice({ task }: { readonly task: LiveTask }) {

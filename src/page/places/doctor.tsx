@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { DoctorNode, DoctorView } from "../../api/index.ts";
-import { latencyText, sizeText, unknown } from "../../views/index.ts";
+import { latencyText, mergedFindings, namesText, sizeText, unknown } from "../../views/index.ts";
 import { seldomMs, useAnswer } from "../hooks.ts";
 import { Answered, Icon, Link, Section } from "../parts/bits.tsx";
 import { Heading } from "../parts/heading.tsx";
@@ -28,12 +28,16 @@ function Examination() {
       {(view) => (
         <div class="column">
           <ul class="needs findings">
-            {view.findings.map(({ severity, message, remedy }) => (
+            {mergedFindings(
+              view.findings,
+              view.nodes.map(({ name }) => name),
+            ).map(({ severity, message, remedy, alsoOn }) => (
               <li key={message}>
                 <Icon name={severity === "problem" ? "broken" : "warning"} />
                 <div>
                   <p>{message}</p>
                   <p class="remedy">{remedy}</p>
+                  {alsoOn.length > 0 && <p>The same for {namesText(alsoOn)}.</p>}
                 </div>
               </li>
             ))}
@@ -71,7 +75,7 @@ function Examined({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
           cell: ({ error, engine }) =>
             error === null && engine ? engine : <span class="broken">no answer</span>,
         },
-        { title: "Version", class: "short roomy", cell: ({ version }) => version },
+        { title: "Version", class: "short roomy", cell: ({ version }) => version || unknown },
         { title: "Names", class: "short roomy", cell: ({ names }) => names?.way ?? unknown },
         { title: "Disk sync", class: "short figure", cell: (it) => latencyText(it.diskSyncMs) },
         {

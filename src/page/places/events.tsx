@@ -38,7 +38,7 @@ export function Events({ object }: { readonly object: string | undefined }) {
               {counted(events.length, "event")}
               {isCut && ` of the newest ${mostEvents}`}
             </span>
-            <span>A time leads to what was decided then</span>
+            <span>Choose a time to see how its service stood then</span>
             {object && <Link to={{ kind: "events" }}>All events</Link>}
           </>
         }

@@ -1,12 +1,12 @@
 import { counted } from "../../kernel/index.ts";
-import { namespacesOf } from "../../views/index.ts";
-import { useLive } from "../hooks.ts";
+import { namespacesOf, tasksText } from "../../views/index.ts";
+import { seldomMs, useAnswer, useLive } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Age, Icon, Link, Nothing } from "../parts/bits.tsx";
 import { ChangeButton, Heading } from "../parts/heading.tsx";
 import { ServiceTable } from "../parts/service-table.tsx";
 import { ListTools, Table } from "../parts/table.tsx";
-import { ChosenLogs, TaskTable } from "../parts/task-table.tsx";
+import { ChosenLogs, TaskTable, Unplaced } from "../parts/task-table.tsx";
 import { changesOf } from "../verbs.ts";
 
 type Within = { readonly namespace: string | undefined };
@@ -31,10 +31,15 @@ export function Services({ namespace }: Within) {
 }
 
 export function Tasks({ namespace }: Within) {
-  const [count] = useLive(({ mirror }) => [within(mirror.tasks.all, namespace).length]);
+  const [line] = useLive(({ mirror }) => [
+    tasksText(
+      within(mirror.tasks.all, namespace),
+      within(mirror.services.all, namespace).reduce((sum, { unplaced }) => sum + unplaced, 0),
+    ),
+  ]);
   return (
     <>
-      <Heading title="Tasks" line={counted(count, "task")}>
+      <Heading title="Tasks" line={line}>
         <ListTools>
           <ChosenLogs />
           <NamespaceChoice kind="tasks" namespace={namespace} />
@@ -46,8 +51,13 @@ export function Tasks({ namespace }: Within) {
 }
 
 function TasksWithin({ namespace }: Within) {
-  const [all] = useLive(({ mirror }) => [mirror.tasks.all]);
-  return <TaskTable tasks={within(all, namespace)} />;
+  const [tasks, services] = useLive(({ mirror }) => [mirror.tasks.all, mirror.services.all]);
+  return (
+    <>
+      <Unplaced services={within(services, namespace)} />
+      <TaskTable tasks={within(tasks, namespace)} />
+    </>
+  );
 }
 
 function NamespaceChoice({ kind, namespace }: Within & { readonly kind: "services" | "tasks" }) {
@@ -109,11 +119,21 @@ export function Waiting() {
   const page = usePage();
   const { live } = page;
   const [intents] = useLive(({ mirror }) => [mirror.intents.all]);
+  const tokens = useAnswer(
+    async (client, signal) =>
+      page.role === "admin" && intents.length > 0
+        ? await client.call("listTokens", { signal })
+        : [],
+    [intents.length],
+    seldomMs,
+  );
+  const nameOf = (author: string) =>
+    tokens?.value?.find(({ id }) => author.endsWith(id))?.name ?? author;
   return (
     <>
       <Heading
         title="Waiting changes"
-        line={`Kept by ${live.mirror.cluster?.node}, in this order`}
+        line={intents.length > 0 && `Kept by ${live.mirror.cluster?.node}, in this order`}
       />
       {intents.length === 0 ? (
         <Nothing>No change waits.</Nothing>
@@ -130,7 +150,7 @@ export function Waiting() {
               </div>
               <div class="words">
                 <p>
-                  <code>{change}</code> <span class="quiet">by {author}</span>
+                  <code>{change}</code> <span class="quiet">by {nameOf(author)}</span>
                 </p>
                 <p class="remedy">{message}</p>
               </div>

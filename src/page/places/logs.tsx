@@ -29,7 +29,7 @@ export function Logs({ place }: { readonly place: LogsPlace }) {
         <div class="tools">
           <Toggle label="Times" of="hasTimes" />
           <Toggle label="Wrap" of="wraps" />
-          <Filter label="Search on all machines" maxLength={maxMatchLength} />
+          <Filter label="Search logs" maxLength={maxMatchLength} />
         </div>
       </Heading>
       <LogBox

@@ -7,6 +7,7 @@ import {
   type Place,
   searched,
   sizeText,
+  tasksText,
 } from "../../views/index.ts";
 import { useAnswer, useLive, useSettled } from "../hooks.ts";
 import { usePage } from "../page.ts";
@@ -103,7 +104,7 @@ export function Machine({
               <Said phrase={state} />
             </span>
             <span>{node.role}</span>
-            <span>{counted(node.tasks, "task")}</span>
+            <span>{tasksText(tasks, 0)}</span>
             <code>{node.address}</code>
           </>
         }

@@ -12,6 +12,7 @@ import { ListTools } from "../parts/table.tsx";
 
 const mostMachines = 10;
 const mostBusiest = 4;
+const mostFailing = 3;
 
 /** The title is the answer. Below it, what needs a person; then all else, quietly. */
 export function Overview() {
@@ -34,9 +35,10 @@ export function Overview() {
 }
 
 function Answer() {
-  const { live } = usePage();
-  useLive(({ mirror }) => [mirror.services.all, mirror.nodes.all]);
-  const { text, tone } = titleOf(live);
+  const { live, figures } = usePage();
+  useLive(({ mirror }) => [mirror.services.all, mirror.nodes.all, mirror.attention.all]);
+  const { text, tone } = titleOf(live, figures.get());
+  const failing = [...figures.get().failing].slice(0, mostFailing);
   return (
     <Heading
       title={
@@ -45,11 +47,20 @@ function Answer() {
           {text}
         </>
       }
-      line={totalsOf(live.mirror).map(({ figure, what }) => (
-        <span key={what} class="total">
-          <b>{figure}</b> {what}
-        </span>
-      ))}
+      line={
+        <>
+          {failing.map(([service, share]) => (
+            <span key={service} class="alarm broken">
+              <Link to={{ kind: "service", service }}>{service}</Link>: {share}
+            </span>
+          ))}
+          {totalsOf(live.mirror).map(({ figure, what }) => (
+            <span key={what} class="total">
+              <b>{figure}</b> {what}
+            </span>
+          ))}
+        </>
+      }
     />
   );
 }
@@ -83,7 +94,7 @@ function Machines() {
   // Of many, those in trouble have a seat; the order stays that of the names.
   const troubled = nodes.filter((node) => isMachineTroubled(node, mirror));
   const seated = new Set([...new Set([...troubled, ...nodes])].slice(0, mostMachines));
-  const all = nodes.length > mostMachines ? `All ${nodes.length}` : "Load";
+  const all = `All ${nodes.length > mostMachines ? nodes.length : "machines"}`;
   return (
     <Section title="Machines" beside={<Link to={{ kind: "machines" }}>{all}</Link>}>
       <MachineTable nodes={nodes.filter((node) => seated.has(node))} />
@@ -107,7 +118,7 @@ function Busiest() {
     .sort();
   if (busiest.length === 0) return null;
   return (
-    <Section title="Requests a second, of the busiest">
+    <Section title="Busiest services, in requests a second">
       <div class="busiest">
         {busiest.map((id) => (
           <Charts key={id} object={`service/${id}`} charts={requestChart(id)} />

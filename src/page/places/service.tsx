@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { LiveService, RevisionView } from "../../api/index.ts";
-import { imageText, msOf, type Place } from "../../views/index.ts";
+import { imageText, msOf, needsOf, type Place } from "../../views/index.ts";
 import { useLive } from "../hooks.ts";
 import { update, usePage } from "../page.ts";
 import { Needs } from "../parts/attention.tsx";
@@ -11,7 +11,7 @@ import { Lately } from "../parts/lately.tsx";
 import { LogBox } from "../parts/log-box.tsx";
 import { ServiceMarks } from "../parts/marks.tsx";
 import { ListTools } from "../parts/table.tsx";
-import { ChosenLogs, TaskTable } from "../parts/task-table.tsx";
+import { ChosenLogs, TaskTable, Unplaced } from "../parts/task-table.tsx";
 import { useHistory } from "./history.tsx";
 
 type FrameProps = {
@@ -26,7 +26,7 @@ export function ServiceFrame({ place, children }: FrameProps) {
   const [service] = useLive(({ mirror }) => [
     mirror.services.get(id),
     mirror.tasksOf(id),
-    mirror.attentionOf(`service/${id}`),
+    mirror.attention.all,
   ]);
   if (service === undefined) return <Gone what={`service ${id}`} among={{ kind: "services" }} />;
   const { namespace, name, revision, image, endpoints } = service;
@@ -96,7 +96,7 @@ export function ServiceNow({ service }: { readonly service: LiveService }) {
     createdAt && revision > 1 ? [{ atMs: msOf(createdAt), label: `revision ${revision}` }] : [],
   );
   const changes = revisions[0]?.changes ?? [];
-  const needs = mirror.attentionOf(`service/${id}`);
+  const needs = needsOf(id, mirror);
   const isToBlame = needs[0]?.actions.some(({ kind }) => kind === "rollback");
   const tasks = mirror.tasksOf(id);
   return (
@@ -123,6 +123,7 @@ export function ServiceNow({ service }: { readonly service: LiveService }) {
               )
             }
           >
+            <Unplaced services={[service]} />
             <TaskTable tasks={tasks} of="service" />
           </Section>
           <Section title="Logs" beside={<Link to={{ kind: "logs", objects: [id] }}>Search</Link>}>

@@ -2,11 +2,13 @@ import { useState } from "preact/hooks";
 import type { LiveTask, TaskView } from "../../api/index.ts";
 import {
   logObject,
+  needsOf,
   type Place,
   shortImage,
   taskAt,
   taskObject,
   taskState,
+  unknown,
 } from "../../views/index.ts";
 import { useLive } from "../hooks.ts";
 import { update, usePage } from "../page.ts";
@@ -21,10 +23,11 @@ import { reasonsOf, useWhy } from "./why.tsx";
 /** Once the task is replaced, its successor. */
 export function Task({ place }: { readonly place: Extract<Place, { readonly kind: "task" }> }) {
   const { service } = place;
-  const [task, ofService, needs] = useLive(({ mirror }) => [
+  const { mirror } = usePage().live;
+  const [task, ofService] = useLive(() => [
     taskAt(place, mirror.tasksOf(service)),
     mirror.services.get(service),
-    mirror.attentionOf(`service/${service}`),
+    mirror.attention.all,
   ]);
   const why = useWhy(service, task);
   const [container, setContainer] = useState<string>();
@@ -33,6 +36,7 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
   const state = taskState(task, ofService);
   const whole = why?.value?.tasks.find(({ id }) => id === task.id);
   const objects = [logObject(task)];
+  const silent = task.status === "unknown" ? task.node : undefined;
   return (
     <>
       <Heading
@@ -48,8 +52,11 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
               <Said phrase={state} />
             </span>
             <span>
-              on <Link to={{ kind: "machine", name: task.node }}>{task.node}</Link> for{" "}
-              <Age since={task.createdAt} />
+              on <Link to={{ kind: "machine", name: task.node }}>{task.node}</Link>
+              {silent && ", which does not answer"}
+            </span>
+            <span>
+              created <Age since={task.createdAt} /> ago
             </span>
             <span>
               revision <b>{task.revision}</b>
@@ -60,8 +67,11 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
         <Actions of={place} />
       </Heading>
       {/* Also in the moments in which a task that keeps ending runs. */}
-      {(state.mark === "fails" || task.restarts > 0) && <Needs all={needs} />}
-      <Charts object={taskObject(task)} charts={workCharts} />
+      {(state.mark === "fails" || task.restarts > 0) && (
+        <Needs all={needsOf(service, mirror, [task])} />
+      )}
+      {/* Its figures are kept on its machine. */}
+      {!silent && <Charts object={taskObject(task)} taskId={task.id} charts={workCharts} />}
       <div class="columns">
         <div class="column">
           <Section title="Why it is here">
@@ -76,7 +86,7 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
               <Link to={{ kind: "logs", objects, ...(container && { container }) }}>Search</Link>
             }
           >
-            <LogBox objects={objects} container={container} tail={200} />
+            <LogBox objects={objects} container={container} silent={silent} tail={200} />
           </Section>
         </div>
         <div class="column">
@@ -100,7 +110,7 @@ function Details({ task }: { readonly task: TaskView }) {
       of={[
         ["Image", code(shortImage(task.image))],
         ["Health", task.health === "none" ? "no check" : health],
-        ["Restarts", task.restarts],
+        ["Restarts", task.status === "unknown" ? unknown : task.restarts],
         ["Exit code", task.exitCode],
         ["Address", code(task.address)],
         ["Listens on", code(task.listens?.join(", "))],

@@ -1,6 +1,14 @@
 import type { LiveService, PendingView, WhyView } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
-import { newestFirst, paramsOf, placeOfTask, taskState } from "../../views/index.ts";
+import {
+  byName,
+  needsOf,
+  newestFirst,
+  paramsOf,
+  placeOfTask,
+  taskState,
+  troubleFirst,
+} from "../../views/index.ts";
 import { seldomMs, useAnswer, useSettled } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Needs } from "../parts/attention.tsx";
@@ -28,12 +36,12 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
   const why = useWhy(service.id, service);
   return (
     <>
-      <Needs all={mirror.attentionOf(`service/${service.id}`)} />
+      <Needs all={needsOf(service.id, mirror)} />
       <Answered answer={why}>
         {({ rollout, scaling, pending, tasks, nodes, events }) => {
           const asked = tasks
             .filter(({ name }) => task === undefined || name === task)
-            .toSorted((a, b) => Number(a.desired === "stopped") - Number(b.desired === "stopped"));
+            .sort(troubleFirst);
           return (
             <div class="columns">
               <div class="column">
@@ -66,7 +74,7 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
               </div>
               <div class="column">
                 {pending.every(({ cause }) => cause !== "unplaceable") && (
-                  <Section title="What each machine says to one more">
+                  <Section title="Where one more task would fit">
                     <Verdicts nodes={nodes} />
                   </Section>
                 )}
@@ -134,9 +142,9 @@ function TaskReasons({ task, service }: { readonly task: WhyTask; readonly servi
 export function reasonsOf(task: WhyTask): readonly (readonly [string, string])[] {
   const { reason, placement, restarts, message, throttledPercent: held, stopReason } = task;
   return [
+    [restarts === 0 ? "Says" : counted(restarts, "restart"), message],
     ["Started", reason],
     ["Placed", placement],
-    [restarts === 0 ? "Says" : counted(restarts, "restart"), message],
     ["Throttled", held === undefined ? "" : `${held}% of the time, by its CPU limit`],
     ["Stopped", message !== "" && stopReason.endsWith(message) ? "" : stopReason],
   ];
@@ -170,11 +178,17 @@ export function WhyThen({ service, at }: { readonly service: string; readonly at
             <Section title="The service, and what waited">
               <EventList events={[...own, ...pending].sort(newestFirst)} />
             </Section>
-            {tasks.slice(0, mostTasks).map(({ id, name, state, node, events }) => (
-              <Section key={id} title={`${name}: ${state} on ${node}`}>
-                <EventList events={events.toSorted(newestFirst)} />
-              </Section>
-            ))}
+            {tasks
+              .toSorted((a, b) => byName(a.name, b.name))
+              .slice(0, mostTasks)
+              .map(({ id, name, state, node, events }) => (
+                <Section
+                  key={id}
+                  title={`${name}: ${state} ${state === "Moved" ? "to" : "on"} ${node}`}
+                >
+                  <EventList events={events.toSorted(newestFirst)} />
+                </Section>
+              ))}
           </div>
         )}
       </Answered>
