@@ -1,6 +1,6 @@
 import t from "tap";
 import type { MachineUsage } from "../../src/cluster/index.ts";
-import { machineMeter, watchUsage } from "../../src/daemon/report/machine-usage.ts";
+import { diskSpaceOf, machineMeter, watchUsage } from "../../src/daemon/report/machine-usage.ts";
 import { silentLogger } from "../../src/kernel/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
@@ -22,6 +22,14 @@ t.test("a real machine uses something, and no more than it has", async (t) => {
   t.ok(usage.diskBytes > 0 && usage.diskBytes <= usage.diskCapacityBytes);
 });
 
+t.test("blocks that are kept for root are neither used nor free", async (t) => {
+  t.strictSame(diskSpaceOf({ blocks: 252, bfree: 223, bavail: 73, bsize: 10 }), {
+    usedBytes: 290,
+    freeBytes: 730,
+    capacityBytes: 1_020,
+  });
+});
+
 t.test("only what has changed noticeably is told", async (t) => {
   const clock = new VirtualClock();
   const stop = new AbortController();
@@ -41,14 +49,19 @@ t.test("only what has changed noticeably is told", async (t) => {
   t.equal(usage.get(), undefined);
   await clock.advance(1_000);
   t.strictSame(usage.get(), quiet, "the first figure comes soon");
-  now = { ...quiet, cpuMillis: 250, memoryBytes: 510 };
+  now = { ...quiet, cpuMillis: 250, memoryBytes: 510, diskCapacityBytes: 1_001 };
   await clock.advance(5_000);
   t.strictSame(usage.get(), quiet, "a little more of each is no news");
   isBroken = true;
   await clock.advance(5_000);
   t.strictSame(usage.get(), quiet, "what cannot be measured stays");
   isBroken = false;
-  for (const change of [{ cpuMillis: 400 }, { memoryBytes: 600 }, { diskBytes: 120 }]) {
+  for (const change of [
+    { cpuMillis: 400 },
+    { memoryBytes: 600 },
+    { diskBytes: 120 },
+    { diskBytes: 120, diskCapacityBytes: 900 },
+  ]) {
     now = { ...quiet, ...change };
     await clock.advance(5_000);
     t.match(usage.get(), change);

@@ -6,6 +6,7 @@ import { codeOf, messageOf, type NodeId, taskId } from "../../kernel/index.ts";
 import { splitAddress } from "../../network/io/peer-address.ts";
 import { connectTcp } from "../../proxy/io/connect-tcp.ts";
 import { openTunnel, type TlsIdentity, UnknownEndpointError } from "../../proxy/io/data-path.ts";
+import { diskSpaceOf } from "../report/machine-usage.ts";
 
 /** What the doctor tries on one machine. Nothing here throws: a failure is the finding. */
 
@@ -87,8 +88,8 @@ export async function diskSpace(
   directory: string,
 ): Promise<{ readonly freeBytes: number; readonly capacityBytes: number } | undefined> {
   try {
-    const { bavail, blocks, bsize } = await statfs(directory);
-    return { freeBytes: bavail * bsize, capacityBytes: blocks * bsize };
+    const { freeBytes, capacityBytes } = diskSpaceOf(await statfs(directory));
+    return { freeBytes, capacityBytes };
   } catch {
     return undefined;
   }

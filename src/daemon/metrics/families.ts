@@ -110,7 +110,7 @@ const ofMachines: readonly Family[] = [
   ),
   ofMachine(
     "skein_node_disk_capacity_bytes",
-    "Size of the file system that holds the daemon's data.",
+    "Size of the file system that holds the daemon's data, less what is kept for root.",
     ({ machine }) => machine?.diskCapacityBytes,
   ),
   ofMachine(

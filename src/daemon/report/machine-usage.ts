@@ -1,3 +1,4 @@
+import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { cpus, freemem, totalmem } from "node:os";
 import type { MachineUsage } from "../../cluster/index.ts";
@@ -20,15 +21,27 @@ export function machineMeter(directory: string): MachineMeter {
       const totalMs = now.totalMs - before.totalMs;
       const busyShare = totalMs > 0 ? 1 - (now.idleMs - before.idleMs) / totalMs : 0;
       before = now;
-      const { blocks, bfree, bsize } = await statfs(directory);
+      const { usedBytes, capacityBytes } = diskSpaceOf(await statfs(directory));
       return {
         cpuMillis: Math.round(Math.min(1, Math.max(0, busyShare)) * now.count * 1_000),
         memoryBytes: totalmem() - freemem(),
-        diskBytes: (blocks - bfree) * bsize,
-        diskCapacityBytes: blocks * bsize,
+        diskBytes: usedBytes,
+        diskCapacityBytes: capacityBytes,
       };
     },
   };
+}
+
+/** As `df` counts its percentage: blocks that are kept for root are no part of the capacity. */
+export function diskSpaceOf({
+  blocks,
+  bfree,
+  bavail,
+  bsize,
+}: Pick<StatsFs, "blocks" | "bfree" | "bavail" | "bsize">) {
+  const usedBytes = (blocks - bfree) * bsize;
+  const freeBytes = bavail * bsize;
+  return { usedBytes, freeBytes, capacityBytes: usedBytes + freeBytes };
 }
 
 function cpuTimes(): { readonly totalMs: number; readonly idleMs: number; readonly count: number } {
@@ -80,12 +93,18 @@ function hasChanged(
   next: MachineUsage,
   { cpuMillis, memoryBytes }: { readonly cpuMillis: number; readonly memoryBytes: number },
 ): boolean {
-  if (before === undefined || before.diskCapacityBytes !== next.diskCapacityBytes) return true;
+  if (before === undefined) return true;
   const isOver = (a: number, b: number, whole: number, share: number) =>
     Math.abs(a - b) > whole * share;
   return (
     isOver(before.cpuMillis, next.cpuMillis, cpuMillis, noticeable.cpu) ||
     isOver(before.memoryBytes, next.memoryBytes, memoryBytes, noticeable.memory) ||
-    isOver(before.diskBytes, next.diskBytes, next.diskCapacityBytes, noticeable.disk)
+    isOver(before.diskBytes, next.diskBytes, next.diskCapacityBytes, noticeable.disk) ||
+    isOver(
+      before.diskCapacityBytes,
+      next.diskCapacityBytes,
+      next.diskCapacityBytes,
+      noticeable.disk,
+    )
   );
 }
