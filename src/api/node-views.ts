@@ -75,7 +75,7 @@ export const doctorNodeSchema = z.object({
   diskSyncMs: z.number().nullable(),
   diskFreeBytes: z.number().nullable(),
   diskCapacityBytes: z.number().nullable(),
-  /** How far its clock is ahead of the asking node's. */
+  /** How far its clock is ahead of the asking node's; 0 where the round trip hides it. */
   clockAheadMs: z.number().nullable(),
   /** How calls between services work there; absent where it does not say. */
   names: z

@@ -70,7 +70,7 @@ const cases: readonly {
       withLink("n2", "n3", { ...noAnswer, port: "timed_out" }),
       silent("n3"),
     ],
-    findings: [["problem", /No node gets an answer from n3/, /check that n3 is on/]],
+    findings: [["problem", /No node gets an answer from n3\./, /check that n3 is on/]],
   },
   {
     title: "a daemon that is down behind an open port",
@@ -79,7 +79,7 @@ const cases: readonly {
       withLink("n2", "n3", { ...noAnswer, port: "open" }),
       silent("n3"),
     ],
-    findings: [["problem", /No node gets an answer from n3/, /daemon's log on n3/]],
+    findings: [["problem", /No node gets an answer from n3's daemon/, /daemon's log on n3/]],
   },
   {
     title: "the asking node alone is cut off from another",
@@ -179,6 +179,13 @@ for (const { title, nodes, findings } of cases) {
     });
   });
 }
+
+t.test("a difference of clocks that the round trip explains is none", async (t) => {
+  const shown = (clockAheadMs: number) =>
+    diagnose([withLink("n1", "n2", { roundTripMs: 130, clockAheadMs }), healthy("n2")], self)
+      .nodes[1]?.clockAheadMs;
+  t.strictSame([60, -60, 200, -200].map(shown), [0, 0, 200, -200]);
+});
 
 t.test(
   "what a former identity of a machine still runs is named, with how to stop it",

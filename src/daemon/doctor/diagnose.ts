@@ -41,6 +41,8 @@ const slowSyncMs = 100;
 const fullDiskShare = 0.95;
 /** Certificates and tokens are judged by each machine's own clock. */
 const clockWarningMs = 1_000;
+/** Wall clocks tell whole milliseconds. */
+const clockStepMs = 1;
 const slowLinkMs = 500;
 
 type Judged = ExaminedNode & { readonly name: string };
@@ -86,8 +88,11 @@ function clocksOf(examined: readonly Judged[], self: NodeId): ReadonlyMap<NodeId
   const own = examined.find(({ node }) => node.id === self);
   const clocks = new Map<NodeId, number>([[self, 0]]);
   if (own === undefined || !("result" in own)) return clocks;
-  for (const { to, clockAheadMs } of own.result.links) {
-    if (clockAheadMs !== null) clocks.set(to, clockAheadMs);
+  for (const { to, clockAheadMs, roundTripMs } of own.result.links) {
+    if (clockAheadMs === null) continue;
+    // The other clock was read at some time during the round trip: less than that shows nothing.
+    const isMeasurable = Math.abs(clockAheadMs) > (roundTripMs ?? 0) / 2 + clockStepMs;
+    clocks.set(to, isMeasurable ? clockAheadMs : 0);
   }
   return clocks;
 }
@@ -131,7 +136,8 @@ function nodesWithoutAnswer(
       ];
     }
     const ports = new Set(others.map(({ port }) => port));
-    return [problem(`No node gets an answer from ${each.name}.`, remedyOfSilence(each, ports))];
+    const silent = ports.has("refused") || ports.has("open") ? `${each.name}'s daemon` : each.name;
+    return [problem(`No node gets an answer from ${silent}.`, remedyOfSilence(each, ports))];
   });
 }
 
