@@ -2,7 +2,7 @@ import { compareText, memberStatus, nodeName } from "../cluster/index.ts";
 import { counted, type NodeId } from "../kernel/index.ts";
 import { doctor, typed } from "./actions.ts";
 import { type Finding, ofCluster, ofNode } from "./concern.ts";
-import { type Scene, silentSinceMs } from "./scene.ts";
+import { isWanted, type Scene, silentSinceMs } from "./scene.ts";
 import { byCount, clause, listed } from "./words.ts";
 
 /** An election is over sooner, and a daemon that starts has found its cluster. */
@@ -39,7 +39,7 @@ function noQuorum(scene: Scene): Finding {
   const waiting = intents.filter(({ state: is }) => is === "waiting").length;
   const queued =
     waiting === 0 ? "" : ` (${counted(waiting, "change")} queued on ${nodeName(state, self)})`;
-  const effect = `containers run and traffic flows, but changes have to wait${queued}`;
+  const effect = `containers run on where machines answer, but changes have to wait${queued}`;
   const common = {
     ...ofCluster("no_quorum"),
     severity: "broken",
@@ -68,10 +68,23 @@ function noQuorum(scene: Scene): Finding {
   return {
     ...common,
     patienceMs: isSure ? 0 : electionMs,
-    cause: `There is no quorum, as ${names} ${byCount(silent.length, "does", "do")} not answer and only ${answering} of ${log.voters.length} voters ${byCount(answering, "is", "are")} left: ${effect}.`,
+    cause: `There is no quorum, as ${names} ${byCount(silent.length, "does", "do")} not answer and only ${answering} of ${log.voters.length} voters ${byCount(answering, "is", "are")} left: ${effect}${outOfReach(scene)}.`,
     remedy: `Bring back ${names}; if ${byCount(silent.length, "it is", "they are")} gone for good, recover the cluster from the machines that are left.`,
     actions: [doctor(), typed("Recover", "skein recover")],
   };
+}
+
+/** Services that have all their tasks on silent machines: nobody can start them elsewhere now. */
+function outOfReach({ sightings, observations, self }: Scene): string {
+  const answers = (id: NodeId) => id === self || memberStatus(observations, id) === "alive";
+  const keys = [...sightings].flatMap(([key, all]) => {
+    const wanted = all.filter(({ task }) => isWanted(task));
+    return wanted.length === 0 || wanted.some(({ task }) => answers(task.nodeId)) ? [] : [key];
+  });
+  if (keys.length === 0) return "";
+  // With their namespaces, by which they are hidden from tokens that are kept to others.
+  const names = listed(keys.sort(compareText));
+  return `, and ${names} ${byCount(keys.length, "has", "have")} no task on a machine that answers`;
 }
 
 function refusedChanges({ state, self, intents }: Scene): readonly Finding[] {

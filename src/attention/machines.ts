@@ -43,7 +43,7 @@ function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
   const what = hasStopped
     ? `The daemon of ${name} was stopped`
     : member?.isGone === true
-      ? `The daemon of ${name} has ended, while its machine still answered`
+      ? `The daemon of ${name} has ended, though the machine was still on`
       : `${name} does not answer`;
   const rest = `, and ${counted(movable, "task")} of it ${byCount(movable, "is", "are")} not replaced yet`;
   const back =

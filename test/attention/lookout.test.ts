@@ -245,6 +245,21 @@ t.test("without a quorum nobody is told to give up what runs on the silent ones"
   t.equal(looking.run(120_000).at(-1), "cluster:no_quorum");
 });
 
+t.test("without a quorum a service is named that has tasks on silent machines only", async (t) => {
+  const causeWith = (spec: Parameters<typeof running>[0]) => {
+    const { world, looking } = running(spec);
+    const log = { ...leading, leader: undefined, hasQuorum: false };
+    looking.own = { log, leaderlessSinceMs: world.now };
+    for (const name of ["n2", "n3"]) world.setMember(name, "failed");
+    return looking.concerns()[0]?.cause;
+  };
+  t.match(
+    causeWith({ ...replicas(1), ...only("n3") }),
+    /have to wait, and shop\/web has no task on a machine that answers\.$/,
+  );
+  for (const count of [0, 3]) t.match(causeWith(replicas(count)), /changes have to wait\.$/);
+});
+
 t.test("a lost leader is still told of while the others elect the next", async (t) => {
   const { world, looking } = running(replicas(0));
   world.setMember("n2", "failed");
