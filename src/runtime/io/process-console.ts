@@ -36,7 +36,7 @@ export async function openProcessExec(
   if (request.tty) {
     throw new RuntimeError(
       "invalid_request",
-      "The process runtime has no terminals: leave -t out, or run a container engine.",
+      "The process runtime has no terminals: run a container engine, or on the command line leave -t out.",
     );
   }
   const { user } = request;
