@@ -37,6 +37,8 @@ export const taskViewSchema = z.object({
     "failed",
     "unknown",
   ]),
+  /** Of one that is `stopping`: that is over. No status of its own, which older clients would refuse. */
+  hasStopped: z.literal(true).optional(),
   phase: z.enum(["Pending", "Running", "Succeeded", "Failed", "Unknown"]).default("Pending"),
   /** The run of the job that it belongs to. */
   run: z.number().nullable().default(null),

@@ -148,6 +148,7 @@ export function taskView(facts: Facts, task: Task): TaskView {
   const service = state.services.get(task.service);
   const status = statusOf(observations, task);
   const isReachable = isWithinReach(facts.observations, task.nodeId, facts.nowMs ?? 0);
+  const shown = statusText(task, isReachable, status);
   return {
     id: task.id,
     name: taskName(state, task),
@@ -157,7 +158,8 @@ export function taskView(facts: Facts, task: Task): TaskView {
     slot: task.slot,
     revision: task.revision,
     desired: task.desired,
-    status: statusText(task, isReachable, status),
+    status: shown,
+    ...(shown === "stopping" && isGone(observations, task, status) && { hasStopped: true }),
     phase: phaseText(task, isReachable, status),
     run: task.run ?? null,
     placement: task.placement ?? "",
@@ -183,6 +185,16 @@ export function taskView(facts: Facts, task: Task): TaskView {
     reason: task.reason,
     createdAt: timeText(task.createdAtMs),
   };
+}
+
+/** Whether its node, knowing that it is to stop, has nothing of it any more. */
+function isGone(
+  { reports }: Observations,
+  { nodeId, stoppedAtIndex }: Task,
+  status: TaskStatus | undefined,
+): boolean {
+  if (status !== undefined || stoppedAtIndex === undefined) return false;
+  return (reports.get(nodeId)?.appliedIndex ?? 0) >= stoppedAtIndex;
 }
 
 function hindrancesOf({

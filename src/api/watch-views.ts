@@ -64,6 +64,7 @@ export const liveTaskSchema = taskViewSchema.pick({
   revision: true,
   desired: true,
   status: true,
+  hasStopped: true,
   health: true,
   run: true,
   isStandby: true,

@@ -177,6 +177,22 @@ t.test("[D2] a task that was to stop and whose container is gone waits for nothi
   t.equal(taskViews({ ...of, state }, {})[0]?.status, "stopping");
 });
 
+t.test("a task has stopped once its node knows of the stop and tells of it no more", async (t) => {
+  const hasStopped = (of: Facts, appliedIndex: number) => {
+    const stopped = task({ desired: "stopped", stoppedAtIndex: 5 });
+    const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
+    const reports = new Map(
+      [...of.observations.reports].map(([id, report]) => [id, { ...report, appliedIndex }]),
+    );
+    const observations = { ...of.observations, reports };
+    return taskViews({ ...of, state, observations }, {})[0]?.hasStopped;
+  };
+  t.equal(hasStopped(facts(undefined, "alive"), 5), true);
+  t.equal(hasStopped(facts(undefined, "alive"), 4), undefined, "it may be about to start it");
+  t.equal(hasStopped(facts({ phase: "stopping" }, "alive"), 5), undefined);
+  t.equal(hasStopped(facts(undefined, "failed"), 5), undefined);
+});
+
 t.test("a task that was given up has failed, though it is kept", async (t) => {
   const of = facts(undefined, "alive");
   const stopped = task({ desired: "stopped", stopReason: "Failed: no such image" });
