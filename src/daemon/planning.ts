@@ -42,13 +42,19 @@ export function whyView(
     revision: service.revision,
     index: state.index,
     leader: log.leader === undefined ? null : nodeName(state, log.leader),
-    rollout: rolloutText(key, service),
+    rollout: rolloutText(key, service) || delayText(explained.delayedUntilMs, now),
     tasks,
     pending: explained.pending.map(pendingView),
     nodes: byName(explained.nodes).map(({ nodeName, fits, message }) => {
       return { node: nodeName, fits, message };
     }),
   };
+}
+
+function delayText(untilMs: number | undefined, now: number): string {
+  if (untilMs === undefined) return "";
+  const seconds = Math.ceil((untilMs - now) / 1_000);
+  return `the update waits out its delay; the next task follows in ${seconds} s`;
 }
 
 type Supposed = {

@@ -45,8 +45,10 @@ function stopping(state: ClusterState, task: Task, message: string): EventDraft 
 function placed(state: ClusterState, task: Task, predecessor: Task | undefined): EventDraft {
   const words = [task.reason, task.placement].filter((text) => text !== undefined && text !== "");
   const moved = predecessor !== undefined && isMove(state, predecessor, task);
-  const from = moved ? [`From ${nodeName(state, predecessor.nodeId)}.`] : [];
-  const message = [...from, ...words].join(" ");
+  const way = moved
+    ? [`From ${nodeName(state, predecessor.nodeId)} to ${nodeName(state, task.nodeId)}.`]
+    : [];
+  const message = [...way, ...words].join(" ");
   return { reason: moved ? "Moved" : "Placed", ...about(state, task), message };
 }
 

@@ -43,6 +43,7 @@ export class Draft {
   /** Made when it is first asked for: most plans need it not. */
   #byNode: Map<NodeId, Map<TaskId, Task>> | undefined;
   readonly #explanations = new Map<ServiceKey, Pending[]>();
+  readonly #delayedUntilMs = new Map<ServiceKey, number>();
   readonly #traffic: TrafficMove[] = [];
   /** Absent: all are in view. */
   #isInView: ((task: Task) => boolean) | undefined;
@@ -217,6 +218,12 @@ export class Draft {
     else known.push(pending);
   }
 
+  /** An update waits out its `delay`. No replica is pending for that: all of them run. */
+  delayUpdate(service: ServiceKey, untilMs: number): void {
+    this.#delayedUntilMs.set(service, untilMs);
+    this.wakeAt(untilMs);
+  }
+
   /** Asks for another pass at that time, though nothing may have changed by then. */
   wakeAt(timeMs: number): void {
     if (timeMs <= this.facts.now) return;
@@ -226,11 +233,13 @@ export class Draft {
   outcome(): {
     readonly command: UpdateTasks | undefined;
     readonly explanations: Explanations;
+    readonly delayedUntilMs?: ReadonlyMap<ServiceKey, number>;
     readonly nextWakeMs?: number;
   } {
     return {
       command: this.#touched.size === 0 ? undefined : this.#command(),
       explanations: this.#explanations,
+      ...(this.#delayedUntilMs.size === 0 ? {} : { delayedUntilMs: this.#delayedUntilMs }),
       ...(this.#nextWakeMs === undefined ? {} : { nextWakeMs: this.#nextWakeMs }),
     };
   }

@@ -67,7 +67,9 @@ export function explainUnplaceable(
   preempted?: string,
 ): Pending {
   const { replica, name } = replicaOf(place);
-  const nodes = refusals.map(({ nodeName, message }) => `${nodeName}: ${message}`).join("; ");
+  const nodes = [...Map.groupBy(refusals.toSorted(byName), ({ message }) => message)]
+    .map(([message, alike]) => `${alike.map(({ nodeName }) => nodeName).join(", ")}: ${message}`)
+    .join("; ");
   const before = preempted === undefined ? "" : ` ${preempted}`;
   const message =
     refusals.length === 0
@@ -85,9 +87,10 @@ export function explainBackOff(
   }: { readonly failures: number; readonly retryAtMs: number; readonly now: number },
 ): Pending {
   const { replica, name } = replicaOf(place);
-  const times = failures === 1 ? "once" : `${failures} times in a row`;
+  // Tasks are counted, of which each may have been started many times.
+  const tasks = failures === 1 ? "" : ` with ${failures} tasks in a row`;
   const seconds = Math.max(1, Math.ceil((retryAtMs - now) / 1_000));
-  const message = `${name} failed ${times}; it is tried again in ${seconds} s.`;
+  const message = `${name} has failed${tasks}; a new task is tried in ${seconds} s.`;
   return { ...replica, cause: "backing_off", message, nodes: [], retryAtMs };
 }
 
@@ -102,9 +105,9 @@ export function explainMakingRoom(
   return { ...replica, cause: "waiting_for_stop", message, nodes: [] };
 }
 
-export function explainWaitingForStop(place: Replica, before: string): Pending {
+export function explainWaitingForStop(place: Replica, nodeName: string): Pending {
   const { replica, name } = replicaOf(place);
-  const message = `${name} waits until its predecessor ${before} has stopped.`;
+  const message = `${name} waits until its predecessor on ${nodeName} has stopped.`;
   return { ...replica, cause: "waiting_for_stop", message, nodes: [] };
 }
 

@@ -7,6 +7,7 @@ import {
   type Member,
   type MemberStatus,
   maxAwaitedTasks,
+  nodeName,
   type Observations,
   type Service,
   type Task,
@@ -123,6 +124,11 @@ export class Facts {
     // Safe with a fence too: its lease is counted from the stop, however late that is agreed.
     const isUpgrading = node.status !== "alive" && node.report?.isUpgrading === true;
     return Math.max(node.sinceMs + afterMs, isUpgrading ? node.lostAtMs : -Infinity);
+  }
+
+  /** People know a task by its machine: its id tells them nothing. */
+  nodeNameOf(task: Task): string {
+    return nodeName(this.state, task.nodeId);
   }
 
   /** Of a lost task: what it was lost with, to be told to people. */

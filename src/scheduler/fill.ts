@@ -26,6 +26,7 @@ import type { LeavingCause, Position } from "./positions.ts";
 import { makeRoom } from "./preemption.ts";
 import {
   dependencyReason,
+  replacesLostReason,
   updateReason,
   wasLockedOut,
   wasPreempted,
@@ -67,7 +68,7 @@ export function fillPosition(
   if (position.only !== undefined && !draft.facts.isAlive(position.only)) return false;
   const before = waitsForStop(draft, service, position);
   if (before !== undefined) {
-    draft.explain(explainWaitingForStop(position, before.id));
+    draft.explain(explainWaitingForStop(position, draft.facts.nodeNameOf(before)));
     return true;
   }
   const wanted = vacancyOf(draft, position.service, service);
@@ -86,7 +87,7 @@ export function fillPosition(
   const reason =
     failed === undefined
       ? "Fills a free place of the service."
-      : `Replaces ${failed.id}, which failed.`;
+      : `Replaces the task that failed on ${draft.facts.nodeNameOf(failed)}.`;
   createAt(draft, position, placement, wanted, reason);
   return true;
 }
@@ -317,16 +318,17 @@ function wantedOf(
 }
 
 function reasonOf({ facts }: Draft, { task: before, cause }: Position["leaving"][number]): string {
+  const task = `the task on ${facts.nodeNameOf(before)}`;
   switch (cause) {
     case "lost":
-      return `Replaces ${before.id}, whose ${facts.whatWasLost(before)} was lost.`;
+      return replacesLostReason(facts, before);
     case "drain":
-      return `Replaces ${before.id}, whose node is draining.`;
+      return `Replaces ${task}, which is draining.`;
     case "constraint":
-      return `Replaces ${before.id}, whose node does not meet the constraints any more.`;
+      return `Replaces ${task}, which does not meet the constraints any more.`;
     case "dependency":
     case "revision":
-      return `Updates ${before.id} from revision ${before.revision}.`;
+      return `Updates ${task} from revision ${before.revision}.`;
   }
 }
 

@@ -14,7 +14,7 @@ import { failuresByNode, moveToAnother } from "./failures.ts";
 import { startDueRuns } from "./job-schedule.ts";
 import { place } from "./placement.ts";
 import { makeRoom } from "./preemption.ts";
-import { wasNotStarted } from "./reasons.ts";
+import { replacesLostReason, wasNotStarted } from "./reasons.ts";
 
 type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;
 
@@ -153,8 +153,11 @@ function keepOne(
   const atWork = active.find((task) => !draft.facts.isLost(task));
   const lost = active.find((task) => draft.facts.isLost(task));
   for (const task of active) {
-    if (done !== undefined) draft.stop(task, `${done.id} has done its work.`);
-    else if (task !== atWork && task !== lost) draft.stop(task, "Another task does the same work.");
+    if (done !== undefined) {
+      draft.stop(task, `The task on ${draft.facts.nodeNameOf(done)} has done its work.`);
+    } else if (task !== atWork && task !== lost) {
+      draft.stop(task, "Another task does the same work.");
+    }
   }
   return { atWork, lost };
 }
@@ -237,11 +240,11 @@ function reasonOf(
   run: number,
   { failures, lost }: Pick<OpenPlace, "failures" | "lost">,
 ): string {
-  if (lost !== undefined) return `Replaces ${lost.id}, whose ${facts.whatWasLost(lost)} was lost.`;
+  if (lost !== undefined) return replacesLostReason(facts, lost);
   const last = failures.at(-1);
   return last === undefined
     ? `Run ${run} of the job.`
-    : `Tries again in run ${run}: ${last.id} failed (${failures.length}).`;
+    : `Tries again in run ${run}: attempt ${failures.length} failed on ${facts.nodeNameOf(last)}.`;
 }
 
 /** 1 s, 2 s, 4 s … after the last failure, and never sooner than the manifest says. */

@@ -14,7 +14,7 @@ export type Placement =
   | {
       readonly kind: "placed";
       readonly nodeId: NodeId;
-      /** The arithmetic of the choice, in one sentence. */
+      /** The arithmetic of the choice, for people. */
       readonly why: string;
     }
   | { readonly kind: "unplaceable"; readonly refusals: readonly Refusal[] };
@@ -62,13 +62,14 @@ export function describeLoad(
   usages: NodeUsages,
   { siblings, template }: PlacementRequest,
   { node, report }: NodeFacts,
+  siblingsText = "of this service",
 ): string {
   const usage = usages.of(node.id);
   const freeCpu = (report?.capacity.cpuMillis ?? 0) - usage.cpuMillis;
   const freeMemory = (report?.capacity.memoryBytes ?? 0) - usage.memoryBytes;
   const own = siblings.get(node.id) ?? 0;
   const limits = report === undefined ? "" : changedLimits(template, report.capacity.cpuMillis);
-  return `${own} of this service, ${counted(usage.tasks, "task")}, ${cpus(freeCpu)} and ${memory(freeMemory)} free${limits}`;
+  return `${own} ${siblingsText}, ${counted(usage.tasks, "task")} in all, ${cpus(freeCpu)} and ${memory(freeMemory)} unreserved${limits}`;
 }
 
 /** A limit is no need: a node that cannot set it takes the task, and sets the nearest that it can. */
@@ -94,10 +95,12 @@ function whyChosen(
 ): string {
   if (request.only !== undefined) return "Every node that meets the constraints runs one.";
   const { best, second, fitting, refused } = found;
-  const load = ({ node }: Ranked) => `${node.node.name} has ${describeLoad(usages, request, node)}`;
-  const others = refused === 0 ? "" : `; ${refused} refused`;
-  const next = second === undefined ? "the only one that fits" : `next: ${load(second)}`;
-  return `${load(best)}; ${next} (${fitting} fit${others}).`;
+  // It is read long after, and tasks that were about to be replaced did not count.
+  const load = ({ node }: Ranked) =>
+    `${node.node.name} had ${describeLoad(usages, request, node, "of this service staying")}`;
+  if (second === undefined) return `${load(best)}. No other node could take it.`;
+  const able = `${fitting} of ${fitting + refused}`;
+  return `${load(best)}; next best: ${load(second)}. ${able} nodes could take it.`;
 }
 
 function candidatesOf(facts: Facts, only: NodeId | undefined): readonly NodeFacts[] {

@@ -43,6 +43,8 @@ export type Plan = {
   /** What to submit; absent when all is as it should be, as far as that is possible now. */
   readonly command: UpdateTasks | undefined;
   readonly explanations: Explanations;
+  /** Of updates that wait out their `delay`: when they go on, wall clock, ms. */
+  readonly delayedUntilMs?: ReadonlyMap<ServiceKey, number>;
   /** When to plan again though nothing has changed, wall clock, ms. */
   readonly nextWakeMs?: number;
 };

@@ -1,4 +1,5 @@
 import { failedPrefix, type Task } from "../cluster/index.ts";
+import type { Facts } from "./facts.ts";
 
 /**
  * The sentences that the scheduler leaves on tasks. They are for people, with these exceptions:
@@ -37,6 +38,11 @@ export function preemptedReason(
 
 export function updateReason({ revision }: { readonly revision: number }): string {
   return `${updatedPrefix}${revision}.`;
+}
+
+export function replacesLostReason(facts: Facts, lost: Task): string {
+  const what = facts.whatWasLost(lost) === "node" ? "which" : "whose container engine";
+  return `Replaces the task on ${facts.nodeNameOf(lost)}, ${what} was lost.`;
 }
 
 export function lockedReason(purpose: string): string {

@@ -108,11 +108,14 @@ function notAliveMessage(
   { now }: Facts,
   { status, lostAtMs, sinceMs = Number.NEGATIVE_INFINITY }: NodeFacts,
 ): string {
-  const state = Number.isFinite(sinceMs)
-    ? `has been ${status} for ${seconds(now - sinceMs)} s`
-    : `is ${status}`;
+  const age = Number.isFinite(sinceMs) ? `${seconds(now - sinceMs)} s` : undefined;
+  const [timed, untimed] =
+    status === "suspect"
+      ? [`has been suspect for ${age}`, "is suspect"]
+      : [`${status} ${age} ago`, `has ${status}`];
+  const state = age === undefined ? untimed : timed;
   const wait = lostAtMs === undefined ? 0 : lostAtMs - now;
-  return `the node ${state}${wait > 0 ? `, replaced in ${seconds(wait)} s` : ""}`;
+  return `the node ${state}${wait > 0 ? `, and its tasks are replaced in ${seconds(wait)} s` : ""}`;
 }
 
 function seconds(ms: number): number {

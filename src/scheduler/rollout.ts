@@ -1,4 +1,5 @@
 import {
+  keyOf,
   rolloutOf,
   type Service,
   type Task,
@@ -280,8 +281,9 @@ function isTooSoon(
     .filter((task) => task.revision === service.revision)
     .map((task) => draft.facts.settledSinceMs(task) ?? 0);
   const nextMs = Math.max(0, ...since) + delayMs;
-  draft.wakeAt(nextMs);
-  return nextMs > draft.facts.now;
+  if (nextMs <= draft.facts.now) return false;
+  draft.delayUpdate(keyOf(service.spec), nextMs);
+  return true;
 }
 
 function isServing(draft: Draft, { leaving }: Position): boolean {
@@ -294,17 +296,18 @@ function stopReasonOf(
   { task, cause }: Position["leaving"][number],
   kept: Task,
 ): string {
+  const successor = `a new task on ${draft.facts.nodeNameOf(kept)}`;
   switch (cause) {
     case "lost":
-      return `Its ${draft.facts.whatWasLost(task)} was lost; ${kept.id} replaces it.`;
+      return `Its ${draft.facts.whatWasLost(task)} was lost; ${successor} replaces it.`;
     case "drain":
-      return `Its node is draining; ${kept.id} replaces it.`;
+      return `Its node is draining; ${successor} replaces it.`;
     case "constraint":
-      return `Its node does not meet the constraints any more; ${kept.id} replaces it.`;
+      return `Its node does not meet the constraints any more; ${successor} replaces it.`;
     case "dependency":
-      return `A service that it depends on was updated; ${kept.id} replaces it.`;
+      return `A service that it depends on was updated; ${successor} replaces it.`;
     case "revision":
-      return `Updated to revision ${service.revision} by ${kept.id}.`;
+      return `Updated to revision ${service.revision}; ${successor} replaces it.`;
   }
 }
 

@@ -20,6 +20,8 @@ export type NodeVerdict = {
 export type ServiceExplanation = {
   readonly pending: readonly Pending[];
   readonly nodes: readonly NodeVerdict[];
+  /** When its update goes on, if that waits out its `delay`; wall clock, ms. */
+  readonly delayedUntilMs: number | undefined;
 };
 
 /**
@@ -38,7 +40,7 @@ export function explainService(
   const service = input.state.services.get(key);
   if (service === undefined) return undefined;
   const newTaskId = () => taskId("nobody");
-  const { explanations } = plan({ ...input, newTaskId });
+  const { explanations, delayedUntilMs } = plan({ ...input, newTaskId });
   const leaderSinceMs = Number.NEGATIVE_INFINITY;
   const facts = new Facts({ ...input, settings: defaultSchedulerSettings, leaderSinceMs });
   const draft = new Draft(facts, newTaskId);
@@ -63,7 +65,7 @@ export function explainService(
     const message = refusal?.message ?? describeLoad(draft.usages, request, node);
     return { nodeId: id, nodeName: name, fits: refusal === undefined, message };
   });
-  return { pending: explanations.get(key) ?? [], nodes };
+  return { pending: explanations.get(key) ?? [], nodes, delayedUntilMs: delayedUntilMs?.get(key) };
 }
 
 /** Whether some node would take a task of a service, if the room of those that it has were free. */

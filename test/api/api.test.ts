@@ -746,8 +746,12 @@ t.test(
     await put("web:2");
     const why = await client.call("why", { params, signal });
     matchWhole(t, why.nodes, [
-      { node: "n1", fits: true, message: "0 of this service, 0 tasks, 2 CPUs and 1 GiB free" },
-      { node: "n2", fits: false, message: "the node is failed" },
+      {
+        node: "n1",
+        fits: true,
+        message: "0 of this service, 0 tasks in all, 2 CPUs and 1 GiB unreserved",
+      },
+      { node: "n2", fits: false, message: "the node has failed" },
     ]);
     matchWhole(t, why.pending, [
       { slot: 2, wouldHelp: "freeing 1 CPU on n1, or adding a node that fits" },

@@ -4,6 +4,7 @@ import { whatIfView, whyView } from "../../src/daemon/planning.ts";
 import { nodeId, serviceKey } from "../../src/kernel/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
+import { Scene, now as sceneNow, upFor } from "../scheduler/scene.ts";
 import { World } from "../scheduler/world.ts";
 
 const web = serviceKey("shop", "web");
@@ -23,6 +24,20 @@ t.test("why says what holds a roll-out", async (t) => {
   };
   t.equal(answer(running), "");
   t.match(answer(applyAll([pause], running)), /paused by hand.*skein rollout resume shop\/web$/);
+});
+
+t.test("why says when an update that waits out its delay goes on", async (t) => {
+  const answer = (servedMs: number) => {
+    const { state, observations } = new Scene(
+      { replicas: 2, revision: 2, update: { delayMs: 60_000 } },
+      { a: { revision: 2, ...upFor(servedMs) }, b: { slot: 2 } },
+    );
+    const facts = { state, observations, log: {}, pending: new Map() };
+    return whyView(facts as unknown as Facts, web, sceneNow);
+  };
+  t.equal(answer(18_000).rollout, "the update waits out its delay; the next task follows in 42 s");
+  t.strictSame(answer(18_000).pending, []);
+  t.equal(answer(60_000).rollout, "");
 });
 
 t.test(

@@ -109,9 +109,9 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
       [{ isAgreed: true }],
     );
     t.not(list[moved]?.node, givenUpBy);
-    t.match(list[moved]?.message, new RegExp(`^From ${givenUpBy}\\.`));
+    t.match(list[moved]?.message, new RegExp(`^From ${givenUpBy} to n\\d\\.`));
     const why = await n1.skein("why", "crash.1");
-    t.match(why.stdout, /Moved +From n\d\. .*log index \d+/, "why tells it too");
+    t.match(why.stdout, /Moved +From n\d to n\d\. .*log index \d+/, "why tells it too");
   });
 
   await t.test("what was decided can be asked for afterwards", async (t) => {

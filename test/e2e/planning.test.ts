@@ -29,8 +29,11 @@ t.test("decisions explained", { skip, timeout: 380_000 }, async (t) => {
     t.match(stdout, /^kinds\/web {2}revision 1 {2}\(state of log index \d+, leader n1\)$/m);
     t.match(stdout, /^web\.1 {2}Running on n1 for \d+s {2}\(revision 1, log index \d+\)$/m);
     t.match(stdout, /^ {2}started {3}Fills a free place of the service\.$/m);
-    t.match(stdout, /^ {2}there {5}n1 has 0 of this service, .* the only one that fits/m);
-    t.match(stdout, /^ {2}n1 {2}yes {2}2 of this service, 2 tasks/m);
+    t.match(
+      stdout,
+      /^ {2}there {5}n1 had 0 of this service staying, .* No other node could take it/m,
+    );
+    t.match(stdout, /^ {2}n1 {2}yes {2}2 of this service, 2 tasks in all/m);
     t.notMatch(stdout, /web\.2/, "only the asked task");
     t.equal((await node.skein("why", "web.9")).status, 6);
   });

@@ -117,7 +117,7 @@ t.test("a task is placed with the arithmetic, and moved when its node is lost", 
       updateTasks({ create: [place("a", "n1", { placement: "n1 has 0 of this service." })] }),
       updateTasks({
         stop: [{ id: taskId("a"), reason: "Its node was lost." }],
-        create: [place("b", "n2", { reason: "Replaces a, whose node was lost." })],
+        create: [place("b", "n2", { reason: "Replaces the task on n1, which was lost." })],
       }),
       updateTasks({ stop: [{ id: taskId("b"), reason: "Scaled down to 0 replicas." }] }),
     ],
@@ -126,7 +126,7 @@ t.test("a task is placed with the arithmetic, and moved when its node is lost", 
   t.strictSame(lines.slice(1), [
     "Placed task/shop/web.1: Fills a free place. n1 has 0 of this service.",
     "Stopping task/shop/web.1: Its node was lost.",
-    "Moved task/shop/web.1: From n1. Replaces a, whose node was lost.",
+    "Moved task/shop/web.1: From n1 to n2. Replaces the task on n1, which was lost.",
     "Stopping task/shop/web.1: Scaled down to 0 replicas.",
   ]);
 });

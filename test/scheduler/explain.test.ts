@@ -60,9 +60,9 @@ t.test("a replica that waits says what for, and blames no node", async (t) => {
   for (const [found, cause, text] of [
     [explainUnplaceable(replica, []), "unplaceable", "is pending: the cluster has no node for it."],
     [
-      explainWaitingForStop(replica, "a"),
+      explainWaitingForStop(replica, "n1"),
       "waiting_for_stop",
-      "waits until its predecessor a has stopped.",
+      "waits until its predecessor on n1 has stopped.",
     ],
     [
       explainMakingRoom(replica, { nodeName: "n1", victims: [] }),
@@ -87,10 +87,25 @@ t.test("a replica that waits says what for, and blames no node", async (t) => {
   t.strictSame(explainBackOff(onNode, { failures: 2, retryAtMs: now + 2_001, now }), {
     ...onNode,
     cause: "backing_off",
-    message: "shop/web.n1 failed 2 times in a row; it is tried again in 3 s.",
+    message: "shop/web.n1 has failed with 2 tasks in a row; a new task is tried in 3 s.",
     nodes: [],
     retryAtMs: now + 2_001,
   });
+});
+
+t.test("nodes that refuse alike are named together, in the order of their names", async (t) => {
+  const refusals = Object.entries({ n3: "full", n2: "away", n1: "full" }).map(
+    ([nodeName, message]): Refusal => ({
+      nodeId: nodeId(nodeName),
+      nodeName,
+      code: "constraint",
+      message,
+    }),
+  );
+  t.equal(
+    explainUnplaceable(replica, refusals).message,
+    "shop/web.2 is pending: n1, n3: full; n2: away.",
+  );
 });
 
 t.test("the least that would have to be freed is named, a core counting as 4 GiB", async (t) => {
@@ -170,14 +185,18 @@ t.test("each node says what it would answer to one more task", async (t) => {
     n4: { ...suspect, sinceMs: -Infinity },
     n5: { report: null },
     n6: {},
-  };
+    n7: { status: "left", sinceMs: now - 20_000 },
+    n8: { ...suspect, sinceMs: now - 1_000 },
+  } as const;
   t.strictSame(verdictsOf(new Scene(everywhere, { a: {}, b: { on: "n2" } }, nodes)), [
     "no: it has its one task already",
-    "no: the node has been failed for 2 s, replaced in 3 s",
-    "no: the node has been failed for 5 s",
+    "no: the node failed 2 s ago, and its tasks are replaced in 3 s",
+    "no: the node failed 5 s ago",
     "no: the node is suspect",
     "no: the node has not reported its capacity yet",
-    "yes: 0 of this service, 0 tasks, 4 CPUs and 8 GiB free",
+    "yes: 0 of this service, 0 tasks in all, 4 CPUs and 8 GiB unreserved",
+    "no: the node left 20 s ago",
+    "no: the node has been suspect for 1 s",
   ]);
   t.strictSame(explainService(new Scene(), web)?.pending, []);
   t.equal(explainService(new Scene(), serviceKey("shop", "none")), undefined);
@@ -222,17 +241,20 @@ t.test("a new task says why it is on its node, and which one came next", async (
   const whyOf = (...sketches: Parameters<typeof planOf>) =>
     planOf(...sketches).command?.create[0]?.placement;
   const empty = (name: string, gib: number) =>
-    `${name} has 0 of this service, 0 tasks, 4 CPUs and ${gib} GiB free`;
+    `${name} had 0 of this service staying, 0 tasks in all, 4 CPUs and ${gib} GiB unreserved`;
   const nodesOf = (...gibs: number[]) =>
     Object.fromEntries(gibs.map((gib, i) => [`n${i + 1}`, sized(4_000, gib * GiB)]));
   t.equal(
     whyOf({}, {}, nodesOf(8, 2, 4, 4, 1)),
-    `${empty("n1", 8)}; next: ${empty("n3", 4)} (5 fit).`,
+    `${empty("n1", 8)}; next best: ${empty("n3", 4)}. 5 of 5 nodes could take it.`,
   );
-  t.equal(whyOf({}, {}, nodesOf(2, 8)), `${empty("n2", 8)}; next: ${empty("n1", 2)} (2 fit).`);
+  t.equal(
+    whyOf({}, {}, { ...nodesOf(2, 8), n3: draining }),
+    `${empty("n2", 8)}; next best: ${empty("n1", 2)}. 2 of 3 nodes could take it.`,
+  );
   t.equal(
     whyOf({ ...needing(500, GiB), replicas: 2 }, { a: {} }, { n2: draining }),
-    "n1 has 1 of this service, 1 task, 3.5 CPUs and 7 GiB free; the only one that fits (1 fit; 1 refused).",
+    "n1 had 1 of this service staying, 1 task in all, 3.5 CPUs and 7 GiB unreserved. No other node could take it.",
   );
   t.equal(whyOf(everywhere), "Every node that meets the constraints runs one.");
 });

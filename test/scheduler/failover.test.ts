@@ -201,7 +201,7 @@ t.test("where the container engine of a node does not answer any more", async (t
     t.ok(tookMs >= 10_000 && tookMs < 11_000, `${tookMs} ms`);
     t.match(world.state.tasks.get(original?.id ?? taskId("")), {
       desired: "stopped",
-      stopReason: /^Its node's container engine was lost; t\d+ replaces it\.$/,
+      stopReason: /^Its node's container engine was lost; a new task on n\d replaces it\.$/,
     });
     t.equal(world.serving().length, 2, "the old one may run on, out of reach");
     world.silenceEngine(original?.nodeId ?? "", false);
@@ -353,7 +353,7 @@ t.test("[B6] a task that its node gives up is started on another one", async (t)
   world.run(10_000);
   const [second] = world.serving();
   t.not(second?.nodeId, first?.nodeId);
-  t.match(second?.reason, /^Replaces .*, which failed\.$/);
+  t.match(second?.reason, /^Replaces the task that failed on n\d\.$/);
 });
 
 t.test(

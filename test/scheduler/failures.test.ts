@@ -66,10 +66,13 @@ t.test("the pause after failures doubles up to a minute, from the last one", asy
     [900, 1_900, 31_900, 59_900],
   );
   t.strictSame(planOf({}, { a: failedAgo(999) }).pending, [
-    "shop/web.1 failed once; it is tried again in 1 s.",
+    "shop/web.1 has failed; a new task is tried in 1 s.",
   ]);
   const { steps, reasons } = planOf({}, { a: failedAgo(1_000) });
-  t.strictSame([steps, reasons], [["start web.1 r1 on n2"], ["Replaces a, which failed."]]);
+  t.strictSame(
+    [steps, reasons],
+    [["start web.1 r1 on n2"], ["Replaces the task that failed on n1."]],
+  );
 });
 
 t.test("a failure counts from when it was reported, but not from the future", async (t) => {
@@ -216,7 +219,7 @@ t.test("a task that its machine cannot start", async (t) => {
     t.strictSame(
       planOf({}, { a: { status: { phase: "failed", startFailures: 1, message: "no space" } } })
         .reasons,
-      [notStarted.stopReason, "Replaces a, which failed."],
+      [notStarted.stopReason, "Replaces the task that failed on n1."],
     );
   });
 

@@ -31,7 +31,7 @@ const updating = { ...stopFirst, revision: 2 };
 const keepOriginal = { failover: { reconnect: "keep-original" } } as const;
 
 t.test("a place waits for its own predecessor, where the two must not overlap", async (t) => {
-  const waits = ["shop/web.1 waits until its predecessor a has stopped."];
+  const waits = ["shop/web.1 waits until its predecessor on n1 has stopped."];
   t.strictSame(stepsOf({}, { a: { ...stopping, slot: 2 }, b: stopping }), ["start web.1 r1 on n2"]);
   t.strictSame(planOf({ template: hostPort }, { a: stopping }).pending, waits);
   t.strictSame(planOf({}, { a: { ...emptied, ...stopping } }).pending, waits);
@@ -58,15 +58,30 @@ t.test("a node that is away is neither given its global task nor updated", async
 
 t.test("a task and its successor both say why the one follows the other", async (t) => {
   const cases: readonly (readonly [ServiceSketch, NodeSketch, string, string])[] = [
-    [{}, lost, "Replaces a, whose node was lost.", "Its node was lost; b replaces it."],
-    [{}, draining, "Replaces a, whose node is draining.", "Its node is draining; b replaces it."],
+    [
+      {},
+      lost,
+      "Replaces the task on n1, which was lost.",
+      "Its node was lost; a new task on n2 replaces it.",
+    ],
+    [
+      {},
+      draining,
+      "Replaces the task on n1, which is draining.",
+      "Its node is draining; a new task on n2 replaces it.",
+    ],
     [
       notOn("n1"),
       {},
-      "Replaces a, whose node does not meet the constraints any more.",
-      "Its node does not meet the constraints any more; b replaces it.",
+      "Replaces the task on n1, which does not meet the constraints any more.",
+      "Its node does not meet the constraints any more; a new task on n2 replaces it.",
     ],
-    [{ revision: 2 }, {}, "Updates a from revision 1.", "Updated to revision 2 by b."],
+    [
+      { revision: 2 },
+      {},
+      "Updates the task on n1 from revision 1.",
+      "Updated to revision 2; a new task on n2 replaces it.",
+    ],
   ];
   for (const [service, n1, comes, goes] of cases) {
     const { reasons, command } = planOf(service, { a: {} }, { n1 });

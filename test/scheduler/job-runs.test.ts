@@ -77,7 +77,7 @@ t.test(
     const { steps, reasons } = planOf(job(), { a: failure(1_000) });
     t.strictSame(
       [steps, reasons],
-      [["start web.1 r1 on n2"], ["Tries again in run 1: a failed (1)."]],
+      [["start web.1 r1 on n2"], ["Tries again in run 1: attempt 1 failed on n1."]],
     );
   },
 );
@@ -89,7 +89,7 @@ t.test("a place that pauses or fits nowhere leaves its turn to the next", async 
     [
       ["start web.2 r1 on n1"],
       ["Run 1 of the job."],
-      ["shop/web.1 failed once; it is tried again in 1 s."],
+      ["shop/web.1 has failed; a new task is tried in 1 s."],
     ],
   );
   t.equal(planOf(job({ completions: 2 }), {}, { n1: draining, n2: draining }).pending.length, 2);
@@ -149,9 +149,11 @@ t.test("the task of a lost node is replaced, and stopped only when the work is d
   const { reasons, command } = planOf(job(), { a: working }, nodes);
   t.strictSame(
     [reasons, command?.create[0]?.replaces],
-    [["Replaces a, whose node was lost."], "a"],
+    [["Replaces the task on n1, which was lost."], "a"],
   );
-  t.strictSame(planOf(job(), { a: working, b: done }, nodes).reasons, ["b has done its work."]);
+  t.strictSame(planOf(job(), { a: working, b: done }, nodes).reasons, [
+    "The task on n1 has done its work.",
+  ]);
   t.equal(planOf(job(), { a: working }, { n1: { ...lost, sinceMs: now } }).wakesInMs, 5_000);
   t.equal(planOf(job(), { a: working }).wakesInMs, undefined);
   t.strictSame(stepsOf(job(), { a: { ...working, on: "removed" } }), [

@@ -42,7 +42,7 @@ t.test("where the engine does not answer nothing is placed until it does again",
   world.silenceEngine("n2");
   world.put({ mode: replicas(2) });
   world.run(2_000);
-  t.match(pendingText(world), /n1: its container engine does not answer/);
+  t.match(pendingText(world), /n1, n2: its container engine does not answer/);
   world.silenceEngine("n1", false);
   world.run(2_000);
   t.strictSame(world.perNode(), { n1: 1, n2: 1 });

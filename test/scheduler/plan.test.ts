@@ -59,10 +59,7 @@ t.test("placement", async (t) => {
     t.equal(world.running().length, 0);
     const pending = world.lastPlan.explanations.get(web)?.[0];
     t.match(pending, { cause: "unplaceable", slot: 1 });
-    t.equal(
-      pending?.message,
-      "shop/web.1 is pending: n1: 1.5 CPUs needed, 1 of 1 free; n2: 1.5 CPUs needed, 1 of 1 free.",
-    );
+    t.equal(pending?.message, "shop/web.1 is pending: n1, n2: 1.5 CPUs needed, 1 of 1 free.");
     world.setCapacity("n2", { cpuMillis: 2_000, memoryBytes: GiB });
     world.plan();
     t.strictSame(world.perNode(), { n2: 1 });
@@ -280,10 +277,7 @@ t.test("nodes that go and come", async (t) => {
     world.setMember("n2", "failed");
     world.run(8_000);
     t.strictSame(world.running(), before);
-    t.match(
-      world.lastPlan.explanations.get(web)?.[0]?.message,
-      /n2: the node has been failed for \d+ s/,
-    );
+    t.match(world.lastPlan.explanations.get(web)?.[0]?.message, /n2: the node failed \d+ s ago/);
   });
 
   t.test("a node that was never heard of counts as gone only after a while", async (t) => {
@@ -399,7 +393,7 @@ t.test("tasks that fail", async (t) => {
     world.plan();
     t.match(world.lastPlan.explanations.get(web)?.[0], {
       cause: "backing_off",
-      message: "shop/web.1 failed once; it is tried again in 1 s.",
+      message: "shop/web.1 has failed; a new task is tried in 1 s.",
       retryAtMs: world.now + 1_000,
     });
     t.equal(world.lastPlan.nextWakeMs, world.now + 1_000);

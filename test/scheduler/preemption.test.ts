@@ -76,7 +76,7 @@ t.test(
     t.strictSame(stops(world), ["Preempted by shop/web.1 (priority 100 > 0)."]);
     t.match(
       pendingText(world, batch),
-      /shop\/batch\.\d is pending: n1: .*CPUs needed.*Preempted by shop\/web\.1 \(priority 100 > 0\)/,
+      /shop\/batch\.\d is pending: n1, n2: .*CPUs needed.*Preempted by shop\/web\.1 \(priority 100 > 0\)/,
     );
     const why = explainService(
       { ...world, observations: world.observations, now: world.now },

@@ -282,7 +282,7 @@ t.test("tasks from before the update of a service that they are bound to start a
   const a = { createdAtIndex: 8 };
   t.strictSame(after({ a }), [dependencyReason]);
   t.strictSame(after({ a, b: { createdAtIndex: 9 } }), [
-    "A service that it depends on was updated; b replaces it.",
+    "A service that it depends on was updated; a new task on n1 replaces it.",
   ]);
   t.strictSame(after({ a }, false), []);
   t.strictSame(after({ a: {} }), []);

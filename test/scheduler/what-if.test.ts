@@ -56,7 +56,7 @@ t.test("what if a node dies: its tasks move, or wait with their reasons", async 
   t.match(pending.join("\n"), `the data of volume db is on ${home} (failed)`);
   const refusals = explanations.get(db)?.[0]?.nodes ?? [];
   const own = refusals.find(({ nodeId }) => nodeId === home);
-  t.equal(own?.message, "the node is failed", "since when is not supposed");
+  t.equal(own?.message, "the node has failed", "since when is not supposed");
   t.equal(whatWouldHelp(refusals), `the return of ${home}, which has the data`);
 });
 
@@ -211,7 +211,7 @@ t.test(
     const [task] = world.running();
     t.equal(
       task?.placement,
-      "n1 has 0 of this service, 0 tasks, 4 CPUs and 8 GiB free; next: n2 has 0 of this service, 0 tasks, 4 CPUs and 8 GiB free (2 fit).",
+      "n1 had 0 of this service staying, 0 tasks in all, 4 CPUs and 8 GiB unreserved; next best: n2 had 0 of this service staying, 0 tasks in all, 4 CPUs and 8 GiB unreserved. 2 of 2 nodes could take it.",
     );
     t.equal(task?.createdAtIndex, 3);
   },
