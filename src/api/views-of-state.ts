@@ -25,12 +25,13 @@ import {
   unmetConstraint,
 } from "../cluster/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../kernel/index.ts";
-import { containersOf, endpointText, isJobMode, type TaskTemplate } from "../spec/index.ts";
+import { endpointText, isJobMode } from "../spec/index.ts";
 import { withSecretsHidden } from "./hidden-values.ts";
 import { hostPortTexts } from "./host-ports.ts";
 import { urlsOfRule } from "./ingress-urls.ts";
 import { jobView } from "./job-view.ts";
 import type { ServiceView } from "./service-views.ts";
+import { containerViews } from "./task-containers.ts";
 import { taskNetworkView } from "./task-network.ts";
 import type { TaskView } from "./task-views.ts";
 import { timeText } from "./time-text.ts";
@@ -219,27 +220,6 @@ function messageText(
   if (memberStatus(observations, nodeId) !== "alive") return `${node} does not answer`;
   const isEngineSilent = observations.reports.get(nodeId)?.isEngineSilent === true;
   return isEngineSilent ? `the container engine of ${node} does not answer` : "";
-}
-
-/** The containers of a pod as its node reports them, or those that there will be. */
-function containerViews(
-  template: TaskTemplate | undefined,
-  status: TaskStatus | undefined,
-): TaskView["containers"] {
-  if (template?.pod === undefined) return [];
-  const known = new Map((status?.containers ?? []).map((each) => [each.name, each]));
-  return containersOf(template).map(({ name, role, template: { image } }) => {
-    const { state = "waiting", health = "none", containerId, exitCode } = known.get(name) ?? {};
-    return {
-      name,
-      role,
-      status: state,
-      health,
-      image,
-      containerId: containerId ?? null,
-      exitCode: exitCode ?? null,
-    };
-  });
 }
 
 /**
