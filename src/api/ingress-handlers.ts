@@ -1,5 +1,5 @@
 import { certificateViews } from "../certificates/index.ts";
-import { isAsleep, nodeName, taskName } from "../cluster/index.ts";
+import { isAsleep, isServing, nodeName, statusOf, taskName, tasksOf } from "../cluster/index.ts";
 import { type HostRoute, HostRouter, planRoutes, RouteRules } from "../proxy/index.ts";
 import { isHttpPort, nearest, routeKeys } from "../spec/index.ts";
 import { balancingText } from "./balancing-text.ts";
@@ -69,17 +69,9 @@ export function explainUrl(facts: Facts, url: URL): UrlView {
   const asked = url.pathname + url.search;
   const match = new HostRouter(all).match(url.host, asked);
   if (match === undefined) {
-    const [owner] =
-      [...facts.state.services].find(([, { spec }]) =>
-        [...spec.ports, ...spec.template.hostPorts].some((each) => isHttpPort(each, port)),
-      ) ?? [];
-    const notes =
-      owner === undefined
-        ? [whyNoRoute(all, url), ...elsewhere]
-        : [
-            `No route has it, so it goes to ${owner}, which publishes port ${port}. See: skein why ${owner}`,
-          ];
-    return { url: url.href, isServed: owner !== undefined, routes: [], notes };
+    const outcome = atPublishedPort(facts, url, port);
+    const notes = outcome === undefined ? [whyNoRoute(all, url), ...elsewhere] : [outcome.text];
+    return { url: url.href, isServed: outcome?.isServed ?? false, routes: [], notes };
   }
   const { target = asked, refusal } = match.reading ?? {};
   const shares = all
@@ -94,6 +86,34 @@ export function explainUrl(facts: Facts, url: URL): UrlView {
     routes: shares.map(({ view, text }) => ({ ...view, outcome: text })),
     notes: elsewhere,
   };
+}
+
+/** Undefined where no service publishes it. */
+function atPublishedPort({ state, observations }: Facts, url: URL, port: number) {
+  const claims = [...state.services].flatMap(([key, service]) =>
+    [...service.spec.ports, ...service.spec.template.hostPorts]
+      .filter((each) => isHttpPort(each, port))
+      .map(({ address }) => ({ key, service, address })),
+  );
+  const host = url.hostname.replace(/^\[|\]$/g, "").replace(/^localhost$/, "127.0.0.1");
+  // Where a name leads is not known here.
+  const isName = /[a-z]/.test(host) && !host.includes(":");
+  const [first] = claims;
+  if (first === undefined) return undefined;
+  const claim = claims.find(({ address = host }) => isName || address === host);
+  if (claim === undefined)
+    return refused(
+      `No route has it, and ${first.key} publishes port ${port} only on ${first.address}.`,
+    );
+  const { key, service, address } = claim;
+  const isReady = tasksOf(state, key).some((task) => {
+    const status = statusOf(observations, task);
+    return task.desired === "running" && status !== undefined && isServing(status);
+  });
+  const way = `No route has it, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}`;
+  return isReady || isAsleep(service)
+    ? served(`${way}. See: skein why ${key}`)
+    : refused(`${way} and has no replica that is ready. See: skein why ${key}`);
 }
 
 function whyNoRoute(all: readonly Listed[], { hostname, pathname }: URL): string {

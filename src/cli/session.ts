@@ -60,7 +60,7 @@ export function withoutQuorum({ voters, votersAlive }: StatusView["quorum"]): st
   const reachable = `${votersAlive} of ${voters} voters`;
   return votersAlive > voters / 2
     ? `${reachable}, but no leader is heard; changes wait until one is. If this lasts: skein doctor`
-    : `${reachable}, no quorum; containers run and traffic flows, changes have to wait. If the others are gone for good: skein recover`;
+    : `${reachable}, no quorum; containers run on where machines answer, changes have to wait. If the others are gone for good: skein recover`;
 }
 
 /**

@@ -127,7 +127,9 @@ function unplacedRows(service: ServiceView, tasks: readonly TaskView[]): readonl
   ];
 }
 
-export function statusWord({ desired, status, run, isStandby, isPaused }: TaskView): string {
+export function statusWord(task: TaskView): string {
+  const { desired, status, run, isStandby, isPaused, hasStopped } = task;
+  if (hasStopped) return "stopped";
   if (isPaused && status === "running") return "paused";
   if (desired === "stopped" && status === "running") return "draining";
   if (isStandby && status === "running") return "standby";

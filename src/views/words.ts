@@ -107,6 +107,7 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
   const rests = (text: string): TaskState => ({ mark: "rests", text, tone: "quiet" });
   if (status === "completed") return rests(task.run === null ? "completed" : "succeeded");
   if (isGivenUp(task)) return rests("given up");
+  if (task.hasStopped) return rests("stopped");
   if (desired === "stopped") return rests(status === "running" ? "draining" : status);
   if (status === "failed" || status === "unknown") return fails(status);
   if (status === "stopping") return rests(status);

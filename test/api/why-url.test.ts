@@ -7,7 +7,7 @@ import { put, stateAfter } from "../cluster/states.ts";
 import { web } from "../spec/parse.ts";
 
 const spec = web(`
-ports: ["8080:80"]
+ports: ["8080:80", "127.0.0.1:8081:80"]
 x-balance: {max_fails: 7}
 x-ingress:
   - {host: "*.bücher.test", sticky: true, app_protocol: h2c, tls: local}
@@ -28,7 +28,9 @@ t.test("what becomes of a URL is told, with the way on", async (t) => {
     ["http://shop.test/closed", false, /maintenance/],
     ["http://shop.test/", false, /It has: \/closed, \/old/],
     ["http://shpo.test/", false, /Did you mean shop.test/],
-    ["http://any.test:8080/", true, /publishes port 8080/],
+    ["http://any.test:8080/", false, /publishes port 8080 and has no replica that is ready/],
+    ["http://localhost:8081/", false, /goes to default\/web, .* port 8081 on 127\.0\.0\.1/],
+    ["http://10.0.0.1:8081/", false, /publishes port 8081 only on 127\.0\.0\.1/],
     ["https://shop.test/old", false, /--https-port/],
     ["http://a.bücher.test/", false, /no replica .* skein why default\/web/],
   ];

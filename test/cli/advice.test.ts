@@ -2,6 +2,7 @@ import t from "tap";
 import { commandAt } from "../../src/cli/command-tree.ts";
 import { remove, scale, steer } from "../../src/cli/commands/change.ts";
 import { drainNode } from "../../src/cli/commands/node.ts";
+import { why } from "../../src/cli/commands/planning.ts";
 import { promote } from "../../src/cli/commands/promote.ts";
 import { logOut } from "../../src/cli/commands/registry.ts";
 import { urlMeantBy } from "../../src/cli/commands/route.ts";
@@ -12,6 +13,7 @@ import type { Session } from "../../src/cli/session.ts";
 import { aboutTask } from "../../src/cli/task-for-service.ts";
 import { taskTable } from "../../src/cli/task-table.ts";
 import { noteServiceAsImage } from "../../src/cli/whole-project.ts";
+import type { ServiceSpec } from "../../src/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";
 
@@ -170,6 +172,26 @@ t.test("a restart without replicas says so", async (t) => {
   const session = sessionWith({ listServices: [serviceView({ spec })] });
   await steer(session, "restart", ["web"], { detach: true });
   t.match(session.told.join(""), "has no replicas");
+});
+
+t.test("why says that a service is stopped, or has no replicas", async (t) => {
+  const view = { service: "shop/web", rollout: "", leader: "n1", revision: 1, index: 1 };
+  const lists = { tasks: [], pending: [], nodes: [], events: [], unreachable: [] };
+  const told = async (spec: ServiceSpec) => {
+    const answers = { listServices: [serviceView({ spec })], why: { ...view, ...lists } };
+    const session = sessionWith(answers);
+    await why(session, "web");
+    return session.told.join("");
+  };
+  t.match(await told(serviceSpec({ isStopped: true })), "stopped. To run it: skein start shop/web");
+  t.match(await told(serviceSpec({ mode: { kind: "replicated", replicas: 0 } })), "shop/web=1");
+  t.notMatch(await told(serviceSpec()), "To run");
+});
+
+t.test("a task that is gone, and only remembered, is stopped", async (t) => {
+  const task = taskView({ desired: "stopped", status: "stopping" });
+  t.match(taskTable([task], [], [], 0), /web\.1 +stopping/);
+  t.match(taskTable([{ ...task, hasStopped: true }], [], [], 0), /web\.1 +stopped/);
 });
 
 t.test("scale without = is answered with one's own numbers", async (t) => {

@@ -80,7 +80,7 @@ export async function exportManifest(
   if (found.length === 0) {
     throw new CliError(
       "not_found",
-      `There is no service in namespace "${namespace}". See: skein ls`,
+      `There is no service in namespace "${namespace}", and only whole namespaces are exported. See: skein ls`,
     );
   }
   const sorted = found.toSorted((a, b) => (a.name < b.name ? -1 : 1));

@@ -61,7 +61,7 @@ function stateText({ status, eligibility }: NodeDetail): string {
 }
 
 function seenText({ status, lastSeenAt }: NodeDetail, nowMs: number): string {
-  return status === "ready" ? "now" : `${age(lastSeenAt ?? "", nowMs)} ago`;
+  return status === "ready" ? "now" : `at least ${age(lastSeenAt ?? "", nowMs)} ago`;
 }
 
 function taskText({ taskList }: NodeDetail): string {

@@ -1,4 +1,11 @@
-import type { JobView, PendingView, RevisionView, TaskView, WhyView } from "../../api/index.ts";
+import type {
+  JobView,
+  PendingView,
+  RevisionView,
+  ServiceView,
+  TaskView,
+  WhyView,
+} from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
@@ -37,24 +44,30 @@ export async function why(session: Session, name: string): Promise<void> {
       `There is no task ${name}. See: skein ps ${found.namespace}/${found.name}`,
     );
   }
-  show(session, asked, (answer) => whyText(answer, found.job, session.now()));
+  show(session, asked, (answer) => whyText(answer, found, session.now()));
   noteMissing(session, view.unreachable);
   await warnWithoutQuorum(session);
 }
 
-function whyText(view: WhyView, job: JobView | null, nowMs: number): string {
+function whyText(view: WhyView, { job, spec }: ServiceView, nowMs: number): string {
   const where = `state of log index ${view.index}, leader ${view.leader ?? "none"}`;
   const nodes = view.nodes.map((node) => verdictLine(node));
   return [
     `${view.service}  revision ${view.revision}  (${where})\n`,
     view.rollout === "" ? "" : `Its roll-out stands: ${view.rollout}.\n`,
-    job === null ? "" : scheduleText(view.service, job, nowMs),
+    job === null ? idleText(view.service, spec) : scheduleText(view.service, job, nowMs),
     scalingText(view),
     ...view.tasks.map((task) => taskText(task, view.events, nowMs)),
     ...view.pending.map(pendingText),
     "One more task:\n",
     ...nodes,
   ].join("");
+}
+
+function idleText(key: string, { isStopped, mode, autoscale }: ServiceView["spec"]): string {
+  if (isStopped) return `It is stopped. To run it: skein start ${key}\n`;
+  const hasNone = mode.kind === "replicated" && mode.replicas === 0 && autoscale === undefined;
+  return hasNone ? `It has no replicas. To run one: skein scale ${key}=1\n` : "";
 }
 
 function scalingText({ scaling }: WhyView): string {

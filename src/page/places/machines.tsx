@@ -158,7 +158,7 @@ function Details({ node, detail }: { readonly node: LiveNode; readonly detail: N
         ["Runtime", [detail.runtime, detail.platform].filter(Boolean).join(", ")],
         ["Log from", detail.feeder],
         ["Reached", detail.isDialOutOnly && "only over connections that it opens"],
-        ["Last seen", node.status !== "ready" && lastSeenAt && <Time of={lastSeenAt} />],
+        ["In this state since", node.status !== "ready" && lastSeenAt && <Time of={lastSeenAt} />],
         ["Joined", <Time key="joined" of={detail.admittedAt} />],
       ]}
     />

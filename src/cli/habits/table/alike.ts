@@ -27,7 +27,7 @@ export const ofContainers = [
   same("stats [SERVICE...]", "top [SERVICE...]"),
   near(
     "port SERVICE [PORT]",
-    "inspect SERVICE",
+    "ps SERVICE",
     "A published port answers on every machine, unless it is in mode `host` or on one address.",
   ),
   none(
