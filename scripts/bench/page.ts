@@ -4,7 +4,14 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Browser, CDPSession, Page } from "playwright-core";
 import { startRelay as startOwnRelay } from "../../src/web/io/relay.ts";
-import { launchBrowser, type Relay, startRelay, visit, whyNoBrowser } from "../page/browser.ts";
+import {
+  launchBrowser,
+  openInBrowser,
+  type Relay,
+  startRelay,
+  visit,
+  whyNoBrowser,
+} from "../page/browser.ts";
 import { UnableToRun } from "./errors.ts";
 import { Crowd } from "./live/crowd.ts";
 import { PlayedWatch } from "./page-watch.ts";
@@ -52,21 +59,29 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   return cases;
 }
 
-/** In a browser that has just started, with an empty profile: until the services are on the screen. */
+/** Whoever looks earlier takes the browser's cores. */
+const undisturbedMs = 4_000;
+
+/** From the start of a browser with an empty profile to its largest paint, which is of the cluster. */
 async function coldView(relay: Relay) {
   const address = await relay.address();
-  const launchMs = performance.now();
-  await using browser = await launchBrowser();
-  const page = await browser.newPage({ viewport });
-  await page.addInitScript(`window.shown = new Promise((resolve) => new MutationObserver(() => {
-    if (document.querySelector("tr[data-row]")) requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
-  }).observe(document, { childList: true, subtree: true }))`);
-  await page.goto(address, { waitUntil: "commit" });
-  const ms = await page.evaluate<number>("shown");
-  const withLaunchMs = performance.now() - launchMs;
+  await using profile = await mkdtempDisposable(join(tmpdir(), "skein-profile-"));
+  const launchMs = Date.now();
+  await using started = openInBrowser(address, profile.path);
+  await sleep(undisturbedMs);
+  await using browser = await started.connect();
+  const page = browser.contexts()[0]?.pages()[0];
+  if (page === undefined) throw new Error("The browser has no page.");
+  const paint = await page.evaluate<{ ms: number; originMs: number; isOfView: boolean }>(`
+    new Promise((resolve) => new PerformanceObserver((list) => {
+      const { startTime, element } = list.getEntries().at(-1);
+      const isOfView = Boolean(element?.closest("main:has(tr[data-row])"));
+      resolve({ ms: startTime, originMs: performance.timeOrigin, isOfView });
+    }).observe({ type: "largest-contentful-paint", buffered: true }))`);
+  if (!paint.isOfView) throw new Error("The largest paint is not of the overview.");
   const bytes = await page.evaluate<number>(`performance.getEntries()
     .filter(({ name }) => /\\/assets\\/|#/.test(name)).reduce((sum, it) => sum + it.encodedBodySize, 0)`);
-  return { ms, withLaunchMs, kB: bytes / 1_000 };
+  return { ms: paint.ms, withLaunchMs: paint.originMs + paint.ms - launchMs, kB: bytes / 1_000 };
 }
 
 async function coldViews(relay: Relay, rounds: number) {
@@ -88,8 +103,8 @@ async function first({ rounds }: BenchOptions): Promise<readonly Case[]> {
   await coldView(relay);
   const all = await coldViews(relay, rounds);
   return [
-    against("first view of 100 tasks, from the address on", "ms", all("ms"), 1_000),
-    against("the same from the start of the browser's process", "ms", all("withLaunchMs")),
+    against("first view of 100 tasks, from the address on", "ms", all("ms")),
+    against("the same from the start of the browser's process", "ms", all("withLaunchMs"), 1_000),
     against("its files, compressed", "kB", all("kB"), 60),
   ];
 }

@@ -10,12 +10,39 @@ const executablePath = "/usr/bin/chromium";
 /** Why the page cannot be looked at here; false where it can. */
 export const whyNoBrowser = !existsSync(executablePath) && "needs Debian's chromium";
 
+const args = [
+  "--no-proxy-server",
+  "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.*",
+  "--disable-gpu",
+];
+
 /** Debian's, which reaches loopback and nothing else. */
 export function launchBrowser(): Promise<Browser> {
-  const args = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.*"];
   // Else Playwright would end this process at a signal, before it has ended its daemons.
   const signals = { handleSIGINT: false, handleSIGTERM: false };
-  return chromium.launch({ executablePath, args: [...args, "--disable-gpu"], ...signals });
+  return chromium.launch({ executablePath, args, ...signals });
+}
+
+/** As a person starts it: with the address on its command line. */
+export function openInBrowser(address: string, profile: string) {
+  const own = ["--headless", "--no-sandbox", "--no-first-run", "--window-size=1440,900"];
+  const flags = [...args, ...own, `--user-data-dir=${profile}`, "--remote-debugging-port=0"];
+  const child = spawn(executablePath, [...flags, address]);
+  const closed = once(child, "close");
+  const said = createInterface(child.stderr)[Symbol.asyncIterator]();
+  return {
+    connect: async (): Promise<Browser> => {
+      for await (const line of said) {
+        const [url] = /ws:\S+/.exec(line) ?? [];
+        if (url !== undefined) return await chromium.connectOverCDP(url);
+      }
+      throw new Error("The browser has ended.");
+    },
+    [Symbol.asyncDispose]: async () => {
+      child.kill("SIGTERM");
+      await closed;
+    },
+  };
 }
 
 export type Relay = AsyncDisposable & {
