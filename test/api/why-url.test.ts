@@ -1,8 +1,9 @@
 import t from "tap";
 import { explainUrl } from "../../src/api/ingress-handlers.ts";
 import type { Facts } from "../../src/api/views-of-state.ts";
-import { noObservations } from "../../src/cluster/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { type NodeReport, noObservations } from "../../src/cluster/index.ts";
+import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+import { task } from "../builders.ts";
 import { put, stateAfter } from "../cluster/states.ts";
 import { web } from "../spec/parse.ts";
 
@@ -39,6 +40,16 @@ t.test("what becomes of a URL is told, with the way on", async (t) => {
     t.match([...routes.map(({ outcome }) => outcome), ...notes].join("\n"), told, url);
     t.equal(isServed, wanted);
   }
+});
+
+t.test("a published port is served once a replica is ready", async (t) => {
+  const one = task({ id: taskId("t1"), service: serviceKey("default", "web"), nodeId: facts.self });
+  const status = { taskId: one.id, phase: "running", health: "none", endpoints: [], hostPorts: [] };
+  const reports = new Map([[facts.self, { tasks: [status] } as unknown as NodeReport]]);
+  const state = { ...facts.state, tasks: new Map([[one.id, one]]) };
+  const ready = { ...facts, state, observations: { ...noObservations, reports } };
+  t.equal(explainUrl(ready, new URL("http://any.test:8080/")).isServed, true);
+  t.equal(explainUrl(ready, new URL("http://10.0.0.1:8081/")).isServed, false);
 });
 
 t.test("the keys of balancing, protocol and certificate are among those shown", async (t) => {
