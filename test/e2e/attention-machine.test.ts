@@ -126,6 +126,26 @@ t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, as
     t.match(await b.shell(nothingListed), { status: 0 });
   });
 
+  await t.test("systemd restarts Docker under programs that end well", async (t) => {
+    const ending = (afterSeconds: number) => ({
+      image: "hello:1",
+      command: [
+        "sh",
+        "-c",
+        `trap 'busybox sleep ${afterSeconds}; exit 0' TERM; busybox sleep 999 & wait`,
+      ],
+      deploy: {
+        restart_policy: { condition: "on-failure" },
+        placement: { constraints: ["node.hostname == a"] },
+      },
+    });
+    const project = JSON.stringify({ name: "cut", services: { soon: ending(0), late: ending(3) } });
+    await a.must(`skein up -f - <<'END'\n${project}\nEND\nsystemctl restart docker`);
+    for (const name of ["soon", "late"]) await a.eventually(`skein exec cut/${name} busybox true`);
+    await a.eventually(nothingListed);
+    t.pass("neither counts as done");
+  });
+
   await t.test("a machine gets another address", async (t) => {
     const before = await b.must("ip -o -4 address show eth0 | awk '{ print $4 }'");
     const after = before.replace(/\d+(?=\/)/, "200");

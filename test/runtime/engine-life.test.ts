@@ -73,6 +73,18 @@ t.test("what the engine ended is told from what had ended by itself", async (t) 
   t.strictSame(await interrupted(life, again), [], "one that ran again and ended by itself");
 });
 
+t.test("a list of the engine that went down hides no end from the next one", async (t) => {
+  const engine = await startEngine(t);
+  const life = engine.life();
+  await interrupted(life, [container("a"), container("b"), container("c")]);
+  await engine.goDown();
+  await engine.comeUp({ bridge: "b2" });
+  const halfway = [container("a", 5), container("b"), container("c")];
+  t.strictSame(await interrupted(life, halfway), ["a"]);
+  const ended = [container("a", 5), container("b", 6), container("c", Date.now() + 1_000)];
+  t.strictSame(await interrupted(life, ended), ["a", "b"], "c has run in the new one");
+});
+
 t.test("a daemon that was away finds what the engine ended meanwhile", async (t) => {
   const engine = await startEngine(t);
   t.strictSame(await interrupted(engine.life(), [container("a", 5), container("b")]), []);

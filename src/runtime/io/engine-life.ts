@@ -4,6 +4,7 @@ import { json } from "node:stream/consumers";
 import { z } from "zod";
 import { type Logger, messageOf } from "../../kernel/index.ts";
 import { http } from "../../kernel/io/http.ts";
+import { systemClock } from "../../kernel/io/system.ts";
 import type { Container } from "../container-runtime.ts";
 import { RuntimeError } from "../errors.ts";
 
@@ -46,6 +47,11 @@ export class EngineLife {
   /** Counts how often the engine may have become another one, and for which of them it was asked. */
   #doubts = 1;
   #settledDoubts = 0;
+  /**
+   * What was listed as running when the engine was found new; wall clock, ms. Where systemd holds the
+   * socket, the list may be the old engine's and the answer after it the new one's.
+   */
+  #outlived: { readonly ids: ReadonlySet<string>; readonly atMs: number } | undefined;
 
   constructor(options: EngineLifeOptions) {
     this.#options = options;
@@ -71,7 +77,15 @@ export class EngineLife {
       const bridge = await this.#bridge(wanted);
       const bootId = await readBootId();
       const isNew = notes !== undefined && (await this.#isNew(notes, { bridge, bootId }, wanted));
-      const ends = ended.map((each) => [keyOf(each), notes?.ends[keyOf(each)] ?? isNew] as const);
+      if (isNew) {
+        const running = containers.filter(({ state }) => state.kind !== "exited");
+        this.#outlived = { ids: new Set(running.map(({ id }) => id)), atMs: systemClock.now() };
+      }
+      const { ids, atMs = 0 } = this.#outlived ?? {};
+      const ends = ended.map((each) => {
+        const wasOver = ids?.has(each.id) === true && each.state.finishedAtMs <= atMs;
+        return [keyOf(each), notes?.ends[keyOf(each)] ?? (isNew || wasOver)] as const;
+      });
       await this.#write({ bridge, bootId, ends: Object.fromEntries(ends) });
       this.#settledDoubts = doubts;
     }
