@@ -39,7 +39,7 @@ t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) =>
     nc -ll -p 7 -e wc -c & exec httpd -f -p 80 -h /www`;
   const up = await one.up({
     web: { ...shell(serve), deploy: { ...on("n1"), replicas: 2 } },
-    pod: { ...shell("exec sleep 999"), read_only: true, deploy: on("n1") },
+    pod: { ...shell("exec sleep 999"), read_only: true, tmpfs: "/scratch", deploy: on("n1") },
     side: { ...shell("echo side >/mark; exec sleep 999"), network_mode: "service:pod" },
     bare: { image: await buildBareImage(), deploy: on("n1") },
     once: { ...shell("echo result >/report"), restart: "no", deploy: on("n1") },
@@ -113,6 +113,8 @@ t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) =>
       "site web:/no/folder": [6, /no folder web\.1:\/no\n/],
       "site web:/www/index.html": [7, /is a file, and the folder site cannot/],
       "site web:/www/index.html/a": [1, /not a directory/],
+      "site web:/dev/shm": [2, /\/dev is in the container's memory/],
+      "pod:/scratch/a .": [2, /\/scratch is in the container's memory/],
       "site pod:/": [1, /read-only/],
       "plain:/etc/hosts .": [2, /plain process without files of its own/],
       "web:/a bare:/a": [2, /has to be a path in a task/],

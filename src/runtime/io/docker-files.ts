@@ -1,4 +1,5 @@
 import type { IncomingMessage } from "node:http";
+import { posix } from "node:path";
 import { Readable } from "node:stream";
 import { z } from "zod";
 import { longestTimerMs } from "../../kernel/io/system.ts";
@@ -14,6 +15,11 @@ type Wanted = { readonly signal: AbortSignal };
 const maxStandstillMs = 60_000;
 
 const statSchema = z.object({ mode: z.number(), linkTarget: z.string().default("") });
+const mountsSchema = z.object({
+  Mounts: z.array(z.object({ Type: z.string(), Destination: z.string() })).nullish(),
+  HostConfig: z.object({ Tmpfs: z.record(z.string(), z.string()).nullish() }),
+});
+const ofTheKernel = ["/dev", "/proc", "/sys"];
 /** Of Go's `FileMode`: directory, link, and device, pipe, socket or irregular. */
 const modeBits = { folder: 2 ** 31, link: 2 ** 27, other: 2 ** 26 + 2 ** 25 + 2 ** 24 + 2 ** 19 };
 
@@ -27,7 +33,7 @@ export class DockerFiles implements ContainerFiles {
   }
 
   async stat(containerId: string, path: string, wanted: Wanted): Promise<PathFacts | undefined> {
-    const container = await this.#own(containerId, wanted);
+    const container = await this.#own(containerId, path, wanted);
     const what = `${path} cannot be looked at`;
     const ask = (method: "infoArchive" | "getArchive") =>
       this.#engine.stream(what, (abortSignal) => container[method]({ path, abortSignal }), wanted);
@@ -47,7 +53,7 @@ export class DockerFiles implements ContainerFiles {
   }
 
   async *read(containerId: string, path: string, wanted: Wanted): AsyncGenerator<Uint8Array> {
-    const container = await this.#own(containerId, wanted);
+    const container = await this.#own(containerId, path, wanted);
     const what = `${path} cannot be read`;
     using moving = watchMovement(wanted);
     const stream = await this.#engine.stream(
@@ -70,7 +76,7 @@ export class DockerFiles implements ContainerFiles {
     path: string,
     { archive, signal }: Wanted & { readonly archive: AsyncIterable<Uint8Array> },
   ): Promise<void> {
-    const container = await this.#own(containerId, { signal });
+    const container = await this.#own(containerId, path, { signal });
     using moving = watchMovement({ signal });
     const put = (body: Buffer | Readable) =>
       this.#engine.call(
@@ -89,10 +95,32 @@ export class DockerFiles implements ContainerFiles {
     }
   }
 
-  async #own(containerId: string, wanted: Wanted) {
+  async #own(containerId: string, path: string, wanted: Wanted) {
     await this.#containers.requireOwn(containerId, wanted);
-    return this.#engine.docker.getContainer(containerId);
+    const container = this.#engine.docker.getContainer(containerId);
+    const inspected = await this.#engine.call(
+      `${path} cannot be looked at`,
+      (abortSignal) => container.inspect({ abortSignal }),
+      wanted,
+    );
+    const mount = unseenMountOf(path, inspected);
+    if (mount === undefined) return container;
+    const message = `${mount} is in the container's memory, where the engine cannot copy. Choose another folder, or pipe the file through a command in the container.`;
+    throw new RuntimeError("invalid_request", message);
   }
+}
+
+/** The engine would read and write what lies beneath such a mount, and call that a success. */
+function unseenMountOf(path: string, inspected: unknown): string | undefined {
+  const { Mounts, HostConfig } = mountsSchema.parse(inspected);
+  const isSeen = new Map([
+    ...[...ofTheKernel, ...Object.keys(HostConfig.Tmpfs ?? {})].map((at) => [at, false] as const),
+    ...(Mounts ?? []).map(({ Type, Destination }) => [Destination, Type !== "tmpfs"] as const),
+  ]);
+  const [innermost] = [...isSeen.keys()]
+    .filter((at) => `${path}/`.startsWith(posix.join(at, "/")))
+    .sort((a, b) => b.length - a.length);
+  return innermost === undefined || isSeen.get(innermost) ? undefined : innermost;
 }
 
 function factsOf(header: string): PathFacts {
