@@ -3,6 +3,7 @@ import { voterCounts } from "../cluster/voter-counts.ts";
 import { contextName, contextNameRule } from "../spec/service-name.ts";
 import type { RouteResponse } from "./answers.ts";
 import { auditRoutes } from "./audit-routes.ts";
+import type { AuditRecord } from "./audit-views.ts";
 import { certificateRoutes } from "./certificate-routes.ts";
 import { contentRoutes } from "./content-routes.ts";
 import { debugRoutes } from "./debug-routes.ts";
@@ -304,6 +305,8 @@ export type RouteRequest<Name extends RouteName> = {
   readonly from?: string | undefined;
   /** The namespaces to which the token is kept, for what selects before it answers; absent: all. */
   readonly within?: readonly string[];
+  /** With `within`: secrets and volumes belong to a namespace without lying in one. */
+  readonly mayRead?: (record: AuditRecord) => boolean;
   /** Aborted when the client goes away. */
   readonly signal: AbortSignal;
 };

@@ -241,6 +241,13 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     },
   );
 
+  await t.test("the newest records of a kept token are its own, whatever came after", async (t) => {
+    await node.skein("token", "create");
+    const query = { object: "", action: "", by: "", limit: 1 };
+    const asked = await viewer?.client.call("listAudit", { query, signal });
+    t.equal(asked?.records.length, 1);
+  });
+
   await t.test("what is hidden is there: an admin sees it at the same routes", async (t) => {
     const valued = [
       "listServices",

@@ -1,5 +1,6 @@
 import { type Grant, roles } from "../../cluster/index.ts";
 import { codeOf, messageOf, type TaskId } from "../../kernel/index.ts";
+import type { AuditRecord } from "../audit-views.ts";
 import type { RouteRequest } from "../contract.ts";
 import type { RouteName } from "../endpoints.ts";
 import type { IntentView } from "../intent-views.ts";
@@ -9,6 +10,7 @@ import { checkEntry } from "./deployable.ts";
 import { type Around, type DoorName, doors, permissions } from "./permissions.ts";
 import { Refusal, Scope } from "./scope.ts";
 import { sentenceFor, withSentencesFor } from "./sentences.ts";
+import { isOwnRecord } from "./shown.ts";
 
 /** What requests are judged by. */
 export type Surroundings = {
@@ -88,9 +90,12 @@ export class Guard {
 
   #admitted<Request extends Asked>(name: RouteName, request: Request): Request {
     this.checkWay(name);
-    (permissions[name] as AnyPermission).admits?.(request, this.#scope());
+    const scope = this.#scope();
+    (permissions[name] as AnyPermission).admits?.(request, scope);
     const { namespaces } = this.#grant;
-    return namespaces === undefined ? request : { ...request, within: namespaces };
+    if (namespaces === undefined) return request;
+    const mayRead = (record: AuditRecord) => isOwnRecord(record, scope);
+    return { ...request, within: namespaces, mayRead };
   }
 
   #shown(name: RouteName, answer: unknown): unknown {

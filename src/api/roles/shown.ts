@@ -2,6 +2,7 @@ import type { ClusterState } from "../../cluster/index.ts";
 import { covers } from "../../spec/index.ts";
 import { valueKinds } from "../../spec/value-spec.ts";
 import type { RouteResponse as Answer } from "../answers.ts";
+import type { AuditRecord } from "../audit-views.ts";
 import { isCommonEvent } from "../event-handlers.ts";
 import type { EventView } from "../event-views.ts";
 import type { RouteView } from "../ingress-views.ts";
@@ -87,14 +88,15 @@ export function events(view: Answer<"listEvents">, scope: Scope): Answer<"listEv
   return { ...view, events: view.events.filter((event) => isOwnEvent(event, scope)) };
 }
 
+export function isOwnRecord({ namespace, object }: AuditRecord, scope: Scope): boolean {
+  if (namespace !== null || scope.isWholeCluster) return scope.has(namespace ?? "");
+  const [, named, name = ""] = /^(\w+)\/(.*)/.exec(object) ?? [];
+  const kind = ([...valueKinds, "volume"] as const).find((each) => each === named);
+  return kind !== undefined && scope.owns({ kind, name });
+}
+
 export function audit(view: Answer<"listAudit">, scope: Scope): Answer<"listAudit"> {
-  const records = view.records.filter(({ namespace, object }) => {
-    if (namespace !== null || scope.isWholeCluster) return scope.has(namespace ?? "");
-    const [, named, name = ""] = /^(\w+)\/(.*)/.exec(object) ?? [];
-    const kind = ([...valueKinds, "volume"] as const).find((each) => each === named);
-    return kind !== undefined && scope.owns({ kind, name });
-  });
-  return { ...view, records };
+  return { ...view, records: view.records.filter((record) => isOwnRecord(record, scope)) };
 }
 
 export function past(view: Answer<"whyThen">, scope: Scope): Answer<"whyThen"> {

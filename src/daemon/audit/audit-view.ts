@@ -8,7 +8,7 @@ import { askerView } from "../history/events-backend.ts";
 /** The newest records that are asked for, of those that this node has. */
 export async function auditView(
   journal: EventJournal,
-  { query, within, signal }: RouteRequest<"listAudit">,
+  { query, within, mayRead, signal }: RouteRequest<"listAudit">,
 ): Promise<AuditView> {
   const selection: AuditSelection = {
     namespace: query.namespace,
@@ -27,7 +27,8 @@ export async function auditView(
   const isEnough = (newestLeftMs: number) =>
     (newest.list()[0]?.timeMs ?? 0) > newestLeftMs && newest.stopsHere();
   for await (const record of journal.read(selection.sinceMs, { isEnough, signal })) {
-    if (isSelectedRecord(record, selection)) newest.add(record);
+    if (isSelectedRecord(record, selection) && (mayRead?.(recordView(record)) ?? true))
+      newest.add(record);
   }
   return { records: newest.list().map(recordView), isCut: newest.isCut, isWhole };
 }
