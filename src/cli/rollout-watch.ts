@@ -121,7 +121,10 @@ export class RolloutWatch {
       this.#progressedAt = this.#session.now();
       this.note(service.name, text);
     }
-    for (const reason of this.#reasons.of(service)) this.note(service.name, reason);
+    // What was pending before a step down is listed until the leader has planned again.
+    const isFull = service.running >= service.desired && service.updated >= service.desired;
+    for (const reason of this.#reasons.of(isFull ? { ...service, pending: [] } : service))
+      this.note(service.name, reason);
   }
 
   async #sayWhatIsWaitedFor(unsettled: readonly ServiceView[]): Promise<void> {

@@ -135,6 +135,18 @@ t.test("who scales a service whose update is paused does not wait for the update
   t.match(notes.at(-1), /paused.*skein rollout resume shop\/web/);
 });
 
+t.test("replicas that were scaled away are not told of as pending", async (t) => {
+  const pending = ["web.3 finds no node."];
+  const fewer = service({ desired: 2, running: 2, updated: 2, pending });
+  const notes: string[] = [];
+  const session = {
+    ...sessionWith({ [views]: [[fewer], [fewer], [fewer], [fewer]] }),
+    note: (text: string) => void notes.push(text),
+  };
+  await followRollout(session, web, { namespace: "shop", isUpdate: false });
+  t.match(notes.join(""), /^[^\n]*2\/2 running\n$/);
+});
+
 t.test("a canary that waits does not hide that more replicas find no place", async (t) => {
   const waits = { rollout: "paused", pauseCause: "canary", desired: 9, updated: 1 } as const;
   const full = service({ ...waits, running: 1, pending: ["web.2 finds no node."] });

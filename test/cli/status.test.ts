@@ -54,6 +54,8 @@ t.test("what needs a person is told once, in the daemon's words", async (t) => {
 `,
   ]);
   t.match(await shown({ attention: [] }), /\n\nNothing needs you\.\n$/);
+  const { quorum } = statusWith({ hasQuorum: false });
+  t.notMatch(await shown({ attention: [], quorum }), "Nothing needs you");
 });
 
 t.test("an older daemon's warnings are shown, and nothing is promised for it", async (t) => {

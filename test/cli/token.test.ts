@@ -64,6 +64,11 @@ t.test("a person gets the command for the next machine, good for that one", asyn
   t.match(any.stderr, /good for any number of machines/);
 });
 
+t.test("a namespace without a role is not dropped in silence", async (t) => {
+  const { stderr } = await create({ namespaces: ["shop"] }, { isTerminal: false });
+  t.match(stderr, /^warning: this token lets machines join .* use --role deploy\n$/);
+});
+
 t.test("uses are counted of machines only, and whole", async (t) => {
   const admin = create({ role: "admin", uses: "1" }, { isTerminal: false });
   await t.rejects(admin, { code: "usage", message: /--uses counts machines.*short --ttl/ });

@@ -46,7 +46,9 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],
   ];
   const facts = factsText(rows, 12);
-  return attention === undefined ? facts : `${facts}\n${attentionText(attention, nowMs)}`;
+  // A lost quorum is told only once it has lasted: until then nobody knows that all is well.
+  const isOpen = attention?.length === 0 && !view.quorum.hasQuorum;
+  return attention === undefined || isOpen ? facts : `${facts}\n${attentionText(attention, nowMs)}`;
 }
 
 function healthText({ quorum }: StatusView): string {

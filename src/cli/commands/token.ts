@@ -92,11 +92,11 @@ function namespacesOf(
   const named = [...namespaces, ...(namespace === undefined ? [] : [namespace])];
   if (named.length === 0) return undefined;
   if (role === "viewer" || role === "deploy") return named.map(checkedNamespace);
-  if (role === "admin") {
-    note(
-      "warning: an admin's token is for the whole cluster. For one namespace, use --role deploy\n",
-    );
-  }
+  const what =
+    role === "admin"
+      ? "an admin's token is for the whole cluster"
+      : "this token lets machines join the whole cluster, and -n has no effect on it";
+  note(`warning: ${what}. For one namespace, use --role deploy\n`);
   return undefined;
 }
 

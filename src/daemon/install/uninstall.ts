@@ -95,9 +95,9 @@ export async function uninstall(
     session.print(`Kept: ${paths.data}\n`);
   if (unit !== undefined && existsSync(unit)) session.print(`Kept: ${unit}, disabled\n`);
   if (flags.purge) return;
+  session.print(volumes.map((name) => `Kept: volume ${name}\n`).join(""));
   if (isRemoved(paths.data))
     session.print(`Before this machine joins a cluster again, move ${paths.data} away.\n`);
-  session.print(volumes.map((name) => `Kept: volume ${name}\n`).join(""));
   if (member && paths.data !== systemDataDirectory)
     session.print(`A later --purge finds its volumes and images by --data-dir ${paths.data}\n`);
 }
