@@ -266,7 +266,9 @@ services:
       const before = watch.allContainers();
       await Promise.all(numbers.map((number) => machines.signalDaemon(number, "SIGKILL")));
       for (const number of numbers) machines.startDaemon(number);
-      await watch.until("all ready", 30_000, () => watch.seesAllReady(1));
+      // A daemon is heard by the others before it answers commands.
+      for (const number of numbers)
+        await watch.until(`all ready for m${number}`, 30_000, () => watch.seesAllReady(number));
       const services = await machines.skeinJson<ServiceView[]>(2, "ls");
       matchWhole(t, services, [{ name: "web", desired: 3 }]);
       await watch.until("three running", 20_000, async () => {
