@@ -54,10 +54,22 @@ export async function noteServiceAsImage(session: Session, image: string): Promi
   const namesakes = services.filter(({ name }) => name === image);
   const project = namesakes.length === 0 ? undefined : await session.project?.();
   const own = namesakes.find(({ namespace }) => namespace === project);
-  if (own === undefined) return;
+  if (own === undefined) return noteNamesake(session, namesakes, image);
   const isInFile = (await session.projectWith?.(image)) === project;
   const instead = isInFile ? " For the service of the file, type once in the place of run." : "";
   session.note(`notice: "${image}" is taken for an image, not for the service.${instead}\n`);
-  if (own.image.split(/[:@]/)[0] === image) return;
+  if (hasImage(own, image)) return;
   await confirm(session, { question: `Fetch and run an image that is called "${image}"?` });
+}
+
+function noteNamesake({ note }: Session, namesakes: readonly ServiceView[], image: string): void {
+  const [other] = namesakes;
+  if (other === undefined || namesakes.some((each) => hasImage(each, image))) return;
+  note(
+    `notice: "${image}" is taken for an image, not for the service ${other.namespace}/${image}. For that, type once in the place of run, in the folder of its file.\n`,
+  );
+}
+
+function hasImage(service: ServiceView, name: string): boolean {
+  return service.image.split(/[:@]/)[0] === name;
 }

@@ -218,6 +218,17 @@ t.test("run asks a person before it takes a service for an image", async (t) => 
   await t.resolves(noted("nginx:1", undefined));
 });
 
+t.test("outside its project, run names a service that is called as the image", async (t) => {
+  const told = async (image: string) => {
+    const listServices = [serviceView({ image })];
+    const session = sessionWith({ listServices }, { project: async () => undefined });
+    await noteServiceAsImage(session, "web");
+    return session.told.join("");
+  };
+  t.match(await told("nginx:1"), "not for the service shop/web");
+  t.notMatch(await told("web:1"), "notice");
+});
+
 t.test("Beside a canary each task tells its revision", async (t) => {
   const tasks = [taskView({ revision: 2 }), taskView({ name: "web.2", slot: 2 })];
   const shown = (updated: number) =>

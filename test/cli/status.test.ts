@@ -55,7 +55,9 @@ t.test("what needs a person is told once, in the daemon's words", async (t) => {
   ]);
   t.match(await shown({ attention: [] }), /\n\nNothing needs you\.\n$/);
   const { quorum } = statusWith({ hasQuorum: false });
-  t.notMatch(await shown({ attention: [], quorum }), "Nothing needs you");
+  const tasks = { ...statusWith({ hasQuorum: true }).tasks, running: 0, desired: 10 };
+  for (const open of [{ quorum }, { tasks }])
+    t.match(await shown({ attention: [], ...open }), /\n\nSomething is still missing\..*\n$/);
 });
 
 t.test("an older daemon's warnings are shown, and nothing is promised for it", async (t) => {

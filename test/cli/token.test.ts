@@ -33,7 +33,7 @@ async function create(
   });
   await createToken(
     session,
-    { role: "node", ttl: "24h", version: "1.2.3", ...options },
+    { role: "node", ttl: "24h", version: "1.2.3+b4c2e398", ...options },
     isTerminal,
   );
   return said;

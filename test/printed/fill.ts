@@ -36,7 +36,7 @@ const holes: readonly Filling[] = [
   [/(?:^|\.)name$|^service$/, "web"],
   [/^host\.slice/, "db"],
   [/^host$/, "shop.localhost"],
-  [/^options\.version$/, "0.2.0"],
+  [/^version$/, "0.2.0"],
   [/^created\.token$/, "skein1_…"],
   [/^image$|^withoutPin/, "example/web:1"],
   [/(?:proxySocket|socketPath)$/, "/run/stage/n7/proxy.sock"],

@@ -46,9 +46,12 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],
   ];
   const facts = factsText(rows, 12);
-  // A lost quorum is told only once it has lasted: until then nobody knows that all is well.
-  const isOpen = attention?.length === 0 && !view.quorum.hasQuorum;
-  return attention === undefined || isOpen ? facts : `${facts}\n${attentionText(attention, nowMs)}`;
+  if (attention === undefined) return facts;
+  // A lost quorum or a slow start is told only once it has lasted.
+  const isOpen = !view.quorum.hasQuorum || view.tasks.running < view.tasks.desired;
+  if (attention.length === 0 && isOpen)
+    return `${facts}\nSomething is still missing. If that lasts, the cause is told here.\n`;
+  return `${facts}\n${attentionText(attention, nowMs)}`;
 }
 
 function healthText({ quorum }: StatusView): string {

@@ -68,9 +68,11 @@ export async function createToken(
   if (created.joinCommand === "" || !isForPerson) return;
   const machines = uses === undefined ? "any number of machines" : counted(uses, "machine");
   const address = created.joinCommand.split(" ").at(-1);
+  // An upgrade puts a digest behind the version, which the name of the package lacks.
+  const [version] = options.version.split("+");
   const lines = [
     `join another machine with (good for ${machines}), beside a copy of the package:`,
-    `  sudo npx -y ./skein-${options.version}.tgz install --join ${address} --token ${created.token}`,
+    `  sudo npx -y ./skein-${version}.tgz install --join ${address} --token ${created.token}`,
     "or, where Skein is installed and you run the daemon yourself:",
     `  ${created.joinCommand}`,
   ];
