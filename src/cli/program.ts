@@ -71,7 +71,7 @@ export function makeProgram(version: string): Command {
   addNamespaces(program);
   addValues(program);
   addCertificates(program);
-  addTokens(program, version);
+  addTokens(program);
   addContexts(program);
   addManifests(program);
   addImages(program);

@@ -17,7 +17,8 @@ async function create(
     ...{ token: "skein1_x", joinCommand: "SKEIN_TOKEN=skein1_x skein daemon --join a:1" },
   };
   const client = {
-    call: async (_: string, { body }: { readonly body: object }) => {
+    call: async (route: string, { body }: { readonly body: object }) => {
+      if (route === "status") return { version: "1.2.3+b4c2e398" };
       said.asked = body;
       return created;
     },
@@ -31,11 +32,7 @@ async function create(
       said.stderr += text;
     },
   });
-  await createToken(
-    session,
-    { role: "node", ttl: "24h", version: "1.2.3+b4c2e398", ...options },
-    isTerminal,
-  );
+  await createToken(session, { role: "node", ttl: "24h", ...options }, isTerminal);
   return said;
 }
 

@@ -23,7 +23,7 @@ export function socketTransport(socketPath: string, remedy = isItRunning): HttpT
     new TransportError(
       "unreachable",
       codeOf(error) === "EACCES"
-        ? `No access to ${socketPath}: run as the daemon's user (root) or as a member of the group skein, or name a node with --host.`
+        ? `No access to ${socketPath}. A daemon that starts lets others in after some seconds; else run as the daemon's user (root) or as a member of the group skein, or name a node with --host.`
         : `No daemon answers at ${socketPath} (${codeOf(error) ?? error.message}). ${remedy}`,
       { cause: error },
     );

@@ -30,7 +30,7 @@ const maxTtlMs = 365 * 86_400_000;
  */
 export async function createToken(
   session: Session,
-  options: TokenOptions & { readonly version: string },
+  options: TokenOptions,
   isTerminal = process.stdout.isTTY === true && process.stderr.isTTY === true,
 ): Promise<void> {
   const { name } = options;
@@ -68,8 +68,9 @@ export async function createToken(
   if (created.joinCommand === "" || !isForPerson) return;
   const machines = uses === undefined ? "any number of machines" : counted(uses, "machine");
   const address = created.joinCommand.split(" ").at(-1);
-  // An upgrade puts a digest behind the version, which the name of the package lacks.
-  const [version] = options.version.split("+");
+  // The daemon's: after an upgrade this command may be older. A package's name lacks the digest.
+  const status = await session.client.call("status", { signal: session.signal });
+  const [version] = status.version.split("+");
   const lines = [
     `join another machine with (good for ${machines}), beside a copy of the package:`,
     `  sudo npx -y ./skein-${version}.tgz install --join ${address} --token ${created.token}`,

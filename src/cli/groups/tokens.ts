@@ -7,7 +7,7 @@ const load = {
   token: () => import("../commands/token.ts"),
 };
 
-export function addTokens(program: Command, version: string): void {
+export function addTokens(program: Command): void {
   const token = program.command("token").description("who may join or use the API").exitOverride();
   // Any other command takes the last one.
   const namespaces: string[] = [];
@@ -26,7 +26,7 @@ export function addTokens(program: Command, version: string): void {
       .option("--ttl <DURATION>", "how long it is valid", "24h")
       .option("--uses <N>", "how many machines it may admit, or any (default: 1 on a terminal)"),
     async (session, _, options) =>
-      (await load.token()).createToken(session, { ...options, namespaces, version }),
+      (await load.token()).createToken(session, { ...options, namespaces }),
   );
   client(token.command("ls").description("list the tokens, not their secrets"), async (session) =>
     (await load.token()).listTokens(session),
