@@ -62,6 +62,7 @@ function nodeView(
     runtime: report === undefined ? "" : `${report.runtime} ${report.runtimeVersion}`.trim(),
     platform: report === undefined ? "" : `${report.platform.os}/${report.platform.arch}`,
     admittedAt: timeText(node.admittedAtMs),
+    ...(report?.isUpgrading && { isUpgrading: true }),
   };
 }
 

@@ -33,6 +33,8 @@ export const nodeViewSchema = z.object({
   runtime: z.string(),
   platform: z.string(),
   admittedAt: time,
+  /** Its daemon has last said that it tries another version; absent otherwise. */
+  isUpgrading: z.boolean().optional(),
 });
 
 export const nodeTaskSchema = z.object({

@@ -20,7 +20,7 @@ import { followWithCommand } from "../upgrade/own-command.ts";
 import { loadPackage, type Package } from "../upgrade/packages.ts";
 import { afterTrial, takeTurn, whenWell } from "../upgrade/turns.ts";
 
-/** For a daemon that an interrupted upgrade is restarting. */
+/** For an election, as after an interrupted upgrade has restarted the leader. */
 const firstPatienceMs = 8_000;
 
 type Options = YesFlag & {

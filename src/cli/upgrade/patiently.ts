@@ -6,11 +6,17 @@ export const pollMs = { cluster: 250, ssh: 2_000 };
 const answerTimeoutMs = 15_000;
 
 type Wanted = { readonly signal: AbortSignal };
+type Patience = {
+  readonly withinMs: number;
+  /** So much longer, by what the attempts have found. */
+  readonly graceMs?: () => number;
+  readonly everyMs?: number;
+};
 
 /** Tries until it succeeds: daemons restart, also the one that is asked. */
 export async function patiently<T>(
   session: Session,
-  { withinMs, everyMs = pollMs.cluster }: { readonly withinMs: number; readonly everyMs?: number },
+  { withinMs, graceMs = () => 0, everyMs = pollMs.cluster }: Patience,
   attempt: (wanted: Wanted) => Promise<T>,
 ): Promise<T> {
   const giveUpAtMs = clock.monotonic() + withinMs;
@@ -21,7 +27,7 @@ export async function patiently<T>(
       });
     } catch (error) {
       const isFinal = ["unauthorized", "forbidden", "usage"].includes(codeOf(error) ?? "");
-      if (isFinal || clock.monotonic() >= giveUpAtMs) throw error;
+      if (isFinal || clock.monotonic() >= giveUpAtMs + graceMs()) throw error;
     }
     await clock.sleep(everyMs, session);
   }

@@ -13,10 +13,23 @@ import type { Session } from "../session.ts";
 import type { Reached } from "./fleet.ts";
 import { patiently, pollMs } from "./patiently.ts";
 
-/** The members, once all are ready and one leads: only then can one be missed. */
+/**
+ * The members, once all are ready and one leads: only then can one be missed. A daemon that an
+ * earlier run has restarted gets the time to try its version, and to fall back.
+ */
 export function whenWell(session: Session, withinMs: number): Promise<readonly NodeView[]> {
-  return patiently(session, { withinMs }, async (wanted) => {
+  let awaited: string | undefined;
+  const patience = {
+    withinMs,
+    graceMs: () => (awaited === undefined ? 0 : 2 * startWithinMs),
+  };
+  return patiently(session, patience, async (wanted) => {
     const nodes = await session.client.call("listNodes", wanted);
+    const restarted = nodes.find(({ status, isUpgrading }) => status !== "ready" && isUpgrading);
+    if (restarted !== undefined && awaited === undefined) {
+      awaited = restarted.name;
+      session.note(`${awaited}: waiting for its daemon, which an upgrade has restarted\n`);
+    }
     const why = whyUnwell(nodes);
     if (why === undefined) return nodes;
     throw new CliError(
