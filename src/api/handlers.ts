@@ -12,6 +12,7 @@ import {
 } from "../cluster/index.ts";
 import { codeOf, type ServiceKey, serviceKey } from "../kernel/index.ts";
 import { isPinned, type ServiceSpec } from "../spec/index.ts";
+import { acceptanceOfRollbacks } from "./accept-rollbacks.ts";
 import type { Attention } from "./attention-views.ts";
 import type { Change } from "./change-views.ts";
 import { changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
@@ -132,6 +133,13 @@ export function makeHandlers(
   async function change(command: Command, { author, from, query, signal }: Asked): Promise<number> {
     const mayQueue = query.queue === "true";
     return indexOf(await backend.change(command, { author, from, mayQueue, signal }));
+  }
+
+  /** The deploy stands without it: where this fails, the warning stays until the next one. */
+  async function acceptRollbacks(specs: readonly ServiceSpec[], { author, from, signal }: Asking) {
+    const { state, log } = backend.facts();
+    const command = log.hasQuorum ? acceptanceOfRollbacks(state, specs) : undefined;
+    if (command) await backend.submit(command, { author, from, signal }).catch(() => undefined);
   }
 
   /** What is agreed now, and the values that only a dry run has not stored for this command. */
@@ -258,15 +266,18 @@ export function makeHandlers(
         const others = othersThan([...specs, ...going], state.services);
         if (body.dryRun) return { index: state.index, changes, others, notices };
         const index = await takeSteps(steps, backend, request);
+        await acceptRollbacks(specs, request);
         return { index, changes: madeAt(index, ...changes), others, notices };
       }
       if (body.dryRun) indexOf(tried(command));
       if (body.dryRun || (isDone && !onlyNew)) {
+        if (!body.dryRun) await acceptRollbacks(specs, request);
         const { state } = backend.facts();
         const others = othersThan(specs, state.services);
         return { index: state.index, changes, others, notices };
       }
       const index = await change(command, request);
+      await acceptRollbacks(specs, request);
       const { services } = backend.facts().state;
       const others = othersThan(specs, services);
       return { index, changes: madeAt(index, ...changes), others, notices };

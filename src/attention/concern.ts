@@ -26,7 +26,7 @@ export const reasons = {
   task_failed: "Tasks have failed that their restart policy does not start again.",
   update_failed: "An update or a roll-back was paused because its new tasks fail.",
   update_waits: "An update was paused by hand, or waits after its canary.",
-  update_rolled_back: "An update was rolled back in the last day, and none has followed.",
+  update_rolled_back: "An update was rolled back in the last day, and nothing was deployed since.",
   job_failed: "The last run of a job has failed.",
   certificate: "A host name has no certificate, or one that ends and is not renewed.",
   issuer_differs: "Daemons were told different issuers of certificates.",

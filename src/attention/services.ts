@@ -161,7 +161,7 @@ function rolledBack(scene: Scene, found: Case): Finding[] {
       tasks: 0,
       sinceMs: atMs,
       cause: `The update to revision ${revision} was rolled back: ${pastFailure(failure)}.`,
-      remedy: `${before} is in force again: mend the change, and deploy it anew.`,
+      remedy: `${before} is in force again: mend the change or take it out, and deploy anew.`,
       actions: [
         why(key),
         ...(failure?.actions ?? []),

@@ -27,7 +27,7 @@ export function rollBackService(
     const which = wanted === undefined ? "earlier revision" : `revision ${wanted}`;
     const isAlike = wanted === undefined && templatesBefore(service).length > 0;
     const what = isAlike
-      ? `The earlier revisions of ${key} are the same as what runs: a restart leaves nothing to undo.`
+      ? `Nothing is left to undo: the earlier revisions of ${key} have failed, or are the same as what runs.`
       : `Service ${key} has no ${which} to go back to.`;
     const message = `${what} See: skein history ${key}`;
     return rejected(state, "not_found", message);

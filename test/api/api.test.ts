@@ -30,7 +30,7 @@ import {
   splitServiceKey,
   taskId,
 } from "../../src/kernel/index.ts";
-import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
+import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { quietSession } from "../cli/views.ts";
 import { matchWhole } from "../match-whole.ts";
 
@@ -181,6 +181,36 @@ t.test("a service is created, shown, scaled and removed", async (t) => {
   t.match(await client.call("getService", { params, signal }), { desired: 5, revision: 1 });
   await client.call("removeService", { params, signal });
   t.strictSame(await client.call("listServices", { signal }), []);
+});
+
+t.test("a deploy of what a roll-back has brought back ends its warning", async (t) => {
+  const { client, state } = await startApi(t);
+  const service = serviceKey("shop", "web");
+  const good = serviceSpec();
+  const bad = serviceSpec({ template: template({ image: "bad" }) });
+  const up = async (spec: typeof good, dryRun = false) => {
+    await client.call("applyServices", { body: { services: [spec], dryRun }, signal });
+    return state.get().services.get(service);
+  };
+  const plan = (changes: Parameters<typeof updateTasks>[0]) =>
+    state.set(applyAll([updateTasks(changes)], state.get()));
+  await up(good);
+  plan({ create: [task()] });
+  await up(bad);
+  const failed = task({ id: taskId("t2"), revision: 2, slot: 2 });
+  plan({ create: [failed], rollouts: [{ service, state: "rolled_back" }] });
+  t.has(await up(good), { rollout: "rolled_back" }, "not while it still replaces tasks");
+  plan({ stop: [{ id: failed.id, reason: "test" }] });
+  t.has(await up(good, true), { rollout: "rolled_back" }, "nor by a dry run");
+  t.has(await up(good), { rollout: "normal", revision: 3 });
+  await t.rejects(
+    client.call("rollBackService", {
+      params: { namespace: "shop", name: "web" },
+      body: {},
+      signal,
+    }),
+    /the earlier revisions of shop\/web have failed, or are the same as what runs/,
+  );
 });
 
 t.test("a dry run, and the same file again, change nothing", async (t) => {

@@ -54,7 +54,7 @@ function whyText(view: WhyView, { job, spec }: ServiceView, nowMs: number): stri
   const nodes = view.nodes.map((node) => verdictLine(node));
   return [
     `${view.service}  revision ${view.revision}  (${where})\n`,
-    view.rollout === "" ? "" : `Its roll-out stands: ${view.rollout}.\n`,
+    view.rollout === "" ? "" : `Its roll-out: ${view.rollout}.\n`,
     job === null ? idleText(view.service, spec) : scheduleText(view.service, job, nowMs),
     scalingText(view),
     ...view.tasks.map((task) => taskText(task, view.events, nowMs)),

@@ -45,7 +45,7 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
           return (
             <div class="columns">
               <div class="column">
-                {rollout && <Section title="The update stands">{rollout}.</Section>}
+                {rollout && <Section title="The last update">{rollout}.</Section>}
                 <Pending all={pending} />
                 {scaling && (
                   <Section title={`It scales by itself: ${counted(scaling.replicas, "replica")}`}>

@@ -35,7 +35,7 @@ export function whySheet(service: LiveService, task: string | undefined, scene: 
     const waiting = task === undefined ? view.pending : [];
     return [
       ...missingRows(view.unreachable, width),
-      ...section("The update stands", view.rollout ? sentence(span(view.rollout), width, 2) : []),
+      ...section("The last update", view.rollout ? sentence(span(view.rollout), width, 2) : []),
       ...scalingRows(view, width),
       ...pendingRows(waiting, width),
       ...tasks.slice(0, mostTasks).flatMap((each) => placedRows(each, service, scene)),

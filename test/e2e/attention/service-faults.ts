@@ -222,7 +222,7 @@ export const serviceFaults: readonly Fault[] = [
         cause: /^The update to revision 2 was rolled back: a new task ended .* "bad flag"\.$/,
       });
       await scene.act(item, /What changed/);
-      await scene.up("back", { web: program(`true; ${rests}`, updating("rollback")) });
+      await scene.up("back", { web: program(rests, updating("rollback")) });
       await scene.isOver(t, item);
     },
   },
