@@ -1,11 +1,12 @@
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { ClientWire } from "../../src/proxy/io/client-wire.ts";
+import type { Exchange } from "../../src/proxy/io/exchange.ts";
 import { singleWriteMaxBytes } from "../../src/proxy/io/limits.ts";
+import { UpstreamConnection } from "../../src/proxy/io/upstream-connection.ts";
 import { Wire } from "../../src/proxy/io/wire.ts";
 
 async function listen(t: Test) {
@@ -87,7 +88,7 @@ t.test("the write of a socket that has closed does not reach the heir of its num
 t.test("reads that wait keep their octets and their order", async (t) => {
   const open = await listen(t);
   const [busy, client] = [await open(), await open()];
-  const wire = new ClientWire(client.socket);
+  const { wire } = client;
   const reads: string[] = [];
   wire.read({ onData: (lent) => reads.push(`${lent}`) });
   const lend = (word: string) => {
@@ -104,4 +105,43 @@ t.test("reads that wait keep their octets and their order", async (t) => {
   await nextTurn();
   t.strictSame(reads, ["one", "two", "three"]);
   for (const { socket, far } of [busy, client]) for (const each of [socket, far]) each.destroy();
+});
+
+/** A connection to a replica whose reads the test makes, in a turn in which they wait. */
+async function busyUpstream(t: Test) {
+  const busy = await (await listen(t))();
+  t.teardown(() => void [busy.socket.destroy(), busy.far.destroy()]);
+  const socket = new Socket();
+  const nothing = () => undefined;
+  const owner = { beginUse: nothing, endUse: nothing, release: nothing, forget: nothing };
+  const connection = new UpstreamConnection(socket, owner);
+  return { socket, connection, beBusy: () => makeBusy(busy.wire) };
+}
+
+for (const end of ["end", "close"]) {
+  t.test(`an answer that waits is not overtaken by the ${end} of its connection`, async (t) => {
+    const { socket, connection, beBusy } = await busyUpstream(t);
+    const heard: string[] = [];
+    const exchange = {
+      isSent: true,
+      answerHead: () => "",
+      respondLent: (_head: string, body: Buffer) => heard.push(`${body}`) > 0,
+      responseEnded: () => heard.push("ended"),
+      upstreamFailed: () => heard.push("failed"),
+    };
+    socket.on("error", () => undefined);
+    connection.begin(exchange as unknown as Exchange, "GET / HTTP/1.1\r\n\r\n");
+    beBusy();
+    socket.emit("data", Buffer.from("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"));
+    t.strictSame(heard, []);
+    socket.emit(end);
+    t.strictSame(heard, ["hi", "ended"]);
+  });
+}
+
+t.test("what comes between two answers does not wait for the next request", async (t) => {
+  const { socket, beBusy } = await busyUpstream(t);
+  beBusy();
+  socket.emit("data", Buffer.from("HTTP/1.1 200 OK\r\n\r\n"));
+  t.ok(socket.destroyed);
 });

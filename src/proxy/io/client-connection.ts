@@ -47,6 +47,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   drain(): void {
+    this.#wire.deliver();
     this.#isDraining = true;
     this.#exchange?.endsConnection();
     if (this.#phase === "new" || this.#phase === "idle") this.#close();

@@ -2,16 +2,11 @@ import type { Socket } from "node:net";
 import { keepAliveDelayMs } from "./connect-tcp.ts";
 import { wasReset } from "./direct-io.ts";
 import { leftSilenceMs, pipelinedMaxBytes } from "./limits.ts";
-import { turn } from "./turn.ts";
-import { noBytes, type Reader, Wire } from "./wire.ts";
-
-const waitingReadMaxBytes = 2_048;
+import { noBytes, Wire } from "./wire.ts";
 
 /** The wire to a client: keeps input for its turn, and finds out whether anybody is still there. */
 export class ClientWire extends Wire {
   readonly #socket: Socket;
-  #reader: Reader | undefined;
-  #waitingRead: Buffer | undefined;
   #held: Buffer | undefined;
   #inputEnd: "none" | "before-answer" | "within-answer" = "none";
   #answer: "none" | "first-octet" | "begun" = "none";
@@ -32,33 +27,6 @@ export class ClientWire extends Wire {
   /** Whether the final answer has begun. */
   get hasAnswered(): boolean {
     return this.#answer === "begun";
-  }
-
-  /** Without TLS, a read that waited would gain no more than its copy costs. */
-  override read(reader: Reader): void {
-    this.#reader = reader;
-    super.read("encrypted" in this.#socket ? this : reader);
-  }
-
-  /** A short read may wait for the end of the turn, unless another one follows it. */
-  onData(lent: Buffer): void {
-    const { reads } = turn;
-    const fits = lent.length <= waitingReadMaxBytes && reads.hasRoom(lent.length);
-    if (fits && this.#waitingRead === undefined && turn.admits()) {
-      reads.bytes.set(lent, reads.end);
-      this.#waitingRead = reads.bytes.subarray(reads.end, reads.end + lent.length);
-      reads.add(this, lent.length);
-      return;
-    }
-    this.deliver();
-    if (!this.#socket.destroyed) this.#reader?.onData(lent);
-  }
-
-  /** Hands on the read that waits: to be called before the socket's end is acted on. */
-  deliver(): void {
-    const read = this.#waitingRead;
-    this.#waitingRead = undefined;
-    if (read !== undefined) this.#reader?.onData(read);
   }
 
   /** Stops a client that sends too far ahead. */

@@ -49,6 +49,10 @@ export class UpstreamConnection {
     return this.#idleSinceMs;
   }
 
+  get isUnused(): boolean {
+    return this.#exchange === undefined;
+  }
+
   /** Whether the client has got the final head. */
   get hasAnswered(): boolean {
     return this.#phase !== "head";
@@ -196,6 +200,7 @@ export class UpstreamConnection {
   }
 
   #onEnd(): void {
+    this.#wire.deliver();
     const exchange = this.#exchange;
     if (exchange !== undefined && this.#phase === "tunnel") {
       exchange.tunnelEnded();
@@ -207,6 +212,7 @@ export class UpstreamConnection {
   }
 
   #onClose(): void {
+    this.#wire.deliver();
     if (this.#exchange === undefined) this.destroy();
     else this.#fail();
   }

@@ -9,7 +9,13 @@ const room = new Uint8Array(incoming);
 export const noBytes: Buffer = Buffer.alloc(0);
 
 /** The octets are lent: the next read of any wire overwrites them. */
-export type Reader = { onData(lent: Buffer): void };
+export type Reader = {
+  onData(lent: Buffer): void;
+  /** It expects nothing: what comes all the same must be known before it is used again. */
+  readonly isUnused?: boolean;
+};
+
+const waitingReadMaxBytes = 2_048;
 
 /** Of the short lengths, made once each: a view costs as much as reading a head does. */
 const views = Array.from<Buffer | undefined>({ length: 2_048 });
@@ -27,13 +33,15 @@ export function lendReads(socket: Socket, reader: Reader): boolean {
 
 /**
  * A socket of the HTTP/1 engine. All of them read into one buffer, and what the kernel takes at once
- * is written from there: octets are copied to the heap only when they have to wait. A short write
- * may leave at the end of the turn, so the socket is to be closed by way of its wire.
+ * is written from there: octets are copied to the heap only when they have to wait. Short reads and
+ * writes may wait for the end of the turn, so the socket is to be closed by way of its wire.
  */
 export class Wire {
   readonly #socket: Socket;
   readonly #descriptor: number;
   #isPaused = true;
+  #reader: Reader | undefined;
+  #waitingRead: Buffer | undefined;
   /** Its write that waits. */
   #waitingAt = 0;
   #waitingBytes = 0;
@@ -45,9 +53,31 @@ export class Wire {
 
   read(reader: Reader): void {
     const socket = this.#socket;
-    if (lendReads(socket, reader)) this.#isPaused = socket.isPaused();
-    else socket.on("data", (chunk: Buffer) => reader.onData(chunk));
+    this.#reader = reader;
+    if (lendReads(socket, this)) this.#isPaused = socket.isPaused();
+    else socket.on("data", (chunk: Buffer) => this.onData(chunk));
     this.resume();
+  }
+
+  /** A short read may wait for the end of the turn, unless another one follows it. */
+  onData(lent: Buffer): void {
+    const { reads } = turn;
+    const fits = lent.length <= waitingReadMaxBytes && reads.hasRoom(lent.length);
+    if (fits && this.#waitingRead === undefined && !this.#reader?.isUnused && turn.admits()) {
+      reads.bytes.set(lent, reads.end);
+      this.#waitingRead = reads.bytes.subarray(reads.end, reads.end + lent.length);
+      reads.add(this, lent.length);
+      return;
+    }
+    this.deliver();
+    if (!this.#socket.destroyed) this.#reader?.onData(lent);
+  }
+
+  /** Hands on the read that waits: to be called before the socket's end is acted on. */
+  deliver(): void {
+    const read = this.#waitingRead;
+    this.#waitingRead = undefined;
+    if (read !== undefined) this.#reader?.onData(read);
   }
 
   pause(): void {
