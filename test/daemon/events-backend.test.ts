@@ -63,6 +63,7 @@ const list = (wanted: Partial<EventSelection>) =>
 t.test("a reason that there is not is refused, with those that there are", async (t) => {
   const refused = { code: "invalid", message: /"Foo" is no reason.*ServiceCreated, / };
   await t.rejects(list({ reasons: ["RolledBack", "Foo"] }), refused);
+  await t.rejects(list({ reasons: ["RoledBack"] }), /Did you mean RolledBack\?$/);
   t.throws(() => backend.followEvents({ ...everything, reasons: ["Foo"] }, { signal }), refused);
   t.equal((await list({ objects: ["old"], reasons: ["serviceremoved"] })).events.length, 1);
 });

@@ -132,6 +132,8 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
         stdout,
         /^TIME.*\n\S+ +ci \(\w+\) +127\.0\.0\.1 +exec +task\/shop\/web\.1 +program \/bin\/echo\n$/,
       );
+      const typo = await type("audit", "--action=exce", "web");
+      t.match(typo.stderr, /^none has that action; others have: exec, up$/m);
       const [event] = await n1.json<EventView[]>("events", "--reason=ServiceUpdated");
       t.strictSame(event?.by, by);
     },

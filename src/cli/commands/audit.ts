@@ -37,6 +37,13 @@ export async function audit(
   };
   const view = await client.call("listAudit", { query, signal }).catch(refuseOldDaemon);
   show(session, view.records, (records) => auditTable(records, session.now()));
+  if (view.records.length === 0 && action.length > 0) {
+    // Newer daemons may know more actions, so a typo is told by what is there.
+    const others = { query: { ...query, action: "", limit: defaultTail }, signal };
+    const { records } = await client.call("listAudit", others);
+    const known = [...new Set(records.map((record) => record.action))].sort();
+    if (known.length > 0) session.note(`none has that action; others have: ${known.join(", ")}\n`);
+  }
   if (view.isCut) session.note("older ones are left out; see --until, --tail and OBJECT\n");
   if (!view.isWhole) {
     session.note(

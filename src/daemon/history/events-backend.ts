@@ -24,6 +24,7 @@ import {
   taskObject,
 } from "../../events/index.ts";
 import type { ServiceKey } from "../../kernel/index.ts";
+import { nearest } from "../../spec/index.ts";
 import type { ClusterEvents, EventsFound } from "./cluster-events.ts";
 
 /** So many of a task, and of its service, are shown of the past. */
@@ -130,10 +131,9 @@ function checkReasons(reasons: readonly string[]): void {
   const names = new Set(known.map((each) => each.toLowerCase()));
   const wrong = reasons.find((each) => !names.has(each.toLowerCase()));
   if (wrong === undefined) return;
-  throw new ApiError(
-    "invalid",
-    `"${wrong}" is no reason of events. Reasons are: ${known.join(", ")}`,
-  );
+  const meant = nearest(wrong, known);
+  const help = meant === undefined ? `Reasons are: ${known.join(", ")}` : `Did you mean ${meant}?`;
+  throw new ApiError("invalid", `"${wrong}" is no reason of events. ${help}`);
 }
 
 /** Of what is there nothing may have happened lately; what never was is mostly misspelt. */

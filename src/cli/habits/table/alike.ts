@@ -3,7 +3,7 @@ import { near, none, same } from "../habit.ts";
 // What is to be said to the users of several tools.
 
 export const byFile =
-  "A service is what its Compose file says: change that, and submit it in its folder.";
+  "A service is what its Compose file says: change that, and submit it in its folder. One that `run` has made is removed and run anew.";
 export const byHost =
   "Another cluster is named by --context, or by --host or SKEIN_HOST with its token in SKEIN_TOKEN.";
 export const byContext = "A context is made at once, of hosts, a token and perhaps a namespace.";
