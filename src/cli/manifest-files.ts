@@ -133,6 +133,13 @@ export async function outlineHere(
   return outlineOfFiles(await manifestOptions(place, flags));
 }
 
+/** Whether a command knows its file here without `-f`. */
+export function findsManifest({ workingDirectory, environment }: Place): boolean {
+  const { values } = readVariables(usualDotEnv(workingDirectory, "."), definedOnly(environment));
+  const isHere = (name: string) => existsSync(resolve(workingDirectory, name));
+  return filesOf(values) !== undefined || defaultFiles.some(isHere);
+}
+
 /** What `COMPOSE_FILE` names; like all variables of Compose it may stand in `.env`. */
 function filesOf(variables: Variables): readonly string[] | undefined {
   const separator = variables["COMPOSE_PATH_SEPARATOR"] || delimiter;

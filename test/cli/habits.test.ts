@@ -149,6 +149,9 @@ t.test("A guess with one meaning does what our own words do", async (t) => {
     "docker run --net host -p 80:80 nginx -p --net":
       "run --network host --publish 80:80 nginx -p --net",
     "docker volume inspect data": "volume inspect data",
+    "nomad job run s.yml": "up -f s.yml",
+    "job plan s.yml": "plan -f s.yml",
+    "job validate s.yml": "config -q -f s.yml",
   };
   for (const [typed, ours] of Object.entries(cases)) {
     t.strictSame(
@@ -187,6 +190,15 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
   for (const [typed, ours] of Object.entries(cases)) {
     t.equal(String(await outcome(typed)).split("The nearest here: skein ")[1], ours, typed);
   }
+});
+
+t.test("Where no Compose file lies, the offer asks for one", async (t) => {
+  const { COMPOSE_FILE } = process.env;
+  process.env["COMPOSE_FILE"] = "";
+  t.teardown(() => void Object.assign(process.env, { COMPOSE_FILE }));
+  t.chdir(t.testdir());
+  t.match(await outcome("service update --image web:2 st_web"), /here: skein up -f FILE$/);
+  t.match(await outcome("job validate"), /here: skein config -q -f FILE$/);
 });
 
 t.test("A shell reads an offer as the words that were typed", async (t) => {

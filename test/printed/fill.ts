@@ -70,6 +70,8 @@ const blanks: readonly Filling[] = [
   [/^(?:NODE|MACHINE)$/, "n3"],
   [/^NEW$/, "n7"],
   [/^VOLUME$/, "shop_data"],
+  [/^BASE$/, "compose", /BASE\.yaml/],
+  [/^BASE$/, "stack"],
   [/^FILE$/, "data.tgz", /^skein volume /],
   [/^FILE$/, "debug.tar.gz", /^skein debug /],
   [/^FILE$/, "cluster.json", /^skein (?:backup|restore) /],

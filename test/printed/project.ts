@@ -86,6 +86,7 @@ const beside = {
   "phrase.txt": "a phrase that is long enough\n",
   "production.yaml": "services: {web: {environment: {STAGE: production}}}\n",
   "site.conf": "name = shop\n",
+  "stack.yml": "{name: stack, services: {web: {image: example/web:1}}}\n",
   "token.txt": "secret\n",
   "web/Dockerfile": "FROM example/web:1\nENV BUILT=1\n",
 };

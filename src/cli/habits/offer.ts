@@ -4,6 +4,7 @@ import { type Advice, adviceOn, type Subject } from "../advice.ts";
 import { withSession } from "../client-command.ts";
 import { optionOf, pathOf } from "../command-tree.ts";
 import { findNamed, taskOf } from "../find-task.ts";
+import type { ManifestFlags } from "../manifest-files.ts";
 import type { Shared } from "../process-session.ts";
 import type { Session } from "../session.ts";
 import { choiceOf } from "../top/choice.ts";
@@ -11,6 +12,7 @@ import { type Offer, offerText } from "./translate.ts";
 
 /** A hint is not to wait long for a daemon. */
 const answerMs = 3_000;
+const noFile = "No Compose file was found here: name yours, and its stack with -n if it is one.";
 
 /**
  * What to say for a habit, once the cluster was asked what its names stand for: a job is not
@@ -22,13 +24,19 @@ export async function fittedOffer(program: Command, offer: Offer): Promise<strin
   const { command } = offer;
   const argument = command.registeredArguments[0]?.name() ?? "";
   const path = pathOf(command).join(" ");
-  if (!/^SERVICE(?:\[|$)/.test(argument) && !["inspect", "top"].includes(path)) return text;
+  const needsFile = ["up", "plan", "config"].includes(path);
+  const takesNames = /^SERVICE(?:\[|$)/.test(argument) || ["inspect", "top"].includes(path);
+  if (!needsFile && !takesNames) return text;
   // The offer is read as if it were typed, and then only looked at.
   withSession(command, async (session, [first], options: Shared) => {
     const names = [first ?? []].flat().map(String);
     const signal = AbortSignal.any([session.signal, AbortSignal.timeout(answerMs)]);
     const asking = { ...session, signal, note: () => undefined };
-    if (names.length === 0) return;
+    if (needsFile && (await lacksFile(asking, options))) {
+      text = offerText([...offer.notes, noFile], [`${offer.line} -f FILE`]);
+      return;
+    }
+    if (!takesNames || names.length === 0) return;
     if (path === "top") await choiceOf(asking, names);
     else if (optionOf(command, "--file") !== undefined) await checkInFile(asking, names, options);
     else text = (await adviceText(asking, offer, names)) ?? text;
@@ -39,6 +47,12 @@ export async function fittedOffer(program: Command, offer: Offer): Promise<strin
     if (["not_found", "usage", "interrupted"].includes(codeOf(error) ?? "")) throw error;
   }
   return text;
+}
+
+async function lacksFile(session: Session, flags: ManifestFlags): Promise<boolean> {
+  if (flags.file !== undefined) return false;
+  const { findsManifest } = await import("../manifest-files.ts");
+  return !findsManifest(session);
 }
 
 async function checkInFile(session: Session, names: readonly string[], flags: Shared) {
