@@ -147,11 +147,14 @@ export function noImage({ message, node }: Pick<Said, "message" | "node">): Fail
   const cause = clause(what)
     .replace(/(?<=^the image |images, and )\S+/, withoutPin)
     .replace(" is not on this machine and cannot", " cannot");
+  const usual = /dial tcp|timeout/i.test(message)
+    ? "let the machines reach its registry, or correct the image's name and deploy again"
+    : "correct the image's name and deploy again";
   const remedy = isLogin
     ? "Correct the image's name, or, if it is private, give the cluster a login for its registry."
     : command !== undefined
       ? "Push the image from the machine that has it, or build it anew and deploy again."
-      : sentence(advice ?? others.at(-1) ?? "correct the image's name and deploy again");
+      : sentence(advice ?? others.at(-1) ?? usual);
   return {
     reason: "image_unavailable",
     predicate: () => `cannot start: ${naming(node, cause)}`,

@@ -55,7 +55,8 @@ export function readingOf(
     // The time that a start takes is no idle time.
     isUsed: serving.length === 0 || parts.some(({ isUsed }) => isUsed),
     missing: whatIsMissing(round, key),
-    whyNotFewer: serving.length === 0 ? "No replica serves." : updateUnderWay(service, tasks),
+    whyNotFewer:
+      serving.length === 0 ? "No replica served at the last look." : updateUnderWay(service, tasks),
     whyAwake: whyAwake(round, service, serving),
     ports: { tcp: portsOf("tcp"), udp: portsOf("udp") },
   };

@@ -124,12 +124,17 @@ export function standingOf({ status, health, message }: TaskView): string {
 }
 
 export function notStayingUp(service: ServiceView, tasks: readonly TaskView[]): ServiceError {
-  const what = `The tasks of ${service.name} do not stay up.${wayOn(service, tasks)}`;
+  const verb = tasks.every(hasNeverRun) ? "start" : "stay up";
+  const what = `The tasks of ${service.name} do not ${verb}.${wayOn(service, tasks)}`;
   const endsWell =
     service.spec.template.restart.condition === "any" &&
     tasks.every(({ exitCode }) => exitCode === 0);
   const remedy = `\nAs in Swarm, what ends is started again. If it is meant to run once, write: restart: "no"`;
   return new ServiceError(service.name, "failed", endsWell ? what + remedy : what);
+}
+
+function hasNeverRun({ status, exitCode, restarts }: TaskView): boolean {
+  return status === "failed" && exitCode === null && restarts === 0;
 }
 
 /** How long a new task may take until it counts. */
@@ -154,5 +159,6 @@ function wayOn(service: ServiceView, waiting: readonly TaskView[]): string {
   const lines = waiting
     .slice(0, 5)
     .map((task) => `\n  ${task.name} on ${task.node}: ${standingOf(task)}`);
-  return ` ${next} See: skein logs ${key}, skein ps ${key}${lines.join("")}`;
+  const logs = waiting.every(hasNeverRun) ? "" : `skein logs ${key}, `;
+  return ` ${next} See: ${logs}skein ps ${key}${lines.join("")}`;
 }

@@ -42,6 +42,12 @@ t.test("what a node says of a task becomes a cause and a remedy", async (t) => {
       "skein registry login registry.test",
     ],
     [
+      notFound("registry.test/web:1", "dial tcp: connection refused", undefined).message,
+      "image_unavailable",
+      "cannot start: the image registry.test/web:1 cannot be pulled: dial tcp: connection refused",
+      "Let the machines reach its registry, or correct the image's name and deploy again.",
+    ],
+    [
       "The container is unhealthy: GET /up answered with status 500.",
       "unhealthy",
       "fail the health check: GET /up answered with status 500",

@@ -49,7 +49,7 @@ t.test("what fails and is not to be started again is said at once", async (t) =>
   const failed = [1, 2].map((slot) => taskView({ name: `web.${slot}`, slot, status: "failed" }));
   await t.rejects(
     watching(failed)(3, () => serviceView({ spec })),
-    { code: "failed", message: /do not stay up\. Its restart policy leaves them so/ },
+    { code: "failed", message: /do not start\. Its restart policy leaves them so\. See: skein ps/ },
   );
   const oneMayStillCome = watching(failed.slice(1));
   await oneMayStillCome(20, () => serviceView({ spec }));
