@@ -45,9 +45,10 @@ function voteRefusal(
     (voter) => voter !== id && memberStatus(observations, voter) === "alive",
   );
   if (others.length > voters.length / 2) return undefined;
+  const forGood = log.hasQuorum ? "" : " If they are gone for good: skein recover";
   return voters.length === 1
     ? `${name} is the only voter. Drain it first, so that another machine takes its place within seconds: skein node drain ${name}`
-    : `Without ${name} only ${others.length} of ${voters.length} voters would answer, too few to decide anything. Start the others first.`;
+    : `Without ${name} only ${others.length} of ${voters.length} voters would answer, too few to decide anything. Start the others first.${forGood}`;
 }
 
 /** It ends as soon as it learns of its removal: nobody would hear from it how that went. */

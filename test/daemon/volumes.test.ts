@@ -86,6 +86,15 @@ t.test("a copy that fails leaves the task where it was, and an event", async (t)
   }
 });
 
+t.test("what was left behind comes back by export and import, not by a copy", async (t) => {
+  const rig = await volumeRig(t);
+  await copy(rig);
+  await t.rejects(
+    copy(rig, { from: "a", to: "b", replace: true }),
+    /volume export data data\.tgz --node a\nThen: skein volume import data data\.tgz --node b --replace$/,
+  );
+});
+
 t.test("a copy that differs is not used", async (t) => {
   const rig = await volumeRig(t);
   rig.b.hooks.onWrite = () => archiveOf("origami!");

@@ -24,6 +24,7 @@ const holes: readonly Filling[] = [
   [/^(?:old|services|shown)\.join/, "shop/web shop/db", /nameless\.ts|left-over\.ts/],
   [/(?:^|\.)node$/, "n2"],
   [/^target$/, "n3", /^skein volume copy /],
+  [/^(?:target|source\.node|to\.name)$/, "n2", /^skein volume (?:export|import) /],
   [/^target$/, "shop", /^skein up -n /],
   [/^volume$/, "shop_data"],
   [/(?:^|\.)name$|^shown$/, "n3", /^skein node /],

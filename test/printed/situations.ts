@@ -202,6 +202,16 @@ const volume = { manifest: smallShop, before: [steps.placeVolume] };
 const ofChanges: readonly Situation[] = (
   [
     {
+      fits: /^skein volume export .* --node /,
+      ...volume,
+      before: [steps.placeVolume, "rm -f ../*/shop_data.tgz"],
+    },
+    {
+      fits: /^skein volume import .* --node /,
+      ...volume,
+      before: [steps.placeVolume, "tar -cz data | tee shop_data.tgz >../elsewhere/shop_data.tgz"],
+    },
+    {
       fits: /^skein volume export /,
       ...volume,
       before: ["rm -f ../*/data.tgz"],

@@ -208,7 +208,8 @@ async function wayOut({ client, signal }: Session, { pending }: NodeDetail): Pro
   );
   const copyOf = (volume: string) =>
     there.some(({ name, status }) => name === volume && status === "left")
-      ? `To move it, over the older copy there: skein volume copy ${volume} --to ${target} --replace\n`
+      ? `${target} has another copy, perhaps with newer data. To save that one: skein volume export ${volume} ${volume}.tgz --node ${target}\n` +
+        `To delete it, and move this one there: skein volume copy ${volume} --to ${target} --replace\n`
       : `To move it: skein volume copy ${volume} --to ${target}\n`;
   const copies =
     target === undefined ? ["No other machine could take that now.\n"] : volumes.map(copyOf);
@@ -233,7 +234,7 @@ async function lookAt(session: Session, name: string): Promise<NodeDetail> {
 function progressOf({ name, taskList }: NodeDetail): string {
   const names = taskList.map((task) => `${task.namespace}/${task.name}`);
   const some = names.slice(0, 5).join(", ");
-  const more = names.length > 5 ? ` and ${names.length - 5} others` : "";
+  const more = names.length > 5 ? ` and ${names.length - 5} more` : "";
   return `${name}: ${counted(taskList.length, "task")} left: ${some}${more}`;
 }
 

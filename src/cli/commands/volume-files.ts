@@ -57,7 +57,9 @@ export async function copyVolume(
     () => `copied ${volumes.join(", ")} to ${to}, and checked\n`,
   );
   session.note(
-    `the original stays on ${node}. To delete it: skein volume rm ${volumes.join(" ")} --node ${node}\n`,
+    services.length === 0
+      ? `the original stays on ${node}; no task used it there, so none has moved. What is in use: skein volume ls\n`
+      : `the original stays on ${node}. To delete it: skein volume rm ${volumes.join(" ")} --node ${node}\n`,
   );
   if (!detach) await untilRunning(session, services);
 }

@@ -84,7 +84,7 @@ async function planCopy(desk: VolumeDesk, { params: { volume }, body, signal }: 
   for (const each of views) {
     refuseImmovable(desk, each, to);
     const [there] = await volumesOn(desk, to, { name: each.name }, { signal });
-    if (there !== undefined) refuseTaken(desk, there, to, body);
+    if (there !== undefined) refuseTaken(desk, { source: each, there }, to, body);
   }
   const tasks = activeTasks(desk, { volumes, nodes: [from.id] });
   refuseUnfit(desk, to, tasks);
@@ -132,14 +132,18 @@ function refuseImmovable(
 
 function refuseTaken(
   { state }: VolumeDesk,
-  { name, status }: VolumeView,
+  { source, there }: { readonly source: VolumeView; readonly there: VolumeView },
   to: ClusterNode,
   { replace }: Request["body"],
 ): void {
+  const { name, status } = there;
   if (["used", "kept"].includes(status) && homesOfVolume(state.get(), name).has(to.id)) {
-    throw conflict(
-      `${to.name} has a volume ${name} in use, with data of its own. Choose another machine.`,
-    );
+    // No task would follow a copy of what was left behind, to whichever machine.
+    const remedy =
+      source.status === "left"
+        ? `To replace that by the data of ${source.node}, first: skein volume export ${name} ${name}.tgz --node ${source.node}\nThen: skein volume import ${name} ${name}.tgz --node ${to.name} --replace`
+        : "Choose another machine.";
+    throw conflict(`${to.name} has a volume ${name} in use, with data of its own. ${remedy}`);
   }
   if (status !== "incomplete" && !replace) {
     throw conflict(
