@@ -1,4 +1,5 @@
 import { type Command, CommanderError } from "commander";
+import { codeOf } from "../kernel/index.ts";
 import { givenBefore } from "./client-command.ts";
 import { commandAt, subcommandOf } from "./command-tree.ts";
 import { exitCode } from "./exit-code.ts";
@@ -24,7 +25,7 @@ export async function parseAndRun(program: Command, argv: readonly string[]): Pr
       await program.parseAsync(argv, { from: "user" });
       return;
     } catch (error) {
-      if (hasBegun || hasPrinted(error)) throw error;
+      if ((hasBegun && !meansFile(argv, error)) || hasPrinted(error)) throw error;
     }
   }
   const { translate } = await import("./habits/translate.ts");
@@ -55,6 +56,11 @@ export function hasPrinted(error: unknown): boolean {
   return (
     error instanceof CommanderError && (error.exitCode === 0 || error.code === "commander.help")
   );
+}
+
+/** Nomad's `job run FILE`. A job may have such a name too, and then goes first. */
+function meansFile(argv: readonly string[], error: unknown): boolean {
+  return codeOf(error) === "not_found" && /^job run .*\.ya?ml$/.test(argv.join(" "));
 }
 
 function mayBeOurs(program: Command, argv: readonly string[]): boolean {

@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { type Command, CommanderError } from "commander";
 import t from "tap";
+import { CliError } from "../../src/cli/cli-error.ts";
 import { commandAt, pathOf } from "../../src/cli/command-tree.ts";
 import { flagPatternOf } from "../../src/cli/habits/pattern.ts";
 import { flagHabits } from "../../src/cli/habits/table/flags.ts";
@@ -190,6 +191,21 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
   for (const [typed, ours] of Object.entries(cases)) {
     t.equal(String(await outcome(typed)).split("The nearest here: skein ")[1], ours, typed);
   }
+});
+
+t.test("`job run` takes a Compose file where no job has that name", async (t) => {
+  const calls = async (name: string, isJob: boolean) => {
+    const called: string[] = [];
+    const fresh = programThat((command) => {
+      called.push(pathOf(command).join(" "));
+      if (command.name() === "run" && !isJob) throw new CliError("not_found", "No such job.");
+    });
+    await parseAndRun(fresh, ["job", "run", name]).catch(() => called.push("refused"));
+    return called;
+  };
+  t.strictSame(await calls("s.yml", false), ["job run", "up"]);
+  t.strictSame(await calls("s.yml", true), ["job run"]);
+  t.strictSame(await calls("backup", false), ["job run", "refused"]);
 });
 
 t.test("Where no Compose file lies, the offer asks for one", async (t) => {
