@@ -58,12 +58,19 @@ function selfRefusal({ self }: Facts, { id, name }: ClusterNode): string | undef
 }
 
 /** Before all else that keeps it: a task whose data is there can neither be moved nor waited for. */
-function volumeRefusal({ state }: Facts, { id, name }: ClusterNode): string | undefined {
+function volumeRefusal(
+  { state, observations }: Facts,
+  { id, name }: ClusterNode,
+): string | undefined {
   const volumes = neededVolumesOn(state, [id]);
   if (volumes.length === 0) return undefined;
   const list = volumes.map(({ volume, services }) => `${volume} (${services.join(", ")})`);
   const which = `volume${list.length === 1 ? "" : "s"} ${list.join(", ")}`;
-  return `Only ${name} has the data of ${which}, and elsewhere it would start empty, or on an older copy. Remove the service or its volume first. Or move the data with \`skein volume copy\`, or give it up, and then: skein node rm --force ${name}`;
+  const keep =
+    memberStatus(observations, id) === "alive"
+      ? "move the data with `skein volume copy`"
+      : `bring ${name} back`;
+  return `Only ${name} has the data of ${which}, and elsewhere it would start empty, or on an older copy. Remove the service or its volume first. Or ${keep}, or give the data up, and then: skein node rm --force ${name}`;
 }
 
 function useRefusal(

@@ -56,7 +56,7 @@ t.test(
       [],
       "no piece stays",
     );
-    await t.rejects(copy(rig, { to: "a" }), /a has a volume data already.*--replace/);
+    await t.rejects(copy(rig, { to: "a" }), /a has .*export data .* --node a\n.*--replace/);
   },
 );
 

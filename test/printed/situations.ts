@@ -207,7 +207,7 @@ const ofChanges: readonly Situation[] = (
       before: [steps.placeVolume, "rm -f ../*/shop_data.tgz"],
     },
     {
-      fits: /^skein volume import .* --node /,
+      fits: /^skein volume import \S+ shop_data\.tgz /,
       ...volume,
       before: [steps.placeVolume, "tar -cz data | tee shop_data.tgz >../elsewhere/shop_data.tgz"],
     },

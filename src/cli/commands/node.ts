@@ -158,7 +158,7 @@ async function followDrain(
     if (node.status === "failed" || node.status === "left") {
       throw new CliError(
         "failed",
-        `${name} is ${node.status}: its tasks start elsewhere, but it cannot be told to stop its own. If it is gone for good: skein node rm ${name}\nIt stays drained when it is back, until: skein node resume ${name}`,
+        `${name} is ${node.status}: its tasks start elsewhere, but it cannot be told to stop its own. If it is gone for good, this removes it, or first names data that only it has: skein node rm ${name}\nIt stays drained when it is back, until: skein node resume ${name}`,
       );
     }
     // What may take long to stop is on its way, and a successor may wait for just that.

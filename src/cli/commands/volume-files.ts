@@ -74,6 +74,7 @@ export async function exportVolume(
   const { client, signal } = session;
   const volume = await nameInProject(session, text, await knownVolumes(session));
   let size = 0;
+  let source = "";
   let stopped: readonly string[] = [];
   async function* archive() {
     const stream = client.stream("exportVolume", {
@@ -81,8 +82,10 @@ export async function exportVolume(
       body: { node, stop },
       signal,
     });
-    for await (const { step, data, bytes = 0, services = [] } of followed(session, stream)) {
+    for await (const each of followed(session, stream)) {
+      const { step, data, bytes = 0, services = [] } = each;
       size = bytes;
+      source = each.node;
       if (data !== undefined) yield Buffer.from(data, "base64");
       if (step === "stopping") stopped = services;
       if (step !== "done" || services.length === 0) continue;
@@ -100,7 +103,7 @@ export async function exportVolume(
   show(
     session,
     { volume, file, bytes: size },
-    () => `exported ${volume} (${bytes(size)}) to ${file}\n`,
+    () => `exported ${volume} of ${source} (${bytes(size)}) to ${file}\n`,
   );
   if (!detach) await untilRunning(session, stopped);
 }

@@ -72,6 +72,11 @@ export async function pruneVolumes(session: Session, flags: Where & YesFlag): Pr
     .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
     .filter(({ name, status }) => status === "unused" || (status === "left" && hasSuccessor(name)));
   if (views.length === 0) return show(session, views, () => "nothing to remove\n");
+  if (views.some(({ status }) => status === "left")) {
+    session.note(
+      "warning: one that is left may hold data that the one in use lacks, as on a machine that was given up and has returned\n",
+    );
+  }
   const isAsked = session.ask !== undefined && session.output === "table";
   if (flags.yes || isAsked) return await remove(session, views, flags);
   show(session, views, volumeTable);

@@ -149,7 +149,7 @@ function remedyOfSilence({ name, node }: Judged, ports: ReadonlySet<DoctorLink["
   if (ports.has("open")) {
     return `Its port ${address} is open but its daemon does not answer: look at the daemon's log on ${name}.`;
   }
-  return `Nothing answers at ${address}: check that ${name} is on, its network and its firewall. If it is gone for good: skein node rm ${name} (where it took the quorum with it: skein recover)`;
+  return `Nothing answers at ${address}: check that ${name} is on, its network and its firewall. If it is gone for good, this removes it, or first names data that only it has: skein node rm ${name} (where it took the quorum with it: skein recover)`;
 }
 
 /** Between nodes that both answered somebody. One that is silent altogether is told of once. */

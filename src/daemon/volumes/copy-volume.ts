@@ -75,7 +75,11 @@ async function planCopy(desk: VolumeDesk, { params: { volume }, body, signal }: 
     { name: volume, on: body.from, flag: "--from" },
     { signal },
   );
-  if (from.id === to.id) throw conflict(`The volume ${volume} is on ${to.name} already.`);
+  if (from.id === to.id) {
+    throw conflict(
+      `The volume ${volume} is on ${to.name} already. If another machine's copy is meant, name it with --from.`,
+    );
+  }
   const volumes = volumesTiedTo(desk.state.get(), volume, from.id);
   const views = [view];
   for (const name of volumes.slice(1)) {
@@ -147,7 +151,7 @@ function refuseTaken(
   }
   if (status !== "incomplete" && !replace) {
     throw conflict(
-      `${to.name} has a volume ${name} already. To delete that for the copy, add --replace.`,
+      `${to.name} has a volume ${name} already, perhaps with data that ${source.node} lacks. To save that: skein volume export ${name} ${name}.tgz --node ${to.name}\nTo delete it for the copy, add --replace.`,
     );
   }
 }
