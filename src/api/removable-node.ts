@@ -69,8 +69,8 @@ function volumeRefusal(
   const keep =
     memberStatus(observations, id) === "alive"
       ? "move the data with `skein volume copy`"
-      : `bring ${name} back`;
-  return `Only ${name} has the data of ${which}, and elsewhere it would start empty, or on an older copy. Remove the service or its volume first. Or ${keep}, or give the data up, and then: skein node rm --force ${name}`;
+      : `bring ${name} back, and move the data then`;
+  return `Only ${name} has the data of ${which}, and elsewhere it would start empty, or on an older copy. Remove the service or its volume first. Or ${keep}. Or give the data up: skein node rm --force ${name}`;
 }
 
 function useRefusal(

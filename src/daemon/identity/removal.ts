@@ -19,7 +19,7 @@ const stopMs = 30_000;
 export function removedError(dataDirectory: string, by: string): NetworkError {
   return new NetworkError(
     "not_admitted",
-    `This node was removed from its cluster, says ${by}; what it knows is out of date. To rejoin as a new member: move ${dataDirectory} away and start with --join and a new token.`,
+    `This node was removed from its cluster, says ${by}; what it knows is out of date. To rejoin as a new member: move ${dataDirectory} away, then install or start it with --join and a new token.`,
   );
 }
 
