@@ -7,6 +7,7 @@ import { ApiClient, type ServiceView } from "../../src/api/index.ts";
 import { socketTransport } from "../../src/api/io/http-transport.ts";
 import { testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
+import { eventually } from "./figures/pair.ts";
 import { shell, whyNoNode } from "./one-node.ts";
 import { Tab } from "./page/tab.ts";
 
@@ -107,12 +108,17 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await n1.skein("scale", "shop/web=3", "-d");
 
     await tab.press("1");
-    const thing = needs.getByRole("listitem").filter({ hasText: "shop/web" }).first();
-    await thing.getByText("place").first().waitFor();
-    const words = await thing.locator(".cause, .remedy").allInnerTexts();
-    const status = (await n1.skein("status")).stdout;
-    t.equal(words.length, 2);
-    for (const sentence of words) t.match(status, sentence, "as skein status says it");
+    const thing = needs.getByRole("listitem").filter({ hasText: /of 3 tasks ha(s|ve) no place/ });
+    await thing.waitFor();
+    // While the restart goes on, what is so may change between the two readings.
+    const { words } = await eventually(
+      async () => ({
+        words: await thing.locator(".cause, .remedy").allInnerTexts(),
+        status: (await n1.skein("status")).stdout,
+      }),
+      ({ words, status }) => words.length > 0 && words.every((each) => status.includes(each)),
+    );
+    t.equal(words.length, 2, "cause and remedy are as skein status says them");
     t.strictSame(await tab.barriers(), []);
 
     await tab.press("3");
