@@ -136,8 +136,11 @@ export async function outlineHere(
 /** Whether a command knows its file here without `-f`. */
 export function findsManifest({ workingDirectory, environment }: Place): boolean {
   const { values } = readVariables(usualDotEnv(workingDirectory, "."), definedOnly(environment));
-  const isHere = (name: string) => existsSync(resolve(workingDirectory, name));
-  return filesOf(values) !== undefined || defaultFiles.some(isHere);
+  return (filesOf(values) ?? firstIn(workingDirectory, defaultFiles)) !== undefined;
+}
+
+function firstIn(directory: string, names: readonly string[]): string | undefined {
+  return names.find((name) => existsSync(resolve(directory, name)));
 }
 
 /** What `COMPOSE_FILE` names; like all variables of Compose it may stand in `.env`. */
@@ -154,15 +157,14 @@ function profilesOf(variables: Variables): readonly string[] {
 
 /** The file that lies here, and the one beside it that overrides it. */
 function defaultFile(directory: string): readonly string[] {
-  const isHere = (name: string) => existsSync(resolve(directory, name));
-  const found = defaultFiles.find(isHere);
+  const found = firstIn(directory, defaultFiles);
   if (found === undefined) {
     throw new CliError(
       "usage",
       `There is no ${defaultFiles[0]} in ${directory}. Name the file with: -f FILE`,
     );
   }
-  const override = defaultOverrides.find(isHere);
+  const override = firstIn(directory, defaultOverrides);
   return override === undefined ? [found] : [found, override];
 }
 

@@ -1,4 +1,6 @@
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { type Command, CommanderError } from "commander";
 import t from "tap";
 import { CliError } from "../../src/cli/cli-error.ts";
@@ -10,6 +12,7 @@ import { translate } from "../../src/cli/habits/translate.ts";
 import { parseAndRun } from "../../src/cli/parse.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import { addDaemonCommand } from "../../src/daemon/command.ts";
+import { serviceView } from "./views.ts";
 
 // An offer is fitted to what the cluster has. Here none answers, so it is the table's.
 const folder = t.testdir({ "compose.yaml": "services: {web: {image: web}}" });
@@ -215,6 +218,20 @@ t.test("Where no Compose file lies, the offer asks for one", async (t) => {
   t.chdir(t.testdir());
   t.match(await outcome("service update --image web:2 st_web"), /here: skein up -f FILE$/);
   t.match(await outcome("job validate"), /here: skein config -q -f FILE$/);
+});
+
+t.test("The offer to change a service of another project names that project", async (t) => {
+  const services = [serviceView({ namespace: "st", name: "api" }), serviceView()];
+  const daemon = createServer((_, response) => response.end(`${JSON.stringify(services)}\n`));
+  await once(daemon.listen(`${folder}/nobody.sock`), "listening");
+  t.teardown(() => once(daemon.close(), "close"));
+  process.env["COMPOSE_PROJECT_NAME"] = "shop";
+  t.teardown(() => void delete process.env["COMPOSE_PROJECT_NAME"]);
+  for (const line of ["service update --env-add A=1 st_api", "set image deploy/api api=web:2"])
+    t.match(await outcome(line), /is of st, .*\n.*here: skein up -f FILE -n st$/);
+  t.match(await outcome("service update --env-add A=1 shop_web"), /here: skein up$/);
+  t.match(await outcome("service create --name new api"), /here: skein up$/);
+  t.match(await outcome("-n st edit deploy api"), /here: skein -n st up$/);
 });
 
 t.test("A shell reads an offer as the words that were typed", async (t) => {

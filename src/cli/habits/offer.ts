@@ -4,10 +4,12 @@ import { type Advice, adviceOn, type Subject } from "../advice.ts";
 import { withSession } from "../client-command.ts";
 import { optionOf, pathOf } from "../command-tree.ts";
 import { findNamed, taskOf } from "../find-task.ts";
+import { withKind } from "../kinds.ts";
 import type { ManifestFlags } from "../manifest-files.ts";
 import type { Shared } from "../process-session.ts";
-import type { Session } from "../session.ts";
+import { type Session, servicesCalled } from "../session.ts";
 import { choiceOf } from "../top/choice.ts";
+import { byFile } from "./table/alike.ts";
 import { type Offer, offerText } from "./translate.ts";
 
 /** A hint is not to wait long for a daemon. */
@@ -32,6 +34,12 @@ export async function fittedOffer(program: Command, offer: Offer): Promise<strin
     const names = [first ?? []].flat().map(String);
     const signal = AbortSignal.any([session.signal, AbortSignal.timeout(answerMs)]);
     const asking = { ...session, signal, note: () => undefined };
+    const stack = offer.notes.includes(byFile) ? await otherStack(asking, offer) : undefined;
+    if (stack !== undefined) {
+      const note = `This one is of ${stack}, not of this folder's project: name the file that describes it.`;
+      text = offerText([...offer.notes, note], [`${offer.line} -f FILE -n ${stack}`]);
+      return;
+    }
     if (needsFile && (await lacksFile(asking, options))) {
       text = offerText([...offer.notes, noFile], [`${offer.line} -f FILE`]);
       return;
@@ -47,6 +55,19 @@ export async function fittedOffer(program: Command, offer: Offer): Promise<strin
     if (["not_found", "usage", "interrupted"].includes(codeOf(error) ?? "")) throw error;
   }
   return text;
+}
+
+/** The namespace of the service that a habit would change, where a bare `up` goes to another. */
+async function otherStack(session: Session, { dropped }: Offer): Promise<string | undefined> {
+  const { client, namespace, signal } = session;
+  if (namespace !== undefined) return undefined;
+  const services = await client.call("listServices", { query: {}, signal }).catch(() => []);
+  const named = dropped
+    .map((word) => servicesCalled(services, word.replace(withKind, "$2")))
+    .findLast((found) => found.length > 0);
+  const project = named && (await session.project?.());
+  const [only, ...others] = named ?? [];
+  return others.length === 0 && only?.namespace !== project ? only?.namespace : undefined;
 }
 
 async function lacksFile(session: Session, flags: ManifestFlags): Promise<boolean> {

@@ -17,6 +17,8 @@ export type Offer = {
   readonly command: Command;
   readonly argv: readonly string[];
   readonly notes: readonly string[];
+  /** What was typed and has no place in it, such as the service that a habit would change. */
+  readonly dropped: readonly string[];
   /** For a shell: all of it, */
   readonly line: string;
   /** what stands before its arguments, */
@@ -119,7 +121,8 @@ function translationOf(
   const typed = (words: readonly string[]) => ["skein", ...words.map(quoted)].join(" ");
   const line = [typed(start), ...filledForShell(rest, captured)].join(" ");
   const whom = typed(wordsOf([...before, ...kept].filter(({ name }) => ofCluster.test(name))));
-  const offer = { command, argv, notes, line, start: typed(start), whom };
+  const dropped = habit.ours.includes("ARGS") ? [] : (captured["ARGS"] ?? []);
+  const offer = { command, argv, notes, dropped, line, start: typed(start), whom };
   return { kind: "hint", text: offerText(notes, [line]), offer };
 }
 
