@@ -4,7 +4,7 @@ import { plan } from "../../src/cli/commands/plan.ts";
 import { quietSession } from "./views.ts";
 
 /** What `skein plan --kill h2 --exit-code` prints of an answer, and its exit status. */
-async function planned(answer: Partial<WhatIfView>) {
+async function planned(answer: Partial<WhatIfView>, flags: { file?: string[] } = {}) {
   const nothing = { changes: [], others: [], services: [], pending: [], isComplete: true };
   const client = new ApiClient({
     send: async () => ({
@@ -24,7 +24,7 @@ async function planned(answer: Partial<WhatIfView>) {
       status = code;
     },
   });
-  await plan(session, { kill: ["h2"], exitCode: true });
+  await plan(session, { kill: ["h2"], exitCode: true, ...flags });
   return { text, status };
 }
 
@@ -52,6 +52,18 @@ t.test("a task that would be lost is pending where its place waits for room", as
 t.test("a plan without a majority says that nothing could be decided", async (t) => {
   const undecided = "Only 1 of 3 voters would be left, too few to decide anything.";
   t.ok((await planned({ undecided })).text.endsWith(`\n${undecided}\n`));
+});
+
+t.test("the plan of a file keeps other projects apart", async (t) => {
+  const folder = t.testdir({ "s.yml": "{name: only, services: {api: {image: api}}}" });
+  const moves = [{ slot: 1, from: "h2", to: "h1" }];
+  const of = (service: string) => ({ service, before: 1, after: 1, moves });
+  const file = [`${folder}/s.yml`];
+  const others = "In other projects, with what is under way there anyhow:\nshop/web: 1 -> 1 task\n";
+  const both = await planned({ services: [of("shop/web"), of("only/api")] }, { file });
+  t.ok(both.text.startsWith(`only/api: 1 -> 1 task\n  1  h2 -> h1\n${others}`), both.text);
+  const { text } = await planned({ services: [of("shop/web")] }, { file });
+  t.ok(text.startsWith(`no task would start, stop or move\n${others}`), text);
 });
 
 t.test("a plan that changes nothing says so", async (t) => {

@@ -67,25 +67,19 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     },
     signal: session.signal,
   });
-  show(session, view, planText);
+  show(session, view, () => planText(view, services[0]?.namespace));
   if (files) noteLeftOver(session, files, view.others);
   const isChange = view.services.length > 0 || view.changes.some(({ action }) => action !== "none");
   if (options.exitCode && isChange) session.setExitCode(exitCode.changes);
 }
 
-function planText(view: WhatIfView): string {
+/** With a `project`, what lies outside of it stands apart: it need not be the file's doing. */
+function planText(view: WhatIfView, project: string | undefined): string {
   const changes = view.changes.length === 0 ? "" : describeChanges({ index: 0, ...view }, false);
-  const waiting = new Set(
-    view.pending.map(({ service, slot, node }) => `${service}.${node ?? slot}`),
-  );
-  const moves = view.services.flatMap(({ service, before, after, moves: list }) => [
-    `${service}: ${before} -> ${counted(after, "task")}\n`,
-    ...list.map(({ slot, from, to }) => {
-      const end = waiting.has(`${service}.${slot}`) ? "pending" : "stopped";
-      return `  ${slot}  ${from ?? "new"} -> ${to ?? end}\n`;
-    }),
-  ]);
-  const none = moves.length === 0 ? "no task would start, stop or move\n" : "";
+  const isOwn = ({ service }: OfService) =>
+    project === undefined || service.startsWith(`${project}/`);
+  const none = view.services.some(isOwn) ? "" : "no task would start, stop or move\n";
+  const others = tasksText(view, (each) => !isOwn(each));
   const open = view.isComplete ? "" : "The plan is longer than what was looked at.\n";
   const undecided = view.undecided === "" ? "" : `${view.undecided}\n`;
   const loads = (view.loads ?? []).map(
@@ -96,11 +90,25 @@ function planText(view: WhatIfView): string {
     changes,
     ...loads,
     none,
-    ...moves,
-    ...view.pending.map(pendingText),
+    tasksText(view, isOwn),
+    others && `In other projects, with what is under way there anyhow:\n${others}`,
     open,
     undecided,
   ].join("");
+}
+
+type OfService = { readonly service: string };
+
+function tasksText({ services, pending }: WhatIfView, isShown: (of: OfService) => boolean): string {
+  const waiting = new Set(pending.map(({ service, slot, node }) => `${service}.${node ?? slot}`));
+  const moves = services.filter(isShown).flatMap(({ service, before, after, moves: list }) => [
+    `${service}: ${before} -> ${counted(after, "task")}\n`,
+    ...list.map(({ slot, from, to }) => {
+      const end = waiting.has(`${service}.${slot}`) ? "pending" : "stopped";
+      return `  ${slot}  ${from ?? "new"} -> ${to ?? end}\n`;
+    }),
+  ]);
+  return [...moves, ...pending.filter(isShown).map(pendingText)].join("");
 }
 
 /** `web=200`, `web=1.5cpu`, `web=200,1.5cpu` */
