@@ -61,7 +61,7 @@ export function askerOf(state: ClusterState, asked: Asked & { readonly self: Nod
 
 /** The end of a refusal, for one who may be an admin. */
 export const adminRemedy =
-  "Set SKEIN_TOKEN to one of the least role that you need (viewer, deploy or admin), made on a member with: skein token create --role admin";
+  "Set SKEIN_TOKEN to one of the least ROLE that you need (viewer, deploy or admin), made on a member with: skein token create --role ROLE";
 
 /** Why whoever had a good token for clients may do nothing with it now; undefined while he may. */
 export function endOfAccess(token: Token | undefined, nowMs: number): string | undefined {

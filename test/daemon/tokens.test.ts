@@ -21,7 +21,7 @@ t.test("a client is told what is wrong with its token", async (t) => {
     apiRefusal({ ...emptyClusterState, tokens }, bearer, { self: nodeId("n1"), nowMs });
   t.equal(refusal("a1.secret"), undefined);
   t.match(refusal("a1.secret", 1_000), /has expired/);
-  t.match(refusal("n1.secret"), /only lets machines join.*skein token create --role admin/);
+  t.match(refusal("n1.secret"), /only lets machines join.*skein token create --role ROLE/);
   t.match(refusal(undefined), /takes a token/);
   for (const guess of ["n1.guess", "n1", "n1.", "b2.secret", ""]) {
     t.match(refusal(guess), /not known/, `"${guess}" learns nothing of a token`);

@@ -86,6 +86,7 @@ const blanks: readonly Filling[] = [
   [/^PAIRS$/, "web=2"],
   [/^LABEL$/, "zone=b"],
   [/^KEY$/, "disk"],
+  [/^ROLE$/, "deploy"],
   [/^SIGNAL$/, "HUP"],
   [/^DIR$/, "monitoring", /^skein prometheus /],
   [/^DIR$/, "/www"],

@@ -9,7 +9,7 @@ export function refusedToken({ name, hosts, namespace }: ChosenContext, error: u
   const where = [...hosts.map(quoted), ...(namespace === undefined ? [] : ["-n", namespace])];
   const lines = [
     `The context ${name} is refused. ${cause}`,
-    "An admin makes a token on a member, with admin or the lesser role that you need: skein --context local token create --role admin",
+    "An admin makes a token on a member, of the least ROLE that you need (viewer, deploy or admin): skein --context local token create --role ROLE",
     `Put the new one in its place: skein ctx add ${name} ${where.join(" ")} --replace --token-file FILE`,
   ];
   return new CodedError("unauthorized", lines.join("\n"), { cause: error });
