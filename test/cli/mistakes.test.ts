@@ -6,7 +6,7 @@ import { pruneImages } from "../../src/cli/commands/image.ts";
 import { removeNamespace } from "../../src/cli/commands/namespace.ts";
 import { up } from "../../src/cli/commands/up.ts";
 import { removeValues } from "../../src/cli/commands/values.ts";
-import { pruneVolumes, removeVolumes } from "../../src/cli/commands/volume.ts";
+import { listVolumes, pruneVolumes, removeVolumes } from "../../src/cli/commands/volume.ts";
 import { copyVolume, importVolume } from "../../src/cli/commands/volume-files.ts";
 import { confirm } from "../../src/cli/confirm.ts";
 import type { Session } from "../../src/cli/session.ts";
@@ -98,6 +98,28 @@ for (const [name, [loss, run]] of Object.entries(harms)) {
 t.test("volume prune deletes what a person agrees to", async (t) => {
   await t.rejects(pruneVolumes(sessionWith({ ask: no }), {}), { code: "interrupted" });
   await t.rejects(pruneVolumes(sessionWith({ ask: async () => "y" }), {}), /^changed/);
+});
+
+t.test("who lists or prunes a volume that is left is told how to save its data", async (t) => {
+  const copy = {
+    name: "shop_data",
+    kind: "local",
+    isOwn: true,
+    services: ["shop/db"],
+    containers: [],
+  };
+  const volumes = [
+    { ...copy, node: "n1", status: "used" },
+    { ...copy, node: "n2", status: "left" },
+  ];
+  for (const command of [listVolumes, pruneVolumes]) {
+    const printed: string[] = [];
+    const print = (text: string) => printed.push(text);
+    const session = sessionWith({ print }, { listVolumes: { volumes, unanswered: [] } });
+    await command(session, {});
+    t.match(printed.join(""), /n2 +local +left +-\n/, "no service uses that one");
+    t.match(session.notes.join(""), "skein volume export shop_data shop_data.tgz --node n2");
+  }
 });
 
 t.test("the gravest questions take a word, and refuse a script", async (t) => {

@@ -59,6 +59,7 @@ t.test("volumes on one machine", { skip: await whyNoNode(), timeout: 240_000 }, 
     t.ok(existsSync(at("files/a")), "a directory of the machine");
     t.ok(existsSync(at("new/b")), "one that no machine had is made");
     t.match(await skein("volume", "inspect", data), /used by +kinds\/db\n.*team=shop/s);
+    t.match(await skein("volume", "inspect", data, "--node", "n1"), /node +n1\n/);
   });
 
   await t.test(

@@ -16,16 +16,19 @@ export async function listVolumes(
   const views = (await gather(session, flags)).filter((view) => isInNamespace(session, view));
   const shown = views.filter(({ isOwn, services }) => flags.all || isOwn || services.length > 0);
   show(session, shown, volumeTable);
+  if (session.output === "table") noteLeft(session, shown);
 }
 
 /** `skein volume inspect VOLUME` */
-export async function inspectVolume(session: Session, text: string): Promise<void> {
+export async function inspectVolume(session: Session, text: string, where: Where): Promise<void> {
   const volume = await nameInProject(session, text, await knownVolumes(session));
   const list = await session.client.call("getVolume", {
     params: { volume },
     signal: session.signal,
   });
-  show(session, answered(session, list), (views) => views.map(describe).join("\n"));
+  const views = await viewsOn(session, where, list);
+  if (views.length === 0 && where.node !== undefined) throw notFound(volume, where);
+  show(session, views, () => views.map(describe).join("\n"));
 }
 
 /** `skein volume rm VOLUME …`: none of them where one is used. */
@@ -39,12 +42,7 @@ export async function removeVolumes(
   const names = await Promise.all(texts.map((text) => nameInProject(session, text, known)));
   const views = all.filter(({ name }) => names.includes(name));
   const missing = names.find((name) => !views.some((view) => view.name === name));
-  if (missing !== undefined) {
-    throw new CliError(
-      "not_found",
-      `There is no volume "${missing}" on ${where.node ?? "any machine"}. See: skein volume ls`,
-    );
-  }
+  if (missing !== undefined) throw notFound(missing, where);
   const used = views.find(({ status }) => status === "used");
   if (used !== undefined) {
     const spare = views.find(({ name, status }) => name === used.name && status !== "used");
@@ -72,15 +70,27 @@ export async function pruneVolumes(session: Session, flags: Where & YesFlag): Pr
     .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
     .filter(({ name, status }) => status === "unused" || (status === "left" && hasSuccessor(name)));
   if (views.length === 0) return show(session, views, () => "nothing to remove\n");
-  if (views.some(({ status }) => status === "left")) {
-    session.note(
-      "warning: one that is left may hold data that the one in use lacks, as on a machine that was given up and has returned\n",
-    );
-  }
+  noteLeft(session, views);
   const isAsked = session.ask !== undefined && session.output === "table";
   if (flags.yes || isAsked) return await remove(session, views, flags);
   show(session, views, volumeTable);
   session.note("nothing was removed. To delete these with their data, add --yes\n");
+}
+
+function notFound(volume: string, { node = "any machine" }: Where): CliError {
+  return new CliError(
+    "not_found",
+    `There is no volume "${volume}" on ${node}. See: skein volume ls`,
+  );
+}
+
+function noteLeft({ note }: Session, views: readonly VolumeView[]): void {
+  const left = views.find(({ status }) => status === "left");
+  if (left === undefined) return;
+  const { name, node } = left;
+  note(
+    `notice: a volume that is left may hold data that the one in use lacks, as on a machine that was given up and has returned. To save that on ${node}: skein volume export ${name} ${name}.tgz --node ${node}\n`,
+  );
 }
 
 async function remove(
@@ -107,8 +117,12 @@ export async function knownVolumes(session: Session): Promise<readonly VolumeVie
 }
 
 async function gather(session: Session, where: Where): Promise<readonly VolumeView[]> {
-  const name = await nodeNameOf(session, where);
   const list = await session.client.call("listVolumes", { signal: session.signal });
+  return await viewsOn(session, where, list);
+}
+
+async function viewsOn(session: Session, where: Where, list: VolumeList) {
+  const name = await nodeNameOf(session, where);
   const silent = list.unanswered.find(({ node }) => node === name);
   if (silent !== undefined) throw new CliError("unreachable", silent.message);
   return name === undefined
@@ -135,8 +149,12 @@ function isInNamespace({ namespace }: Session, { services, labels }: VolumeView)
   return [...services, labels["skein.service"]].some((key) => key?.startsWith(`${namespace}/`));
 }
 
-function usersOf({ services, containers }: VolumeView): string {
-  return [...services, ...containers.map(({ name }) => `container ${name}`)].join(", ");
+/** The services that name a volume that is left use the one on another machine. */
+function usersOf({ status, services, containers }: VolumeView): string {
+  return [
+    ...(status === "left" ? [] : services),
+    ...containers.map(({ name }) => `container ${name}`),
+  ].join(", ");
 }
 
 function volumeTable(views: readonly VolumeView[]): string {

@@ -23,8 +23,13 @@ export function addVolumes(program: Command): void {
     async (session, _, options) => (await load.volume()).listVolumes(session, options),
   );
   client(
-    volume.command("inspect").description("show one, with its size").argument("<VOLUME>"),
-    async (session, [name]) => (await load.volume()).inspectVolume(session, String(name)),
+    volume
+      .command("inspect")
+      .description("show one, with its size")
+      .argument("<VOLUME>")
+      .option(...onNode),
+    async (session, [name], options) =>
+      (await load.volume()).inspectVolume(session, String(name), options),
   );
   client(
     volume

@@ -68,7 +68,10 @@ function whileAlive(parts: VolumeParts, node: NodeId, wanted: Wanted): Wanted & 
   whenCell(parts.observations, () => isAway(parts, node), { signal }).then(
     () =>
       over.abort(
-        new ApiError("unreachable", `${nodeName(parts.state.get(), node)} does not answer.`),
+        new ApiError(
+          "unreachable",
+          `${nodeName(parts.state.get(), node)} does not answer, and its volumes are out of reach until it is back. See: skein status`,
+        ),
       ),
     () => undefined,
   );
