@@ -43,12 +43,12 @@ function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
   const what = hasStopped
     ? `The daemon of ${name} was stopped`
     : member?.isGone === true
-      ? `The daemon of ${name} has ended, though the machine was still on`
+      ? `The daemon of ${name} has ended`
       : `${name} does not answer`;
   const rest = `, and ${counted(movable, "task")} of it ${byCount(movable, "is", "are")} not replaced yet`;
   const back =
     hasStopped || member?.isGone === true
-      ? `Start the daemon on ${name}`
+      ? `Start the daemon on ${name}, or the machine if that is off`
       : `See that ${name} is on, its daemon runs and ${node.address} can be reached`;
   const hasData = neededVolumesOn(state, [id]).length > 0;
   const forGood = hasData

@@ -30,8 +30,9 @@ export async function warnOfSilentNodes(
     if (status === "ready" && left.length === 0) continue;
     const who = status === "ready" ? `the container engine of ${name}` : name;
     const which = [...new Set(left.map((task) => `${task.namespace}/${task.name}`))].join(", ");
+    const tasksThere = which === "" ? "Any tasks that it had" : `Its tasks (${which})`;
     note(
-      `warning: ${who} does not answer. Its tasks${which && ` (${which})`} may still run and serve; those that are to stop do so when it is back. See: skein node ls\n`,
+      `warning: ${who} does not answer. ${tasksThere} may still run and serve; those that are to stop do so when it is back. See: skein node ls\n`,
     );
   }
 }

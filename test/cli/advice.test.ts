@@ -70,7 +70,7 @@ t.test("who stops or removes something is told of a machine that does not answer
       return session.told.join("");
     };
     t.match(await told({ listNodes, listTasks: [lost] }), /m3 does not answer.*shop\/web.1.*back/);
-    t.match(await told({ listNodes }), /m3 does not answer. Its tasks may still run/);
+    t.match(await told({ listNodes }), /m3 does not answer. Any tasks that it had may still run/);
     t.notMatch(await told({}), "warning");
   }
 });
