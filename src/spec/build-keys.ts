@@ -23,7 +23,11 @@ export const imageSourceKeys: SectionRules = {
     "always",
     "When `up` asks the registry what the tag stands for: `missing` (default; also `if_not_present`), `always`, `daily`, `weekly`, `every_12h` and the like, `refresh`, `never`; or `build`, to build each time.",
   ),
-  pull_refresh_after: supported(duration(), "12h", "The time for `pull_policy: refresh`."),
+  pull_refresh_after: supported(
+    duration(),
+    "12h",
+    "The time for `pull_policy: refresh`, which is then the default.",
+  ),
 };
 
 export const buildKeys: SectionRules = {

@@ -64,7 +64,7 @@ function checkFence(
   const seconds = Math.ceil(leastMs / 1_000);
   diagnostics.problem(
     section.positionOf("after"),
-    `a fenced service needs \`x-failover.after\` of at least ${seconds}s: its \`stop_grace_period\`, and 20s in which its node may find out that it is cut off`,
+    `a fenced service needs \`x-failover.after\` of at least ${seconds}s: what a stop may take by \`stop_grace_period\`, and 20s in which its node may find out that it is cut off`,
     `write \`after: ${seconds}s\` or more`,
   );
 }

@@ -6,7 +6,7 @@ export const xFailoverKeys: SectionRules = {
   after: supported(
     duration(),
     "1m",
-    "How long a node must have been given up before its tasks start elsewhere. Default: 5s, counted from the first suspicion; 10s where only its daemon has ended. With `fence`: required, and at least 20s longer than `stop_grace_period`.",
+    "How long a node must have been given up before its tasks start elsewhere. Default: 5s, counted from the first suspicion; 10s where only its daemon has ended. With `fence`: required, and at least 20s longer than a stop may take: `stop_grace_period`, twice with `pre_stop`; in a pod, plus the longest of its other containers.",
   ),
   reconnect: supported(
     choice(reconnectPolicies),

@@ -434,7 +434,7 @@ export const daemonHealthcheckKeys: SectionRules = {
   host: supported(
     text,
     "shop.example.com",
-    "The host name that `http` asks for. Default: the first of `x-ingress`, else `localhost`.",
+    "The host name that `http` asks for. Default: the first of `x-ingress` without `*`, those of its port first; else one with `www` for `*`; else `localhost`.",
   ),
   ...timingKeys,
   "keep-unhealthy": keepUnhealthy,

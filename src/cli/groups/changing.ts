@@ -59,7 +59,10 @@ export function addChanging(program: Command): void {
         .description("remove the services of the Compose file; with -n alone, a whole namespace"),
     )
       .argument("[SERVICE...]", "only these")
-      .option("-v, --volumes", "delete their volumes too, except external ones")
+      .option(
+        "-v, --volumes",
+        "delete their own volumes too; not external, shared, delivered or plugins' ones",
+      )
       .option(...removeOrphans)
       .option("--if-deployed", "end with 0 also where there is nothing to remove")
       .option(...yes)
