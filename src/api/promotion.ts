@@ -37,20 +37,31 @@ export function promotedSpec(
   if (target !== undefined && !isWhole) {
     return { ...target.spec, template: withImagesOf(spec.template, target.spec.template) };
   }
-  const own = target && {
-    mode: target.spec.mode,
-    ports: target.spec.ports,
-    ingress: target.spec.ingress,
-  };
   const { network, autoscale } = (target ?? source).spec;
   const moved = withValuesOf(withVolumesOf(spec, namespace), namespace);
   return {
-    ...moved,
-    ...own,
+    ...(target ? withPortsOf(target.spec, moved) : moved),
+    mode: (target ?? source).spec.mode,
     ...(network && { network }),
     ...(autoscale && { autoscale }),
     namespace,
   };
+}
+
+/** Where only the target holds a port of its machine, it keeps its way of updating, which allows for that. */
+function withPortsOf(target: ServiceSpec, spec: ServiceSpec): ServiceSpec {
+  const { ports, ingress } = target;
+  const { hostPorts } = target.template;
+  const reached = [...ports, ...hostPorts]
+    .map((port) => port.target)
+    .concat(ingress.map(({ port }) => port));
+  const kept = target.template.exposedPorts.filter((port) => reached.includes(port));
+  const exposedPorts = [...new Set([...spec.template.exposedPorts, ...kept])].sort((a, b) => a - b);
+  const holdsMore = hostPorts.length > 0 && spec.template.hostPorts.length === 0;
+  const { update, rollback } = holdsMore && spec.update.order === "start-first" ? target : spec;
+  const { rollback: _rollback, ...rest } = spec;
+  const template = { ...spec.template, hostPorts, exposedPorts };
+  return { ...rest, template, ports, ingress, update, ...(rollback && { rollback }) };
 }
 
 /** A container of a pod that the source does not have keeps its image. */

@@ -1,6 +1,7 @@
 import t from "tap";
 import { promotedSpec } from "../../src/api/promotion.ts";
 import { put, webAfter } from "../cluster/states.ts";
+import { matchWhole } from "../match-whole.ts";
 import { valid } from "../spec/parse.ts";
 
 t.test(
@@ -29,6 +30,19 @@ t.test("it keeps its way of scaling, so that it does not sleep as a test does", 
   const into = (target?: ReturnType<typeof webAfter>) =>
     promotedSpec(scaled(0), target, { namespace: "live", isWhole: true }).autoscale?.min;
   t.strictSame([into(scaled(3)), into(webAfter(put())), into()], [3, undefined, 0]);
+});
+
+t.test("it keeps its ports, also those of its machines, and can still be updated", async (t) => {
+  const on = (published: number) =>
+    webOf({ web: { image: "web", ports: [{ target: 80, published, mode: "host" }] } });
+  const plain = webOf({ web: { image: "web" } });
+  const whole = { namespace: "live", isWhole: true };
+  matchWhole(t, promotedSpec(on(8080), on(80), whole).template.hostPorts, [{ published: 80 }]);
+  t.strictSame(promotedSpec(on(8080), plain, whole).template.hostPorts, []);
+  matchWhole(t, promotedSpec(plain, on(80), whole), {
+    template: { hostPorts: [{ published: 80 }], exposedPorts: [80] },
+    update: { order: "stop-first" },
+  });
 });
 
 t.test("each container of a pod gets the image of its namesake", async (t) => {
