@@ -80,7 +80,7 @@ export const updateKeys: SectionRules = {
   order: supported(
     choice(updateOrders),
     "stop-first",
-    "Default `start-first`: the new task is healthy before the old one stops. A service with a named volume, a writable directory of the machine, a generic resource, `network_mode: host` or a fixed port in mode `host` defaults to `stop-first`, because two tasks cannot hold these at once. A task with a volume without a name always stops first.",
+    "Default `start-first`: the new task is healthy before the old one stops. A service with a named volume, a writable directory of the machine, a generic resource, `network_mode: host` or a fixed port in mode `host` defaults to `stop-first`, because two tasks cannot hold these at once. A task with a volume without a name always stops first, unless the update is blue-green.",
   ),
   monitor: supported(
     duration(),

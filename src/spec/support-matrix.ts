@@ -103,7 +103,7 @@ them. They may stand in \`.env\`, too.
 ## Several files
 
 Later files override earlier ones. Maps merge and lists append; any other value, \`command\`,
-\`entrypoint\` and \`healthcheck.test\` are replaced. In a list, a port, mount or device replaces the
+\`entrypoint\` and \`healthcheck.test\` are replaced. In a list, a port, mount, device, config or secret replaces the
 one of an earlier file that stands for the same thing, and the addresses of a host those that it had.
 \`logging\` is replaced as a whole where its driver is another one. \`!reset\` before a value takes the key away,
 \`!override\` replaces what would be merged. \`extends\` lays a service over another by the same rules.

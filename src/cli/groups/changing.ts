@@ -11,7 +11,7 @@ const load = {
 
 const removeOrphans = [
   "--remove-orphans",
-  "remove also the namespace's services that are not in the file",
+  "remove also the namespace's services that are not in the file; jobs without a schedule stay",
 ] as const;
 
 function seconds(text: string): number {

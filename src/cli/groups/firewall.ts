@@ -7,7 +7,7 @@ const load = () => import("../commands/firewall.ts");
 export function addFirewall(program: Command): void {
   const firewall = program
     .command("firewall")
-    .description("close all ports of this machine but those that are published");
+    .description("close all ports of this machine but SSH, the cluster's and published ones");
   client(
     firewall.command("status").description("show whether it is on, and what it leaves open"),
     async (session) => (await load()).askFirewall(session, "getFirewall"),

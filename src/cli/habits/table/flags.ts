@@ -287,7 +287,7 @@ export const flagHabits: readonly FlagHabits[] = [
       ),
       none(
         "--dry-run",
-        "This command cannot be tried out. What deletes something asks first, on a terminal.",
+        "This command cannot be tried out. What deletes services or data asks first, on a terminal.",
       ),
       none("-l|--selector=LABEL", "Services are chosen by name or by namespace, not by label."),
       none("-H|--kubeconfig|--server|--address=WHERE", byHost),
