@@ -1,4 +1,5 @@
 import {
+  getsTraffic,
   rolloutOf,
   type Service,
   staticHostPorts,
@@ -78,7 +79,9 @@ export function fillPosition(
   const placement = placeAt(draft, service, position, all, wanted, []);
   if (placement.kind === "unplaceable") {
     const request = requestOf(draft, service, position, all, wanted, []);
-    if (makeRoom(draft, request, placement.refusals)) return true;
+    // A blue-green update fills places of its own, and can wait for room as any update can.
+    const isUpdate = !getsTraffic(service, wanted.revision);
+    if (!isUpdate && makeRoom(draft, request, placement.refusals)) return true;
     const preempted = whyMissed(draft, service, position);
     draft.explain(explainUnplaceable(position, placement.refusals, preempted));
     return false;

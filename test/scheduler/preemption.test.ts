@@ -145,19 +145,23 @@ t.test("a host port is taken over from a lower priority only", async (t) => {
   t.equal(world.serving(other).length, 1);
 });
 
-t.test("an update waits for room, and takes none from others", async (t) => {
-  const world = new World(["n1"], { capacity });
-  world.put(of("web", { priority: 100 }));
-  world.put(of("batch", {}));
-  world.run(3_000);
-  const changed = of("web", { priority: 100 });
-  const image = template({ image: "web:2", reservations: { cpuMillis: 500, memoryBytes: 1 } });
-  world.put({ ...changed, template: image });
-  world.run(3_000);
-  t.strictSame(stops(world), []);
-  t.equal(world.serving(batch).length, 1);
-  t.match(pendingText(world, web), /CPUs needed/);
-});
+const rolling = serviceSpec().update;
+const blueGreen = { ...rolling, strategy: { kind: "blue-green", keepMs: 0 } } as const;
+for (const [kind, update] of Object.entries({ rolling, "blue-green": blueGreen })) {
+  t.test(`a ${kind} update waits for room, and takes none from others`, async (t) => {
+    const world = new World(["n1"], { capacity });
+    const changed = { ...of("web", { priority: 100 }), update };
+    world.put(changed);
+    world.put(of("batch", {}));
+    world.run(3_000);
+    const image = template({ image: "web:2", reservations: { cpuMillis: 500, memoryBytes: 1 } });
+    world.put({ ...changed, template: image });
+    world.run(3_000);
+    t.strictSame(stops(world), []);
+    t.equal(world.serving(batch).length, 1);
+    t.match(pendingText(world, web), /CPUs needed/);
+  });
+}
 
 t.test("what has lost its node finds a place at the cost of a lower one", async (t) => {
   const world = new World(["n1", "n2"], { capacity });
