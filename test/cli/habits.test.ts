@@ -178,7 +178,7 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
   const cases = {
     "--host /none docker top web -n shop": "--host /none top -n shop --once web",
     "compose run --service-ports -e A=1 web rake -T": "once -e A=1 web rake -T",
-    "service create -n shop -p 80:80 nginx": "up -n shop",
+    "service create -n shop -p 80:80 nginx": "up -n shop -f FILE",
     "compose rm -f web": "--here rm web",
     "delete pod/web.2": "restart web",
     "stop -t 5 web": "stop web",
@@ -231,7 +231,9 @@ t.test("The offer to change a service of another project names that project", as
     t.match(await outcome(line), /is of st, .*\n.*here: skein up -f FILE -n st$/);
   t.match(await outcome("service update --env-add A=1 shop_web"), /here: skein up$/);
   t.match(await outcome("service create --name new api"), /here: skein up$/);
-  t.match(await outcome("-n st edit deploy api"), /here: skein -n st up$/);
+  t.match(await outcome("-n st edit deploy api"), /here: skein -n st up -f FILE$/);
+  t.match(await outcome("expose deploy api -n st"), /here: skein up -n st -f FILE$/);
+  t.match(await outcome("set env deploy/web A=1 -n shop"), /here: skein up -n shop$/);
 });
 
 t.test("A shell reads an offer as the words that were typed", async (t) => {
@@ -266,7 +268,10 @@ t.test("A slip stays a slip, and half a habit gets its forms", async (t) => {
   t.match(await outcome("up --biuld"), /Did you mean --build/);
   t.match(await outcome("node lss"), /Did you mean ls/);
   t.match(await outcome("firewall allow 9100"), /firewall has status, enable/);
-  t.match(await outcome("stack deploy"), /forms:\n {2}stack deploy STACK$/);
+  t.match(
+    await outcome("stack deploy"),
+    /forms:\n {2}stack deploy STACK\n {2}stack deploy FILE STACK$/,
+  );
 });
 
 t.test(

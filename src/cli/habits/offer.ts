@@ -34,10 +34,11 @@ export async function fittedOffer(program: Command, offer: Offer): Promise<strin
     const names = [first ?? []].flat().map(String);
     const signal = AbortSignal.any([session.signal, AbortSignal.timeout(answerMs)]);
     const asking = { ...session, signal, note: () => undefined };
-    const stack = offer.notes.includes(byFile) ? await otherStack(asking, offer) : undefined;
+    const stack = path === "up" ? await otherStack(asking, offer, options) : undefined;
     if (stack !== undefined) {
       const note = `This one is of ${stack}, not of this folder's project: name the file that describes it.`;
-      text = offerText([...offer.notes, note], [`${offer.line} -f FILE -n ${stack}`]);
+      const where = session.namespace === undefined ? ` -n ${stack}` : "";
+      text = offerText([...offer.notes, note], [`${offer.line} -f FILE${where}`]);
       return;
     }
     if (needsFile && (await lacksFile(asking, options))) {
@@ -57,17 +58,28 @@ export async function fittedOffer(program: Command, offer: Offer): Promise<strin
   return text;
 }
 
-/** The namespace of the service that a habit would change, where a bare `up` goes to another. */
-async function otherStack(session: Session, { dropped }: Offer): Promise<string | undefined> {
-  const { client, namespace, signal } = session;
-  if (namespace !== undefined) return undefined;
+/** The namespace that a habit is about, where the file that lies here is of another. */
+async function otherStack(
+  session: Session,
+  offer: Offer,
+  flags: ManifestFlags,
+): Promise<string | undefined> {
+  if (flags.file !== undefined || offer.dropped.length === 0) return undefined;
+  const stack = session.namespace ?? (await namespaceOfNamed(session, offer));
+  if (stack === undefined) return undefined;
+  const { findProject } = await import("../project.ts");
+  return stack === (await findProject({ ...session, namespace: undefined }, flags))
+    ? undefined
+    : stack;
+}
+
+async function namespaceOfNamed({ client, signal }: Session, { notes, dropped }: Offer) {
+  if (!notes.includes(byFile)) return undefined;
   const services = await client.call("listServices", { query: {}, signal }).catch(() => []);
   const named = dropped
     .map((word) => servicesCalled(services, word.replace(withKind, "$2")))
     .findLast((found) => found.length > 0);
-  const project = named && (await session.project?.());
-  const [only, ...others] = named ?? [];
-  return others.length === 0 && only?.namespace !== project ? only?.namespace : undefined;
+  return named?.length === 1 ? named[0]?.namespace : undefined;
 }
 
 async function lacksFile(session: Session, flags: ManifestFlags): Promise<boolean> {

@@ -8,6 +8,11 @@ export const swarm: Tool = {
   names: ["docker"],
   habits: [
     same("stack deploy|up STACK", "up -n STACK"),
+    near(
+      "stack deploy|up FILE STACK",
+      "up -f FILE -n STACK",
+      "As in Swarm, the file takes a flag.",
+    ),
     same("stack rm|remove|down STACK", "down -n STACK"),
     same("stack ls|list", "ns ls"),
     same("stack ps STACK", "ps -n STACK"),
