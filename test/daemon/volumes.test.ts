@@ -91,7 +91,7 @@ t.test("what was left behind comes back by export and import, not by a copy", as
   await copy(rig);
   await t.rejects(
     copy(rig, { from: "a", to: "b", replace: true }),
-    /volume export data data\.tgz --node a\nThen: skein volume import data data\.tgz --node b --replace$/,
+    /volume export data data-a\.tgz --node a\nThen: skein volume import data data-a\.tgz --node b --replace$/,
   );
 });
 

@@ -26,6 +26,7 @@ const holes: readonly Filling[] = [
   [/^target$/, "n3", /^skein volume copy /],
   [/^(?:target|source\.node|to\.name)$/, "n2", /^skein volume (?:export|import) /],
   [/^target$/, "shop", /^skein up -n /],
+  [/^(?:file|ofSource|ofTarget)$/, "shop_data.tgz", /^skein volume (?:export|import) /],
   [/^volume$/, "shop_data"],
   [/(?:^|\.)name$|^shown$/, "n3", /^skein node /],
   [/^name$|^volumes\.join/, "shop_data", /^skein volume /],

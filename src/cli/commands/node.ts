@@ -3,6 +3,7 @@ import { counted } from "../../kernel/index.ts";
 import { CliError } from "../cli-error.ts";
 import { parseDurationMs } from "../duration.ts";
 import { recentEvents, recentText } from "../recent-events.ts";
+import { saveCommand } from "../save-volume.ts";
 import { type Session, show } from "../session.ts";
 import { age, bytes, cores, type Facts, factsText, table } from "../table.ts";
 
@@ -194,25 +195,31 @@ export class StuckDrain extends CliError {
 }
 
 /** No room helps a task whose data lies here. */
-async function wayOut({ client, signal }: Session, { pending }: NodeDetail): Promise<string> {
+async function wayOut(session: Session, { pending }: NodeDetail): Promise<string> {
+  const { client, signal } = session;
   const held = pending.map((reason) => /the data of volume (\S+) is on /.exec(reason)?.[1]);
   const volumes = [...new Set(held.filter((each) => each !== undefined))];
   if (volumes.length === 0) return "It moves when there is room. ";
-  const [target] = (await client.call("listNodes", { signal }))
-    .filter(({ status, eligibility }) => status === "ready" && eligibility === "active")
-    .sort((a, b) => a.tasks - b.tasks)
-    .map(({ name }) => name);
-  const there = await client.call("listVolumes", { signal }).then(
-    (list) => list.volumes.filter(({ node }) => node === target),
+  const left = await client.call("listVolumes", { signal }).then(
+    (list) =>
+      list.volumes.filter(({ name, status }) => status === "left" && volumes.includes(name)),
     () => [],
   );
-  const copyOf = (volume: string) =>
-    there.some(({ name, status }) => name === volume && status === "left")
-      ? `${target} has another copy, perhaps with newer data. To save that one: skein volume export ${volume} ${volume}.tgz --node ${target}\n` +
+  const leftOn = (machine: string) => left.filter(({ node }) => node === machine);
+  // First a machine on which no copy would have to go.
+  const [target] = (await client.call("listNodes", { signal }))
+    .filter(({ status, eligibility }) => status === "ready" && eligibility === "active")
+    .sort((a, b) => leftOn(a.name).length - leftOn(b.name).length || a.tasks - b.tasks)
+    .map(({ name }) => name);
+  const copyOf = (volume: string, target: string) =>
+    leftOn(target).some(({ name }) => name === volume)
+      ? `${target} has another copy, perhaps with newer data. To save that one: ${saveCommand(session, volume, target)}\n` +
         `To delete it, and move this one there: skein volume copy ${volume} --to ${target} --replace\n`
       : `To move it: skein volume copy ${volume} --to ${target}\n`;
   const copies =
-    target === undefined ? ["No other machine could take that now.\n"] : volumes.map(copyOf);
+    target === undefined
+      ? ["No other machine could take that now.\n"]
+      : volumes.map((volume) => copyOf(volume, target));
   const rest = held.includes(undefined) ? "The others move when there is room. " : "";
   return `A task stays where the data of its volume is.\n${copies.join("")}${rest}`;
 }

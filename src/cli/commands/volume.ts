@@ -3,6 +3,7 @@ import { nameInProject } from "../bare-names.ts";
 import { CliError } from "../cli-error.ts";
 import type { YesFlag } from "../confirm.ts";
 import { confirmHarm } from "../harm.ts";
+import { saveCommand } from "../save-volume.ts";
 import { type Session, show } from "../session.ts";
 import { bytes, table } from "../table.ts";
 
@@ -84,12 +85,12 @@ function notFound(volume: string, { node = "any machine" }: Where): CliError {
   );
 }
 
-function noteLeft({ note }: Session, views: readonly VolumeView[]): void {
+function noteLeft(session: Session, views: readonly VolumeView[]): void {
   const left = views.find(({ status }) => status === "left");
   if (left === undefined) return;
   const { name, node } = left;
-  note(
-    `notice: a volume that is left may hold data that the one in use lacks, as on a machine that was given up and has returned. To save that on ${node}: skein volume export ${name} ${name}.tgz --node ${node}\n`,
+  session.note(
+    `notice: a volume that is left may hold data that the one in use lacks, as on a machine that was given up and has returned. To save that on ${node}: ${saveCommand(session, name, node)}\n`,
   );
 }
 

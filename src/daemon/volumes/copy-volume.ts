@@ -141,17 +141,18 @@ function refuseTaken(
   { replace }: Request["body"],
 ): void {
   const { name, status } = there;
+  const [ofSource, ofTarget] = [source.node, to.name].map((node) => `${name}-${node}.tgz`);
   if (["used", "kept"].includes(status) && homesOfVolume(state.get(), name).has(to.id)) {
     // No task would follow a copy of what was left behind, to whichever machine.
     const remedy =
       source.status === "left"
-        ? `To replace that by the data of ${source.node}, first: skein volume export ${name} ${name}.tgz --node ${source.node}\nThen: skein volume import ${name} ${name}.tgz --node ${to.name} --replace`
+        ? `To replace that by the data of ${source.node}, first: skein volume export ${name} ${ofSource} --node ${source.node}\nThen: skein volume import ${name} ${ofSource} --node ${to.name} --replace`
         : "Choose another machine.";
     throw conflict(`${to.name} has a volume ${name} in use, with data of its own. ${remedy}`);
   }
   if (status !== "incomplete" && !replace) {
     throw conflict(
-      `${to.name} has a volume ${name} already, perhaps with data that ${source.node} lacks. To save that: skein volume export ${name} ${name}.tgz --node ${to.name}\nTo delete it for the copy, add --replace.`,
+      `${to.name} has a volume ${name} already, perhaps with data that ${source.node} lacks. To save that: skein volume export ${name} ${ofTarget} --node ${to.name}\nTo delete it for the copy, add --replace.`,
     );
   }
 }
