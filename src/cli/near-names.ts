@@ -97,8 +97,8 @@ export async function withNearNames(
 /** For a list that is empty, which is no error. */
 export async function noteNearNamespaces(session: Session, text: string): Promise<void> {
   const near = await nearTo(session, [{ kind: "NAMESPACE", text }]);
-  if (near.length > 0)
-    session.note(`There is nothing in namespace "${text}". Did you mean ${near.join(", ")}?\n`);
+  const next = near.length > 0 ? `Did you mean ${near.join(", ")}?` : "See: skein ns ls";
+  session.note(`There is nothing in namespace "${text}". ${next}\n`);
 }
 
 function typedNames(command: Command): readonly Typed[] {

@@ -25,7 +25,7 @@ export function orphansAmong(
   );
 }
 
-/** A service that was renamed in the file finds its address taken, by its own former name. */
+/** A service or a project that was renamed finds its address taken, by its own former name. */
 export async function withRenameHint(
   { client, signal }: Session,
   error: unknown,
@@ -33,6 +33,15 @@ export async function withRenameHint(
 ): Promise<unknown> {
   if (codeOf(error) !== "port_taken") return error;
   const message = messageOf(error);
+  const namesake = /^Service [^/]+\/(\S+) cannot have .*: service ([^/]+)\/\1 has it\./.exec(
+    message,
+  );
+  if (namesake !== null) {
+    const [cause, , stack] = namesake;
+    const rest = message.slice(cause.length).trim();
+    const hint = `If that is this file's, deployed as ${stack}, add -n ${stack} to this command.`;
+    return new CodedError("port_taken", `${cause}\n${hint}\nIf not: ${rest}`, { cause: error });
+  }
   const orphans = await client
     .call("listServices", { query: { namespace }, signal })
     .then((present) => orphansAmong(present, files))

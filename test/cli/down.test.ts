@@ -1,5 +1,6 @@
 import t from "tap";
 import { down } from "../../src/cli/commands/down.ts";
+import { plan } from "../../src/cli/commands/plan.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { quietSession, serviceView, statusWith } from "./views.ts";
 
@@ -36,8 +37,18 @@ t.test("what needs others goes before them, also where some are gone already", a
 });
 
 t.test("where nothing of the file is there, all that was looked for is named", async (t) => {
-  const message = "None of these services is there: shop/db, shop/web, shop/worker";
+  const message = "None of these services is there: shop/db, shop/web, shop/worker. See: skein ls";
   await t.rejects(removedBy(["other"]), { code: "not_found", message });
+});
+
+t.test("--here holds a whole namespace to the file's cluster too", async (t) => {
+  const workingDirectory = t.testdir({ "compose.yaml": `x-context: prod\n${file}` });
+  const call = async (route: string) =>
+    route === "status" ? statusWith({ hasQuorum: true }) : t.fail(`${route} was called`);
+  const session = quietSession({ call } as unknown as Session["client"], { workingDirectory });
+  const refusal = { code: "conflict", message: /x-context/ };
+  await t.rejects(down(session, { namespace: "shop", here: true }), refusal);
+  await t.rejects(plan(session, { kill: ["n1"], here: true }), refusal);
 });
 
 t.test("which is no error for who says so, as Compose does", async (t) => {

@@ -4,13 +4,14 @@ import { remove, removeNodes } from "../../src/cli/commands/change.ts";
 import { down } from "../../src/cli/commands/down.ts";
 import { pruneImages } from "../../src/cli/commands/image.ts";
 import { removeNamespace } from "../../src/cli/commands/namespace.ts";
+import { plan } from "../../src/cli/commands/plan.ts";
 import { up } from "../../src/cli/commands/up.ts";
 import { removeValues } from "../../src/cli/commands/values.ts";
 import { listVolumes, pruneVolumes, removeVolumes } from "../../src/cli/commands/volume.ts";
 import { copyVolume, importVolume } from "../../src/cli/commands/volume-files.ts";
 import { confirm } from "../../src/cli/confirm.ts";
 import type { Session } from "../../src/cli/session.ts";
-import { messageOf } from "../../src/kernel/index.ts";
+import { CodedError, messageOf } from "../../src/kernel/index.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";
 
 const project = (image: string) => ({
@@ -20,6 +21,7 @@ const directory = t.testdir({
   a: project("web:2"),
   b: project("web:2"),
   c: project("wiki:1"),
+  "shop_data-saved.tgz": "",
   "data.tar": "ustar".padStart(262),
 });
 const status = statusWith({ hasQuorum: true });
@@ -115,11 +117,31 @@ t.test("who lists or prunes a volume that is left is told how to save its data",
   for (const command of [listVolumes, pruneVolumes]) {
     const printed: string[] = [];
     const print = (text: string) => printed.push(text);
-    const session = sessionWith({ print }, { listVolumes: { volumes, unanswered: [] } });
+    const session = sessionWith(
+      { print, workingDirectory: directory },
+      { listVolumes: { volumes, unanswered: [] } },
+    );
     await command(session, {});
     t.match(printed.join(""), /n2 +local +left +-\n/, "no service uses that one");
-    t.match(session.notes.join(""), "skein volume export shop_data shop_data.tgz --node n2");
+    t.match(
+      session.notes.join(""),
+      "skein volume export shop_data shop_data-saved-2.tgz --node n2",
+    );
   }
+});
+
+t.test("a file that meets its own service under another name is told that name", async (t) => {
+  const told = async (holder: string) => {
+    const message = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it. Publish another port.`;
+    const call = async (route: string) => {
+      if (route !== "whatIf") return readings[route as "status"];
+      throw new CodedError("port_taken", message);
+    };
+    const session = sessionWith({ client: { call } as unknown as Session["client"] });
+    return await plan(session, {}).then(() => "", messageOf);
+  };
+  t.match(await told("prod/web"), /has it\.\nIf .* add -n prod to this command\.\nIf not: Publish/);
+  t.match(await told("prod/api"), /has it\. Publish another port\.$/);
 });
 
 t.test("the gravest questions take a word, and refuse a script", async (t) => {

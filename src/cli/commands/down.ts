@@ -6,6 +6,7 @@ import type { YesFlag } from "../confirm.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { orphansAmong } from "../orphans.ts";
+import { checkClusterOfProject } from "../project.ts";
 import type { Session } from "../session.ts";
 import { type Stopped, warnOfSilentNodes } from "../silent-nodes.ts";
 import { tellWhereabouts } from "../whereabouts.ts";
@@ -17,6 +18,7 @@ type DownOptions = QueueFlags &
   ManifestFlags &
   YesFlag & {
     readonly namespace?: string;
+    readonly here?: boolean;
     readonly volumes?: boolean;
     readonly removeOrphans?: boolean;
     readonly ifDeployed?: boolean;
@@ -41,6 +43,7 @@ export async function down(
 ): Promise<void> {
   // Not by SKEIN_NAMESPACE: nobody sees it when typing.
   const whole = options.file === undefined && names.length === 0 ? options.namespace : undefined;
+  if (whole !== undefined && options.here) await checkClusterOfProject(session, options);
   if (whole !== undefined && options.ifDeployed && (await isEmpty(session, whole)))
     return await showNothing(session, [{ namespace: whole }]);
   if (whole !== undefined && !options.volumes)
@@ -58,7 +61,7 @@ export async function down(
   if (present.length === 0 && volumes.length === 0) {
     if (options.ifDeployed) return await showNothing(session, specs);
     const sought = specs.map(({ namespace, name }) => `${namespace}/${name}`).join(", ");
-    throw new CliError("not_found", `None of these services is there: ${sought}`);
+    throw new CliError("not_found", `None of these services is there: ${sought}. See: skein ls`);
   }
   await confirmHarm(session, options, "removes", () => [
     ...present.map(serviceLoss),

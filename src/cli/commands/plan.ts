@@ -6,6 +6,8 @@ import { CliError } from "../cli-error.ts";
 import { exitCode } from "../exit-code.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
+import { withRenameHint } from "../orphans.ts";
+import { checkClusterOfProject } from "../project.ts";
 import { findService, type Session, show } from "../session.ts";
 import { servicesToSubmit } from "../submission.ts";
 import type { SubmissionOptions } from "../submission-step.ts";
@@ -20,6 +22,7 @@ type PlanOptions = ManifestFlags &
     readonly load?: readonly string[];
     readonly exitCode?: boolean;
     readonly values?: boolean;
+    readonly here?: boolean;
   };
 
 /** `skein plan`: what a file, or an event, would change. Changes nothing. */
@@ -28,6 +31,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   const loads = (options.load ?? []).map(parseLoad);
   const isSupposed = loads.length + kill.length + addNode.length + scale.length > 0;
   const readsFile = options.file !== undefined || !isSupposed;
+  if (!readsFile && options.here) await checkClusterOfProject(session, options);
   const files = readsFile ? await manifestOptions(session, options) : undefined;
   const services = files
     ? await servicesToSubmit(session, readManifest(session, options, files), {
@@ -56,17 +60,22 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
       return { namespace, name, ...amounts };
     }),
   );
-  const view = await session.client.call("whatIf", {
-    ...(options.values && { query: { values: "true" as const } }),
-    body: {
-      services,
-      scale: scaled,
-      kill: [...kill],
-      addNodes: addNode.map(parseMachine),
-      ...(load.length > 0 && { load }),
-    },
-    signal: session.signal,
-  });
+  const view = await session.client
+    .call("whatIf", {
+      ...(options.values && { query: { values: "true" as const } }),
+      body: {
+        services,
+        scale: scaled,
+        kill: [...kill],
+        addNodes: addNode.map(parseMachine),
+        ...(load.length > 0 && { load }),
+      },
+      signal: session.signal,
+    })
+    .catch(async (error: unknown) => {
+      const namespace = services[0]?.namespace;
+      throw files && namespace ? await withRenameHint(session, error, { namespace, files }) : error;
+    });
   show(session, view, () => planText(view, services[0]?.namespace));
   if (files) noteLeftOver(session, files, view.others);
   const isChange = view.services.length > 0 || view.changes.some(({ action }) => action !== "none");
