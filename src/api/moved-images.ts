@@ -48,7 +48,7 @@ export async function noticeMovedImages(
     submitted.map(async (spec, index): Promise<readonly string[]> => {
       const kept = pinned[index];
       const before = services.get(keyOf(spec))?.spec;
-      // New containers are made of what the name stands for anyway.
+      // Told is only why nothing changes.
       if (!kept || !before || !sameTemplate(before.template, kept.template)) return [];
       const found = containersOf(spec.template).map(async ({ name, template: { image } }) => {
         const own = containersOf(kept.template).find((each) => each.name === name);

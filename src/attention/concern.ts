@@ -20,7 +20,8 @@ export const reasons = {
   crash_loop: "Tasks end again and again.",
   out_of_memory: "Tasks were killed for lack of memory in the last ten minutes.",
   unhealthy: "Tasks fail their health check.",
-  not_listening: "Tasks run, but do not listen on their ports after a minute.",
+  not_listening:
+    "Tasks run, but do not listen on their ports after a minute; after ten seconds, if on others.",
   start_slow: "Tasks have not started after five minutes.",
   task_paused: "Somebody has paused a container with the engine's own tools.",
   task_failed: "Tasks have failed that their restart policy does not start again.",
