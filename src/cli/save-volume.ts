@@ -4,8 +4,8 @@ import type { Session } from "./session.ts";
 
 /** The command that saves one machine's copy of a volume here. An export overwrites no file. */
 export function saveCommand({ workingDirectory }: Session, volume: string, node: string): string {
-  let file = `${volume}-saved.tgz`;
+  let file = `${volume}-of-${node}.tgz`;
   for (let count = 2; existsSync(join(workingDirectory, file)); count += 1)
-    file = `${volume}-saved-${count}.tgz`;
+    file = `${volume}-of-${node}-${count}.tgz`;
   return `skein volume export ${volume} ${file} --node ${node}`;
 }

@@ -21,7 +21,7 @@ const directory = t.testdir({
   a: project("web:2"),
   b: project("web:2"),
   c: project("wiki:1"),
-  "shop_data-saved.tgz": "",
+  "shop_data-of-n2.tgz": "",
   "data.tar": "ustar".padStart(262),
 });
 const status = statusWith({ hasQuorum: true });
@@ -125,9 +125,11 @@ t.test("who lists or prunes a volume that is left is told how to save its data",
     t.match(printed.join(""), /n2 +local +left +-\n/, "no service uses that one");
     t.match(
       session.notes.join(""),
-      "skein volume export shop_data shop_data-saved-2.tgz --node n2",
+      "skein volume export shop_data shop_data-of-n2-2.tgz --node n2",
     );
   }
+  const session = sessionWith({}, { listVolumes: { volumes, unanswered: [] } });
+  await t.resolves(pruneVolumes(session, { yes: true }), "and no script deletes it unseen");
 });
 
 t.test("a file that meets its own service under another name is told that name", async (t) => {

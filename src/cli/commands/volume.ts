@@ -65,17 +65,25 @@ export async function pruneVolumes(session: Session, flags: Where & YesFlag): Pr
   // What was left behind may be all that there is, while the machine of its successor is away.
   const hasSuccessor = (name: string) =>
     all.some((view) => view.name === name && view.status === "used");
-  const views = all
+  const found = all
     .filter((view) => view.node === (node ?? view.node) && isInNamespace(session, view))
     // A plugin may delete what other machines use.
     .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
     .filter(({ name, status }) => status === "unused" || (status === "left" && hasSuccessor(name)));
+  noteLeft(session, found);
+  // Whether its data is needed, only a person can tell.
+  const views = found.filter(({ status }) => !flags.yes || status !== "left");
+  if (views.length < found.length)
+    session.note(
+      "--yes spares those that are left. To delete one: skein volume rm VOLUME --node NODE\n",
+    );
   if (views.length === 0) return show(session, views, () => "nothing to remove\n");
-  noteLeft(session, views);
   const isAsked = session.ask !== undefined && session.output === "table";
   if (flags.yes || isAsked) return await remove(session, views, flags);
   show(session, views, volumeTable);
-  session.note("nothing was removed. To delete these with their data, add --yes\n");
+  session.note(
+    "nothing was removed. To delete those that are unused, with their data, add --yes\n",
+  );
 }
 
 function notFound(volume: string, { node = "any machine" }: Where): CliError {
@@ -86,11 +94,12 @@ function notFound(volume: string, { node = "any machine" }: Where): CliError {
 }
 
 function noteLeft(session: Session, views: readonly VolumeView[]): void {
-  const left = views.find(({ status }) => status === "left");
-  if (left === undefined) return;
-  const { name, node } = left;
+  const saving = views
+    .filter(({ status }) => status === "left")
+    .map(({ name, node }) => `  ${saveCommand(session, name, node)}\n`);
+  if (saving.length === 0) return;
   session.note(
-    `notice: a volume that is left may hold data that the one in use lacks, as on a machine that was given up and has returned. To save that on ${node}: ${saveCommand(session, name, node)}\n`,
+    `notice: a volume that is left may hold data that the one in use lacks, as on a machine that was given up and has returned. To save it:\n${saving.join("")}`,
   );
 }
 
