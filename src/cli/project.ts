@@ -38,7 +38,7 @@ export async function findProjectWith(
   });
 }
 
-/** For a command that reads no manifest itself, and is told to keep to that of a project. */
+/** For a command that reads no manifest itself, and yet keeps to the cluster of the project. */
 export async function checkClusterOfProject(session: Session, flags: ManifestFlags): Promise<void> {
   const wanted = await unlessUnreadable(flags, async () => {
     const { outlineHere } = await import("./manifest-files.ts");

@@ -41,14 +41,14 @@ t.test("where nothing of the file is there, all that was looked for is named", a
   await t.rejects(removedBy(["other"]), { code: "not_found", message });
 });
 
-t.test("--here holds a whole namespace to the file's cluster too", async (t) => {
+t.test("x-context holds also where the file is not needed", async (t) => {
   const workingDirectory = t.testdir({ "compose.yaml": `x-context: prod\n${file}` });
   const call = async (route: string) =>
     route === "status" ? statusWith({ hasQuorum: true }) : t.fail(`${route} was called`);
   const session = quietSession({ call } as unknown as Session["client"], { workingDirectory });
   const refusal = { code: "conflict", message: /x-context/ };
-  await t.rejects(down(session, { namespace: "shop", here: true }), refusal);
-  await t.rejects(plan(session, { kill: ["n1"], here: true }), refusal);
+  await t.rejects(down(session, { namespace: "shop" }), refusal);
+  await t.rejects(plan(session, { kill: ["n1"] }), refusal);
 });
 
 t.test("which is no error for who says so, as Compose does", async (t) => {

@@ -18,7 +18,6 @@ type DownOptions = QueueFlags &
   ManifestFlags &
   YesFlag & {
     readonly namespace?: string;
-    readonly here?: boolean;
     readonly volumes?: boolean;
     readonly removeOrphans?: boolean;
     readonly ifDeployed?: boolean;
@@ -43,7 +42,7 @@ export async function down(
 ): Promise<void> {
   // Not by SKEIN_NAMESPACE: nobody sees it when typing.
   const whole = options.file === undefined && names.length === 0 ? options.namespace : undefined;
-  if (whole !== undefined && options.here) await checkClusterOfProject(session, options);
+  if (whole !== undefined) await checkClusterOfProject(session, options);
   if (whole !== undefined && options.ifDeployed && (await isEmpty(session, whole)))
     return await showNothing(session, [{ namespace: whole }]);
   if (whole !== undefined && !options.volumes)
@@ -92,7 +91,9 @@ async function isEmpty({ client, signal }: Session, namespace: string): Promise<
 }
 
 async function showNothing(session: Session, sought: readonly Stopped[]): Promise<void> {
-  session.note("nothing of it is deployed\n");
+  session.note(
+    `nothing of it is deployed in ${sought[0]?.namespace ?? "its namespace"}. For others: skein ls\n`,
+  );
   showRemoved(session, []);
   await warnOfSilentNodes(session, sought);
 }

@@ -22,7 +22,6 @@ type PlanOptions = ManifestFlags &
     readonly load?: readonly string[];
     readonly exitCode?: boolean;
     readonly values?: boolean;
-    readonly here?: boolean;
   };
 
 /** `skein plan`: what a file, or an event, would change. Changes nothing. */
@@ -31,7 +30,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   const loads = (options.load ?? []).map(parseLoad);
   const isSupposed = loads.length + kill.length + addNode.length + scale.length > 0;
   const readsFile = options.file !== undefined || !isSupposed;
-  if (!readsFile && options.here) await checkClusterOfProject(session, options);
+  if (!readsFile) await checkClusterOfProject(session, options);
   const files = readsFile ? await manifestOptions(session, options) : undefined;
   const services = files
     ? await servicesToSubmit(session, readManifest(session, options, files), {
