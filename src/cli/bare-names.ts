@@ -27,10 +27,13 @@ type Named = readonly { readonly name: string }[];
 /** Of volumes, secrets and configs: `data` is the project's `shop_data`, unless there is a `data`. */
 export async function nameInProject(session: Session, text: string, known: Named): Promise<string> {
   const alike = known.map(({ name }) => name).filter((name) => name.endsWith(text));
-  if (alike.length === 0 || alike.includes(text)) return text;
+  if (alike.every((name) => name === text)) return text;
   const namespace = await session.project?.();
   const own = `${namespace}_${text}`;
-  return namespace !== undefined && alike.includes(own) ? own : text;
+  if (namespace === undefined || !alike.includes(own)) return text;
+  if (!alike.includes(text)) return own;
+  session.note(`notice: this is the one called just "${text}"; that of this project is ${own}\n`);
+  return text;
 }
 
 /** The same for a command that makes what is not there: only a person can say which is meant. */

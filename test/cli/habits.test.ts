@@ -182,7 +182,7 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
     "compose rm -f web": "--here rm web",
     "delete pod/web.2": "restart web",
     "stop -t 5 web": "stop web",
-    "volume prune -f": "volume prune --yes",
+    "volume prune -f": "volume prune",
     "ls -o yaml": "ls --json",
     "docker ps -l": "ps",
     "service update --force --image web:2 web": "up",
@@ -217,6 +217,7 @@ t.test("Where no Compose file lies, the offer asks for one", async (t) => {
   t.teardown(() => void Object.assign(process.env, { COMPOSE_FILE }));
   t.chdir(t.testdir());
   t.match(await outcome("service update --image web:2 st_web"), /here: skein up -f FILE$/);
+  t.match(await outcome("delete pods --all"), /here: skein restart -n NAMESPACE$/);
   t.match(await outcome("job validate"), /here: skein config -q -f FILE$/);
 });
 
@@ -227,12 +228,18 @@ t.test("The offer to change a service of another project names that project", as
   t.teardown(() => once(daemon.close(), "close"));
   process.env["COMPOSE_PROJECT_NAME"] = "shop";
   t.teardown(() => void delete process.env["COMPOSE_PROJECT_NAME"]);
-  for (const line of ["service update --env-add A=1 st_api", "set image deploy/api api=web:2"])
+  for (const line of [
+    "service update --env-add A=1 st_api",
+    "set image deploy/api api=web:2",
+    "expose deploy api",
+  ])
     t.match(await outcome(line), /is of st, .*\n.*here: skein up -f FILE -n st$/);
   t.match(await outcome("service update --env-add A=1 shop_web"), /here: skein up$/);
   t.match(await outcome("service create --name new api"), /here: skein up$/);
   t.match(await outcome("-n st edit deploy api"), /here: skein -n st up -f FILE$/);
   t.match(await outcome("expose deploy api -n st"), /here: skein up -n st -f FILE$/);
+  t.match(await outcome("job run -namespace=st x.nomad"), /here: skein up \S+ st -f FILE$/);
+  t.match(await outcome("stop -t 1 api"), /api is of st, not of this .*\n.*here: skein stop api$/);
   t.match(await outcome("set env deploy/web A=1 -n shop"), /here: skein up -n shop$/);
 });
 
@@ -255,6 +262,9 @@ t.test("A flag that spares something is never dropped", async (t) => {
     "delete deploy web -l a=b",
     "delete deploy web --cascade=orphan",
     "rm --force=false web",
+    "delete deploy --all",
+    "delete -k .",
+    "volume prune -f --filter label=a=b",
     "compose --dry-run stop web",
     "compose --dry-run down -v",
   ]) {
@@ -266,6 +276,7 @@ t.test("A flag that spares something is never dropped", async (t) => {
 t.test("A slip stays a slip, and half a habit gets its forms", async (t) => {
   t.match(await outcome("statsu"), /Did you mean status/);
   t.match(await outcome("up --biuld"), /Did you mean --build/);
+  t.match(await outcome("volume rm -f --nod n1 data"), /does not take --nod /);
   t.match(await outcome("node lss"), /Did you mean ls/);
   t.match(await outcome("firewall allow 9100"), /firewall has status, enable/);
   t.match(

@@ -9,12 +9,12 @@ import type { ManifestFlags } from "../manifest-files.ts";
 import type { Shared } from "../process-session.ts";
 import { type Session, servicesCalled } from "../session.ts";
 import { choiceOf } from "../top/choice.ts";
-import { byFile } from "./table/alike.ts";
 import { type Offer, offerText } from "./translate.ts";
 
 /** A hint is not to wait long for a daemon. */
 const answerMs = 3_000;
 const noFile = "No Compose file was found here: name yours, and its stack with -n if it is one.";
+const noProject = "No Compose file was found here: name the namespace.";
 
 /**
  * What to say for a habit, once the cluster was asked what its names stand for: a job is not
@@ -45,6 +45,9 @@ export async function fittedOffer(program: Command, offer: Offer): Promise<strin
       text = offerText([...offer.notes, noFile], [`${offer.line} -f FILE`]);
       return;
     }
+    const isOfProject = names.length === 0 && ["restart", "stop", "start"].includes(path);
+    if (isOfProject && (await asking.project?.()) === undefined)
+      text = offerText([...offer.notes, noProject], [`${offer.line} -n NAMESPACE`]);
     if (!takesNames || names.length === 0) return;
     if (path === "top") await choiceOf(asking, names);
     else if (optionOf(command, "--file") !== undefined) await checkInFile(asking, names, options);
@@ -64,7 +67,7 @@ async function otherStack(
   offer: Offer,
   flags: ManifestFlags,
 ): Promise<string | undefined> {
-  if (flags.file !== undefined || offer.dropped.length === 0) return undefined;
+  if (flags.file !== undefined || !offer.isChosen) return undefined;
   const stack = session.namespace ?? (await namespaceOfNamed(session, offer));
   if (stack === undefined) return undefined;
   const { findProject } = await import("../project.ts");
@@ -73,8 +76,8 @@ async function otherStack(
     : stack;
 }
 
-async function namespaceOfNamed({ client, signal }: Session, { notes, dropped }: Offer) {
-  if (!notes.includes(byFile)) return undefined;
+async function namespaceOfNamed({ client, signal }: Session, { dropped }: Offer) {
+  if (dropped.length === 0) return undefined;
   const services = await client.call("listServices", { query: {}, signal }).catch(() => []);
   const named = dropped
     .map((word) => servicesCalled(services, word.replace(withKind, "$2")))
@@ -95,20 +98,24 @@ async function checkInFile(session: Session, names: readonly string[], flags: Sh
   namedServices(readManifest(session, flags, files), names);
 }
 
-/** Undefined where the offer fits all names. */
+/** Undefined where a name is that of a machine. */
 async function adviceText(
   session: Session,
-  { command, notes, start, whom }: Offer,
+  { command, notes: given, line, start, whom }: Offer,
   names: readonly string[],
 ): Promise<string | undefined> {
   const path = pathOf(command).join(" ");
   const takesTasks = /TASK|SLOT|OBJECT/.test(command.registeredArguments[0]?.name() ?? "");
   const all: (Advice | undefined)[] = [];
+  const notes = [...given];
   for (const name of names) {
     if (path === "inspect" && (await isNode(session, name))) return undefined;
     const subject = await subjectOf(session, name);
     const advice = await adviceOn(session, path, subject);
     const { namespace, name: service } = subject.service;
+    const project = name.startsWith(namespace) ? namespace : await session.project?.();
+    if ((project ?? namespace) !== namespace)
+      notes.push(`${name} is of ${namespace}, not of this folder's project.`);
     const ofService = {
       why: `${name} is a task of ${namespace}/${service}.`,
       offer: `${start} ${namespace}/${service}`,
@@ -119,7 +126,7 @@ async function adviceText(
         : { ...advice, offer: advice.offer.replace(/^skein/, () => whom) },
     );
   }
-  if (all.every((advice) => advice === undefined)) return undefined;
+  if (all.every((advice) => advice === undefined)) return offerText(notes, [line]);
   const fitting = names.filter((_, index) => all[index] === undefined);
   const offers = all.flatMap((advice) => advice?.offer ?? []);
   if (fitting.length > 0) offers.unshift([start, ...fitting].join(" "));

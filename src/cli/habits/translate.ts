@@ -17,7 +17,9 @@ export type Offer = {
   readonly command: Command;
   readonly argv: readonly string[];
   readonly notes: readonly string[];
-  /** What was typed and has no place in it, such as the service that a habit would change. */
+  /** Whether the command is the table's choice, rather than the one that was typed. */
+  readonly isChosen: boolean;
+  /** Words that have no place in it, one of which may name the service that was to be changed. */
   readonly dropped: readonly string[];
   /** For a shell: all of it, */
   readonly line: string;
@@ -59,7 +61,9 @@ export function translate(program: Command, argv: readonly string[]): Translatio
     // A slip in one of our commands is not to be taken for the habit of another tool.
     const marked = fits.filter(({ habit }) => telltale.test(habit.typed));
     const fit = [...marked, ...(own ? [own] : fits)].find(isUnderstood);
-    const likely = fit ?? marked[0];
+    // Our parser would blame the first flag that it lacks, also where the table has that one.
+    const isHalfKnown = own?.flags.some(({ kind }) => kind !== "own" && kind !== "unknown");
+    const likely = fit ?? marked[0] ?? (isHalfKnown ? own : undefined);
     return likely && translationOf(likely, before);
   }
   const fit =
@@ -121,8 +125,10 @@ function translationOf(
   const typed = (words: readonly string[]) => ["skein", ...words.map(quoted)].join(" ");
   const line = [typed(start), ...filledForShell(rest, captured)].join(" ");
   const whom = typed(wordsOf([...before, ...kept].filter(({ name }) => ofCluster.test(name))));
-  const dropped = habit.ours.includes("ARGS") ? [] : (captured["ARGS"] ?? []);
-  const offer = { command, argv, notes, dropped, line, start: typed(start), whom };
+  const namesNone = habit.ours.includes("ARGS") || habit.typed.includes("create");
+  const dropped = namesNone ? [] : (captured["ARGS"] ?? []);
+  const isChosen = habit.kind === "near";
+  const offer = { command, argv, notes, isChosen, dropped, line, start: typed(start), whom };
   return { kind: "hint", text: offerText(notes, [line]), offer };
 }
 

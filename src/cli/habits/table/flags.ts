@@ -39,6 +39,11 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--prune", "--remove-orphans"),
       same("--resolve-image=always", "--pull always"),
       same("--resolve-image=changed", ""),
+      near(
+        "--resolve-image=never",
+        "",
+        "A tag is pinned to the image that it means now, wherever that can be found out.",
+      ),
       same("--dry-run=client|server", "--dry-run"),
       same("--quiet-pull|--quiet-build|--no-log-prefix", ""),
       near("--no-start", "--dry-run", "Containers are made when they start."),
@@ -78,6 +83,7 @@ export const flagHabits: readonly FlagHabits[] = [
   {
     commands: ["down"],
     habits: [
+      same("--detach=false", ""),
       near("--rmi=WHICH", "", "Images go by themselves once no service or rollback needs them."),
     ],
   },
@@ -91,12 +97,23 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["rm"],
     habits: [
       same("-s|--stop", ""),
+      none("-k|--kustomize=DIR", "What a Compose file has deployed is removed with down."),
       near("-v|--volumes", "", "Volumes stay until they are removed by name."),
     ],
   },
   {
     commands: ["volume prune"],
-    habits: [near("-f|--force", "--yes", "It deletes also volumes that have a name.")],
+    habits: [
+      near(
+        "-f|--force",
+        "",
+        "It covers volumes that have a name too, of all projects and machines, and lists them first.",
+      ),
+    ],
+  },
+  {
+    commands: ["image prune", "volume prune"],
+    habits: [none("--filter=WHAT", "There are no filters; what would go is listed first.")],
   },
   {
     commands: [...listsBut("volume ls"), "image prune", "volume prune"],

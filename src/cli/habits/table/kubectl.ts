@@ -79,6 +79,10 @@ export const kubectl: Tool = {
       "rm SERVICE...",
       "A service goes together with its containers.",
     ),
+    none(
+      `delete ${workloads}|${services}|all --all`,
+      "All services of a namespace go with: `skein down -n NAMESPACE`",
+    ),
     near(`delete ${pods} --all`, "restart", wholeService),
     near(`delete ${pods} SERVICE.N`, "restart SERVICE", wholeService),
     near(`delete ${pods} SERVICE`, "restart SERVICE", wholeService),
