@@ -8,7 +8,7 @@ export type Asked = {
 /** A command that a message gives: it stands behind a colon, a comma or a bracket. */
 const given = /(?<=[:;,] |\()skein (?=[a-z])/g;
 /** What is meant for another machine than the one that was asked. */
-const elsewhere = /\b(?:another|there|member|cluster node)\b[^.]*$/;
+const elsewhere = /\b(?:on (?:another|a member|a cluster node)|Recover there)\b[^.]*$/;
 
 /**
  * A message whose commands work as typed where this one was: whoever has named a node with `--host`

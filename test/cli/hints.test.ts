@@ -119,6 +119,8 @@ t.test("Whoever has named a node gets commands that name it, too", async (t) => 
     here("Run this on another one: skein node rm n2"),
     "Run this on another one: skein node rm n2",
   );
+  t.match(here("Publish another port, or remove that: skein rm a/b"), "skein --host n2:7946 rm");
+  t.match(here("To move it there: skein volume copy v --to n3"), "skein --host n2:7946 volume");
   t.equal(here("Join with: skein daemon --join a"), "Join with: skein daemon --join a");
   t.equal(typedHere("See: skein ls", {}), "See: skein ls");
   t.equal(

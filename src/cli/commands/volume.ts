@@ -7,6 +7,8 @@ import { saveCommand } from "../save-volume.ts";
 import { type Session, show } from "../session.ts";
 import { bytes, table } from "../table.ts";
 
+const byName = "one: skein volume rm VOLUME --node NODE";
+
 type Where = { readonly node?: string };
 
 /** `skein volume ls` */
@@ -74,16 +76,15 @@ export async function pruneVolumes(session: Session, flags: Where & YesFlag): Pr
   // Whether its data is needed, only a person can tell.
   const views = found.filter(({ status }) => !flags.yes || status !== "left");
   if (views.length < found.length)
-    session.note(
-      "--yes spares those that are left. To delete one: skein volume rm VOLUME --node NODE\n",
-    );
+    session.note(`--yes spares those that are left. To delete ${byName}\n`);
   if (views.length === 0) return show(session, views, () => "nothing to remove\n");
   const isAsked = session.ask !== undefined && session.output === "table";
   if (flags.yes || isAsked) return await remove(session, views, flags);
   show(session, views, volumeTable);
-  session.note(
-    "nothing was removed. To delete those that are unused, with their data, add --yes\n",
-  );
+  const how = views.some(({ status }) => status === "unused")
+    ? "those that are unused, with their data, add --yes"
+    : byName;
+  session.note(`nothing was removed. To delete ${how}\n`);
 }
 
 function notFound(volume: string, { node = "any machine" }: Where): CliError {
@@ -96,10 +97,10 @@ function notFound(volume: string, { node = "any machine" }: Where): CliError {
 function noteLeft(session: Session, views: readonly VolumeView[]): void {
   const saving = views
     .filter(({ status }) => status === "left")
-    .map(({ name, node }) => `  ${saveCommand(session, name, node)}\n`);
+    .map(({ name, node }) => `To save it: ${saveCommand(session, name, node)}\n`);
   if (saving.length === 0) return;
   session.note(
-    `notice: a volume that is left may hold data that the one in use lacks, as on a machine that was given up and has returned. To save it:\n${saving.join("")}`,
+    `notice: a volume that is left may hold data that the one in use lacks, if its machine was given up and has returned.\n${saving.join("")}`,
   );
 }
 
