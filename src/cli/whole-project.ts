@@ -15,6 +15,8 @@ export async function servicesToSteer(
       `There is no Compose file here. Name the services to ${action}, or their namespace with -n. See: skein ls`,
     );
   }
+  if (session.namespace === undefined)
+    await (await import("./project.ts")).checkClusterOfProject(session, {});
   const all = await session.client.call("listServices", {
     query: { namespace },
     signal: session.signal,

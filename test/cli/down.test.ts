@@ -2,6 +2,7 @@ import t from "tap";
 import { down } from "../../src/cli/commands/down.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
 import type { Session } from "../../src/cli/session.ts";
+import { servicesToSteer } from "../../src/cli/whole-project.ts";
 import { quietSession, serviceView, statusWith } from "./views.ts";
 
 const file = `name: shop
@@ -49,6 +50,7 @@ t.test("x-context holds also where the file is not needed", async (t) => {
   const refusal = { code: "conflict", message: /x-context/ };
   await t.rejects(down(session, { namespace: "shop" }), refusal);
   await t.rejects(plan(session, { kill: ["n1"] }), refusal);
+  await t.rejects(servicesToSteer({ ...session, project: async () => "shop" }, "stop"), refusal);
 });
 
 t.test("which is no error for who says so, as Compose does", async (t) => {
