@@ -27,20 +27,23 @@ export function orphansAmong(
 
 /** A service or a project that was renamed finds its address taken, by its own former name. */
 export async function withRenameHint(
-  { client, signal }: Session,
+  { client, signal, namespace: named }: Session,
   error: unknown,
   { namespace, files }: { readonly namespace: string; readonly files: ParseManifestOptions },
 ): Promise<unknown> {
   if (codeOf(error) !== "port_taken") return error;
   const message = messageOf(error);
-  const namesake = /^Service [^/]+\/(\S+) cannot have .*: service ([^/]+)\/\1 has it\./.exec(
+  const namesake = /^Service [^/]+\/(\S+) cannot have .*: service ([^/]+)\/\1 has it\. [^,]+/.exec(
     message,
   );
   if (namesake !== null) {
+    // Most likely the same service, which is not to be removed for its copy.
     const [cause, , stack] = namesake;
-    const rest = message.slice(cause.length).trim();
-    const hint = `If that is this file's, deployed as ${stack}, add -n ${stack} to this command.`;
-    return new CodedError("port_taken", `${cause}\n${hint}\nIf not: ${rest}`, { cause: error });
+    const hint =
+      named === undefined
+        ? ` If this very file was deployed as ${stack}, and that is to change, add -n ${stack} to this command.`
+        : "";
+    return new CodedError("port_taken", `${cause} for this one.${hint}`, { cause: error });
   }
   const orphans = await client
     .call("listServices", { query: { namespace }, signal })

@@ -28,10 +28,11 @@ export function takesTasks({ registeredArguments }: Command): boolean {
   return registeredArguments.some((each) => /TASK|SLOT|OBJECT/.test(each.name()));
 }
 
-/** Also as other tools call its container: `shop-web-1`, `shop_web_1`, `shop_web.1`, `web-1`. */
+/** Also as other tools call its container: `shop-web-1`, `shop_web_1`, `shop_web.1.ID`, `web-1`. */
 async function taskCalled(session: Session, text: string): Promise<TaskView | undefined> {
   const { client, namespace, signal } = session;
-  const isIt = (name: string) => name.replace(/[_./]/g, "-") === text.replace(/[_./]/g, "-");
+  const typed = text.replace(/(?<=_.+\.\d+)\.\w+$/, "").replace(/[_./]/g, "-");
+  const isIt = (name: string) => name.replace(/[_./]/g, "-") === typed;
   const query = { namespace: text.includes("/") ? undefined : namespace };
   const tasks = (await client.call("listTasks", { query, signal })).flatMap((task) => [
     task,

@@ -74,7 +74,7 @@ function otherProject(
   if (folder !== undefined) {
     const names = hit.map(({ name }) => name).join(", ");
     return [
-      `namespace ${here.namespace} was deployed from ${folder}${names && `, which has ${names} too`}. ${remedy}`,
+      `namespace ${here.namespace}${names && `, which has ${names} too,`} was deployed from ${folder}. ${remedy}`,
     ];
   }
   // Of what other people have deployed, only the services themselves can tell.

@@ -93,6 +93,7 @@ t.test("the name of a task or a container leads to what the command takes", asyn
   t.match(await about("stop", "shop_web_1"), /is a task.*: skein stop shop\/web$/s);
   t.match(await about("history", "web.1"), /Did you mean shop\/web\?$/);
   t.equal(await about("exec", "shop-web-1"), "No.\nDid you mean shop/web.1?");
+  t.equal(await about("logs", "shop_web.1.x7k2"), "No.\nDid you mean shop/web.1?");
   t.equal(await about("stop", "web.2"), undefined);
 });
 

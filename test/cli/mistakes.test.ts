@@ -133,17 +133,18 @@ t.test("who lists or prunes a volume that is left is told how to save its data",
 });
 
 t.test("a file that meets its own service under another name is told that name", async (t) => {
-  const told = async (holder: string) => {
-    const message = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it. Publish another port.`;
+  const told = async (holder: string, namespace?: string) => {
+    const message = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it. Publish another port, or remove that service: skein rm ${holder}`;
     const call = async (route: string) => {
       if (route !== "whatIf") return readings[route as "status"];
       throw new CodedError("port_taken", message);
     };
-    const session = sessionWith({ client: { call } as unknown as Session["client"] });
+    const session = sessionWith({ namespace, client: { call } as unknown as Session["client"] });
     return await plan(session, {}).then(() => "", messageOf);
   };
-  t.match(await told("prod/web"), /has it\.\nIf .* add -n prod to this command\.\nIf not: Publish/);
-  t.match(await told("prod/api"), /has it\. Publish another port\.$/);
+  t.match(await told("prod/web"), /port for this one\. .* add -n prod to this command\.$/);
+  t.match(await told("prod/web", "shop"), /port for this one\.$/, "not who has named one");
+  t.match(await told("prod/api"), /skein rm prod\/api$/);
 });
 
 t.test("the gravest questions take a word, and refuse a script", async (t) => {
@@ -175,7 +176,7 @@ t.test("up names where it acts, and asks about another folder, project or cluste
   );
   t.match(
     await from("b", "one", no),
-    /deployed from \/a\/shop, which has web too.*\nNothing was changed/,
+    /namespace shop, which has web too, was deployed from \/a\/shop.*\nNothing was changed/,
   );
   t.match(await from("a", "two", no), /another cluster: cluster one.*\nNothing was changed/);
   t.match(await from("a", "two", undefined), /more\)\ndone/);

@@ -113,7 +113,7 @@ async function adviceText(
     const subject = await subjectOf(session, name);
     const advice = await adviceOn(session, path, subject);
     const { namespace, name: service } = subject.service;
-    const project = name.startsWith(namespace) ? namespace : await session.project?.();
+    const project = name.includes("/") ? namespace : await session.project?.();
     if ((project ?? namespace) !== namespace)
       notes.push(`${name} is of ${namespace}, not of this folder's project.`);
     const ofService = {

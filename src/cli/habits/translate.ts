@@ -40,6 +40,7 @@ type Line = {
 /** A flag or a kind of file in a row, by which it goes before our command of the same name. */
 const telltale = / -|\.[a-z]/;
 
+const ofNamespace = /^(?:-n|-p|--namespace|--project-name)$/;
 const ofCluster = /^(?:-H|--(?:host|token-file|context|kubeconfig))$/;
 
 /** What a command line of another tool is here. Undefined where the table does not know it. */
@@ -115,9 +116,12 @@ function translationOf(
     ...given,
   ];
   const kept = habit.kind === "near" ? flags.filter((flag) => carriesOver(flag, habit)) : flags;
-  const refusal = objection(before) ?? objection(kept, path);
+  const refusal =
+    objection(before) ?? objection(kept, path) ?? twoStacks(captured, [...before, ...kept]);
   if (refusal !== undefined) return refusal;
-  const start = [...wordsOf(before), ...path, ...wordsOf(kept)];
+  const isRepeated = ({ kind, words }: OurFlag) =>
+    kind === "near" && kept.some((each) => each.kind === "own" && each.name === words.join(" "));
+  const start = [...wordsOf(before), ...path, ...wordsOf(kept.filter((flag) => !isRepeated(flag)))];
   const rest = habit.ours.split(" ").slice(path.length);
   const notes = [...(habit.kind === "near" ? [habit.note] : []), ...notesOf([...before, ...kept])];
   const argv = [...start, ...filled(rest, captured)];
@@ -158,6 +162,14 @@ function objection(
   return (
     unknown && hint([`\`${ours}\` does not take ${unknown.name} like this. See: ${ours} --help`])
   );
+}
+
+function twoStacks(captured: Fit["captured"], flags: readonly OurFlag[]): Translation | undefined {
+  const [stack] = captured["STACK"] ?? [];
+  const other = flags.findLast(({ name }) => ofNamespace.test(name))?.words.at(-1) ?? stack;
+  return stack === undefined || other === stack
+    ? undefined
+    : hint([`A stack is a namespace: name ${stack} or ${other}, not both.`]);
 }
 
 /** The habits that begin as the words do, if further than our own commands. */

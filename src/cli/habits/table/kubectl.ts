@@ -83,6 +83,10 @@ export const kubectl: Tool = {
       `delete ${workloads}|${services}|all --all`,
       "All services of a namespace go with: `skein down -n NAMESPACE`",
     ),
+    none(
+      `delete ${secrets}|${configs}|${volumes}|${jobs}|${cronJobs}|${nodes}|${namespaces} --all`,
+      "These are removed by their names only.",
+    ),
     near(`delete ${pods} --all`, "restart", wholeService),
     near(`delete ${pods} SERVICE.N`, "restart SERVICE", wholeService),
     near(`delete ${pods} SERVICE`, "restart SERVICE", wholeService),
