@@ -11,6 +11,8 @@ export const volumeViewSchema = z.object({
    * its services have it elsewhere; `unused`; `incomplete`, while or since a copy or an import is not over.
    */
   status: z.string(),
+  /** Of an `unused` one: a service that came back would take the copy of another machine. */
+  wasLeft: z.literal(true).optional(),
   /** Where its files lie: `engine`, `server`, `directory`, `memory`, `device`, `plugin`. */
   kind: z.string(),
   driver: z.string(),

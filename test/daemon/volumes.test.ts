@@ -13,6 +13,7 @@ import { task, template } from "../builders.ts";
 import { writeFiles } from "../deliveries/files.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { matchWhole } from "../match-whole.ts";
+import { web } from "../scheduler/world.ts";
 import { archiveOf, volumeRig } from "./volume-rig.ts";
 
 type Rig = Awaited<ReturnType<typeof volumeRig>>;
@@ -92,6 +93,26 @@ t.test("what was left behind comes back by export and import, not by a copy", as
   await t.rejects(
     copy(rig, { from: "a", to: "b", replace: true }),
     /volume export data data-a\.tgz --node a\nThen: skein volume import data data-a\.tgz --node b --replace$/,
+  );
+});
+
+t.test("without its service, the copy that was left is still told from the other", async (t) => {
+  const rig = await volumeRig(t);
+  await copy(rig);
+  rig.world.submit({ kind: "remove_services", services: [web] });
+  rig.settle();
+  const { volumes } = await rig.c.handlers.listVolumes({
+    body: undefined,
+    ...about,
+    params: {},
+    signal: rig.signal,
+  });
+  t.strictSame(
+    volumes.map(({ node, status, wasLeft }) => [node, status, wasLeft]),
+    [
+      ["a", "unused", true],
+      ["b", "unused", undefined],
+    ],
   );
 });
 

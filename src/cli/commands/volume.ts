@@ -168,10 +168,14 @@ function usersOf({ status, services, containers }: VolumeView): string {
   ].join(", ");
 }
 
+function statusOf({ status, wasLeft }: VolumeView): string {
+  return wasLeft ? `${status} (left)` : status;
+}
+
 function volumeTable(views: readonly VolumeView[]): string {
   return table(
     ["VOLUME", "NODE", "KIND", "STATUS", "USED BY"],
-    views.map((view) => [view.name, view.node, view.kind, view.status, usersOf(view) || "-"]),
+    views.map((view) => [view.name, view.node, view.kind, statusOf(view), usersOf(view) || "-"]),
   );
 }
 
@@ -182,7 +186,7 @@ function describe(view: VolumeView): string {
     ["volume", view.name],
     [
       ["node", view.node],
-      ["status", view.status],
+      ["status", statusOf(view)],
       ["used by", usersOf(view) || "-"],
       ["size", view.sizeBytes === null ? "unknown" : bytes(view.sizeBytes)],
       ["driver", `${view.driver} (${view.kind})`],

@@ -146,10 +146,13 @@ export class OwnVolumes {
     const services = [...usesOfVolume(state, name).map(({ service }) => service), ...owners];
     const isMounted = users.some((user) => user.isRunning || !user.isOwn);
     const need = services.length === 0 ? "unused" : this.#needOf(name);
+    const status = this.isIncomplete(name) ? "incomplete" : isMounted ? "used" : need;
+    const homes = status === "unused" ? homesOfVolume(state, name) : new Set();
     return {
       name,
       node: this.node,
-      status: this.isIncomplete(name) ? "incomplete" : isMounted ? "used" : need,
+      status,
+      ...(homes.size > 0 && !homes.has(this.#parts.self) && { wasLeft: true }),
       kind: storageKind({ name: driver, options }),
       driver,
       options: shownOptions(options),
