@@ -13,6 +13,8 @@ export function noteLeftOver(
   options: ParseManifestOptions,
   /** `shop/old`, as the daemon tells of them. */
   others: readonly string[],
+  /** Where the namespace has come from so far: then they may well be another project's. */
+  otherFolder?: string,
 ): void {
   if (others.length === 0) return;
   const whole = parseManifest({ ...options, profiles: ["*"] });
@@ -24,7 +26,11 @@ export function noteLeftOver(
   if (names.length === 0) return;
   const shown = names.slice(0, maxNames);
   const more = names.length > shown.length ? `, and ${names.length - shown.length} more` : "";
+  const next =
+    otherFolder === undefined
+      ? `If nobody needs them: skein rm ${shown.join(" ")}`
+      : `It was last deployed from ${otherFolder}, whose project they may be of.`;
   session.note(
-    `warning: not in the file, and still in namespace "${namespace}": ${shown.map((name) => name.slice(namespace.length + 1)).join(", ")}${more}. If nobody needs them: skein rm ${shown.join(" ")}\n`,
+    `warning: not in the file, and still in namespace "${namespace}": ${shown.map((name) => name.slice(namespace.length + 1)).join(", ")}${more}. ${next}\n`,
   );
 }

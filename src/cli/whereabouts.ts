@@ -9,6 +9,8 @@ import type { Session } from "./session.ts";
 type Whereabouts = {
   /** The person at the terminal was warned of a wrong folder or cluster. */
   readonly isInDoubt: boolean;
+  /** From where the namespace was deployed last, if that was another folder. */
+  readonly otherFolder: string | undefined;
   /** To be called once the project is deployed. */
   readonly remember: () => void;
 };
@@ -49,7 +51,13 @@ export async function tellWhereabouts(
           ),
         ];
   for (const doubt of doubts) note(`warning: ${doubt}\n`);
-  return { isInDoubt: doubts.length > 0, remember: () => deployments.remember(here, cluster) };
+  const last = deployments.lastFolder(here);
+  const otherFolder = last === here.folder ? undefined : last;
+  return {
+    isInDoubt: doubts.length > 0,
+    otherFolder,
+    remember: () => deployments.remember(here, cluster),
+  };
 }
 
 function otherCluster(deployments: Deployments, here: Deployment): readonly string[] {

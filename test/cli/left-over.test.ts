@@ -2,6 +2,7 @@ import t, { type Test } from "tap";
 import { ApiClient } from "../../src/api/index.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
 import { up } from "../../src/cli/commands/up.ts";
+import { noteLeftOver } from "../../src/cli/left-over.ts";
 import { quietSession, statusWith } from "./views.ts";
 
 const file = `name: shop
@@ -47,6 +48,14 @@ t.test("services that are no longer in the file are named, with how they go", as
   t.strictSame(await notesOf(t, ["shop/old", "shop/nightly"]), [
     'warning: not in the file, and still in namespace "shop": old, nightly. If nobody needs them: skein rm shop/old shop/nightly\n',
   ]);
+});
+
+t.test("what came from another folder is not offered for removal", async (t) => {
+  const notes: string[] = [];
+  const session = quietSession({} as ApiClient, { note: (line) => notes.push(line) });
+  const options = { files: [{ name: "compose.yaml", text: file }], environment: {} };
+  noteLeftOver(session, options, ["shop/db"], "/srv/shop");
+  t.match(notes.join(""), /: db\. It was last deployed from \/srv\/shop, [^:]*$/);
 });
 
 t.test("what belongs to another profile of the file is not named", async (t) => {

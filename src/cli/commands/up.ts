@@ -46,7 +46,7 @@ export async function up(
   const { namespace } = manifest;
   const named = namedServices(manifest, names);
   const chosen = options.deps === false ? named : withDependencies(manifest, named);
-  const { isInDoubt, remember } = await tellWhereabouts(session, files, manifest);
+  const { isInDoubt, otherFolder, remember } = await tellWhereabouts(session, files, manifest);
   if (isInDoubt && !options.dryRun)
     await confirm(session, { yes: options.yes, question: "Deploy it all the same?" });
   const specs = await servicesToSubmit(session, manifest, {
@@ -67,7 +67,7 @@ export async function up(
   if (!options.dryRun) remember();
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
-  if (!options.removeOrphans) noteLeftOver(session, files, applied.others);
+  if (!options.removeOrphans) noteLeftOver(session, files, applied.others, otherFolder);
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
   if (options.dryRun || (options.detach && !options.wait)) {
     if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
