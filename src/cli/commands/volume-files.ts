@@ -116,7 +116,11 @@ export async function importVolume(
   { node, replace, detach, yes }: Flags,
 ): Promise<void> {
   const { client, signal } = session;
-  const volume = await nameToFill(session, text, await knownVolumes(session), { yes });
+  const known = await knownVolumes(session);
+  // Who replaces means one that is there.
+  const volume = replace
+    ? await nameInProject(session, text, known)
+    : await nameToFill(session, text, known, { yes });
   if (replace)
     await confirmHarm(session, { yes }, "deletes for good", () => [
       `what volume ${volume} holds now; its tasks stop until ${file} is in it`,
