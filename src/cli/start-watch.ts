@@ -88,9 +88,10 @@ export class StartWatch {
       this.#options.note(name, unnamedVolumes);
     }
     if (watchedMs > 0 && service.troubles === undefined) {
+      const isRestarted = this.#untouched.has(name) && tasks.every(({ restarts }) => restarts > 0);
       this.#options.note(
         name,
-        `started; watching for ${watchedMs / 1_000} s whether it stays up …`,
+        `${isRestarted ? "has had restarts" : "started"}; watching for ${watchedMs / 1_000} s whether it stays up …`,
       );
     }
     return started;
