@@ -25,7 +25,11 @@ export async function parseAndRun(program: Command, argv: readonly string[]): Pr
       await program.parseAsync(argv, { from: "user" });
       return;
     } catch (error) {
-      if ((hasBegun && !meansFile(argv, error)) || hasPrinted(error)) throw error;
+      if (hasPrinted(error)) throw error;
+      if (!hasBegun || codeOf(error) === "not_found") {
+        (await import("./habits/late-file.ts")).refuseLateFile(program, argv);
+      }
+      if (hasBegun && !meansFile(argv, error)) throw error;
     }
   }
   const { translate } = await import("./habits/translate.ts");

@@ -184,6 +184,8 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
     "stop -t 5 web": "stop web",
     "volume prune -f": "volume prune",
     "up --force-recreate -V": "up --force-recreate",
+    "stop -f s.yml web": "-f s.yml stop web",
+    "ps --file a.yaml -f b.yaml": "--file a.yaml -f b.yaml ps",
     "ls -o yaml": "ls --json",
     "docker ps -l": "ps",
     "service update --force --image web:2 web": "up",
@@ -239,6 +241,7 @@ t.test("The offer to change a service of another project names that project", as
   t.match(await outcome("service create --name new api"), /here: skein up$/);
   t.match(await outcome("-n st edit deploy api"), /here: skein -n st up -f FILE$/);
   t.match(await outcome("expose deploy api -n st"), /here: skein up -n st -f FILE$/);
+  t.match(await outcome("compose -p st up --watch"), /here: skein -p st up --build -f FILE$/);
   t.match(await outcome("job run -namespace=st x.nomad"), /here: skein up \S+ st -f FILE$/);
   t.match(await outcome("stop -t 1 api"), /api is of st, not of this .*\n.*here: skein stop api$/);
   t.match(await outcome("set env deploy/web A=1 -n shop"), /here: skein up -n shop$/);
@@ -265,6 +268,8 @@ t.test("A flag that spares something is never dropped", async (t) => {
     "rm --force=false web",
     "delete deploy --all",
     "delete pvc --all",
+    "delete pods",
+    "delete pods --all -A",
     "stack rm shop -n blog",
     "delete -k .",
     "volume prune -f --filter label=a=b",
@@ -282,10 +287,7 @@ t.test("A slip stays a slip, and half a habit gets its forms", async (t) => {
   t.match(await outcome("volume rm -f --nod n1 data"), /does not take --nod /);
   t.match(await outcome("node lss"), /Did you mean ls/);
   t.match(await outcome("firewall allow 9100"), /firewall has status, enable/);
-  t.match(
-    await outcome("stack deploy"),
-    /forms:\n {2}stack deploy STACK\n {2}stack deploy FILE STACK$/,
-  );
+  t.match(await outcome("stack deploy"), /forms:\n {2}stack deploy STACK$/);
 });
 
 t.test(

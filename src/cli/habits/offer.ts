@@ -67,7 +67,7 @@ async function otherStack(
   offer: Offer,
   flags: ManifestFlags,
 ): Promise<string | undefined> {
-  if (flags.file !== undefined || !offer.isChosen) return undefined;
+  if (flags.file !== undefined) return undefined;
   const stack = session.namespace ?? (await namespaceOfNamed(session, offer));
   if (stack === undefined) return undefined;
   const { findProject } = await import("../project.ts");

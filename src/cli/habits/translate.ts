@@ -17,8 +17,6 @@ export type Offer = {
   readonly command: Command;
   readonly argv: readonly string[];
   readonly notes: readonly string[];
-  /** Whether the command is the table's choice, rather than the one that was typed. */
-  readonly isChosen: boolean;
   /** Words that have no place in it, one of which may name the service that was to be changed. */
   readonly dropped: readonly string[];
   /** For a shell: all of it, */
@@ -131,8 +129,7 @@ function translationOf(
   const whom = typed(wordsOf([...before, ...kept].filter(({ name }) => ofCluster.test(name))));
   const namesNone = habit.ours.includes("ARGS") || habit.typed.includes("create");
   const dropped = namesNone ? [] : (captured["ARGS"] ?? []);
-  const isChosen = habit.kind === "near";
-  const offer = { command, argv, notes, isChosen, dropped, line, start: typed(start), whom };
+  const offer = { command, argv, notes, dropped, line, start: typed(start), whom };
   return { kind: "hint", text: offerText(notes, [line]), offer };
 }
 
@@ -185,17 +182,17 @@ function formsOf(
   const depth = Math.max(...habits.map(depthOf));
   if (depth <= ownDepth) return undefined;
   const begun = words.slice(0, depth);
-  const forms = habits
-    .filter((habit) => depthOf(habit) === depth)
-    .map(({ typed }) =>
-      [
-        ...begun,
-        ...typed
-          .replace(/\|[\w-]+/g, "")
-          .split(" ")
-          .slice(depth),
-      ].join(" "),
-    );
+  const alike = habits.filter((habit) => depthOf(habit) === depth);
+  const working = alike.filter(({ kind }) => kind === "same");
+  const forms = (working.length > 0 ? working : alike).map(({ typed }) =>
+    [
+      ...begun,
+      ...typed
+        .replace(/\|[\w-]+/g, "")
+        .split(" ")
+        .slice(depth),
+    ].join(" "),
+  );
   return hint([
     `"${begun.join(" ")}" is known in these forms:`,
     ...new Set(forms.map((form) => `  ${form}`)),

@@ -275,6 +275,10 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["ps"],
     habits: [near("-s|--size|--latest", "", "All tasks are listed, without sizes.")],
   },
+  {
+    commands: ["restart", "rm"],
+    habits: [none("-A|--all-namespaces", "That is done in one namespace at a time.")],
+  },
   { commands: ["node label"], habits: [same("--overwrite", "")] },
   {
     commands: ["registry login"],
@@ -307,6 +311,7 @@ export const flagHabits: readonly FlagHabits[] = [
         "This command cannot be tried out. What deletes services or data asks first, on a terminal.",
       ),
       none("-l|--selector=LABEL", "Services are chosen by name or by namespace, not by label."),
+      none("-c=CONTEXT", "Where it means Docker's context, write --context."),
       none("-H|--kubeconfig|--server|--address=WHERE", byHost),
       none(
         "--project-directory=DIR",

@@ -88,6 +88,7 @@ export const kubectl: Tool = {
       "These are removed by their names only.",
     ),
     near(`delete ${pods} --all`, "restart", wholeService),
+    none(`delete ${pods}`, wholeService),
     near(`delete ${pods} SERVICE.N`, "restart SERVICE", wholeService),
     near(`delete ${pods} SERVICE`, "restart SERVICE", wholeService),
     near(
