@@ -426,7 +426,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     t.notMatch(stderr, "SKEIN_TOKEN");
     const [create = "", replace = ""] = stderr.match(/(?<=: skein )[^:\n]+$/gm) ?? [];
     const here = { ...env, SKEIN_DATA_DIR: node.dataDirectory };
-    const next = await capture(skein, create.split(" "), { env: here });
+    const next = await capture(skein, create.replace("ROLE", "deploy").split(" "), { env: here });
     t.match(await type(replace.replace("FILE", write("token", next.stdout))), { status: 0 });
     t.match(await type("whoami"), { status: 0, stdout: /prod/ });
     t.match(await type("ctx ls"), { stdout: shop }, "with its namespace");
