@@ -99,7 +99,7 @@ async function withProjectOfFile(
   }
   throw new CliError(
     "usage",
-    `No project can be read from ${options.file?.join(", ") ?? "this folder"}. Name it with -n, or its file with -f`,
+    `No project can be read from ${options.file?.join(", ") ?? "this folder"}. Name it with -n, or its file with -f before the command`,
   );
 }
 

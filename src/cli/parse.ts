@@ -20,18 +20,19 @@ export async function parseAndRun(program: Command, argv: readonly string[]): Pr
     outputOf({ ...givenBefore(command), ...command.opts<Shared>() });
     hasBegun = true;
   });
+  const refuseLateFile = async () =>
+    (await import("./habits/late-file.ts")).refuseLateFile(program, argv);
   if (mayBeOurs(program, argv)) {
     try {
       await program.parseAsync(argv, { from: "user" });
       return;
     } catch (error) {
       if (hasPrinted(error)) throw error;
-      if (!hasBegun || codeOf(error) === "not_found") {
-        (await import("./habits/late-file.ts")).refuseLateFile(program, argv);
-      }
+      if (hasBegun && codeOf(error) === "not_found") await refuseLateFile();
       if (hasBegun && !meansFile(argv, error)) throw error;
     }
   }
+  await refuseLateFile();
   const { translate } = await import("./habits/translate.ts");
   const meant = translate(program, argv);
   if (meant?.kind === "hint") {

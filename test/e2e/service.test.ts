@@ -155,7 +155,7 @@ t.test(
     await a.must("systemctl kill --signal=KILL skein; systemctl stop skein");
     const refused = await a.shell("skein uninstall --yes");
     t.equal(refused.status, 9);
-    t.match(refused.stderr, /: sudo skein uninstall --force$/m);
+    t.match(refused.stderr, /add --force to this command\.$/m);
     await a.must(typing("y", "sudo skein uninstall --force"), "ann");
     await a.must(typing("a", `${npx} uninstall --purge`), "ann");
     t.strictSame(await tracesOn(a, clean), [], "nor does a daemon that was killed leave anything");

@@ -114,8 +114,11 @@ function translationOf(
     ...given,
   ];
   const kept = habit.kind === "near" ? flags.filter((flag) => carriesOver(flag, habit)) : flags;
+  const portsByP = optionOf(command, "--publish") !== undefined;
   const refusal =
-    objection(before) ?? objection(kept, path) ?? twoStacks(captured, [...before, ...kept]);
+    objection(before) ??
+    objection(kept, path) ??
+    twoStacks(captured, [...before, ...(portsByP ? [] : kept)]);
   if (refusal !== undefined) return refusal;
   const isRepeated = ({ kind, words }: OurFlag) =>
     kind === "near" && kept.some((each) => each.kind === "own" && each.name === words.join(" "));
@@ -162,11 +165,15 @@ function objection(
 }
 
 function twoStacks(captured: Fit["captured"], flags: readonly OurFlag[]): Translation | undefined {
-  const [stack] = captured["STACK"] ?? [];
-  const other = flags.findLast(({ name }) => ofNamespace.test(name))?.words.at(-1) ?? stack;
-  return stack === undefined || other === stack
+  const named = flags
+    .filter(({ words }) => ofNamespace.test(words[0] ?? ""))
+    .flatMap(({ words }) => words.slice(1));
+  const [first, other] = new Set([...(captured["STACK"] ?? []), ...named]);
+  return other === undefined
     ? undefined
-    : hint([`A stack is a namespace: name ${stack} or ${other}, not both.`]);
+    : hint([
+        `A project, a stack and a namespace are the same: name ${first} or ${other}, not both.`,
+      ]);
 }
 
 /** The habits that begin as the words do, if further than our own commands. */

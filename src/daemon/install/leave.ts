@@ -47,7 +47,7 @@ export async function leaveCluster(session: Session, leaving: Leaving): Promise<
   }
 }
 
-export const forceHint = "Nothing was removed. To go on all the same: sudo skein uninstall --force";
+export const forceHint = "Nothing was removed. To go on all the same, add --force to this command.";
 
 export function stillListed(name: string): string {
   return `If the cluster has other machines, tell one of them: skein node rm --force ${name}\n`;
