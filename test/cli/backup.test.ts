@@ -136,6 +136,16 @@ t.test("restoring names the jobs that run again, before anything is started", as
   t.strictSame(noted, ["These jobs run again: shop/migrate, shop/seed\n"]);
 });
 
+t.test("restoring does not wait for a job that is here already", async (t) => {
+  const directory = t.testdir();
+  const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
+  await takenIn(directory, { services: [serviceSpec({ name: "here", mode })] });
+  const changes = [{ action: "none", namespace: "shop", name: "here", details: [] }];
+  const { session, calls } = clusterWith(directory, { "/v1/services": { index: 8, changes } });
+  await restore(session, "all.json", {});
+  t.ok(isChange(calls.at(-1) as Call), "nothing is asked once it is stored");
+});
+
 t.test("a backup of an earlier version is restored", async (t) => {
   const about = { skeinBackup: 1, clusterId: "c", index: 1, takenAt: "" };
   const content = { ...about, services: [...services, ...oneOffs] };

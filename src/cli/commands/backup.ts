@@ -89,7 +89,12 @@ export async function restore(
     changes.push(...applied.changes);
   }
   await restoreSettings(session, { quotas, maxVoters: content.maxVoters });
-  if (!detach) await followNamespaces(session, changes);
+  // How a job has ended that was here before is no news of the restore.
+  const isOldJob = ({ action, namespace, name }: Change) =>
+    action === "none" &&
+    services.some((each) => each.namespace === namespace && each.name === name && runsAtOnce(each));
+  const followed = changes.filter((change) => !isOldJob(change));
+  if (!detach) await followNamespaces(session, followed);
 }
 
 /** The jobs that would run at once. @throws CliError where a service runs in another form. */
