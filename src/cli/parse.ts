@@ -20,19 +20,22 @@ export async function parseAndRun(program: Command, argv: readonly string[]): Pr
     outputOf({ ...givenBefore(command), ...command.opts<Shared>() });
     hasBegun = true;
   });
-  const refuseLateFile = async () =>
-    (await import("./habits/late-file.ts")).refuseLateFile(program, argv);
+  const withFileFirst = async () =>
+    (await import("./habits/late-file.ts")).withFileFirst(program, argv);
   if (mayBeOurs(program, argv)) {
     try {
       await program.parseAsync(argv, { from: "user" });
       return;
     } catch (error) {
       if (hasPrinted(error)) throw error;
-      if (hasBegun && codeOf(error) === "not_found") await refuseLateFile();
-      if (hasBegun && !meansFile(argv, error)) throw error;
+      // A file may have been taken for the name of a service or a job.
+      const isMisread =
+        codeOf(error) === "not_found" && (isJobFile(argv) || (await withFileFirst()));
+      if (hasBegun && !isMisread) throw error;
     }
   }
-  await refuseLateFile();
+  const inOrder = await withFileFirst();
+  if (inOrder !== undefined) return await parseAndRun(program, inOrder);
   const { translate } = await import("./habits/translate.ts");
   const meant = translate(program, argv);
   if (meant?.kind === "hint") {
@@ -64,8 +67,8 @@ export function hasPrinted(error: unknown): boolean {
 }
 
 /** Nomad's `job run FILE`. A job may have such a name too, and then goes first. */
-function meansFile(argv: readonly string[], error: unknown): boolean {
-  return codeOf(error) === "not_found" && /^job run .*\.ya?ml$/.test(argv.join(" "));
+function isJobFile(argv: readonly string[]): boolean {
+  return /^job run .*\.ya?ml$/.test(argv.join(" "));
 }
 
 function mayBeOurs(program: Command, argv: readonly string[]): boolean {

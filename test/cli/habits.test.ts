@@ -184,10 +184,7 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
     "stop -t 5 web": "stop web",
     "volume prune -f": "volume prune",
     "up --force-recreate -V": "up --force-recreate",
-    "stop -f s.yml web": "-f s.yml stop web",
-    "ps --file a.yaml -f b.yaml": "--file a.yaml -f b.yaml ps",
-    "-n st stop -f s.yml": "-n st -f s.yml stop",
-    "compose logs -f s.yml": "compose -f s.yml logs",
+    "stack deploy": "up",
     "ls -o yaml": "ls --json",
     "docker ps -l": "ps",
     "service update --force --image web:2 web": "up",
@@ -199,6 +196,21 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
   for (const [typed, ours] of Object.entries(cases)) {
     t.equal(String(await outcome(typed)).split("The nearest here: skein ")[1], ours, typed);
   }
+});
+
+t.test("A Compose file may be named behind the command as well as before it", async (t) => {
+  for (const [late, early] of Object.entries({
+    "stop -f s.yml web": "-f s.yml stop web",
+    "ps --file a.yaml -f b.yaml": "--file a.yaml -f b.yaml ps",
+    "-n st stop -f s.yml": "-n st -f s.yml stop",
+    "compose logs -f s.yml": "compose -f s.yml logs",
+    "exec -f s.yml web tail -f c.yml": "-f s.yml exec web tail -f c.yml",
+  })) {
+    const expected = await outcome(early);
+    t.match(expected, { options: { file: [/\.ya?ml$/] } }, early);
+    t.strictSame(await outcome(late), expected, late);
+  }
+  t.match(await outcome("run -f s.yml web"), /-f/, "there an image is named, not a service");
 });
 
 t.test("`job run` takes a Compose file where no job has that name", async (t) => {
@@ -290,7 +302,7 @@ t.test("A slip stays a slip, and half a habit gets its forms", async (t) => {
   t.match(await outcome("volume rm -f --nod n1 data"), /does not take --nod /);
   t.match(await outcome("node lss"), /Did you mean ls/);
   t.match(await outcome("firewall allow 9100"), /firewall has status, enable/);
-  t.match(await outcome("stack deploy"), /forms:\n {2}stack deploy STACK$/);
+  t.match(await outcome("stack ps"), /forms:\n {2}stack ps STACK$/);
 });
 
 t.test(

@@ -13,6 +13,11 @@ export const swarm: Tool = {
       "up -f FILE -n STACK",
       "As in Swarm, the file takes a flag.",
     ),
+    near(
+      "stack deploy|up",
+      "up",
+      "A stack without a name is called as its file or its folder says.",
+    ),
     same("stack rm|remove|down STACK", "down -n STACK"),
     same("stack ls|list", "ns ls"),
     same("stack ps STACK", "ps -n STACK"),
