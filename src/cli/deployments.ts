@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 /** A project, by its folder and namespace, in a cluster. */
@@ -35,6 +35,15 @@ export class Deployments {
     return id && text ? { id, text } : undefined;
   }
 
+  /** The namespaces of that cluster which came from the folder. */
+  namespacesFrom({ folder, clusterId }: Omit<Deployment, "namespace">): readonly string[] {
+    const ending = fileName(clusterId, "");
+    return (this.#use(clusterId, "", (path) => readdirSync(dirname(path))) ?? [])
+      .filter((name) => name.endsWith(ending))
+      .map((name) => name.slice(0, -ending.length))
+      .filter((namespace) => this.#read(clusterId, namespace) === folder);
+  }
+
   remember({ folder, namespace, clusterId }: Deployment, clusterText: string): void {
     this.#write(clusterId, namespace, folder);
     this.#write(folder, namespace, `${clusterId}\n${clusterText}`);
@@ -54,9 +63,13 @@ export class Deployments {
   #use<T>(place: string, namespace: string, use: (path: string) => T): T | undefined {
     if (this.#directory === undefined) return undefined;
     try {
-      return use(join(this.#directory, `${namespace}-${hash("sha256", place).slice(0, 16)}`));
+      return use(join(this.#directory, fileName(place, namespace)));
     } catch {
       return undefined;
     }
   }
+}
+
+function fileName(place: string, namespace: string): string {
+  return `${namespace}-${hash("sha256", place).slice(0, 16)}`;
 }

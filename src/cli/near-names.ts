@@ -4,6 +4,7 @@ import { timeoutSignal } from "../kernel/io/system.ts";
 import { nearest, slips } from "../spec/nearest.ts";
 import { CliError } from "./cli-error.ts";
 import { namesOf } from "./companions.ts";
+import { otherNameText } from "./other-name.ts";
 import type { Session } from "./session.ts";
 import { aboutTask, takesTasks } from "./task-for-service.ts";
 
@@ -88,17 +89,26 @@ export async function withNearNames(
   const near = isForServices
     ? [...new Set(found.map((name) => name.replace(/\.\d+$/, "")))]
     : found;
-  if (near.length === 0) return error;
-  return new CliError("not_found", `${message}\nDid you mean ${near.join(", ")}?`, {
-    cause: error,
-  });
+  const isOfServices = command.registeredArguments[0]?.name().startsWith("SERVICE");
+  const more = didYouMean(near) ?? (isOfServices ? await otherName(session) : undefined);
+  if (more === undefined) return error;
+  return new CliError("not_found", `${message}\n${more}`, { cause: error });
 }
 
 /** For a list that is empty, which is no error. */
 export async function noteNearNamespaces(session: Session, text: string): Promise<void> {
   const near = await nearTo(session, [{ kind: "NAMESPACE", text }]);
-  const next = near.length > 0 ? `Did you mean ${near.join(", ")}?` : "See: skein ns ls";
+  const next = didYouMean(near) ?? (await otherName(session)) ?? "See: skein ns ls";
   session.note(`There is nothing in namespace "${text}". ${next}\n`);
+}
+
+function didYouMean(near: readonly string[]): string | undefined {
+  return near.length === 0 ? undefined : `Did you mean ${near.join(", ")}?`;
+}
+
+function otherName(session: Session): Promise<string | undefined> {
+  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  return otherNameText({ ...session, signal }).catch(() => undefined);
 }
 
 function typedNames(command: Command): readonly Typed[] {

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { ServiceView } from "../api/index.ts";
 import type { Manifest, ParseManifestOptions } from "../spec/index.ts";
@@ -37,24 +38,19 @@ export async function tellWhereabouts(
     clusterId: status.clusterId,
   };
   const deployments = new Deployments(session.environment);
-  // A pipeline deploys from a new folder each time, and to one cluster after the other.
-  const doubts =
-    session.ask === undefined
-      ? []
-      : [
-          ...otherCluster(deployments, here),
-          ...otherProject(
-            deployments,
-            here,
-            manifest,
-            await client.call("listServices", { query: { namespace }, signal }),
-          ),
-        ];
-  for (const doubt of doubts) note(`warning: ${doubt}\n`);
   const last = deployments.lastFolder(here);
   const otherFolder = last === here.folder ? undefined : last;
+  // A pipeline deploys to one cluster after the other, and from a new folder each time: it is told
+  // only of a folder that is still there.
+  const isAtTerminal = session.ask !== undefined;
+  const doubts = isAtTerminal ? [...otherCluster(deployments, here)] : [];
+  if (isAtTerminal || (otherFolder !== undefined && existsSync(otherFolder))) {
+    const running = await client.call("listServices", { query: { namespace }, signal });
+    doubts.push(...otherProject(deployments, here, manifest, running));
+  }
+  for (const doubt of doubts) note(`warning: ${doubt}\n`);
   return {
-    isInDoubt: doubts.length > 0,
+    isInDoubt: isAtTerminal && doubts.length > 0,
     otherFolder,
     remember: () => deployments.remember(here, cluster),
   };

@@ -10,6 +10,8 @@ import { removeValues } from "../../src/cli/commands/values.ts";
 import { listVolumes, pruneVolumes, removeVolumes } from "../../src/cli/commands/volume.ts";
 import { copyVolume, importVolume } from "../../src/cli/commands/volume-files.ts";
 import { confirm } from "../../src/cli/confirm.ts";
+import { Deployments } from "../../src/cli/deployments.ts";
+import { otherNameText } from "../../src/cli/other-name.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { CodedError, messageOf } from "../../src/kernel/index.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";
@@ -147,6 +149,24 @@ t.test("a file that meets its own service under another name is told that name",
   t.match(await told("prod/api"), /skein rm prod\/api$/);
 });
 
+t.test("a project of which nothing runs is told under which name its folder does", async (t) => {
+  const environment = { XDG_STATE_HOME: join(directory, "names") };
+  const { clusterId } = status;
+  const deployments = new Deployments(environment);
+  deployments.remember({ folder: join(directory, "a/shop"), namespace: "mon", clusterId }, "");
+  deployments.remember({ folder: join(directory, "b/shop"), namespace: "blog", clusterId }, "");
+  const told = (...running: readonly string[]) =>
+    otherNameText(
+      sessionWith(
+        { environment, project: async () => "shop" },
+        { listNamespaces: running.map((namespace) => ({ namespace, services: 1 })) },
+      ),
+    );
+  t.match(await told("mon", "blog"), /add -n mon$/);
+  t.equal(await told("blog"), undefined, "not what has gone since");
+  t.equal(await told("mon", "shop"), undefined, "nor where the project itself runs");
+});
+
 t.test("the gravest questions take a word, and refuse a script", async (t) => {
   const question = { question: "Go on?", word: "recover", refusal: "Add --yes." };
   await t.rejects(confirm(sessionWith({}), question), { code: "usage" });
@@ -181,4 +201,5 @@ t.test("up names where it acts, and asks about another folder, project or cluste
   t.match(await from("a", "two", no), /another cluster: cluster one.*\nNothing was changed/);
   t.match(await from("a", "two", undefined), /more\)\ndone/);
   t.match(await from("a", "two", no), /more\)\ndone/);
+  t.match(await from("b", "two", undefined), /was deployed from \/a\/shop.*\ndone/, "a script");
 });
