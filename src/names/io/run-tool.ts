@@ -6,8 +6,7 @@ const outputMaxBytes = 16 << 20;
 /** Runs one of the machine's tools for networks. Rejects with a part of a sentence that says why. */
 export function runTool(tool: string, args: readonly string[], input = ""): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const env = { PATH: `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin`, LC_ALL: "C" };
-  const options = { env, timeout: timeoutMs, maxBuffer: outputMaxBytes };
+  const options = { env: toolEnvironment(), timeout: timeoutMs, maxBuffer: outputMaxBytes };
   const child = execFile(tool, args, options, (error, stdout, stderr) => {
     if (error === null) resolve(stdout);
     else if (error.code === "ENOENT") reject(new Error(`${tool} is not installed`));
@@ -16,4 +15,9 @@ export function runTool(tool: string, args: readonly string[], input = ""): Prom
   // One that ends before it has read all says why by its status.
   child.stdin?.on("error", () => undefined).end(input);
   return promise;
+}
+
+/** In which those tools are found, and speak English. */
+export function toolEnvironment(): NodeJS.ProcessEnv {
+  return { PATH: `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin`, LC_ALL: "C" };
 }

@@ -11,9 +11,12 @@ import { install } from "./packages.ts";
 export const numbers = [1, 2, 3, 4, 5] as const;
 const requestsPerSecond = 300;
 
-/** It keeps connections open, as most servers do, and so the tunnels between machines are kept. */
+/**
+ * It keeps connections open, as most servers do, and so the tunnels between machines are kept. An
+ * answer takes so long that one is under way whenever a proxy is replaced.
+ */
 const server =
-  'require("http").createServer((q, a) => q.resume().on("end", () => a.end("ok"))).listen(80)';
+  'require("http").createServer((q, a) => q.resume().on("end", () => setTimeout(() => a.end("ok"), 20))).listen(80)';
 const manifest = {
   name: "shop",
   services: {
