@@ -11,17 +11,29 @@ export function hostPortTexts(
   const shared = asked
     .filter((port) => status?.phase === "running" && isHttpPort(port, node?.httpPort))
     .map(({ published: hostPort = 0, target, protocol }) => ({ hostPort, target, protocol }));
-  const texts = [...shared, ...(status?.hostPorts ?? [])].flatMap(
-    ({ hostPort, target, protocol }) => {
-      const text = `${hostPort}->${target}/${protocol}`;
-      const fitting = asked.filter(
-        (port) =>
-          port.target === target &&
-          port.protocol === protocol &&
-          (port.published ?? hostPort) === hostPort,
-      );
-      return fitting.length === 0 ? text : fitting.map(({ address }) => atAddress(address, text));
-    },
+  const texts = [...shared, ...(status?.hostPorts ?? [])].flatMap((bound) =>
+    addressesOf(bound, asked).map((address) =>
+      atAddress(address, `${bound.hostPort}->${bound.target}/${bound.protocol}`),
+    ),
   );
   return [...new Set(texts)];
+}
+
+/** As the template names them; undefined stands for all of the machine. */
+function addressesOf(
+  { hostPort, target, protocol, address }: TaskStatus["hostPorts"][number],
+  asked: TaskTemplate["hostPorts"],
+): readonly (string | undefined)[] {
+  const fitting = asked.filter(
+    (port) =>
+      port.target === target &&
+      port.protocol === protocol &&
+      (port.published ?? hostPort) === hostPort,
+  );
+  const addresses = fitting.map((port) => port.address);
+  if (fitting.length === 0) return [undefined];
+  if (fitting.every(({ published }) => published !== undefined)) return addresses;
+  // The engine has chosen the port, so its number does not say which of these it is.
+  if (addresses.includes(address)) return [address];
+  return addresses.includes(undefined) ? [undefined] : addresses;
 }

@@ -68,7 +68,11 @@ const statusSchema = z.object({
   containerId: z.string().max(128).optional(),
   endpoints: z.array(endpointSchema).max(maxPorts),
   network: networkSchema.optional(),
-  hostPorts: z.array(z.object({ target: port, hostPort: port, protocol })).max(maxPorts),
+  hostPorts: z
+    .array(
+      z.object({ target: port, hostPort: port, protocol, address: z.string().max(64).optional() }),
+    )
+    .max(maxPorts),
   exitCode: z.number().int().optional(),
   containers: z.array(containerSchema).max(maxContainers).optional(),
   message: z.string().max(2_000),

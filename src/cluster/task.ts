@@ -68,6 +68,8 @@ export type BoundHostPort = {
   readonly target: number;
   readonly hostPort: number;
   readonly protocol: "tcp" | "udp";
+  /** Where it is bound to one, and the target has other ports too. */
+  readonly address?: string | undefined;
 };
 
 /** Where a task is on its machine, and the ports on which it really listens. */

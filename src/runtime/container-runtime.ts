@@ -85,6 +85,8 @@ export type Container = {
     readonly target: number;
     readonly hostPort: number;
     readonly protocol: "tcp" | "udp";
+    /** Where it is bound to one, and the target has other ports too. */
+    readonly address?: string;
   }[];
   /** Its first process, while it runs and this daemon's /proc shows it. */
   readonly pid?: number;

@@ -33,7 +33,12 @@ const inspectionSchema = z.object({
   HostConfig: z.object({ NetworkMode: z.string().default(""), Runtime: z.string().default("") }),
   NetworkSettings: z.object({
     Networks: z.record(z.string(), z.object({ IPAddress: z.string().optional() })).nullish(),
-    Ports: z.record(z.string(), z.array(z.object({ HostPort: z.string() })).nullish()).nullish(),
+    Ports: z
+      .record(
+        z.string(),
+        z.array(z.object({ HostIp: z.string().optional(), HostPort: z.string() })).nullish(),
+      )
+      .nullish(),
   }),
 });
 
@@ -210,15 +215,18 @@ function addressOf({ HostConfig, NetworkSettings }: Inspection): string | undefi
 }
 
 function hostPortsOf({ NetworkSettings }: Inspection): Container["hostPorts"] {
-  const published: { target: number; hostPort: number; protocol: "tcp" | "udp" }[] = [];
+  const published: Container["hostPorts"][number][] = [];
   for (const [key, bindings] of Object.entries(NetworkSettings.Ports ?? {})) {
     const [target = "", protocol] = key.split("/");
     // IPv4 and IPv6 are two bindings of one port.
-    for (const hostPort of new Set((bindings ?? []).map((binding) => Number(binding.HostPort)))) {
+    const byPort = Map.groupBy(bindings ?? [], ({ HostPort }) => Number(HostPort));
+    for (const [hostPort, [{ HostIp: address = "" } = {}]] of byPort) {
+      const isTelling = byPort.size > 1 && !["", "0.0.0.0", "::"].includes(address);
       published.push({
         target: Number(target),
         hostPort,
         protocol: protocol === "udp" ? "udp" : "tcp",
+        ...(isTelling && { address }),
       });
     }
   }
