@@ -18,3 +18,13 @@ export function pathOf(command: Command): readonly string[] {
 export function optionOf(command: Command, flag: string): Option | undefined {
   return command.options.find(({ short, long }) => flag === short || flag === long);
 }
+
+/** A command line: what stands before the name of one of our commands, and the rest from there. */
+export function splitAtCommand(program: Command, argv: readonly string[]) {
+  const start = argv.findIndex(
+    (word, at) =>
+      subcommandOf(program, word) !== undefined && !optionOf(program, argv[at - 1] ?? "")?.required,
+  );
+  const end = start < 0 ? argv.length : start;
+  return { before: argv.slice(0, end), words: argv.slice(end) };
+}

@@ -2,6 +2,7 @@ import { type Command, CommanderError } from "commander";
 import { codeOf } from "../kernel/index.ts";
 import { givenBefore } from "./client-command.ts";
 import { commandAt, subcommandOf } from "./command-tree.ts";
+import { withComposeMeaning } from "./compose-meaning.ts";
 import { exitCode } from "./exit-code.ts";
 import { outputOf, type Shared } from "./process-session.ts";
 
@@ -13,7 +14,8 @@ const misread = /^-(?:namespace|purge)\b|\.(?:nomad|hcl)$/;
  * table changes the meaning of no command, and costs it no time.
  * @throws CommanderError with what is to be said, where the line is not run
  */
-export async function parseAndRun(program: Command, argv: readonly string[]): Promise<void> {
+export async function parseAndRun(program: Command, typed: readonly string[]): Promise<void> {
+  const argv = withComposeMeaning(program, typed);
   let hasBegun = false;
   program.hook("preAction", (_program, command) => {
     // `-o yaml` is a habit too.

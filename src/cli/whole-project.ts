@@ -54,13 +54,13 @@ export async function noteServiceAsImage(session: Session, image: string): Promi
   const query = { namespace: session.namespace };
   const services = await session.client.call("listServices", { query, signal: session.signal });
   const namesakes = services.filter(({ name }) => name === image);
-  const project = namesakes.length === 0 ? undefined : await session.project?.();
+  const inFile = await session.projectWith?.(image);
+  const project = inFile ?? (namesakes.length === 0 ? undefined : await session.project?.());
   const own = namesakes.find(({ namespace }) => namespace === project);
-  if (own === undefined) return noteNamesake(session, namesakes, image);
-  const isInFile = (await session.projectWith?.(image)) === project;
-  const instead = isInFile ? " For the service of the file, type once in the place of run." : "";
+  if (own === undefined && inFile === undefined) return noteNamesake(session, namesakes, image);
+  const instead = inFile ? " For the service of the file, type once in the place of run." : "";
   session.note(`notice: "${image}" is taken for an image, not for the service.${instead}\n`);
-  if (hasImage(own, image)) return;
+  if (own !== undefined && hasImage(own, image)) return;
   await confirm(session, { question: `Fetch and run an image that is called "${image}"?` });
 }
 

@@ -217,6 +217,10 @@ t.test("run asks a person before it takes a service for an image", async (t) => 
   );
   await t.resolves(noted("web:1", async () => ""));
   await t.resolves(noted("nginx:1", undefined));
+  const beforeUp = { projectWith: async () => "shop", ask: async () => "" };
+  await t.rejects(noteServiceAsImage(sessionWith({ listServices: [] }, beforeUp), "web"), {
+    code: "interrupted",
+  });
 });
 
 t.test("outside its project, run names a service that is called as the image", async (t) => {

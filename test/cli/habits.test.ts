@@ -12,6 +12,7 @@ import { translate } from "../../src/cli/habits/translate.ts";
 import { parseAndRun } from "../../src/cli/parse.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import { addDaemonCommand } from "../../src/daemon/command.ts";
+import { matchWhole } from "../match-whole.ts";
 import { serviceView } from "./views.ts";
 
 // An offer is fitted to what the cluster has. Here none answers, so it is the table's.
@@ -210,8 +211,30 @@ t.test("A Compose file may be named behind the command as well as before it", as
     t.match(expected, { options: { file: [/\.ya?ml$/] } }, early);
     t.strictSame(await outcome(late), expected, late);
   }
-  t.match(await outcome("run -f s.yml web"), /-f/, "there an image is named, not a service");
 });
+
+t.test(
+  "With a project named as for Compose, run and logs -n mean what they do there",
+  async (t) => {
+    for (const [typed, ours] of Object.entries({
+      "-f s.yml -p blue run --rm web sh": "-f s.yml -p blue once --rm web sh",
+      "run -f s.yml web sh": "-f s.yml once web sh",
+      "-p blue logs -n 5 web": "-p blue logs --tail 5 web",
+      "logs -n 5 -p blue": "logs --tail 5 -p blue",
+      "compose -p blue logs -n 5": "compose -p blue logs --tail 5",
+      "docker logs -n 5 web": "logs --tail 5 web",
+    })) {
+      const expected = await outcome(ours);
+      t.type(expected, "object", ours);
+      t.strictSame(await outcome(typed), expected, typed);
+    }
+    matchWhole(t, await outcome("-p run run web"), { words: ["run", "web"] });
+    matchWhole(t, await outcome("run web tail -f a.yml"), {
+      words: ["run", "web", "tail", "-f", "a.yml"],
+    });
+    t.match(await outcome("logs -n 5"), { options: { namespace: "5" } });
+  },
+);
 
 t.test("`job run` takes a Compose file where no job has that name", async (t) => {
   const calls = async (name: string, isJob: boolean) => {

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { commandAt, pathOf, subcommandOf } from "../command-tree.ts";
+import { commandAt, pathOf, splitAtCommand } from "../command-tree.ts";
 
 /** What may stand before one of our commands, and leave it its meaning. */
 const leading = /^(?:(?:docker[ -])?compose |-\S+ (?:[^-]\S* )?)*$/;
@@ -12,9 +12,8 @@ export function withFileFirst(
   program: Command,
   argv: readonly string[],
 ): readonly string[] | undefined {
-  const start = argv.findIndex((word) => subcommandOf(program, word) !== undefined);
-  const [before, words] = [argv.slice(0, start), argv.slice(start)];
-  if (start < 0 || !leading.test(before.map((word) => `${word} `).join(""))) return undefined;
+  const { before, words } = splitAtCommand(program, argv);
+  if (!leading.test(before.map((word) => `${word} `).join(""))) return undefined;
   const command = commandAt(program, words);
   const { commands, options } = command;
   if (commands.length > 0 || options.some(({ long }) => long === "--file")) return undefined;
@@ -30,5 +29,5 @@ export function withFileFirst(
 function endOfOwnFlags(command: Command, words: readonly string[]): number {
   const wanted = command.registeredArguments.map((argument) => argument.name());
   if (!wanted.some((name) => /COMMAND|FILE/.test(name))) return words.length;
-  return wanted[0]?.startsWith("SERVICE") ? pathOf(command).length + 1 : 0;
+  return wanted.at(-1) === "COMMAND" ? pathOf(command).length + 1 : 0;
 }
