@@ -83,6 +83,7 @@ export async function findService(session: Session, text: string): Promise<Servi
     if (own !== undefined) return own;
     const claimant = await claimantOf(session, name, first?.namespace);
     if (claimant !== undefined) throw notDeployed(name, claimant, found);
+    if (first !== undefined && others.length === 0) await noteStranger(session, first);
   }
   if (first === undefined) {
     const where = namespace === undefined ? "" : ` in namespace "${namespace}"`;
@@ -105,6 +106,15 @@ export async function claimantOf(
   besides?: string,
 ): Promise<string | undefined> {
   return session.ask && (await session.projectWith?.(service, besides));
+}
+
+/** What a person would be refused, a script is told. */
+async function noteStranger(session: Session, { namespace, name }: ServiceView): Promise<void> {
+  const project = session.ask ? undefined : await session.projectWith?.(name, namespace);
+  if (project === undefined) return;
+  session.note(
+    `notice: this is ${namespace}/${name}, not that of this folder's project ${project}, which is not deployed. --here keeps to the project.\n`,
+  );
 }
 
 /** Those of this name; else those that Swarm calls so, as `shop_web`; else the pods that have such a container. */

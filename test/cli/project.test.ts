@@ -101,8 +101,10 @@ t.test("what the folder's file names is sought in no other project", async (t) =
     t.match(await findService(at(folder), "db"), { namespace: "blog" });
   t.match(await findService(at("staging"), "blog/db"), { namespace: "blog" });
   t.equal(await objectInProject(at("staging"), "db.1"), "staging/db.1");
-  const script = { ...at("staging"), ask: undefined };
+  const notes: string[] = [];
+  const script = { ...at("staging"), ask: undefined, note: (text: string) => notes.push(text) };
   t.match(await findService(script, "db"), { namespace: "blog" }, "but for scripts");
+  t.match(notes.join(""), "this is blog/db, not that of this folder's project staging");
   t.equal(await objectInProject(script, "db.1"), "db.1");
 });
 
