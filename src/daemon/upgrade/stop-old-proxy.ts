@@ -15,7 +15,7 @@ const table = "inet skein_upgrade";
  * and their senders repeat them while it is held. By a shell, which cannot die with the daemon.
  */
 export async function stopBetweenRequests(pid: number, { settings }: Base): Promise<void> {
-  const nft = (command: string) => (settings.names === "off" ? [] : [`nft '${command}'`]);
+  const nft = (script: string) => (settings.names === "off" ? [] : [`nft '${script}'`]);
   const steps = [
     ...nft(`add rule ${table} requests tcp flags & psh == psh drop`),
     "sleep 0.2",
