@@ -10,7 +10,9 @@ const ended = new Set<CliError["code"]>(["interrupted", "unreachable"]);
 /** Follows the roll-outs of one change that concerns several namespaces. */
 export async function followNamespaces(session: Session, all: readonly Change[]): Promise<void> {
   const failures: unknown[] = [];
-  for (const [namespace, changes] of Map.groupBy(all, (change) => change.namespace)) {
+  const byNamespace = Map.groupBy(all, (change) => change.namespace);
+  for (const [namespace, changes] of byNamespace) {
+    if (byNamespace.size > 1) session.note(`namespace ${namespace}:\n`);
     const names = new Set(changes.map(({ name }) => name));
     try {
       await followRollout(session, names, { namespace, isUpdate: true, changes });

@@ -4,6 +4,8 @@ import type { Session } from "./session.ts";
 
 const maxReasons = 3;
 /** Of a task that is gone it does not matter when it would have been tried again. */
+/** A hook that fails makes its task unhealthy, and says so itself. */
+const ofHook = /^Its post_start hook /;
 const nextStep = / (?:Restart|Attempt) \d+, (?:at once|in [\d.]+ s)\.$/;
 
 /** Which failures belong to what is followed. */
@@ -57,7 +59,9 @@ async function whatFailed(
   );
   // The last words of each kind; a pause by hand needs no reason.
   const texts = failures.map(({ reason, message }) =>
-    reason === "Unhealthy" ? `The health check fails. ${message}` : message.replace(nextStep, ""),
+    reason === "Unhealthy" && !ofHook.test(message)
+      ? `The health check fails. ${message}`
+      : message.replace(nextStep, ""),
   );
   return [...new Set(texts.reverse())].slice(0, maxReasons);
 }

@@ -21,7 +21,7 @@ const memberTexts: Readonly<Record<MemberStatus, string>> = {
   alive: "answers again.",
   suspect: "does not answer; requests go to other replicas where there are any.",
   failed:
-    "does not answer for too long: it was given up; with a quorum, its tasks start elsewhere.",
+    "does not answer for too long: it was given up; with a quorum, its tasks start elsewhere unless it is back within their x-failover.",
   left: "has left: its daemon was stopped.",
 };
 

@@ -374,7 +374,10 @@ export class Section {
     if (type.kind === "choice" && isNotYet(type, words)) {
       const { diagnostics, prefix } = this.#options;
       const what = `\`${prefix}${key}: ${shortened(words)}\` is not supported yet`;
-      const hint = `only ${expected(type)} is`;
+      const inPod = words.startsWith("service:")
+        ? `, or this beside \`network_mode: ${shortened(words)}\``
+        : "";
+      const hint = `only ${expected(type)} is${inPod}`;
       if (type.isProtective) diagnostics.neverIgnored(tree.position, what, hint);
       else diagnostics.notYet(tree.position, what, hint);
       return;

@@ -1,4 +1,4 @@
-import { isImageName, isPinned, pinnedByContent } from "../../spec/index.ts";
+import { isImageName, isPinned, pinnedByContent, withoutPin } from "../../spec/index.ts";
 import { CliError } from "../cli-error.ts";
 import type { YesFlag } from "../confirm.ts";
 import { confirmHarm } from "../harm.ts";
@@ -59,6 +59,19 @@ export async function pushImage(
       .join(""),
   );
   requireAll(pushed.failures);
+  await warnOfOtherBuilds(session, name);
+}
+
+/** A service is held to one build: another of the same name is no help to it. */
+async function warnOfOtherBuilds({ client, signal, note }: Session, name: string): Promise<void> {
+  const { images, failures } = await client.call("listImages", { signal });
+  const waiting = images
+    .filter(({ image, copies }) => withoutPin(image) === withoutPin(name) && copies.length === 0)
+    .flatMap(({ services }) => services);
+  if (waiting.length === 0 || failures.length > 0) return;
+  note(
+    `warning: that is no help to ${waiting.join(", ")}: no machine has the build of ${withoutPin(name)} that was deployed. Push that one from where it is, or deploy again to run this one.\n`,
+  );
 }
 
 /** `skein image prune`: what the hourly clean-up would remove in the end. */

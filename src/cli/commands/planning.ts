@@ -96,9 +96,12 @@ function taskText(
   nowMs: number,
 ): string {
   const own = events.filter(({ objectId, reason }) => objectId === task.id && !told.has(reason));
+  const state = task.hasStopped
+    ? `Stopped on ${task.node}`
+    : `${task.phase} on ${task.node} for ${age(task.createdAt, nowMs)}`;
   const decided = task.createdAtIndex === null ? "" : `, log index ${task.createdAtIndex}`;
   const lines = [
-    `${task.name}  ${task.phase} on ${task.node} for ${age(task.createdAt, nowMs)}  (revision ${task.revision}${decided})`,
+    `${task.name}  ${state}  (revision ${task.revision}${decided})`,
     `  started   ${task.reason}`,
     ...(task.placement === "" ? [] : [`  there     ${task.placement}`]),
     ...restartLines(task),

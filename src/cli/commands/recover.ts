@@ -58,7 +58,7 @@ function describe({ nodes, commitIndex, volumes }: RecoveryView): string {
   goes    ${names(gone)}: their membership ends, their tasks start elsewhere
 ${data.join("")}${answering.length === 0 ? keyLoss : ""}
 May be lost: whatever was agreed after entry ${last} of the log without ${names(staying)}.
-${open > 0 ? `The last ${open === 1 ? "entry" : `${open} entries`} of this log may never have been agreed; they will count as agreed.\n` : ""}
+${open > 0 ? `The last ${open === 1 ? "entry" : `${open} entries`} of this log may never have been agreed; ${open === 1 ? "it" : "they"} will count as agreed.\n` : ""}
 If a machine of ${names(gone)} can still come back with its disk, start it instead: then nothing is lost.
 Whichever comes back later is told to rejoin as a new member.
 `;

@@ -27,6 +27,7 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
   const told = new Set(attention?.map(({ object }) => object));
   // What is left is on its way. An older daemon has only these, and warnings.
   const unsettled = view.unsettled.filter(({ service }) => !told.has(`service/${service}`));
+  const below = view.unsettled.length - unsettled.length;
   const warnings = attention === undefined ? view.warnings : [];
   const isShort = attention?.some(({ reason }) => reason === "no_place");
   const placeless = isShort ? ", not counting those that have no place" : "";
@@ -39,6 +40,7 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
     ["nodes", nodesText(view)],
     ["services", servicesText(view)],
     ...unsettled.flatMap(unsettledRows),
+    ...(unsettled.length > 0 && below > 0 ? [["", `and ${below} more, told below`] as const] : []),
     ...transfers.map((transfer) => ["fetching", transferText(transfer)] as const),
     ["tasks", `${view.tasks.running} of ${view.tasks.desired} running${placeless}`],
     ...certificateRows(view, nowMs),

@@ -36,7 +36,11 @@ export const liveNames: Readonly<Record<string, Names>> = {
   NODE: async ({ client, signal }) => namesOf(await client.call("listNodes", { signal })),
   LIST: async () => ["tasks", "services", "nodes", "routes"],
   VOLUME: async ({ client, signal }) =>
-    namesOf((await client.call("listVolumes", { signal })).volumes),
+    namesOf(
+      (await client.call("listVolumes", { signal })).volumes.filter(
+        ({ isOwn, services }) => isOwn || services.length > 0,
+      ),
+    ),
   NAMESPACE: namespaces,
   NS: namespaces,
   "--namespace": namespaces,

@@ -13,7 +13,7 @@ import {
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 import { buildCall } from "./build-call.ts";
-import { findLocalImage, readDocker, runDocker } from "./docker-command.ts";
+import { findLocalImage, readDocker, remedyFor, runDocker } from "./docker-command.ts";
 
 /** Of a quiet build that has failed. */
 const maxKeptOutput = 16_384;
@@ -54,14 +54,17 @@ export class Builder {
     let kept = "";
     const say = (output: string) => {
       const plain = stripVTControlCharacters(output).replace(/\r+\n?/g, "\n");
-      if (isQuiet) kept = (kept + plain).slice(-maxKeptOutput);
-      else session.note(plain);
+      kept = (kept + plain).slice(-maxKeptOutput);
+      if (!isQuiet) session.note(plain);
     };
     say(`${service}: building ${image}\n`);
     const built = (await runDocker(session, call, say)) && (await findLocalImage(session, image));
     if (built) return built;
-    session.note(kept);
-    throw new CliError("failed", `The build of ${service} has failed, as \`docker\` says above.`);
+    if (isQuiet) session.note(kept);
+    throw new CliError(
+      "failed",
+      `The build of ${service} has failed, as \`docker\` says above.${remedyFor(kept)}`,
+    );
   }
 
   async #platformOf({ service, keys: { platforms } }: BuildSpec): Promise<string | undefined> {

@@ -51,8 +51,15 @@ export async function readDocker<Result>(
   if (isGood) return await result;
   // Without a word it has ended because its reader has.
   if (complaint === "") await result;
-  const remedy = /permission denied while trying to connect/i.test(complaint) ? toBeLetIn : "";
-  throw new CliError("failed", `docker ${args.join(" ")}: ${complaint.trim()}${remedy}`);
+  throw new CliError(
+    "failed",
+    `docker ${args.join(" ")}: ${complaint.trim()}${remedyFor(complaint)}`,
+  );
+}
+
+/** A line to add to what `docker` has said; empty where none is known. */
+export function remedyFor(complaint: string): string {
+  return /permission denied while trying to connect/i.test(complaint) ? toBeLetIn : "";
 }
 
 /** Whether it succeeds; all that it prints goes to `say`. */

@@ -8,6 +8,6 @@ export function diskWarnings(
   if (slowWriteMs === undefined) return [];
   const electionSeconds = (electionMsOf(timing) / 1_000).toFixed(1);
   return [
-    `a write to the replicated log in ${directory} took ${slowWriteMs} ms on this node, and a leader is replaced after ${electionSeconds} s of silence: use a faster disk, or start all daemons with a slower --timing`,
+    `a write to the replicated log in ${directory} took ${slowWriteMs} ms, and a leader is replaced after ${electionSeconds} s of silence: use a faster disk, or start all daemons with a slower --timing`,
   ];
 }

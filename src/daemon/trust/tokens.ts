@@ -77,6 +77,8 @@ export function apiRefusal(
     isSecretOf(of, hashSecret(secret)) ||
     (isForMetrics && isProof(of, secret, forMetrics)) ||
     isProof(of, secret, self);
+  if (token !== undefined && !isForMetrics && isProof(token, secret, forMetrics))
+    return `The token is good for /metrics only. ${adminRemedy}`;
   if (token === undefined || !isHolder(token)) {
     return `The token is not known to this cluster, or was revoked. ${adminRemedy}`;
   }
