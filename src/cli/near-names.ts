@@ -5,6 +5,7 @@ import { nearest, slips } from "../spec/nearest.ts";
 import { CliError } from "./cli-error.ts";
 import { namesOf } from "./companions.ts";
 import { otherNameText } from "./other-name.ts";
+import type { Shared } from "./process-session.ts";
 import type { Session } from "./session.ts";
 import { aboutTask, takesTasks } from "./task-for-service.ts";
 
@@ -50,6 +51,7 @@ const listers: Readonly<Record<string, readonly Lister[]>> = {
   NODE: [nodes],
   NAMESPACE: [namespaces],
   NS: [namespaces],
+  "-n": [namespaces],
   VOLUME: [volumes],
   IMAGE: [images],
   HOST: [hosts],
@@ -72,7 +74,7 @@ export async function withNearNames(
   const message = messageOf(error);
   if (/did you mean/i.test(message)) return error;
   const said = new Set(message.split(/[\s"/,]+|[.:](?:\s|$)/));
-  const typed = [{ kind: "NAMESPACE", text: session.namespace ?? "" }, ...typedNames(command)];
+  const typed = [{ kind: "-n", text: typedNamespace(session, command) }, ...typedNames(command)];
   const isBlamed = ({ text }: Typed) =>
     [...text.split("/"), text.replace(/\.[^.]*$/, "")].some(
       (part) => part !== "" && said.has(part),
@@ -97,8 +99,10 @@ export async function withNearNames(
 
 /** For a list that is empty, which is no error. */
 export async function noteNearNamespaces(session: Session, text: string): Promise<void> {
-  const near = await nearTo(session, [{ kind: "NAMESPACE", text }]);
-  const next = didYouMean(near) ?? (await otherName(session)) ?? "See: skein ns ls";
+  const next =
+    (await otherName(session)) ??
+    didYouMean(await nearTo(session, [{ kind: "-n", text }])) ??
+    "See: skein ns ls";
   session.note(`There is nothing in namespace "${text}". ${next}\n`);
 }
 
@@ -109,6 +113,12 @@ function didYouMean(near: readonly string[]): string | undefined {
 function otherName(session: Session): Promise<string | undefined> {
   const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
   return otherNameText({ ...session, signal }).catch(() => undefined);
+}
+
+/** Empty where it comes from a folder or a file: that is no slip of the fingers. */
+function typedNamespace({ namespace = "" }: Session, command: Command): string {
+  const given = command.optsWithGlobals<Shared>();
+  return given.namespace === undefined && (given.here || given.file) ? "" : namespace;
 }
 
 function typedNames(command: Command): readonly Typed[] {
@@ -144,7 +154,7 @@ async function nearTo(session: Session, typed: readonly Typed[]): Promise<readon
         ? name.endsWith(`/${text}`)
         : name === `${session.namespace}/${text}`);
     const near = known.some(isIt) ? [] : nearNames(text, known);
-    if (near.length > 0) return near;
+    if (near.length > 0) return kind === "-n" ? near.map((name) => `-n ${name}`) : near;
   }
   return [];
 }

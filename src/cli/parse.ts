@@ -22,8 +22,8 @@ export async function parseAndRun(program: Command, typed: readonly string[]): P
     outputOf({ ...givenBefore(command), ...command.opts<Shared>() });
     hasBegun = true;
   });
-  const withFileFirst = async () =>
-    (await import("./habits/late-file.ts")).withFileFirst(program, argv);
+  const withProjectFirst = async () =>
+    (await import("./habits/late-project.ts")).withProjectFirst(program, argv);
   if (mayBeOurs(program, argv)) {
     try {
       await program.parseAsync(argv, { from: "user" });
@@ -32,11 +32,11 @@ export async function parseAndRun(program: Command, typed: readonly string[]): P
       if (hasPrinted(error)) throw error;
       // A file may have been taken for the name of a service or a job.
       const isMisread =
-        codeOf(error) === "not_found" && (isJobFile(argv) || (await withFileFirst()));
+        codeOf(error) === "not_found" && (isJobFile(argv) || (await withProjectFirst()));
       if (hasBegun && !isMisread) throw error;
     }
   }
-  const inOrder = await withFileFirst();
+  const inOrder = await withProjectFirst();
   if (inOrder !== undefined) return await parseAndRun(program, inOrder);
   const { translate } = await import("./habits/translate.ts");
   const meant = translate(program, argv);

@@ -28,7 +28,7 @@ export const ofContainers = [
   near(
     "port SERVICE [PORT]",
     "ps SERVICE",
-    "A published port answers on every machine, unless it is in mode `host` or on one address.",
+    "A published port answers on every machine, unless it is in mode `host`, on one address, or has no number outside.",
   ),
   none(
     "kill -s|--signal=SIGNAL SERVICE",
