@@ -3,7 +3,7 @@ import t from "tap";
 import { remove, removeNodes } from "../../src/cli/commands/change.ts";
 import { down } from "../../src/cli/commands/down.ts";
 import { pruneImages } from "../../src/cli/commands/image.ts";
-import { removeNamespace } from "../../src/cli/commands/namespace.ts";
+import { removeNamespace, showRemoved } from "../../src/cli/commands/namespace.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
 import { up } from "../../src/cli/commands/up.ts";
 import { removeValues } from "../../src/cli/commands/values.ts";
@@ -11,6 +11,7 @@ import { listVolumes, pruneVolumes, removeVolumes } from "../../src/cli/commands
 import { copyVolume, importVolume } from "../../src/cli/commands/volume-files.ts";
 import { confirm } from "../../src/cli/confirm.ts";
 import { Deployments } from "../../src/cli/deployments.ts";
+import { wayOut } from "../../src/cli/drain-way-out.ts";
 import { otherNameText } from "../../src/cli/other-name.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { CodedError, messageOf } from "../../src/kernel/index.ts";
@@ -165,6 +166,41 @@ t.test("a project of which nothing runs is told under which name its folder does
   t.match(await told("mon", "blog"), /add -n mon$/);
   t.equal(await told("blog"), undefined, "not what has gone since");
   t.equal(await told("mon", "shop"), undefined, "nor where the project itself runs");
+});
+
+t.test("a stuck drain offers a machine only where the volume and its service can go", async (t) => {
+  const told = (constraints: readonly object[]) => {
+    const service = serviceView();
+    const spec = { ...service.spec, placement: { ...service.spec.placement, constraints } };
+    const volumes = [
+      { name: "shop_data", node: "n1", status: "used", services: ["shop/web"] },
+      { name: "shop_data", node: "alpha", status: "left", services: [] },
+    ];
+    const listNodes = ["alpha", "alpha2"].map((name) =>
+      nodeDetail({ name, eligibility: "active" }),
+    );
+    const session = sessionWith(
+      {},
+      { listNodes, listServices: [{ ...service, spec }], listVolumes: { volumes } },
+    );
+    return wayOut(session, nodeDetail({ pending: ["the data of volume shop_data is on n1"] }));
+  };
+  t.match(await told([]), /copy shop_data --to alpha2\n$/, "not one that has a copy");
+  const pinned = { key: "node.hostname", operator: "==", value: "n1" };
+  t.match(await told([pinned]), /shop\/web has placement constraints.* --to NODE\n$/);
+});
+
+t.test("only data that a machine has is said to be kept", async (t) => {
+  const volumes = ["shop_data", "never_made"].map((volume) => ({ volume, nodes: ["n2"] }));
+  const told = async (more: object) => {
+    const printed: string[] = [];
+    const session = sessionWith({ print: (text) => printed.push(text) }, more);
+    await showRemoved(session, [{ index: 1, removed: [], volumes, unnamedVolumesOn: [] }]);
+    return printed.join("");
+  };
+  t.equal(await told({}), "kept the data of volume shop_data on n1\n");
+  const silent = { listVolumes: { volumes: [], unanswered: [{ node: "n2" }] } };
+  t.match(await told(silent), "never_made on n2", "unless one does not answer");
 });
 
 t.test("the gravest questions take a word, and refuse a script", async (t) => {

@@ -225,7 +225,7 @@ export async function remove(
       signal: session.signal,
     });
     await waitUntilGone(session, { namespace, service: name });
-    showRemoved(session, [done]);
+    await showRemoved(session, [done]);
   });
   await warnOfSilentNodes(session, found);
 }

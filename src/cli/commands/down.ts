@@ -6,6 +6,7 @@ import type { YesFlag } from "../confirm.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { orphansAmong } from "../orphans.ts";
+import { otherNameText } from "../other-name.ts";
 import { checkClusterOfProject } from "../project.ts";
 import type { Session } from "../session.ts";
 import { type Stopped, warnOfSilentNodes } from "../silent-nodes.ts";
@@ -77,10 +78,10 @@ export async function down(
       : [await emptyNamespace(session, whole, flags)];
   await deleteVolumes(session, volumes);
   const left = answers.map((answer) => without(volumes, answer));
-  showRemoved(session, left);
+  await showRemoved(session, left);
   if (options.volumes && left.some((answer) => answer.volumes.length > 0)) {
     session.note(
-      "-v leaves external volumes, and what was written into a folder that came with the file. See: skein volume ls\n",
+      "-v leaves external volumes, and the copies of folders that came with the file, as they may have been written to. See: skein volume ls\n",
     );
   }
   await warnOfSilentNodes(session, there);
@@ -91,10 +92,11 @@ async function isEmpty({ client, signal }: Session, namespace: string): Promise<
 }
 
 async function showNothing(session: Session, sought: readonly Stopped[]): Promise<void> {
+  const next = (await otherNameText(session).catch(() => undefined)) ?? "For others: skein ls";
   session.note(
-    `nothing of it is deployed in ${sought[0]?.namespace ?? "its namespace"}. For others: skein ls\n`,
+    `nothing of it is deployed in ${sought[0]?.namespace ?? "its namespace"}. ${next}\n`,
   );
-  showRemoved(session, []);
+  await showRemoved(session, []);
   await warnOfSilentNodes(session, sought);
 }
 

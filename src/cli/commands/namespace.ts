@@ -115,7 +115,7 @@ export async function removeNamespace(
     });
     return services.map(serviceLoss);
   });
-  showRemoved(session, [await emptyNamespace(session, namespace, flags)]);
+  await showRemoved(session, [await emptyNamespace(session, namespace, flags)]);
   await warnOfSilentNodes(session, [{ namespace }]);
 }
 
@@ -134,7 +134,7 @@ export async function emptyNamespace(
 }
 
 /** What is gone, and what data was left where it is. */
-export function showRemoved(session: Session, answers: readonly Removed[]): void {
+export async function showRemoved(session: Session, answers: readonly Removed[]): Promise<void> {
   const removed = answers.flatMap((each) => each.removed).sort();
   const volumes = answers.flatMap((each) => each.volumes);
   const unnamedOn = new Set(answers.flatMap((each) => each.unnamedVolumesOn));
@@ -148,8 +148,23 @@ export function showRemoved(session: Session, answers: readonly Removed[]): void
     return;
   }
   session.print(removed.map((key) => `removed ${key}\n`).join(""));
-  for (const { volume, nodes } of volumes) {
+  for (const { volume, nodes } of await asFound(session, volumes)) {
     const where = nodes.length === 0 ? "" : ` on ${nodes.join(", ")}`;
     session.print(`kept the data of volume ${volume}${where}\n`);
   }
+}
+
+/** The cluster says where data may lie. Whether a volume was ever made, only the machines know. */
+async function asFound(
+  { client, signal }: Session,
+  kept: Removed["volumes"],
+): Promise<Removed["volumes"]> {
+  if (kept.length === 0) return kept;
+  const list = await client.call("listVolumes", { signal }).catch(() => undefined);
+  if (list === undefined || list.unanswered.length > 0) return kept;
+  const copies = Map.groupBy(list.volumes, ({ name }) => name);
+  return kept.flatMap(({ volume }) => {
+    const nodes = copies.get(volume)?.map(({ node }) => node);
+    return nodes === undefined ? [] : { volume, nodes: nodes.sort() };
+  });
 }

@@ -1,9 +1,9 @@
 import type { NodeDetail } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import { CliError } from "../cli-error.ts";
+import { wayOut } from "../drain-way-out.ts";
 import { parseDurationMs } from "../duration.ts";
 import { recentEvents, recentText } from "../recent-events.ts";
-import { saveCommand } from "../save-volume.ts";
 import { type Session, show } from "../session.ts";
 import { age, bytes, cores, type Facts, factsText, table } from "../table.ts";
 
@@ -146,6 +146,7 @@ async function followDrain(
   const startedAt = session.now();
   let progressedAt = startedAt;
   let shown = "";
+  let explained = "";
   for (;;) {
     const node = await lookAt(session, name);
     if (node.taskList.length === 0) return node;
@@ -167,6 +168,10 @@ async function followDrain(
     const isStuck = node.pending.length > 0 && !isStopping;
     if (isStuck && session.now() - progressedAt > patienceMs) {
       throw new StuckDrain(node, await wayOut(session, node));
+    }
+    if (!isStopping && explained !== shown && session.now() - progressedAt > patienceMs) {
+      session.note(waitingText(node));
+      explained = shown;
     }
     if (limitMs !== undefined && session.now() - startedAt > limitMs) {
       throw new CliError(
@@ -194,36 +199,6 @@ export class StuckDrain extends CliError {
   }
 }
 
-/** No room helps a task whose data lies here. */
-async function wayOut(session: Session, { pending }: NodeDetail): Promise<string> {
-  const { client, signal } = session;
-  const held = pending.map((reason) => /the data of volume (\S+) is on /.exec(reason)?.[1]);
-  const volumes = [...new Set(held.filter((each) => each !== undefined))];
-  if (volumes.length === 0) return "It moves when there is room. ";
-  const left = await client.call("listVolumes", { signal }).then(
-    (list) =>
-      list.volumes.filter(({ name, status }) => status === "left" && volumes.includes(name)),
-    () => [],
-  );
-  const leftOn = (machine: string) => left.filter(({ node }) => node === machine);
-  // First a machine on which no copy would have to go.
-  const [target] = (await client.call("listNodes", { signal }))
-    .filter(({ status, eligibility }) => status === "ready" && eligibility === "active")
-    .sort((a, b) => leftOn(a.name).length - leftOn(b.name).length || a.tasks - b.tasks)
-    .map(({ name }) => name);
-  const copyOf = (volume: string, target: string) =>
-    leftOn(target).some(({ name }) => name === volume)
-      ? `${target} has another copy, perhaps with newer data. To save that one: ${saveCommand(session, volume, target)}\n` +
-        `To delete it, and move this one there: skein volume copy ${volume} --to ${target} --replace\n`
-      : `To move it: skein volume copy ${volume} --to ${target}\n`;
-  const copies =
-    target === undefined
-      ? ["No other machine could take that now.\n"]
-      : volumes.map((volume) => copyOf(volume, target));
-  const rest = held.includes(undefined) ? "The others move when there is room. " : "";
-  return `A task stays where the data of its volume is.\n${copies.join("")}${rest}`;
-}
-
 async function lookAt(session: Session, name: string): Promise<NodeDetail> {
   const { client, signal } = session;
   try {
@@ -236,6 +211,13 @@ async function lookAt(session: Session, name: string): Promise<NodeDetail> {
     }
     throw error;
   }
+}
+
+/** Where nothing lacks a place, tasks wait for others that do not serve yet, as in a slow update. */
+function waitingText({ taskList }: NodeDetail): string {
+  const namespaces = new Set(taskList.map(({ namespace }) => namespace));
+  const lines = [...namespaces].slice(0, 5).map((name) => `To see those: skein ps -n ${name}\n`);
+  return `A task stays until its successor serves, which an update may hold up.\n${lines.join("")}`;
 }
 
 function progressOf({ name, taskList }: NodeDetail): string {
