@@ -62,7 +62,8 @@ function describeRun(run: Run, { portAddresses }: Machines): string {
     return `${what}${address ? ` on ${address}` : ""} of the nodes that run it`;
   if (address === undefined) return `${what} of every node`;
   const holders = portAddresses?.[address]?.join(", ") || "the nodes that have it";
-  return `${what} on ${address} of ${isLoopback(address) ? "every node" : holders}`;
+  const isEverywhere = isLoopback(address) && portAddresses?.[address]?.length !== 0;
+  return `${what} on ${address} of ${isEverywhere ? "every node" : holders}`;
 }
 
 function urlsOf({ endpoints }: Served): readonly string[] {

@@ -3,7 +3,7 @@ import { namespaceProblem } from "../cluster/names.ts";
 import { CliError } from "./cli-error.ts";
 import { companionCalled, namesOf } from "./companions.ts";
 import { withKind } from "./kinds.ts";
-import { findService, type Session } from "./session.ts";
+import { findService, type Session, servicesCalled } from "./session.ts";
 
 /** A service, and what a text says of its tasks and containers. */
 export type Named = {
@@ -40,7 +40,8 @@ export async function tasksOf(
     const first =
       (await firstInReach(session, running)) ?? (orEnded ? newestAtRest(tasks) : undefined);
     if (first !== undefined) return [first, ...running.filter((task) => task !== first)];
-    throw new CliError("not_found", `No task of ${service.name} runs. ${see}`);
+    const why = service.isAsleep ? "It is asleep, and the next request wakes it." : see;
+    throw new CliError("not_found", `No task of ${service.name} runs. ${why}`);
   }
   const isAsked = ({ id, name, slot }: TaskView) => [id, name, String(slot)].includes(asked);
   // What is asked for by name is found though it does not run: to say so is better.
@@ -117,19 +118,14 @@ export async function splitTaskName(
   const inNamespace = withSlot(second, names);
   if (names.has(inNamespace.service))
     return { ...inNamespace, service: `${first}/${inNamespace.service}` };
-  return (await beginsWithKind(session, text))
-    ? await splitTaskName(session, second)
-    : { service: first, task: second };
-}
-
-/** As `deploy/web` does, unless a service is called `deploy`. */
-async function beginsWithKind(
-  { client, namespace, signal }: Session,
-  text: string,
-): Promise<boolean> {
-  if (!withKind.test(text)) return false;
-  const services = await client.call("listServices", { query: { namespace }, signal });
-  return !services.some(({ name }) => text.startsWith(`${name}/`));
+  const query = { namespace: session.namespace };
+  const inReach = await session.client.call("listServices", { query, signal: session.signal });
+  if (servicesCalled(inReach, first).length > 0) return { service: first, task: second };
+  if (withKind.test(text)) return await splitTaskName(session, second);
+  // There is no such thing either way. It is missed as what it most likely is.
+  return /^\d+$/.test(second)
+    ? { service: first, task: second }
+    : { ...inNamespace, service: `${first}/${inNamespace.service}` };
 }
 
 /** `web.3`; but a service may have dots in its own name. */

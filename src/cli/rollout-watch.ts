@@ -224,7 +224,9 @@ function progressOf(service: ServiceView): string {
   const { desired, running, updated, standby, completed, stopping, job } = service;
   if (job !== null) return jobProgress(job, running);
   const old = running - updated;
-  const parts = [service.isAsleep ? "asleep" : `${updated}/${desired} running`];
+  const parts = [
+    service.isAsleep ? "asleep until the next request" : `${updated}/${desired} running`,
+  ];
   if (completed > 0) parts.push(`${completed} completed`);
   if (standby > 0) parts.push(`${standby} standing by`);
   if (old > 0) parts.push(`${old} of the old version`);

@@ -137,7 +137,7 @@ function hasNeverRun({ status, exitCode, restarts }: TaskView): boolean {
   return status === "failed" && exitCode === null && restarts === 0;
 }
 
-/** How long a new task may take until it counts. */
+/** How long a new task may take until it counts. One that is to listen has the time of a check. */
 function provingMs({ spec }: ServiceView, waiting: readonly TaskView[]): number {
   const isChecked = waiting.some(({ health }) => health !== "none");
   const healthCheck = spec.template.healthCheck ?? (isChecked ? usualImageCheck : undefined);

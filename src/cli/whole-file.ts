@@ -1,6 +1,6 @@
 import { createWriteStream, existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
@@ -21,6 +21,11 @@ export async function saveArchive(
   }
   const path = resolve(session.workingDirectory, file);
   if (existsSync(path)) throw new CliError("conflict", `${file} exists already. Name a new file.`);
+  if (!existsSync(dirname(path)))
+    throw new CliError(
+      "usage",
+      `There is no directory ${dirname(path)} for ${file}. Make it first.`,
+    );
   const part = `${path}.${process.pid}.part`;
   try {
     await pipeline(

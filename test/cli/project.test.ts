@@ -108,6 +108,11 @@ t.test("what the folder's file names is sought in no other project", async (t) =
   t.equal(await objectInProject(script, "db.1"), "db.1");
 });
 
+t.test("what is missing behind a namespace is missed there", async (t) => {
+  await t.rejects(findNamed(inShop, "blog/dbx"), { message: /"dbx" in namespace "blog"/ });
+  await t.rejects(findNamed(inShop, "wbe/2"), { message: /no service "wbe"/ });
+});
+
 t.test("a service is found by the name that Swarm gives it", async (t) => {
   t.match(await findService(inShop, "blog_web"), { namespace: "blog", name: "web" });
   t.match(await findNamed(inShop, "blog_web.2"), { service: { namespace: "blog" }, task: "web.2" });

@@ -50,7 +50,7 @@ function reportOf({ converted, left }: Conversion): readonly string[] {
     ]),
     ...left.map(({ service, what, why }) => `not converted: ${service}: ${what}: ${why}`),
     converted.length === 0
-      ? "Nothing was converted."
+      ? "Nothing was converted. The labels of a service that has `x-ingress` already are not read."
       : "Until a host has its certificate, its routes answer in plain HTTP. Traefik's own configuration files were not read: what they demand of all requests does not hold here.",
   ];
 }
