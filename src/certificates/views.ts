@@ -56,7 +56,7 @@ function problemOf(state: ClusterState, wish: Wish, nowMs: number): CertificateV
   if (wish.secrets.length === 0 || certificate?.source !== wish.source) return undefined;
   if (certificate.untilMs - nowMs > 30 * dayMs) return undefined;
   return {
-    cause: `An own certificate is not renewed by the cluster, and this one lasts until ${timeText(certificate.untilMs).slice(0, 10)}.`,
+    cause: "An own certificate is not renewed by the cluster.",
     remedy: `Of its successor, store ${toStore(wish.secrets)}`,
   };
 }

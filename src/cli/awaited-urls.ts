@@ -59,8 +59,9 @@ function isPending({ certificate }: RouteView): boolean {
 }
 
 function warningsOf(route: RouteView): readonly string[] {
-  const { host, certificate: { problem } = {} } = route;
+  const { host, certificate: { problem, endsAt } = {} } = route;
+  const until = endsAt === undefined ? "" : `, good until ${endsAt.slice(0, 10)}`;
   if (problem !== undefined)
-    return [`the certificate of ${host}: ${problem.cause} ${problem.remedy}`];
+    return [`the certificate of ${host}${until}: ${problem.cause} ${problem.remedy}`];
   return isPending(route) ? [`${host} has no certificate yet. See: skein route ls`] : [];
 }

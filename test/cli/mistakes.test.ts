@@ -169,12 +169,12 @@ t.test("a project of which nothing runs is told under which name its folder does
 });
 
 t.test("a stuck drain offers a machine only where the volume and its service can go", async (t) => {
-  const told = (constraints: readonly object[]) => {
+  const told = (constraints: readonly object[], status = "left") => {
     const service = serviceView();
     const spec = { ...service.spec, placement: { ...service.spec.placement, constraints } };
     const volumes = [
       { name: "shop_data", node: "n1", status: "used", services: ["shop/web"] },
-      { name: "shop_data", node: "alpha", status: "left", services: [] },
+      { name: "shop_data", node: "alpha", status, services: [] },
     ];
     const listNodes = ["alpha", "alpha2"].map((name) =>
       nodeDetail({ name, eligibility: "active" }),
@@ -185,9 +185,14 @@ t.test("a stuck drain offers a machine only where the volume and its service can
     );
     return wayOut(session, nodeDetail({ pending: ["the data of volume shop_data is on n1"] }));
   };
-  t.match(await told([]), /copy shop_data --to alpha2\n$/, "not one that has a copy");
+  t.match(await told([]), /copy shop_data --to alpha2 --from n1\n$/, "not one that has a copy");
+  t.match(
+    await told([], "kept"),
+    /copy shop_data --to alpha2 --from n1\n$/,
+    "nor another replica's",
+  );
   const pinned = { key: "node.hostname", operator: "==", value: "n1" };
-  t.match(await told([pinned]), /shop\/web has placement constraints.* --to NODE\n$/);
+  t.match(await told([pinned]), /shop\/web has placement constraints.* --to NODE --from n1\n$/);
 });
 
 t.test("only data that a machine has is said to be kept", async (t) => {

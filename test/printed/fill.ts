@@ -24,6 +24,7 @@ const holes: readonly Filling[] = [
   [/^(?:old|services|shown)\.join/, "shop/web shop/db", /nameless\.ts|left-over\.ts/],
   [/(?:^|\.)node$/, "n2"],
   [/^target$/, "n3", /^skein volume copy /],
+  [/^from$/, "n2", /^skein volume copy /],
   [/^(?:target|source\.node|to\.name)$/, "n2", /^skein volume (?:export|import) /],
   [/^target$/, "shop", /^skein up -n /],
   [/^(?:file|ofSource|ofTarget)$/, "shop_data.tgz", /^skein volume (?:export|import) /],

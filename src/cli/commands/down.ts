@@ -78,8 +78,8 @@ export async function down(
       : [await emptyNamespace(session, whole, flags)];
   await deleteVolumes(session, volumes);
   const left = answers.map((answer) => without(volumes, answer));
-  await showRemoved(session, left);
-  if (options.volumes && left.some((answer) => answer.volumes.length > 0)) {
+  const kept = await showRemoved(session, left);
+  if (options.volumes && kept > 0) {
     session.note(
       "-v leaves external volumes, and the copies of folders that came with the file, as they may have been written to. See: skein volume ls\n",
     );

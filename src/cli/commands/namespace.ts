@@ -133,8 +133,8 @@ export async function emptyNamespace(
   return done;
 }
 
-/** What is gone, and what data was left where it is. */
-export async function showRemoved(session: Session, answers: readonly Removed[]): Promise<void> {
+/** What is gone, and what data was left where it is. Resolves with the number of those volumes. */
+export async function showRemoved(session: Session, answers: readonly Removed[]): Promise<number> {
   const removed = answers.flatMap((each) => each.removed).sort();
   const volumes = answers.flatMap((each) => each.volumes);
   const unnamedOn = new Set(answers.flatMap((each) => each.unnamedVolumesOn));
@@ -145,13 +145,15 @@ export async function showRemoved(session: Session, answers: readonly Removed[])
   }
   if (session.output === "json") {
     session.print(`${JSON.stringify({ removed, volumes })}\n`);
-    return;
+    return volumes.length;
   }
   session.print(removed.map((key) => `removed ${key}\n`).join(""));
-  for (const { volume, nodes } of await asFound(session, volumes)) {
+  const found = await asFound(session, volumes);
+  for (const { volume, nodes } of found) {
     const where = nodes.length === 0 ? "" : ` on ${nodes.join(", ")}`;
     session.print(`kept the data of volume ${volume}${where}\n`);
   }
+  return found.length;
 }
 
 /** The cluster says where data may lie. Whether a volume was ever made, only the machines know. */

@@ -189,7 +189,11 @@ export class StuckDrain extends CliError {
   readonly reasons: string;
 
   constructor({ name, taskList, pending }: NodeDetail, wayOut: string) {
-    const lines = pending.map((reason) => `\n  ${reason}`).join("");
+    const isNamed = (key: string) => pending.some((reason) => reason.includes(key));
+    const others = taskList
+      .filter((task) => !isNamed(`${task.namespace}/${task.name.replace(/\.[^.]*$/, "")}`))
+      .map((task) => `${task.namespace}/${task.name} stays until its successor serves.`);
+    const lines = [...pending, ...others].map((reason) => `\n  ${reason}`).join("");
     const what = `${counted(taskList.length, "task")} cannot run elsewhere now`;
     super(
       "not_placeable",
