@@ -68,9 +68,9 @@ function volumeRefusal(
   const which = `volume${list.length === 1 ? "" : "s"} ${list.join(", ")}`;
   const keep =
     memberStatus(observations, id) === "alive"
-      ? "move the data with `skein volume copy`"
+      ? "move the data to a machine that no other replica has its own on, which may have to join first: `skein volume copy VOLUME --to NODE`"
       : `bring ${name} back, and move the data then`;
-  return `Only ${name} has the data of ${which}, and elsewhere it would start empty, or on an older copy. Remove the service or its volume first. Or ${keep}. Or give the data up: skein node rm --force ${name}`;
+  return `Only ${name} has the data of ${which}, and elsewhere it would start empty, on an older copy, or on another replica's. Remove the service or its volume first. Or ${keep}. Or give the data up: skein node rm --force ${name}`;
 }
 
 function useRefusal(

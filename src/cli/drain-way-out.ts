@@ -43,7 +43,8 @@ function moveText(
   // First a machine on which no copy would have to go.
   const spare = holders("left", "unused");
   const target = free.find((machine) => !spare.includes(machine)) ?? free[0];
-  if (target === undefined) return "No other machine could take that now.\n";
+  if (target === undefined)
+    return `No other machine could take that now, so let one join. To save it meanwhile: ${saveCommand(session, volume, from)}\n`;
   const bound = constrainedUser(copies, services);
   if (bound !== undefined)
     return `${bound} has placement constraints: take a machine that meets them, or change them first. Then: skein volume copy ${volume} --to NODE --from ${from}\n`;

@@ -110,10 +110,15 @@ t.test("a drain that a volume holds up names the copy", async (t) => {
     const answers = { setEligibility: node, getNode: node, listNodes, listVolumes: { volumes } };
     return drainNode(sessionWith(answers, { now }), "n1", {});
   };
-  const copy = { name: "shop_data", node: "m3" };
-  await t.rejects(drainBeside(), /skein volume copy shop_data --to m3\n/);
-  await t.rejects(drainBeside({ ...copy, status: "left" }), /--to m3 --replace\n/);
-  await t.rejects(drainBeside({ ...copy, status: "kept" }), /--to m3\n/, "another replica's data");
+  const copy = { name: "shop_data", node: "m3", services: [] };
+  await t.rejects(drainBeside(), /\n {2}shop\/web\.1 stays until its successor serves/);
+  await t.rejects(drainBeside(), /skein volume copy shop_data --to m3 --from n1\n/);
+  await t.rejects(drainBeside({ ...copy, status: "left" }), /--to m3 --from n1 --replace\n/);
+  await t.rejects(
+    drainBeside({ ...copy, status: "kept" }),
+    /let one join.*export shop_data .*--node n1\n/,
+    "another replica's data",
+  );
 });
 
 t.test("the drain of a lost machine says that it lasts", async (t) => {

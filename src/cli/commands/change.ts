@@ -257,7 +257,7 @@ export async function removeNodes(
     }
     const left = volumes.map(
       ({ volume, services }) =>
-        `the data of volume ${volume} stays behind on ${name}: ${services.join(", ")} will start without it: empty, or on an older copy\n`,
+        `the data of volume ${volume} stays behind on ${name}: ${services.join(", ")} will start without it: empty, on an older copy, or on another replica's\n`,
     );
     session.print(`removed ${name}\n${left.join("")}`);
   }

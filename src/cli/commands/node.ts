@@ -220,7 +220,9 @@ async function lookAt(session: Session, name: string): Promise<NodeDetail> {
 /** Where nothing lacks a place, tasks wait for others that do not serve yet, as in a slow update. */
 function waitingText({ taskList }: NodeDetail): string {
   const namespaces = new Set(taskList.map(({ namespace }) => namespace));
-  const lines = [...namespaces].slice(0, 5).map((name) => `To see those: skein ps -n ${name}\n`);
+  const lines = [...namespaces]
+    .slice(0, 5)
+    .map((namespace) => `To see those: skein ps -n ${namespace}\n`);
   return `A task stays until its successor serves, which an update may hold up.\n${lines.join("")}`;
 }
 

@@ -50,7 +50,7 @@ function describe({ nodes, commitIndex, volumes }: RecoveryView): string {
   const open = last - commitIndex;
   const data = volumes.map(
     ({ volume, services }) =>
-      `  data    of volume ${volume} goes with them: ${services.join(", ")} will start without it: empty, or on an older copy\n`,
+      `  data    of volume ${volume} goes with them: ${services.join(", ")} will start without it: empty, on an older copy, or on another replica's\n`,
   );
   return `The quorum is lost: ${answering.length} of ${voters.length} voters answer.
 

@@ -123,7 +123,7 @@ export async function importVolume(
     : await nameToFill(session, text, known, { yes });
   if (replace)
     await confirmHarm(session, { yes }, "deletes for good", () => [
-      `what volume ${volume} holds now; its tasks stop until ${file} is in it`,
+      `what volume ${volume} holds now, for every replica that uses it; its tasks stop until ${file} is in it`,
     ]);
   const tell = progressLines(session);
   const pieces: Piece[] = [];

@@ -147,8 +147,9 @@ function refuseTaken(
     const remedy =
       source.status === "left"
         ? `To replace that by the data of ${source.node}, first: skein volume export ${name} ${ofSource} --node ${source.node}\nThen: skein volume import ${name} ${ofSource} --node ${to.name} --replace`
-        : "Choose another machine.";
-    throw conflict(`${to.name} has a volume ${name} in use, with data of its own. ${remedy}`);
+        : "Choose another machine, or let one join.";
+    const use = status === "kept" ? "for a replica that was scaled away" : "in use";
+    throw conflict(`${to.name} has a volume ${name} ${use}, with data of its own. ${remedy}`);
   }
   if (status !== "incomplete" && !replace) {
     throw conflict(
