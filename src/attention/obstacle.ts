@@ -111,7 +111,7 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
     case "draining":
       return {
         cause: only(`${byCount(count, "is", "are")} drained`),
-        remedy: `resume ${first.nodeName}${orAnother || ", or copy the volume to another machine"}`,
+        remedy: `resume ${first.nodeName}${orAnother || ", or copy the volume to another machine, which may have to join first"}`,
         actions: [resumeNode(first.nodeName)],
       };
     case "engine_silent":

@@ -5,6 +5,7 @@ import { down } from "../../src/cli/commands/down.ts";
 import { pruneImages } from "../../src/cli/commands/image.ts";
 import { removeNamespace, showRemoved } from "../../src/cli/commands/namespace.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
+import { listTasks } from "../../src/cli/commands/see.ts";
 import { up } from "../../src/cli/commands/up.ts";
 import { removeValues } from "../../src/cli/commands/values.ts";
 import { listVolumes, pruneVolumes, removeVolumes } from "../../src/cli/commands/volume.ts";
@@ -206,6 +207,18 @@ t.test("only data that a machine has is said to be kept", async (t) => {
   t.equal(await told({}), "kept the data of volume shop_data on n1\n");
   const silent = { listVolumes: { volumes: [], unanswered: [{ node: "n2" }] } };
   t.match(await told(silent), "never_made on n2", "unless one does not answer");
+});
+
+t.test("what does not run is not passed over in silence", async (t) => {
+  const web = serviceView();
+  const listServices = [{ ...web, spec: { ...web.spec, isStopped: true } }];
+  const listing = sessionWith({}, { listServices, listTasks: [] });
+  await listTasks(listing, []);
+  t.strictSame(listing.notes, ["stopped: shop/web\n"]);
+  const changes = [{ action: "create", namespace: "shop", name: "web", details: [] }];
+  const detached = sessionWith({}, { applyServices: { changes, others: [], notices: [] } });
+  await up(detached, { detach: true, registryAuth: false });
+  t.match(detached.notes.at(-1), "may not run yet");
 });
 
 t.test("the gravest questions take a word, and refuse a script", async (t) => {

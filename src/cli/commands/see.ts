@@ -234,7 +234,16 @@ export async function listTasks(
   const transfers = await transfersFor(session, tasks, asked);
   show(session, tasks, (views) => taskTable(views, asked, transfers, session.now()));
   if (asked.length === 0) await noteEmpty(session);
+  if (session.output === "table") noteStopped(session, asked);
   await warnWithoutQuorum(session);
+}
+
+/** Docker lists their containers as exited. Here they have none. */
+function noteStopped({ note }: Session, services: readonly ServiceView[]): void {
+  const keys = services
+    .filter(({ spec }) => spec.isStopped)
+    .map(({ namespace, name }) => `${namespace}/${name}`);
+  if (keys.length > 0) note(`stopped: ${keys.join(", ")}\n`);
 }
 
 async function noteEmpty(session: Session): Promise<void> {

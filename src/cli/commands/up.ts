@@ -71,7 +71,10 @@ export async function up(
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
   if (options.dryRun || (options.detach && !options.wait)) {
     if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
-    if (!options.dryRun) await noteNameless(session, namespace);
+    if (options.dryRun) return;
+    await noteNameless(session, namespace);
+    if (!isJson && applied.changes.some(({ action }) => action !== "none"))
+      session.note("accepted, and may not run yet. To wait until it does, add --wait\n");
     return;
   }
   const running = await within(session, options.waitTimeout ?? 0, (limited) =>

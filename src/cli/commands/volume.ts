@@ -100,7 +100,7 @@ function noteLeft(session: Session, views: readonly VolumeView[]): void {
     .map(({ name, node }) => `To save it: ${saveCommand(session, name, node)}\n`);
   if (saving.length === 0) return;
   session.note(
-    `notice: a volume that is left may hold data that the one in use lacks, if its machine was given up and has returned.\n${saving.join("")}`,
+    `notice: a volume that is left is the original of a copy, or of a machine that was given up and has returned. The latter may hold data that the one in use lacks.\n${saving.join("")}`,
   );
 }
 
