@@ -10,6 +10,7 @@ import {
 } from "../../src/api/index.ts";
 import { steer } from "../../src/cli/commands/change.ts";
 import { drainNode } from "../../src/cli/commands/node.ts";
+import { awaitRollout } from "../../src/cli/commands/rollout.ts";
 import { waitUntilGone, waitUntilStopped } from "../../src/cli/commands/wait-until-gone.ts";
 import { followRollout } from "../../src/cli/follow.ts";
 import type { Session } from "../../src/cli/session.ts";
@@ -105,6 +106,23 @@ t.test("a roll-back from before is no failure of who changes something else", as
   matchWhole(t, await followRollout(sessionWith(answers), web, scaled), [{ running: 2 }]);
   const undone = { ...update, changes: changesOf(2) };
   await t.rejects(followRollout(sessionWith(answers), web, undone), { code: "failed" });
+});
+
+t.test("rollout status waits for an update that another command began", async (t) => {
+  const begun = service({ running: 1, updated: 0 });
+  const told = async (end: ServiceView) => {
+    const notes: string[] = [];
+    const answers = { "/v1/services": [[begun]], [views]: [[begun], [end], [end], [end]] };
+    const session = sessionWith({ ...answers, "/v1/events": [failures] });
+    await awaitRollout({ ...session, note: (text) => void notes.push(text) }, "web");
+    return notes.at(-1);
+  };
+  const done = service({ running: 1, updated: 1 });
+  t.match(await told(done), /web: 1\/1 running\n$/);
+  await t.rejects(told({ ...done, rollout: "rolled_back", revision: 3 }), {
+    code: "failed",
+    message: /was rolled back.*\n {2}The image web:2 is not on this machine\.$/,
+  });
 });
 
 t.test("a service starts whatever became of its last update", async (t) => {

@@ -1,6 +1,13 @@
 import { followRollout } from "../follow.ts";
 import { findService, type Session, show } from "../session.ts";
 
+/** `skein rollout status NAME`: ends as the `up` that began it would have. */
+export async function awaitRollout(session: Session, text: string): Promise<void> {
+  const { namespace, name } = await findService(session, text);
+  const [service] = await followRollout(session, new Set([name]), { namespace, isUpdate: true });
+  if (session.output === "json") show(session, service, () => "");
+}
+
 /** `skein rollout pause NAME` */
 export async function pauseRollout(session: Session, text: string): Promise<void> {
   const { namespace, name } = await findService(session, text);

@@ -12,6 +12,13 @@ export function addRollouts(program: Command): void {
   const rollout = program.command("rollout").description("updates under way").exitOverride();
   client(
     rollout
+      .command("status")
+      .description("follow an update to its end; fails if it was rolled back or paused")
+      .argument("<SERVICE>"),
+    async (session, [name]) => (await load.rollout()).awaitRollout(session, String(name)),
+  );
+  client(
+    rollout
       .command("pause")
       .description("halt an update: old and new tasks stay as they are")
       .argument("<SERVICE>"),

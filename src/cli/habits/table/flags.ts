@@ -258,6 +258,13 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["pull"],
     habits: [same("-q|--quiet|--ignore-buildable", "")],
   },
+  {
+    commands: ["rollout status"],
+    habits: [
+      same("-w|--watch", ""),
+      near("--timeout=TIME", "", "It gives up by itself when the update comes no further."),
+    ],
+  },
   { commands: ["rollback"], habits: [same("--to-revision=N", "--to N")] },
   {
     commands: ["node drain"],

@@ -13,7 +13,7 @@ const secrets = "secret|secrets";
 const configs = "configmap|configmaps|cm";
 const volumes = "pvc|pv|persistentvolumeclaims|persistentvolumes|volumes";
 
-const waits = "What changes a service follows the update to its end, unless -d is given.";
+const waits = "What changes a service waits for it. After -d, `rollout status` does.";
 const oneValue = "It holds one value, which comes from a file or standard input.";
 
 export const kubectl: Tool = {
@@ -65,7 +65,7 @@ export const kubectl: Tool = {
     same(`rollout history [${workloads}] SERVICE`, "history SERVICE"),
     same(`rollout pause [${workloads}] SERVICE`, "rollout pause SERVICE"),
     same(`rollout resume [${workloads}] SERVICE`, "rollout resume SERVICE"),
-    near(`rollout status [${workloads}] SERVICE`, "inspect SERVICE", waits),
+    same(`rollout status [${workloads}] SERVICE`, "rollout status SERVICE"),
     near("rollout promote SERVICE", "rollout resume SERVICE", "A canary that waits is let go on."),
     near("rollout abort SERVICE", "rollback SERVICE", "An update is ended by going back."),
     near("wait --for=CONDITION [ARGS...]", "ls", waits),
