@@ -2,8 +2,8 @@ import { type Command, CommanderError } from "commander";
 import { codeOf } from "../kernel/index.ts";
 import { givenBefore } from "./client-command.ts";
 import { commandAt, subcommandOf } from "./command-tree.ts";
-import { withComposeMeaning } from "./compose-meaning.ts";
 import { exitCode } from "./exit-code.ts";
+import { withComposeMeaning } from "./habits/compose-meaning.ts";
 import { outputOf, type Shared } from "./process-session.ts";
 
 /** Words of Nomad, which would pass for `-n amespace`, `-p urge` and the name of an image. */

@@ -3,9 +3,9 @@ import { ServiceError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
 const maxReasons = 3;
-/** Of a task that is gone it does not matter when it would have been tried again. */
 /** A hook that fails makes its task unhealthy, and says so itself. */
 const ofHook = /^Its post_start hook /;
+/** Of a task that is gone it does not matter when it would have been tried again. */
 const nextStep = / (?:Restart|Attempt) \d+, (?:at once|in [\d.]+ s)\.$/;
 
 /** Which failures belong to what is followed. */

@@ -3,6 +3,7 @@ import { nameInProject } from "../bare-names.ts";
 import { CliError } from "../cli-error.ts";
 import type { YesFlag } from "../confirm.ts";
 import { confirmHarm } from "../harm.ts";
+import { isOfCluster } from "../is-of-cluster.ts";
 import { saveCommand } from "../save-volume.ts";
 import { type Session, show } from "../session.ts";
 import { bytes, table } from "../table.ts";
@@ -17,7 +18,7 @@ export async function listVolumes(
   flags: Where & { readonly all?: boolean },
 ): Promise<void> {
   const views = (await gather(session, flags)).filter((view) => isInNamespace(session, view));
-  const shown = views.filter(({ isOwn, services }) => flags.all || isOwn || services.length > 0);
+  const shown = views.filter((view) => flags.all || isOfCluster(view));
   show(session, shown, volumeTable);
   if (session.output === "table") noteLeft(session, shown);
 }

@@ -1,3 +1,4 @@
+import { isOfCluster } from "../is-of-cluster.ts";
 import type { Session } from "../session.ts";
 
 type Names = (session: Session, typed: string) => Promise<readonly string[]>;
@@ -36,11 +37,7 @@ export const liveNames: Readonly<Record<string, Names>> = {
   NODE: async ({ client, signal }) => namesOf(await client.call("listNodes", { signal })),
   LIST: async () => ["tasks", "services", "nodes", "routes"],
   VOLUME: async ({ client, signal }) =>
-    namesOf(
-      (await client.call("listVolumes", { signal })).volumes.filter(
-        ({ isOwn, services }) => isOwn || services.length > 0,
-      ),
-    ),
+    namesOf((await client.call("listVolumes", { signal })).volumes.filter(isOfCluster)),
   NAMESPACE: namespaces,
   NS: namespaces,
   "--namespace": namespaces,

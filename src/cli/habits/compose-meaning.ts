@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { splitAtCommand } from "./command-tree.ts";
+import { splitAtCommand } from "../command-tree.ts";
 
 const ofFile = /^(?:-f$|--file\b)/;
 const ofProject = /^(?:-p$|--project-name\b)/;
