@@ -2,13 +2,17 @@ import type { NodeDetail, ServiceView, VolumeView } from "../api/index.ts";
 import { saveCommand } from "./save-volume.ts";
 import type { Session } from "./session.ts";
 
+const stays = "A task stays where the data of its volume is.";
+
 /** What helps the tasks that a drain cannot move. No room helps one whose data lies there. */
 export async function wayOut(session: Session, { name, pending }: NodeDetail): Promise<string> {
   const { client, signal } = session;
   const held = pending.map((reason) => /the data of volume (\S+) is on /.exec(reason)?.[1]);
   const volumes = [...new Set(held.filter((each) => each !== undefined))];
   if (volumes.length === 0) return "It moves when there is room. ";
-  const known = await client.call("listVolumes", { signal }).catch(() => ({ volumes: [] }));
+  const known = await client.call("listVolumes", { signal }).catch(() => undefined);
+  // Any machine might have another replica's data.
+  if (known === undefined) return `${stays} See: skein volume ls\n`;
   const services = await client.call("listServices", { query: {}, signal });
   const machines = (await client.call("listNodes", { signal }))
     .filter(({ status, eligibility }) => status === "ready" && eligibility === "active")
@@ -19,7 +23,7 @@ export async function wayOut(session: Session, { name, pending }: NodeDetail): P
     return moveText(session, { volume, from: name }, { copies, services, machines });
   });
   const rest = held.includes(undefined) ? "The others move when there is room. " : "";
-  return `A task stays where the data of its volume is.\n${[...new Set(moves)].join("")}${rest}`;
+  return `${stays}\n${[...new Set(moves)].join("")}${rest}`;
 }
 
 type Around = {

@@ -113,7 +113,7 @@ async function noteStranger(session: Session, { namespace, name }: ServiceView):
   const project = session.ask ? undefined : await session.projectWith?.(name, namespace);
   if (project === undefined) return;
   session.note(
-    `notice: this is ${namespace}/${name}, not that of this folder's project ${project}, which is not deployed. --here keeps to the project.\n`,
+    `notice: this is ${namespace}/${name}, not that of this folder's project ${project}, where no ${name} is deployed. --here keeps to the project.\n`,
   );
 }
 

@@ -196,6 +196,14 @@ t.test("a stuck drain offers a machine only where the volume and its service can
   t.match(await told([pinned]), /shop\/web has placement constraints.* --to NODE --from n1\n$/);
 });
 
+t.test("a stuck drain offers no machine where it cannot see the volumes", async (t) => {
+  const drained = nodeDetail({ pending: ["the data of volume shop_data is on n1"] });
+  t.match(
+    await wayOut(sessionWith({}, { listVolumes: undefined }), drained),
+    /is\. See: skein volume ls\n$/,
+  );
+});
+
 t.test("only data that a machine has is said to be kept", async (t) => {
   const volumes = ["shop_data", "never_made"].map((volume) => ({ volume, nodes: ["n2"] }));
   const told = async (more: object) => {

@@ -59,7 +59,8 @@ export async function pushImage(
       .join(""),
   );
   requireAll(pushed.failures);
-  await warnOfOtherBuilds(session, name);
+  // The push is done, whatever becomes of this question.
+  await warnOfOtherBuilds(session, name).catch(() => undefined);
 }
 
 /** A service is held to one build: another of the same name is no help to it. */

@@ -14,8 +14,8 @@ const table = "inet skein_upgrade";
  * it would go out first, and leave its connection idle. So requests are dropped for a moment before,
  * and their senders repeat them while it is held. By a shell, which cannot die with the daemon.
  */
-export async function stopBetweenRequests(pid: number, { settings }: Base): Promise<void> {
-  const nft = (script: string) => (settings.names === "off" ? [] : [`nft '${script}'`]);
+export async function stopBetweenRequests(pid: number, { settings, logger }: Base): Promise<void> {
+  const nft = (script: string) => (settings.names === "off" ? [] : [`nft '${script}' || failed=1`]);
   const steps = [
     ...nft(`add rule ${table} requests tcp flags & psh == psh drop`),
     "sleep 0.2",
@@ -25,9 +25,12 @@ export async function stopBetweenRequests(pid: number, { settings }: Base): Prom
     "sleep 0.8",
     `kill -TERM ${pid}`,
     `kill -CONT ${pid}`,
+    'test -z "$failed"',
   ];
   const options = { detached: true, stdio: "ignore", env: toolEnvironment() } as const;
-  await once(spawn("/bin/sh", ["-c", steps.join("; ")], options), "exit");
+  const [status] = await once(spawn("/bin/sh", ["-c", steps.join("; ")], options), "exit");
+  if (status !== 0)
+    logger.warn({ status }, "requests could not be held back while the proxy stopped");
 }
 
 /**
