@@ -90,7 +90,7 @@ export async function judgeWaiting(
   const isHeld = unplaced.some(({ message }) => message.includes("the data of volume"));
   const when = isHeld ? "the machine with its data takes it" : "there is room";
   const what = unplaced.every(({ cause }) => cause === "waiting_for_dependency")
-    ? `Accepted, but not all of ${name} can start now; it will when what it depends on is as it asks.`
+    ? `Accepted, but not all of ${name} can start now; it will once what it depends on is ready.`
     : `Accepted, but not all of ${name} can be placed now; it will be when ${when}.`;
   const reasons = unplaced.map(({ message }) => `\n  ${message}`).join("");
   throw new ServiceError(name, "not_placeable", what + reasons);

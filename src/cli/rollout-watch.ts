@@ -41,6 +41,7 @@ export class RolloutWatch {
   readonly #options: FollowOptions;
   readonly #startedAt: number;
   readonly #shown = new Map<string, string>();
+  readonly #unreverted = new Set<string>();
   readonly #reasons = new NewReasons();
   readonly #stall: StallWatch;
   readonly #starts: StartWatch;
@@ -83,6 +84,7 @@ export class RolloutWatch {
     if (services.length < this.#names.size) return false;
     for (const service of services) this.#showProgress(service);
     if (isUpdate) await this.#judgeUpdate(services);
+    else for (const service of services) this.#noteRollback(service);
     if (scaled !== undefined) this.#others.compareReplicas(services, scaled);
     const failed = services.find((service) => runOf(service, run)?.state === "failed");
     if (failed !== undefined) throw failedRun(failed, runOf(failed, run));
@@ -125,6 +127,13 @@ export class RolloutWatch {
     const isFull = service.running >= service.desired && service.updated >= service.desired;
     for (const reason of this.#reasons.of(isFull ? { ...service, pending: [] } : service))
       this.note(service.name, reason);
+  }
+
+  /** Of an update that another command began: else the old tasks would pass for the new ones. */
+  #noteRollback({ name, rollout }: ServiceView): void {
+    if (rollout !== "rolled_back") this.#unreverted.add(name);
+    else if (this.#unreverted.delete(name))
+      this.note(name, "its update was rolled back: the former version runs");
   }
 
   async #sayWhatIsWaitedFor(unsettled: readonly ServiceView[]): Promise<void> {
@@ -227,6 +236,7 @@ function progressOf(service: ServiceView): string {
   const parts = [
     service.isAsleep ? "asleep until the next request" : `${updated}/${desired} running`,
   ];
+  if (service.spec.isStopped) parts.push("stopped");
   if (completed > 0) parts.push(`${completed} completed`);
   if (standby > 0) parts.push(`${standby} standing by`);
   if (old > 0) parts.push(`${old} of the old version`);

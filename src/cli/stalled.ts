@@ -119,7 +119,7 @@ export function isWaitedFor({ desired, status, health }: TaskView): boolean {
 export function standingOf({ status, health, message }: TaskView): string {
   const state = status === "running" && health !== "none" ? health : status;
   const isChecked = status === "running" && health === "starting";
-  const why = message || (isChecked ? "its health check has not passed yet" : "");
+  const why = message || (isChecked ? "its health check or its port does not answer yet" : "");
   return why === "" ? state : `${state}, ${why}`;
 }
 

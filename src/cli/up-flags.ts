@@ -1,5 +1,4 @@
 import type { AppliedChanges, ServiceView } from "../api/index.ts";
-import { timeoutSignal } from "../kernel/io/system.ts";
 import { isJobMode, type Manifest, type ServiceSpec } from "../spec/index.ts";
 import { namedServices } from "./chosen-services.ts";
 import { CliError } from "./cli-error.ts";
@@ -62,24 +61,4 @@ export async function withRestarts(
     });
   }
   return all;
-}
-
-/** `--wait-timeout`: 0 is no limit, as in Compose. */
-export async function within<Result>(
-  session: Session,
-  seconds: number,
-  wait: (session: Session) => Promise<Result>,
-): Promise<Result> {
-  if (seconds === 0) return await wait(session);
-  const limit = timeoutSignal(seconds * 1_000);
-  try {
-    return await wait({ ...session, signal: AbortSignal.any([session.signal, limit]) });
-  } catch (error) {
-    if (!limit.aborted) throw error;
-    throw new CliError(
-      "timed_out",
-      `Not all runs after ${seconds} s. What was accepted goes on. See: skein ls`,
-      { cause: error },
-    );
-  }
 }

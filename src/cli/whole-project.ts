@@ -3,11 +3,11 @@ import { CliError } from "./cli-error.ts";
 import { confirm } from "./confirm.ts";
 import type { Session } from "./session.ts";
 
-/** What `restart`, `stop` and `start` mean without a name: the project, never the cluster. */
-export async function servicesToSteer(
+/** What a command means without a name: the project, never the cluster. */
+export async function servicesOfProject(
   session: Session,
-  action: "restart" | "stop" | "start",
-): Promise<readonly ServiceView[]> {
+  action: string,
+): Promise<{ readonly namespace: string; readonly all: readonly ServiceView[] }> {
   const namespace = await session.project?.();
   if (namespace === undefined) {
     throw new CliError(
@@ -21,6 +21,15 @@ export async function servicesToSteer(
     query: { namespace },
     signal: session.signal,
   });
+  return { namespace, all };
+}
+
+/** Those of the project that `restart`, `stop` and `start` are for. */
+export async function servicesToSteer(
+  session: Session,
+  action: "restart" | "stop" | "start",
+): Promise<readonly ServiceView[]> {
+  const { namespace, all } = await servicesOfProject(session, action);
   const chosen: ServiceView[] = [];
   for (const service of all) {
     const key = `${namespace}/${service.name}`;

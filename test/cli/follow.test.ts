@@ -112,9 +112,9 @@ t.test("rollout status waits for an update that another command began", async (t
   const begun = service({ running: 1, updated: 0 });
   const told = async (end: ServiceView) => {
     const notes: string[] = [];
-    const answers = { "/v1/services": [[begun]], [views]: [[begun], [end], [end], [end]] };
+    const answers = { "/v1/services": [[begun], [begun]], [views]: [[begun], [end], [end], [end]] };
     const session = sessionWith({ ...answers, "/v1/events": [failures] });
-    await awaitRollout({ ...session, note: (text) => void notes.push(text) }, "web");
+    await awaitRollout({ ...session, note: (text) => void notes.push(text) }, ["web"]);
     return notes.at(-1);
   };
   const done = service({ running: 1, updated: 1 });
@@ -123,6 +123,39 @@ t.test("rollout status waits for an update that another command began", async (t
     code: "failed",
     message: /was rolled back.*\n {2}The image web:2 is not on this machine\.$/,
   });
+});
+
+t.test(
+  "rollout status takes kubectl's names, and waits with a service for what that needs",
+  async (t) => {
+    const dependsOn = [
+      { service: "db", condition: "healthy" as const, isRequired: true, restart: false },
+    ];
+    const waits = service({ spec: { ...serviceSpec(), dependsOn }, pending: ["It waits for db."] });
+    const db = service({ name: "db", rollout: "rolled_back" });
+    const ready = [waits, db].map((each) => ({ ...each, pending: [], running: 1, updated: 1 }));
+    const session = sessionWith({
+      "/v1/services": [[], [waits, db], [waits, db]],
+      "/v1/services/shop/web/why": [{ pending: [{ cause: "waiting_for_dependency" }] }],
+      [views]: [...Array<unknown>(4).fill([waits, db]), ready, ready, ready],
+    });
+    const printed: string[] = [];
+    const print = (text: string) => void printed.push(text);
+    await awaitRollout({ ...session, output: "json", print }, ["deployment/web"]);
+    matchWhole(t, JSON.parse(printed.join("")), [{ name: "web", running: 1 }, { name: "db" }]);
+  },
+);
+
+t.test("who scales is told of an update that is rolled back meanwhile", async (t) => {
+  const back = service({ rollout: "rolled_back", running: 1, updated: 1 });
+  const told = async (first: ServiceView) => {
+    const notes: string[] = [];
+    const session = sessionWith({ [views]: [[first], [back], [back], [back]] });
+    const note = (text: string) => void notes.push(text);
+    await followRollout({ ...session, note }, web, { namespace: "shop", isUpdate: false });
+    return notes.filter((text) => text.includes("rolled back")).length;
+  };
+  t.strictSame([await told(service()), await told(back)], [1, 0]);
 });
 
 t.test("a service starts whatever became of its last update", async (t) => {
@@ -199,7 +232,10 @@ t.test("what is waited for is said now and then", async (t) => {
   };
   await followRollout(session, web, update);
   const [, first, second, ...others] = notes;
-  t.match(first, /s {2}web\.1 on n2: starting, its health check has not passed yet\n$/);
+  t.match(
+    first,
+    /s {2}web\.1 on n2: starting, its health check or its port does not answer yet\n$/,
+  );
   t.equal(second?.slice(9), first?.slice(9), "and again");
   t.equal(others.length, 1, "not all the time");
 });

@@ -1,16 +1,83 @@
+import type { Change, ServiceView } from "../../api/index.ts";
+import { codeOf } from "../../kernel/index.ts";
+import { originOf } from "../../spec/index.ts";
+import { CliError } from "../cli-error.ts";
+import { parseDurationMs } from "../duration.ts";
 import { followRollout } from "../follow.ts";
+import { withKind } from "../kinds.ts";
 import { findService, type Session, show } from "../session.ts";
+import { servicesOfProject } from "../whole-project.ts";
+import { within } from "../within.ts";
 
-/** `skein rollout status NAME`: ends as the `up` that began it would have. */
-export async function awaitRollout(session: Session, text: string): Promise<void> {
-  const { namespace, name } = await findService(session, text);
-  const [service] = await followRollout(session, new Set([name]), { namespace, isUpdate: true });
-  if (session.output === "json") show(session, service, () => "");
+/** `skein rollout status [NAME …]`: ends as the `up` that began it would have. */
+export async function awaitRollout(
+  session: Session,
+  texts: readonly string[],
+  { wait = "0s" }: { readonly wait?: string } = {},
+): Promise<void> {
+  const seconds = parseDurationMs(wait) / 1_000;
+  const named =
+    texts.length === 0
+      ? await deployed(session)
+      : await Array.fromAsync(texts, (text) => findWorkload(session, text));
+  const ended = await within(session, seconds, (limited) => follow(limited, named));
+  show(session, ended, () => "");
+}
+
+async function follow(
+  session: Session,
+  named: readonly ServiceView[],
+): Promise<readonly ServiceView[]> {
+  const ended: ServiceView[] = [];
+  for (const [namespace, services] of Map.groupBy(named, (each) => each.namespace)) {
+    const changes = await dependencies(session, namespace, services);
+    const names = new Set([...services, ...changes].map(({ name }) => name));
+    ended.push(...(await followRollout(session, names, { namespace, isUpdate: true, changes })));
+  }
+  return ended;
+}
+
+async function deployed(session: Session): Promise<readonly ServiceView[]> {
+  const { namespace, all } = await servicesOfProject(session, "follow");
+  const lasting = all.filter(({ spec }) => originOf(spec) === undefined);
+  if (lasting.length > 0) return lasting;
+  throw new CliError("not_found", `Namespace "${namespace}" has nothing to follow. See: skein ls`);
+}
+
+/** What these wait for is followed with them. That it was rolled back once is not their failure. */
+async function dependencies(
+  { client, signal }: Session,
+  namespace: string,
+  services: readonly ServiceView[],
+): Promise<readonly Change[]> {
+  const all = await client.call("listServices", { query: { namespace }, signal });
+  const needed = new Map(services.map((each) => [each.name, each]));
+  const changes: Change[] = [];
+  for (const { spec } of needed.values()) {
+    for (const { service: name } of spec.dependsOn ?? []) {
+      const other = all.find((each) => each.name === name);
+      if (other === undefined || other.spec.isStopped || needed.has(name)) continue;
+      needed.set(name, other);
+      changes.push({ namespace, name, action: "none", details: [] });
+    }
+  }
+  return changes;
+}
+
+/** These commands have kubectl's names, so they get its `deploy/web`. A namespace so called goes first. */
+async function findWorkload(session: Session, text: string): Promise<ServiceView> {
+  try {
+    return await findService(session, text);
+  } catch (error) {
+    const name = withKind.exec(text)?.[2];
+    if (name === undefined || codeOf(error) !== "not_found") throw error;
+    return await findService(session, name);
+  }
 }
 
 /** `skein rollout pause NAME` */
 export async function pauseRollout(session: Session, text: string): Promise<void> {
-  const { namespace, name } = await findService(session, text);
+  const { namespace, name } = await findWorkload(session, text);
   const params = { namespace, name };
   const { signal } = session;
   const paused = await session.client.call("steerRollout", {
@@ -28,7 +95,7 @@ export async function resumeRollout(
   text: string,
   { detach }: { readonly detach?: boolean },
 ): Promise<void> {
-  const { namespace, name } = await findService(session, text);
+  const { namespace, name } = await findWorkload(session, text);
   const params = { namespace, name };
   const { signal } = session;
   const resumed = await session.client.call("steerRollout", {

@@ -15,8 +15,9 @@ import type { Session } from "../session.ts";
 import { warnOfSilentNodes } from "../silent-nodes.ts";
 import { servicesToSubmit } from "../submission.ts";
 import type { SubmissionOptions } from "../submission-step.ts";
-import { within, withRestarts, withScales } from "../up-flags.ts";
+import { withRestarts, withScales } from "../up-flags.ts";
 import { tellWhereabouts } from "../whereabouts.ts";
+import { within } from "../within.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 
 type UpOptions = ManifestFlags &
@@ -74,7 +75,9 @@ export async function up(
     if (options.dryRun) return;
     await noteNameless(session, namespace);
     if (!isJson && applied.changes.some(({ action }) => action !== "none"))
-      session.note("accepted, and may not run yet. To wait until it does, add --wait\n");
+      session.note(
+        `accepted, and may not run yet. To wait until it does: skein rollout status -n ${namespace}\n`,
+      );
     return;
   }
   const running = await within(session, options.waitTimeout ?? 0, (limited) =>

@@ -14,8 +14,10 @@ export function addRollouts(program: Command): void {
     rollout
       .command("status")
       .description("follow an update to its end; fails if it was rolled back or paused")
-      .argument("<SERVICE>"),
-    async (session, [name]) => (await load.rollout()).awaitRollout(session, String(name)),
+      .argument("[SERVICE...]", "default: those of the project")
+      .option("--wait <DURATION>", "give up waiting after this long; the update goes on"),
+    async (session, [names], options) =>
+      (await load.rollout()).awaitRollout(session, names as string[], options),
   );
   client(
     rollout

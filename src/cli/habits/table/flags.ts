@@ -260,10 +260,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["rollout status"],
-    habits: [
-      same("-w|--watch", ""),
-      near("--timeout=TIME", "", "It gives up by itself when the update comes no further."),
-    ],
+    habits: [same("-w|--watch", ""), same("--timeout=TIME", "--wait TIME")],
   },
   { commands: ["rollback"], habits: [same("--to-revision=N", "--to N")] },
   {
@@ -276,7 +273,10 @@ export const flagHabits: readonly FlagHabits[] = [
   { commands: ["node drain", "node resume"], habits: [same("--yes", "")] },
   {
     commands: ["node drain"],
-    habits: [near("--force", "", "Tasks are always moved as an update moves them.")],
+    habits: [
+      near("--force", "", "Tasks are always moved as an update moves them."),
+      none("--dry-run", "Where its tasks would go, plan shows with --kill and the machine's name."),
+    ],
   },
   {
     commands: ["ps"],
