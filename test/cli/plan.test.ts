@@ -4,7 +4,10 @@ import { plan } from "../../src/cli/commands/plan.ts";
 import { quietSession } from "./views.ts";
 
 /** What `skein plan --kill h2 --exit-code` prints of an answer, and its exit status. */
-async function planned(answer: Partial<WhatIfView>, flags: { file?: string[] } = {}) {
+async function planned(
+  answer: Partial<WhatIfView>,
+  flags: { file?: string[]; kill?: string[] } = {},
+) {
   const nothing = { changes: [], others: [], services: [], pending: [], isComplete: true };
   const client = new ApiClient({
     send: async () => ({
@@ -64,6 +67,9 @@ t.test("the plan of a file keeps other projects apart", async (t) => {
   t.ok(both.text.startsWith(`only/api: 1 -> 1 task\n  1  h2 -> h1\n${others}`), both.text);
   const { text } = await planned({ services: [of("shop/web")] }, { file });
   t.ok(text.startsWith(`no task would start, stop or move\n${others}`), text);
+  const statusWith = async (service: string) =>
+    (await planned({ services: [of(service)] }, { file, kill: [] })).status;
+  t.strictSame([await statusWith("shop/web"), await statusWith("only/api")], [0, 10]);
 });
 
 t.test("a plan that changes nothing says so", async (t) => {

@@ -77,15 +77,16 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     });
   show(session, view, () => planText(view, services[0]?.namespace));
   if (files) noteLeftOver(session, files, view.others);
-  const isChange = view.services.length > 0 || view.changes.some(({ action }) => action !== "none");
+  // A file that changes nothing is not what moves the tasks of other projects.
+  const moved = view.services.filter((each) => isSupposed || isOf(services[0]?.namespace, each));
+  const isChange = moved.length > 0 || view.changes.some(({ action }) => action !== "none");
   if (options.exitCode && isChange) session.setExitCode(exitCode.changes);
 }
 
 /** With a `project`, what lies outside of it stands apart: it need not be the file's doing. */
 function planText(view: WhatIfView, project: string | undefined): string {
   const changes = view.changes.length === 0 ? "" : describeChanges({ index: 0, ...view }, false);
-  const isOwn = ({ service }: OfService) =>
-    project === undefined || service.startsWith(`${project}/`);
+  const isOwn = (each: OfService) => isOf(project, each);
   const none = view.services.some(isOwn) ? "" : "no task would start, stop or move\n";
   const others = tasksText(view, (each) => !isOwn(each));
   const open = view.isComplete ? "" : "The plan is longer than what was looked at.\n";
@@ -106,6 +107,10 @@ function planText(view: WhatIfView, project: string | undefined): string {
 }
 
 type OfService = { readonly service: string };
+
+function isOf(project: string | undefined, { service }: OfService): boolean {
+  return project === undefined || service.startsWith(`${project}/`);
+}
 
 function tasksText({ services, pending }: WhatIfView, isShown: (of: OfService) => boolean): string {
   const waiting = new Set(pending.map(({ service, slot, node }) => `${service}.${node ?? slot}`));
