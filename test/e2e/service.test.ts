@@ -211,6 +211,12 @@ t.test(
     t.match(await a.shell(`${npx} install`, "ann"), { status: 8, stderr: /was removed/ });
     await a.must(`${npx} uninstall --purge --yes; test ! -e /var/lib/skein`, "ann");
 
+    await a.must(`${npx} install`, "ann");
+    await a.must(`systemctl stop skein; mv /var/lib/skein /var/lib/former
+      echo 'SKEIN_JOIN="${address}"' >>/etc/skein/daemon.env`);
+    t.match(await a.shell("sudo skein install", "ann"), { status: 2, stderr: /add --join ""\n/ });
+    await a.must('sudo skein install --join ""; skein run -d --name new hello:1', "ann");
+
     await b.must("skein run -d --name kept -v kept:/data hello:1", "ann");
     await b.eventually("docker volume ls -q | grep kept");
     t.match(await b.must("sudo skein uninstall --yes", "ann"), "--data-dir /srv/skein");

@@ -151,12 +151,12 @@ async function create({ settings, identity, clock, random }: EnterOptions): Prom
 }
 
 /** @throws SettingsError where there is none. */
-export function joinToken(settings: Settings): string {
+export function joinToken(settings: Settings, preface = ""): string {
   const token = readToken(settings);
   if (token === undefined || token === "") {
     throw new SettingsError(
       "usage",
-      "To join, a token is needed: --token, --token-file or SKEIN_TOKEN. Make one on a member with: skein token create",
+      `${preface}To join, a token is needed: --token, --token-file or SKEIN_TOKEN. Make one on a member with: skein token create`,
     );
   }
   return token;

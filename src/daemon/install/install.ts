@@ -77,7 +77,7 @@ export async function install(
     ...writing(places.settings, variablesText({ ...variables, ...kept }), 0o600),
     ...[...setup.dropIns].flatMap(([path, text]) => writing(path, text, 0o644)),
     ...writing(places.unit, unitText(shipped, paths.data, program), 0o644),
-    ...handingToken(settings),
+    ...handingToken(settings, setup.variables),
   ];
   const wasRunning = (await unitProperty("MainPID")) !== "0";
   const isStartDue = changes.length > 0 || !wasRunning;
@@ -143,14 +143,16 @@ function refuseOtherData(before: Variables, { data }: Paths): void {
   );
 }
 
-function handingToken(settings: Settings): readonly Step[] {
+function handingToken(settings: Settings, before: Variables): readonly Step[] {
   if (settings.join.length === 0) return [];
   const member = loadCredentials(settings.dataDirectory);
   if (member !== undefined) {
     refuseOtherCluster(settings, member);
     return [];
   }
-  const token = joinToken(settings);
+  const seeds = settings.join.join(",");
+  const kept = `This machine is set to join ${seeds}. For a new cluster instead, add --join ""\n`;
+  const token = joinToken(settings, before["SKEIN_JOIN"] === seeds ? kept : "");
   decodeToken(token);
   return writing(places.joinToken, token, 0o600);
 }
