@@ -184,7 +184,7 @@ function hindranceOf(
     return { cause: "that is stopped", remedy: `start ${key}`, actions: [start(key)] };
   }
   if (!broken.has(`service/${key}`)) return undefined;
-  return { cause: "that is not well", remedy: `mend ${key}; this one then starts by itself` };
+  return { cause: "that is broken", remedy: `mend ${key}; this one then starts by itself` };
 }
 
 /** As the leader has noted. */

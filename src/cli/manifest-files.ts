@@ -159,10 +159,12 @@ function profilesOf(variables: Variables): readonly string[] {
 function defaultFile(directory: string): readonly string[] {
   const found = firstIn(directory, defaultFiles);
   if (found === undefined) {
-    throw new CliError(
-      "usage",
-      `There is no ${defaultFiles[0]} in ${directory}. Name the file with: -f FILE`,
-    );
+    const above = projectAbove(directory);
+    const remedy =
+      above === undefined
+        ? "Name the file with: -f FILE"
+        : `There is one in ${above}: go there, or name a file with: -f FILE`;
+    throw new CliError("usage", `There is no ${defaultFiles[0]} in ${directory}. ${remedy}`);
   }
   const override = firstIn(directory, defaultOverrides);
   return override === undefined ? [found] : [found, override];
@@ -188,4 +190,11 @@ function definedOnly(environment: NodeJS.ProcessEnv): Record<string, string> {
     if (value !== undefined) values[name] = value;
   }
   return values;
+}
+
+/** Compose would take that. Here a stray file high up must not decide what `down` removes. */
+function projectAbove(directory: string): string | undefined {
+  const parent = dirname(directory);
+  if (parent === directory) return undefined;
+  return firstIn(parent, defaultFiles) === undefined ? projectAbove(parent) : parent;
 }

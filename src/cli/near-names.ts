@@ -92,7 +92,11 @@ export async function withNearNames(
     ? [...new Set(found.map((name) => name.replace(/\.\d+$/, "")))]
     : found;
   const isOfServices = command.registeredArguments[0]?.name().startsWith("SERVICE");
-  const more = didYouMean(near) ?? (isOfServices ? await otherName(session) : undefined);
+  const whole = blamed.find(({ text }) => near.some((name) => name.startsWith(`${text}/`)));
+  const more =
+    whole !== undefined && ["ps", "logs"].includes(command.name())
+      ? `For the namespace, write -n ${whole.text}`
+      : (didYouMean(near) ?? (isOfServices ? await otherName(session) : undefined));
   if (more === undefined) return error;
   return new CliError("not_found", `${message}\n${more}`, { cause: error });
 }

@@ -1,7 +1,10 @@
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import type { ServiceView } from "../api/index.ts";
 import { CodedError, codeOf, messageOf } from "../kernel/index.ts";
 import { isJobMode, type ParseManifestOptions, parseManifest } from "../spec/index.ts";
 import { CliError } from "./cli-error.ts";
+import { Deployments } from "./deployments.ts";
 import type { Session } from "./session.ts";
 
 /**
@@ -27,20 +30,21 @@ export function orphansAmong(
 
 /** A service or a project that was renamed finds its address taken, by its own former name. */
 export async function withRenameHint(
-  { client, signal, namespace: named }: Session,
+  session: Session,
   error: unknown,
   { namespace, files }: { readonly namespace: string; readonly files: ParseManifestOptions },
 ): Promise<unknown> {
   if (codeOf(error) !== "port_taken") return error;
+  const { client, signal } = session;
   const message = messageOf(error);
   const namesake = /^Service [^/]+\/(\S+) cannot have .*: service ([^/]+)\/\1 has it\. [^,]+/.exec(
     message,
   );
   if (namesake !== null) {
     // Most likely the same service, which is not to be removed for its copy.
-    const [cause, , stack] = namesake;
+    const [cause, , stack = ""] = namesake;
     const hint =
-      named === undefined
+      session.namespace === undefined && !(await isOfOtherFolder(session, stack, files))
         ? ` If this very file was deployed as ${stack}, and that is to change, add -n ${stack} to this command.`
         : "";
     return new CodedError("port_taken", `${cause} for this one.${hint}`, { cause: error });
@@ -53,4 +57,21 @@ export async function withRenameHint(
   if (holder === undefined) return error;
   const hint = `The file has no ${holder.name}. If it was renamed, add --remove-orphans to this command.`;
   return new CodedError("port_taken", `${message}\n${hint}`, { cause: error });
+}
+
+/** Whether this user has deployed the namespace from another folder, which is still there. */
+async function isOfOtherFolder(
+  { client, signal, environment, workingDirectory }: Session,
+  namespace: string,
+  { projectPath = "." }: ParseManifestOptions,
+): Promise<boolean> {
+  const status = await client.call("status", { signal }).catch(() => undefined);
+  if (status === undefined) return false;
+  const here = {
+    folder: resolve(workingDirectory, projectPath),
+    namespace,
+    clusterId: status.clusterId,
+  };
+  const last = new Deployments(environment).lastFolder(here);
+  return last !== undefined && last !== here.folder && existsSync(last);
 }

@@ -171,7 +171,7 @@ function insertion(
   while (/^\s*(?:#|$)/.test(before.at(-1) ?? ".")) before.pop();
   const end = before.at(-1)?.endsWith("\r\n") ? "\r\n" : "\n";
   const lines = [
-    ...losses.map((loss) => `# Unlike under Traefik, without ${loss.replace(/\s/g, " ")}.`),
+    ...losses.map((loss) => `# Not taken over: ${loss.replace(/\s/g, " ")}.`),
     "x-ingress:",
     ...entries.flatMap(entryLines),
   ];

@@ -1,13 +1,14 @@
 import t from "tap";
 import { commandAt } from "../../src/cli/command-tree.ts";
 import { remove, scale, steer } from "../../src/cli/commands/change.ts";
-import { drainNode } from "../../src/cli/commands/node.ts";
+import { drainNode, StuckDrain } from "../../src/cli/commands/node.ts";
 import { why } from "../../src/cli/commands/planning.ts";
 import { promote } from "../../src/cli/commands/promote.ts";
 import { logOut } from "../../src/cli/commands/registry.ts";
 import { urlMeantBy } from "../../src/cli/commands/route.ts";
 import { listServices } from "../../src/cli/commands/see.ts";
 import { findNamed, findTask } from "../../src/cli/find-task.ts";
+import { withNearNames } from "../../src/cli/near-names.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { aboutTask } from "../../src/cli/task-for-service.ts";
@@ -97,6 +98,17 @@ t.test("the name of a task or a container leads to what the command takes", asyn
   t.equal(await about("stop", "web.2"), undefined);
 });
 
+t.test("a namespace in the place of a service is told its flag", async (t) => {
+  const ps = Object.assign(commandAt(makeProgram("0"), ["ps"]), { processedArgs: [["shop"]] });
+  const told = await withNearNames(sessionWith({}), ps, new Error('There is no service "shop".'));
+  t.match(told, { message: /\nFor the namespace, write -n shop$/ });
+});
+
+t.test("numbers apart from their services are joined only where that makes sense", async (t) => {
+  await t.rejects(scale(sessionWith({}), ["web", "3"], {}), /Write web=3$/);
+  await t.rejects(scale(sessionWith({}), ["web", "3", "4"], {}), /"web" is not SERVICE=NUMBER/);
+});
+
 t.test("a drain that a volume holds up names the copy", async (t) => {
   const pending = ["shop/db.1 is pending: m3: the data of volume shop_data is on n1."];
   const node = nodeDetail({ taskList: [taskView()], pending });
@@ -119,6 +131,12 @@ t.test("a drain that a volume holds up names the copy", async (t) => {
     /let one join.*export shop_data .*--node n1\n/,
     "another replica's data",
   );
+});
+
+t.test("a stuck drain does not count the tasks that are on their way", async (t) => {
+  const taskList = [taskView({ name: "db.1" }), taskView({ name: "web.1" })];
+  const node = nodeDetail({ taskList, pending: ["shop/db.1 is pending: no room."] });
+  t.match(new StuckDrain(node, "").message, "but 1 task cannot run elsewhere");
 });
 
 t.test("the drain of a lost machine says that it lasts", async (t) => {

@@ -206,6 +206,7 @@ t.test("A Compose file may be named behind the command as well as before it", as
     "-n st stop -f s.yml": "-n st -f s.yml stop",
     "compose logs -f s.yml": "compose -f s.yml logs",
     "exec -f s.yml web tail -f c.yml": "-f s.yml exec web tail -f c.yml",
+    "plan --here -f s.yml": "--here plan -f s.yml",
     "restart web --here -f s.yml": "--here -f s.yml restart web",
   })) {
     const expected = await outcome(early);

@@ -137,18 +137,32 @@ t.test("who lists or prunes a volume that is left is told how to save its data",
 });
 
 t.test("a file that meets its own service under another name is told that name", async (t) => {
+  const environment = { XDG_STATE_HOME: join(directory, "ports") };
+  const other = { folder: directory, namespace: "blog", clusterId: status.clusterId };
+  new Deployments(environment).remember(other, "");
   const told = async (holder: string, namespace?: string) => {
     const message = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it. Publish another port, or remove that service: skein rm ${holder}`;
     const call = async (route: string) => {
       if (route !== "whatIf") return readings[route as "status"];
       throw new CodedError("port_taken", message);
     };
-    const session = sessionWith({ namespace, client: { call } as unknown as Session["client"] });
+    const session = sessionWith({
+      namespace,
+      environment,
+      client: { call } as unknown as Session["client"],
+    });
     return await plan(session, {}).then(() => "", messageOf);
   };
   t.match(await told("prod/web"), /port for this one\. .* add -n prod to this command\.$/);
   t.match(await told("prod/web", "shop"), /port for this one\.$/, "not who has named one");
+  t.match(await told("blog/web"), /port for this one\.$/, "nor that of another folder");
   t.match(await told("prod/api"), /skein rm prod\/api$/);
+});
+
+t.test("a folder inside a project is told where the file is", async (t) => {
+  const folder = t.testdir({ "compose.yaml": "services: {}", conf: { deep: {} } });
+  const session = sessionWith({ workingDirectory: join(folder, "conf/deep") });
+  t.match(await plan(session, {}).catch(messageOf), `There is one in ${folder}: go there`);
 });
 
 t.test("a project of which nothing runs is told under which name its folder does", async (t) => {

@@ -162,7 +162,7 @@ t.test("passwords stay in their variable, and guard no less", async (t) => {
     [2, undefined],
   );
   t.notMatch(text, "apr1");
-  t.match(text, "# Unlike under Traefik, without `realm` of the middleware `m`.");
+  t.match(text, "# Not taken over: `realm` of the middleware `m`.");
   t.strictSame(beside("/admin").routes, ["a.test/admin:80"]);
 });
 

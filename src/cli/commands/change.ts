@@ -65,7 +65,7 @@ export async function scale(
 function refuseSpacedPairs(words: readonly string[]): void {
   const typed = words.join(" ");
   const meant = typed.replace(/(?<=^| )([^ =]+) (?:= )?(\d+)(?= |$)/g, "$1=$2");
-  if (meant !== typed)
+  if (meant !== typed && meant.split(" ").every((word) => word.includes("=")))
     throw new CliError("usage", `"${typed}" is not SERVICE=NUMBER. Write ${meant}`);
 }
 

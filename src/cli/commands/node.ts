@@ -194,7 +194,8 @@ export class StuckDrain extends CliError {
       .filter((task) => !isNamed(`${task.namespace}/${task.name.replace(/\.[^.]*$/, "")}`))
       .map((task) => `${task.namespace}/${task.name} stays until its successor serves.`);
     const lines = [...pending, ...others].map((reason) => `\n  ${reason}`).join("");
-    const what = `${counted(taskList.length, "task")} cannot run elsewhere now`;
+    const stuck = Math.max(1, taskList.length - others.length);
+    const what = `${counted(stuck, "task")} cannot run elsewhere now`;
     super(
       "not_placeable",
       `${name} stays drained, but ${what}. What is left there runs on. ${wayOut}To take the drain back: skein node resume ${name}${lines}`,

@@ -31,6 +31,7 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
   const warnings = attention === undefined ? view.warnings : [];
   const isShort = attention?.some(({ reason }) => reason === "no_place");
   const placeless = isShort ? ", not counting those that have no place" : "";
+  const unsure = view.nodes.suspect > 0 ? " when last heard of" : "";
   const rows: Facts = [
     ["cluster", view.clusterName ? `${view.clusterName} (${view.clusterId})` : view.clusterId],
     ["node", `${view.node.name} (skein ${view.version})`],
@@ -42,7 +43,7 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
     ...unsettled.flatMap(unsettledRows),
     ...(unsettled.length > 0 && below > 0 ? [["", `and ${below} more, told below`] as const] : []),
     ...transfers.map((transfer) => ["fetching", transferText(transfer)] as const),
-    ["tasks", `${view.tasks.running} of ${view.tasks.desired} running${placeless}`],
+    ["tasks", `${view.tasks.running} of ${view.tasks.desired} running${unsure}${placeless}`],
     ...certificateRows(view, nowMs),
     ...warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],

@@ -1,4 +1,5 @@
 import { voterCounts } from "../../cluster/voter-counts.ts";
+import { counted } from "../../kernel/index.ts";
 import { CliError } from "../cli-error.ts";
 import { type Session, show } from "../session.ts";
 
@@ -18,6 +19,6 @@ export async function voters(session: Session, count: string | undefined): Promi
   const { quorum } = await client.call("status", { signal });
   show(session, quorum, (now) => {
     const bears = Math.floor((now.voters - 1) / 2);
-    return `${now.voters} vote, at most ${now.maxVoters} are to; ${now.votersAlive} are reachable, ${bears} may fail at a time\n`;
+    return `${counted(now.voters, "voter")} of at most ${now.maxVoters}; ${now.votersAlive} reachable, ${bears} may fail at a time\n`;
   });
 }

@@ -15,13 +15,13 @@ export function withProjectFirst(
   const { before, words } = splitAtCommand(program, argv);
   if (!leading.test(before.map((word) => `${word} `).join(""))) return undefined;
   const command = commandAt(program, words);
-  if (command.commands.length > 0 || optionOf(command, "--file") !== undefined) return undefined;
+  if (command.commands.length > 0) return undefined;
+  const lacks = (flag: string) => optionOf(command, flag) === undefined;
   const end = endOfOwnFlags(command, words);
   const isLate = (at: number, flag: RegExp) => at < end && flag.test(words[at] ?? "");
   const isFile = (at: number) =>
-    isLate(at, /^(?:-f|--file)$/) && /\.ya?ml$/.test(words[at + 1] ?? "");
-  const isHere = (at: number) =>
-    isLate(at, /^--here$/) && optionOf(command, "--here") === undefined;
+    lacks("--file") && isLate(at, /^(?:-f|--file)$/) && /\.ya?ml$/.test(words[at + 1] ?? "");
+  const isHere = (at: number) => lacks("--here") && isLate(at, /^--here$/);
   const isMoved = (at: number) => isFile(at) || isFile(at - 1) || isHere(at);
   const moved = words.filter((_, at) => isMoved(at));
   const rest = words.filter((_, at) => !isMoved(at));
