@@ -77,7 +77,14 @@ function whyUnmet(draft: Draft, service: Service, dependency: DependencySpec): s
 /** Of what the job is made of now; an older revision's success is none of this one's. */
 function newestRun(service: Service): JobRun | undefined {
   if (!isJobMode(service.spec.mode)) return undefined;
-  return service.runs?.findLast((run) => isUpToDate(service, run.revision));
+  return service.runs?.findLast((run) => isOfPresent(service, run));
+}
+
+/** A job without a schedule runs for each revision, also for one that is like an earlier one. */
+export function isOfPresent(service: Service, { revision }: JobRun): boolean {
+  return service.spec.schedule === undefined
+    ? revision === service.revision
+    : isUpToDate(service, revision);
 }
 
 function endOf({ number, state, message }: JobRun): string {

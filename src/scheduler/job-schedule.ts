@@ -1,10 +1,9 @@
 import { countResults, type JobRun, type Service } from "../cluster/index.ts";
 import type { ServiceKey } from "../kernel/index.ts";
 import { lastDueMs, nextDueMs, parseCron } from "../spec/index.ts";
-import { whatIsWaitedFor } from "./dependencies.ts";
+import { isOfPresent, whatIsWaitedFor } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { explainDependency } from "./explain.ts";
-import { isUpToDate } from "./facts.ts";
 
 /**
  * Starts what is due: a run per due time of a schedule, or one per revision of a job that has
@@ -13,7 +12,7 @@ import { isUpToDate } from "./facts.ts";
  */
 export function startDueRuns(draft: Draft, key: ServiceKey, service: Service): readonly JobRun[] {
   const runs = service.runs ?? [];
-  const isNew = !runs.some(({ revision }) => isUpToDate(service, revision));
+  const isNew = !runs.some((run) => isOfPresent(service, run));
   const what = isNew ? whatIsWaitedFor(draft, key, service) : undefined;
   if (what !== undefined) {
     draft.explain(explainDependency({ service: key, slot: 1 }, what));

@@ -87,6 +87,20 @@ t.test("A service is started when the one before it is as far as it has to be", 
     t.equal(shop.serving().length, 2);
   });
 
+  t.test("completed anew, where that is changed back to what once succeeded", async (t) => {
+    const shop = world({ workMs: 20_000 });
+    putDb(shop, "work:1", { mode: jobMode });
+    shop.run(30_000);
+    putDb(shop, "bad:1", { mode: jobMode });
+    shop.put({ mode: two, ...on("completed") });
+    shop.run(30_000);
+    putDb(shop, "work:1", { mode: jobMode });
+    shop.run(10_000);
+    t.equal(shop.tasks().length, 0);
+    shop.run(30_000);
+    t.equal(shop.serving().length, 2);
+  });
+
   t.test("not at all, while that one fails", async (t) => {
     const shop = world();
     putDb(shop, "bad:1", { mode: jobMode });
