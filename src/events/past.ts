@@ -24,7 +24,6 @@ export type Past = {
 };
 
 const placings = new Set(["Placed", "Moved"]);
-const ends = new Set(["Stopped", "Completed"]);
 const waits = new Set(["Pending", "BackingOff"]);
 
 /** What was where at a time, by the events up to it. */
@@ -53,7 +52,9 @@ export function pastOf(events: readonly ClusterEvent[], atMs: number): Past {
   }
   const tasks = [...lives].flatMap(([id, life]): PastTask[] => {
     const [placed] = life;
-    const hasEnded = life.some(({ reason }) => ends.has(reason));
+    const has = (wanted: string) => life.some(({ reason }) => reason === wanted);
+    // What was given up has no container whose end could be told.
+    const hasEnded = has("Stopped") || has("Completed") || (has("Failed") && has("Stopping"));
     if (placed === undefined || hasEnded) return [];
     const { object, node = "", revision } = placed;
     return [{ id, name: object.name, node, revision, placed, events: life }];

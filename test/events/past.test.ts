@@ -55,6 +55,13 @@ t.test("what was where at a time comes from the events up to it", async (t) => {
   t.strictSame(at(40).tasks, ["b n1 Placed", "c n2 Moved"]);
 });
 
+t.test("a task that was given up is there until it is let go", async (t) => {
+  const life = ["Placed", "Failed", "Stopping"].map((reason, at) =>
+    event(at, reason, "web.1", { id: "a" }),
+  );
+  t.strictSame([pastOf(life, 1).tasks.length, pastOf(life, 2).tasks.length], [1, 0]);
+});
+
 t.test("events are chosen by object, namespace, reason, type and time", async (t) => {
   const all = { sinceMs: 0, objects: [], reasons: [], types: [], limit: 10 };
   const count = (selection: object) =>
