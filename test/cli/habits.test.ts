@@ -133,7 +133,7 @@ t.test("A guess with one meaning does what our own words do", async (t) => {
       "up -f a.yml -f b.yml --remove-orphans -n shop",
     "apply -f a.yml --dry-run=client": "up -f a.yml --dry-run",
     "scale --replicas 3 deployment.apps/web": "scale web=3",
-    "rollout undo deploy/web --to-revision=2": "rollback web --to 2",
+    "rollout undo deploy/web --to-revision=2": "rollback --unless-undone web --to 2",
     "rollout restart shop/web": "restart shop/web",
     "service rm jobs/mail": "rm jobs/mail",
     "describe pod web.1": "inspect web.1",
@@ -191,7 +191,7 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
     "service update --force --image web:2 web": "up",
     "job run web.nomad.hcl": "up",
     "rollout promote web": "rollout resume web",
-    "rollout abort web": "rollback web",
+    "rollout abort web": "rollback --unless-undone web",
     "login -u me -p hush registry.test": "registry login -u me --password-stdin registry.test",
   };
   for (const [typed, ours] of Object.entries(cases)) {

@@ -7,15 +7,12 @@ import type {
   WhyView,
 } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
-import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { clockText } from "../clock-text.ts";
 import { findNamed } from "../find-task.ts";
-import { followRollout } from "../follow.ts";
 import { findService, type Session, show, warnWithoutQuorum } from "../session.ts";
 import { age, remaining, shortImage, table } from "../table.ts";
 import { historyLines, noteMissing } from "./past.ts";
-import { type QueueFlags, queueQuery } from "./queue.ts";
 
 /** `skein why NAME[.SLOT]` */
 export async function why(session: Session, name: string): Promise<void> {
@@ -167,27 +164,4 @@ function historyTable(revisions: readonly RevisionView[], nowMs: number): string
       each.hasFailed ? `failed, ${each.status}` : each.status,
     ]),
   );
-}
-
-/** `skein rollback NAME [--to REV]` */
-export async function rollBack(
-  session: Session,
-  name: string,
-  { to, detach, ...flags }: QueueFlags & { readonly to?: string; readonly detach?: boolean },
-): Promise<void> {
-  const { namespace, name: service } = await findService(session, name);
-  if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to)) {
-    const see = `skein history ${namespace}/${service}`;
-    throw new CliError("usage", `"${to}" is not a revision. See: ${see}`);
-  }
-  const applied = await session.client.call("rollBackService", {
-    params: { namespace, name: service },
-    query: queueQuery(flags),
-    body: to === undefined ? {} : { revision: Number(to) },
-    signal: session.signal,
-  });
-  show(session, applied, (changes) => describeChanges(changes, false));
-  if (detach) return;
-  const { changes } = applied;
-  await followRollout(session, new Set([service]), { namespace, isUpdate: true, changes });
 }

@@ -3,6 +3,7 @@ import { client } from "../client-command.ts";
 import { collect, files, noQueue, onConflict } from "./arguments.ts";
 
 const load = {
+  rollback: () => import("../commands/rollback.ts"),
   past: () => import("../commands/past.ts"),
   plan: () => import("../commands/plan.ts"),
   planning: () => import("../commands/planning.ts"),
@@ -86,9 +87,10 @@ export function addExplaining(program: Command): void {
       .description("bring an earlier revision back")
       .argument("<SERVICE>")
       .option("--to <REV>", "the revision; default: the one before")
+      .option("--unless-undone", "do nothing where the last update was rolled back by itself")
       .option("-d, --detach", "return when it is accepted")
       .option(...noQueue),
     async (session, [name], options) =>
-      (await load.planning()).rollBack(session, String(name), options),
+      (await load.rollback()).rollBack(session, String(name), options),
   );
 }

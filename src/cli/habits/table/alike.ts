@@ -40,7 +40,7 @@ export const ofContainers = [
   near(
     "wait SERVICE",
     "ps SERVICE",
-    "What starts or changes a service waits for it, unless -d is given.",
+    "What starts or changes a service waits for it. After -d, rollout status does.",
   ),
   attaching,
 ];

@@ -260,7 +260,12 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["rollout status"],
-    habits: [same("-w|--watch", ""), same("--timeout=TIME", "--wait TIME")],
+    habits: [
+      same("-w|--watch", ""),
+      same("--timeout=TIME", "--wait TIME"),
+      none("--watch=false", "It always waits. For how things stand now, take inspect."),
+      none("--revision=N", "It follows the newest revision, and fails if another takes its place."),
+    ],
   },
   { commands: ["rollback"], habits: [same("--to-revision=N", "--to N")] },
   {

@@ -13,7 +13,7 @@ const secrets = "secret|secrets";
 const configs = "configmap|configmaps|cm";
 const volumes = "pvc|pv|persistentvolumeclaims|persistentvolumes|volumes";
 
-const waits = "What changes a service waits for it. After -d, `rollout status` does.";
+const waits = "What changes a service waits for it. After -d, rollout status does, also for a job.";
 const oneValue = "It holds one value, which comes from a file or standard input.";
 
 export const kubectl: Tool = {
@@ -61,14 +61,18 @@ export const kubectl: Tool = {
     same(`scale ${workloads} SERVICE --replicas=N`, "scale SERVICE=N"),
     same("scale SERVICE --replicas=N", "scale SERVICE=N"),
     same(`rollout restart [${workloads}] SERVICE`, "restart SERVICE"),
-    same(`rollout undo [${workloads}] SERVICE`, "rollback SERVICE"),
+    same(`rollout undo [${workloads}] SERVICE`, "rollback --unless-undone SERVICE"),
     same(`rollout history [${workloads}] SERVICE`, "history SERVICE"),
     same(`rollout pause [${workloads}] SERVICE`, "rollout pause SERVICE"),
     same(`rollout resume [${workloads}] SERVICE`, "rollout resume SERVICE"),
     same(`rollout status [${workloads}] SERVICE`, "rollout status SERVICE"),
     near("rollout promote SERVICE", "rollout resume SERVICE", "A canary that waits is let go on."),
-    near("rollout abort SERVICE", "rollback SERVICE", "An update is ended by going back."),
-    near("wait --for=CONDITION [ARGS...]", "ls", waits),
+    near(
+      "rollout abort SERVICE",
+      "rollback --unless-undone SERVICE",
+      "An update is ended by going back.",
+    ),
+    none("wait --for=CONDITION [ARGS...]", waits),
     same("delete -f|--filename=FILE", "down -f FILE"),
     same(`delete ${workloads}|${jobs}|${cronJobs} SERVICE...`, "rm SERVICE..."),
     same(`delete ${namespaces} NAME`, "ns rm NAME"),

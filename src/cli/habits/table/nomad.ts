@@ -44,7 +44,11 @@ export const nomad: Tool = {
     same("deployment pause SERVICE", "rollout pause SERVICE"),
     same("deployment resume SERVICE", "rollout resume SERVICE"),
     same("deployment list", "ls"),
-    near("deployment fail SERVICE", "rollback SERVICE", "An update is ended by going back."),
+    near(
+      "deployment fail SERVICE",
+      "rollback --unless-undone SERVICE",
+      "An update is ended by going back.",
+    ),
     same("eval status SERVICE", "why SERVICE"),
     same("service info SERVICE", "inspect SERVICE"),
     same("service list", "ls"),
