@@ -61,7 +61,9 @@ export class RolloutWatch {
     this.#progressedAt = this.#startedAt;
     this.#stall = new StallWatch(session, options.namespace);
     const { namespace, changes = [] } = options;
-    const unchanged = changes.filter(({ action }) => action === "none").map(({ name }) => name);
+    const unchanged = [...names].filter((name) =>
+      changes.every((change) => change.name !== name || change.action === "none"),
+    );
     const note = (service: string, text: string) => this.note(service, text);
     this.#starts = new StartWatch(session, { namespace, unchanged, note });
     this.#quorum = new QuorumWatch(session);

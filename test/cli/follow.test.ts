@@ -141,7 +141,7 @@ t.test(
     });
     const printed: string[] = [];
     const print = (text: string) => void printed.push(text);
-    await awaitRollout({ ...session, output: "json", print }, ["deployment/web"]);
+    await awaitRollout({ ...session, output: "json", print }, ["deployment", "web"]);
     matchWhole(t, JSON.parse(printed.join("")), [{ name: "web", running: 1 }, { name: "db" }]);
   },
 );

@@ -5,6 +5,7 @@ import { down } from "../../src/cli/commands/down.ts";
 import { pruneImages } from "../../src/cli/commands/image.ts";
 import { removeNamespace, showRemoved } from "../../src/cli/commands/namespace.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
+import { rollBack } from "../../src/cli/commands/rollback.ts";
 import { listTasks } from "../../src/cli/commands/see.ts";
 import { up } from "../../src/cli/commands/up.ts";
 import { removeValues } from "../../src/cli/commands/values.ts";
@@ -13,6 +14,7 @@ import { copyVolume, importVolume } from "../../src/cli/commands/volume-files.ts
 import { confirm } from "../../src/cli/confirm.ts";
 import { Deployments } from "../../src/cli/deployments.ts";
 import { wayOut } from "../../src/cli/drain-way-out.ts";
+import { noteHaltedUpdates } from "../../src/cli/halted-updates.ts";
 import { otherNameText } from "../../src/cli/other-name.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { CodedError, messageOf } from "../../src/kernel/index.ts";
@@ -157,6 +159,26 @@ t.test("a file that meets its own service under another name is told that name",
   t.match(await told("prod/web", "shop"), /port for this one\.$/, "not who has named one");
   t.match(await told("blog/web"), /port for this one\.$/, "nor that of another folder");
   t.match(await told("prod/api"), /skein rm prod\/api$/);
+});
+
+t.test("what was rolled back by itself does not go further back unawares", async (t) => {
+  const undone = { listServices: [serviceView({ rollout: "rolled_back" })] };
+  const script = sessionWith({}, undone);
+  await rollBack(script, "web", { unlessUndone: true });
+  t.match(script.notes.join(""), "rolled back already. Nothing is changed.");
+  await t.rejects(rollBack(sessionWith({ ask: no }, undone), "web", {}), { code: "interrupted" });
+  await t.rejects(rollBack(script, "web", {}), { message: "changed" }, "a script goes on");
+  await t.rejects(rollBack(script, "web", { unlessUndone: true, to: "1" }), { message: "changed" });
+  await t.rejects(rollBack(sessionWith({}), "web", { unlessUndone: true }), { message: "changed" });
+});
+
+t.test("a file that changes nothing is told of its update that is paused", async (t) => {
+  const session = sessionWith({}, { listServices: [serviceView({ rollout: "paused" })] });
+  const change = { namespace: "shop", name: "web", details: [] };
+  await noteHaltedUpdates(session, [{ ...change, action: "update" }]);
+  t.strictSame(session.notes, []);
+  await noteHaltedUpdates(session, [{ ...change, action: "none" }]);
+  t.match(session.notes.join(""), "the update of shop/web is paused");
 });
 
 t.test("a folder inside a project is told where the file is", async (t) => {

@@ -4,6 +4,7 @@ import { readBytes, readCpuMillis } from "../../spec/values.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { exitCode } from "../exit-code.ts";
+import { noteHaltedUpdates } from "../halted-updates.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { withRenameHint } from "../orphans.ts";
@@ -77,6 +78,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     });
   show(session, view, () => planText(view, services[0]?.namespace));
   if (files) noteLeftOver(session, files, view.others);
+  await noteHaltedUpdates(session, view.changes);
   // A file that changes nothing is not what moves the tasks of other projects.
   const moved = view.services.filter((each) => isSupposed || isOf(services[0]?.namespace, each));
   const isChange = moved.length > 0 || view.changes.some(({ action }) => action !== "none");

@@ -13,13 +13,13 @@ import { within } from "../within.ts";
 export async function awaitRollout(
   session: Session,
   texts: readonly string[],
-  { wait = "0s" }: { readonly wait?: string } = {},
+  { wait = "0" }: { readonly wait?: string } = {},
 ): Promise<void> {
-  const seconds = parseDurationMs(wait) / 1_000;
+  const seconds = wait === "0" ? 0 : parseDurationMs(wait) / 1_000;
   const named =
     texts.length === 0
       ? await deployed(session)
-      : await Array.fromAsync(texts, (text) => findWorkload(session, text));
+      : await Array.fromAsync(withKindJoined(texts), (text) => findWorkload(session, text));
   const ended = await within(session, seconds, (limited) => follow(limited, named));
   show(session, ended, () => "");
 }
@@ -62,6 +62,13 @@ async function dependencies(
     }
   }
   return changes;
+}
+
+/** `deployment web` as `deployment/web`. A service may well be called `job`, or `service`. */
+function withKindJoined(texts: readonly string[]): readonly string[] {
+  const [kind = "", ...names] = texts;
+  const isKind = /^(?:deploy|deployments?|statefulsets?|sts|daemonsets?|ds)$/.test(kind);
+  return isKind && names.length > 0 ? names.map((name) => `${kind}/${name}`) : texts;
 }
 
 /** These commands have kubectl's names, so they get its `deploy/web`. A namespace so called goes first. */

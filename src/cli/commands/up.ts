@@ -6,6 +6,7 @@ import { describeChanges } from "../changes-text.ts";
 import { namedServices, withDependencies } from "../chosen-services.ts";
 import { confirm, type YesFlag } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
+import { noteHaltedUpdates } from "../halted-updates.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
 import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
@@ -72,6 +73,7 @@ export async function up(
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
   if (options.dryRun || (options.detach && !options.wait)) {
     if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
+    await noteHaltedUpdates(session, applied.changes);
     if (options.dryRun) return;
     await noteNameless(session, namespace);
     if (!isJson && applied.changes.some(({ action }) => action !== "none"))

@@ -13,7 +13,7 @@ export function addRollouts(program: Command): void {
   client(
     rollout
       .command("status")
-      .description("follow an update to its end; fails if it was rolled back or paused")
+      .description("follow an update to its end; fails if it was rolled back or halted")
       .argument("[SERVICE...]", "default: those of the project")
       .option("--wait <DURATION>", "give up waiting after this long; the update goes on"),
     async (session, [names], options) =>

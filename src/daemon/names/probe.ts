@@ -57,6 +57,8 @@ export async function probeFrom(
     (error, stdout, stderr) => {
       if (error === null) resolve(stdout);
       else if (error.code === "ENOENT") reject(new Error(`${program} is not installed`));
+      else if (stderr.includes("/ns/net: No such file"))
+        reject(new Error("its container has ended"));
       else reject(new Error(stderr.trim().split("\n")[0] || "the try did not end in time"));
     },
   );
