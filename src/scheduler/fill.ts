@@ -108,7 +108,9 @@ export function replacePosition(
   const [first] = position.leaving;
   if (first === undefined) return false;
   if (position.only !== undefined && !draft.facts.isAlive(position.only)) return false;
-  if (first.cause === "revision" && waitsForOthers(draft, service, position)) return false;
+  // A fenced task leaves an empty place behind, and that is filled with the newest revision.
+  const needsNewest = first.cause === "revision" || (isFenced(service) && first.cause !== "lost");
+  if (needsNewest && waitsForOthers(draft, service, position)) return false;
   if (
     (first.cause === "revision" && stopsFirst(draft, service, position.leaving)) ||
     first.cause === "dependency"

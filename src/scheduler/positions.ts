@@ -1,7 +1,7 @@
 import { type Service, type Task, unmetConstraint } from "../cluster/index.ts";
 import type { NodeId, ServiceKey } from "../kernel/index.ts";
 import { holdsOthers } from "./canary.ts";
-import { restartsSince } from "./dependencies.ts";
+import { restartsSince, whatIsWaitedFor } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { type Facts, isUpToDate } from "./facts.ts";
 import { eligibleNodes } from "./places.ts";
@@ -38,11 +38,14 @@ export function occupiedSlots(
     bySlot.set(task.slot, [...(bySlot.get(task.slot) ?? []), task]);
   }
   const isHeld = holdsOthers(draft, key, service);
+  const isWaiting = whatIsWaitedFor(draft, key, service) !== undefined;
   return [...bySlot]
     .sort(([a], [b]) => a - b)
     .map(([slot, tasks]) => {
       const place = { service: key, slot, only: undefined };
-      const mayUpdate = !isHeld || hasNewest(service, tasks);
+      // Then the successor has the old revision, and has to stay until the move is over.
+      const isMoving = isWaiting && tasks.some((task) => misfit(draft.facts, service, task));
+      const mayUpdate = !isMoving && (!isHeld || hasNewest(service, tasks));
       const causeOf = (task: Task) =>
         leavingCause(draft.facts, service, { task, mayUpdate, sinceIndex });
       return { ...place, ...sortOut(tasks, causeOf) };
@@ -99,10 +102,14 @@ function hasNewest(service: Service, tasks: readonly Task[]): boolean {
 function leavingCause(facts: Facts, service: Service, placed: Placed): LeavingCause | undefined {
   const { task } = placed;
   if (facts.isLost(task)) return "lost";
+  return misfit(facts, service, task) ?? revisionCause(service, placed);
+}
+
+/** Why it cannot stay on its node. */
+function misfit(facts: Facts, { spec }: Service, task: Task): LeavingCause | undefined {
   const node = facts.nodes.get(task.nodeId);
   if (node?.node.eligibility === "drain") return "drain";
-  if (node !== undefined && unmetConstraint(service.spec, node) !== undefined) return "constraint";
-  return revisionCause(service, placed);
+  return node !== undefined && unmetConstraint(spec, node) !== undefined ? "constraint" : undefined;
 }
 
 /**

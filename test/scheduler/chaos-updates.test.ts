@@ -1,37 +1,14 @@
 import t from "tap";
 import { getsTraffic, rolloutOf } from "../../src/cluster/index.ts";
 import { nodeId, type Random, randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import type { RolloutSpec, ServiceSpec } from "../../src/spec/index.ts";
-import { serviceSpec, template } from "../builders.ts";
+import { template } from "../builders.ts";
+import { ways } from "./update-ways.ts";
 import { World, web } from "./world.ts";
 
 /** Updates, roll-backs and misfortunes at random, with every way to roll out and to fail over. */
 
 const names = ["n1", "n2", "n3", "n4"];
 const wanted = 4;
-
-const base: RolloutSpec = { ...serviceSpec().update, failureAction: "rollback", monitorMs: 2_000 };
-const fence = { afterMs: 30_000, isFenced: true } as const;
-const share = { kind: "percent", percent: 30 } as const;
-const canary = { kind: "canary", share, bakeMs: 8_000 } as const;
-
-const ways: Readonly<Record<string, Pick<ServiceSpec, "update" | "failover" | "rollback">>> = {
-  "batch by batch": { update: { ...base, parallelism: 2 } },
-  "stop-first": { update: { ...base, order: "stop-first" } },
-  rollback_config: {
-    update: base,
-    rollback: { ...base, parallelism: 0, failureAction: "continue" },
-  },
-  "blue-green": { update: { ...base, strategy: { kind: "blue-green", keepMs: 20_000 } } },
-  "blue-green, kept original": {
-    update: { ...base, strategy: { kind: "blue-green", keepMs: 5_000 } },
-    failover: { afterMs: 2_000, reconnect: "keep-original" },
-  },
-  canary: { update: { ...base, strategy: { ...canary, pauses: false } } },
-  "canary that pauses": { update: { ...base, strategy: { ...canary, pauses: true } } },
-  fenced: { update: { ...base, order: "stop-first" }, failover: fence },
-  "kept original": { update: base, failover: { afterMs: 2_000, reconnect: "keep-original" } },
-};
 
 function disturb(world: World, random: Random, put: (image: string) => void): void {
   const name = names[1 + randomBelow(random, names.length - 1)] ?? "n2";

@@ -2,8 +2,9 @@ import t from "tap";
 import { nodeId, serviceKey } from "../../src/kernel/index.ts";
 import { explainService } from "../../src/scheduler/index.ts";
 import type { DependencySpec, ServiceSpec } from "../../src/spec/index.ts";
-import { template } from "../builders.ts";
+import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
+import { ways } from "./update-ways.ts";
 import { World, type WorldOptions, web } from "./world.ts";
 
 const db = serviceKey("shop", "db");
@@ -186,6 +187,84 @@ t.test("An update waits as well, and the old version serves meanwhile", async (t
         t.equal(shop.serving().length, 2);
       });
     });
+  }
+});
+
+t.test("While an update waits, what has to move does so once, with its old version", async (t) => {
+  const waiting = (spec: Partial<ServiceSpec> = {}) => {
+    const shop = world();
+    const put = (more: Partial<ServiceSpec>) =>
+      shop.put({ mode: two, ...on("completed"), ...spec, ...more });
+    putDb(shop, "work:1", { mode: jobMode });
+    put({});
+    shop.run(60_000);
+    putDb(shop, "bad:1", { mode: jobMode });
+    const update = (more: Partial<ServiceSpec>) =>
+      put({ template: template({ image: "web:2" }), ...more });
+    update({});
+    shop.run(10_000);
+    return { shop, update };
+  };
+  const seenIn = (shop: World) => {
+    const seen = new Set<string>();
+    shop.run(30_000, () => {
+      for (const { id } of shop.tasks()) seen.add(id);
+      t.ok(shop.serving().length >= 2);
+    });
+    return [seen.size, shop.perNode(), shop.running().map(({ revision }) => revision)];
+  };
+
+  const drained = waiting().shop;
+  drained.drain("n1");
+  t.strictSame(seenIn(drained), [3, { n2: 2 }, [1, 1]], "from a node that drains");
+
+  const { shop, update } = waiting();
+  const constraints = [{ key: "node.hostname", operator: "==", value: "n2" }] as const;
+  update({ placement: { ...serviceSpec().placement, constraints: [...constraints] } });
+  t.strictSame(seenIn(shop), [3, { n2: 2 }, [1, 1]], "from one that does not fit any more");
+
+  const fenced = waiting({ failover: { afterMs: 30_000, isFenced: true } }).shop;
+  fenced.drain("n1");
+  t.strictSame(seenIn(fenced), [2, { n1: 1, n2: 1 }, [1, 1]], "not what would have to stop first");
+});
+
+t.test("However it updates, a service that waits comes to rest after a disturbance", async (t) => {
+  const disturbances: Record<string, (shop: World) => void> = {
+    drain: (shop) => shop.drain("n1"),
+    loss: (shop) => shop.setMember("n1", "failed"),
+    failure: (shop) => {
+      for (const { id } of shop.running().slice(0, 1)) shop.fail(id);
+    },
+    scale: (shop) => shop.scale(3),
+  };
+  for (const [way, spec] of Object.entries(ways)) {
+    for (const [what, disturb] of Object.entries(disturbances)) {
+      const shop = world();
+      const put = (image: string) =>
+        shop.put({ mode: two, template: template({ image }), ...on("completed"), ...spec });
+      putDb(shop, "work:1", { mode: jobMode });
+      put("web:1");
+      shop.run(30_000);
+      putDb(shop, "bad:1", { mode: jobMode });
+      put("web:2");
+      shop.run(5_000);
+      disturb(shop);
+      const seen = new Set<string>();
+      shop.run(60_000, () => {
+        for (const { id } of shop.tasks()) seen.add(id);
+      });
+      t.ok(seen.size <= 3, `${way}, ${what}: ${seen.size} tasks`);
+      t.ok(
+        shop.running().every(({ revision }) => revision === 1),
+        "all of the old revision",
+      );
+      putDb(shop, "work:2", { mode: jobMode });
+      shop.run(60_000);
+      t.ok(
+        shop.serving().some(({ revision }) => revision === 2),
+        "and then it goes on",
+      );
+    }
   }
 });
 
