@@ -22,9 +22,11 @@ export async function volumeRig(
   t: Test,
   spec: Partial<ServiceSpec> = {},
   clock: Clock = systemClock,
+  madeAtMs?: number,
 ) {
   const { hub, signal, ...members } = await threeMembers(t);
   const world = new World(["a", "b", "c"]);
+  world.now = madeAtMs ?? world.now;
   const mounts: MountSpec[] = [
     { kind: "volume", source: "data", target: "/data", readOnly: false },
   ];

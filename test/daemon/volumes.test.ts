@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { writeArchiveFile } from "../../src/daemon/volumes/archive-file.ts";
-import { type Clock, whenCell } from "../../src/kernel/index.ts";
+import { Cell, type Clock, whenCell } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
 import type { MountSpec } from "../../src/spec/index.ts";
 import { task, template } from "../builders.ts";
@@ -236,19 +236,29 @@ t.test("a missing directory is made, unless another machine may have it", async 
 const named = (day: number) => `data@a.2030010${day}T000000Z.tar.gz`;
 
 /** With daily exports, of which that of the second day is the last. */
-async function exporting(t: Test) {
+async function exporting(t: Test, madeOnDay?: number) {
   const directory = writeFiles(shortDirectory(t), { [named(1)]: "", [named(2)]: "", notes: "" });
-  const time = { day: 2 };
+  const time = { day: madeOnDay ?? 2 };
+  const looks = new Cell(0);
   const clock: Clock = {
     now: () => Date.UTC(2030, 0, 1) + (time.day - 1) * 86_400_000,
     monotonic: () => clock.now(),
-    sleep: (_ms, { signal }) => systemClock.sleep(5, { signal }),
+    sleep: async (_ms, { signal }) => {
+      await systemClock.sleep(5, { signal });
+      looks.set(looks.get() + 1);
+    },
   };
   const how = { cron: "@daily", timezone: "UTC", keep: 2, directory, stops: true } as const;
   return {
     directory,
     time,
-    ...(await volumeRig(t, { volumes: { data: { export: how } } }, clock)),
+    looks,
+    ...(await volumeRig(
+      t,
+      { volumes: { data: { export: how } } },
+      clock,
+      madeOnDay && clock.now(),
+    )),
   };
 }
 
@@ -273,6 +283,13 @@ t.test("exports make up for a missed time, keep their number, and tell of failur
   time.day = 8;
   t.match((await told(4))[3], /^VolumeExported/);
   t.strictSame(a.warnings(), [], "it goes when it is over");
+});
+
+t.test("no export makes up for times before the service was made", async (t) => {
+  const { told, time, looks, signal } = await exporting(t, 5);
+  await whenCell(looks, (count) => count > 100, { signal });
+  time.day = 6;
+  t.match((await told(1))[0], named(6));
 });
 
 t.test("an export that hangs is given up, and its tasks start again", async (t) => {

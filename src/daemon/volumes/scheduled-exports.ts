@@ -17,7 +17,12 @@ import type { OwnVolumes } from "./own-volumes.ts";
 import { nodesSharing } from "./volume-locks.ts";
 import type { Wanted } from "./volume-parts.ts";
 
-type Plan = NonNullable<VolumeCare["export"]> & { readonly volume: string; readonly node: NodeId };
+type Plan = NonNullable<VolumeCare["export"]> & {
+  readonly volume: string;
+  readonly node: NodeId;
+  /** When its service was made; wall clock, ms. */
+  readonly sinceMs: number;
+};
 
 const maxCauseLength = 150;
 const stamp = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar\.gz$/;
@@ -83,7 +88,11 @@ export class ScheduledExports {
               .filter((each) => each.source === source)
               .map(({ volume }) => ({ volume, node: task.nodeId })),
           );
-        return (tied.length > 0 ? tied : mounted).map((where) => ({ ...how, ...where }));
+        return (tied.length > 0 ? tied : mounted).map((where) => ({
+          ...how,
+          ...where,
+          sinceMs: service.createdAtMs,
+        }));
       }),
     );
     return new Map(
@@ -154,14 +163,15 @@ export class ScheduledExports {
     await writeArchiveFile(path, read, { ...this.#desk, signal });
   }
 
-  /** When the newest archive was made; now, where there is none. */
+  /**
+   * When the newest archive was made; now, where there is none. Nothing was missed before the service
+   * was there: after a restore, its empty volume must not take the place of an archive at once.
+   */
   async #lastMs(plan: Plan): Promise<number> {
     const { self, clock } = this.#desk;
     const [newest = ""] = plan.node === self ? await this.#archives(plan).catch(() => []) : [];
-    return Math.min(
-      Date.parse(newest.replace(stamp, "$1-$2-$3T$4:$5:$6Z")) || Infinity,
-      clock.now(),
-    );
+    const archivedMs = Date.parse(newest.replace(stamp, "$1-$2-$3T$4:$5:$6Z")) || Infinity;
+    return Math.min(Math.max(archivedMs, plan.sinceMs), clock.now());
   }
 
   /** The ends of their names, the newest first. */
