@@ -19,6 +19,7 @@ export function historyView(
       createdAt: "atMs" in record && record.atMs !== undefined ? timeText(record.atMs) : null,
       index: record.index,
       by: "cause" in record ? record.cause : "submitted",
+      ...("source" in record && { source: record.source }),
       image: template?.image ?? "",
       changes:
         template === undefined || before === undefined

@@ -48,6 +48,8 @@ export const revisionViewSchema = z.object({
   index: z.number(),
   /** `failed`: the one before it did, and the cluster put back what was there before. */
   by: z.enum(["submitted", "restart", "rollback", "failed"]),
+  /** The revision that it brought back. */
+  source: z.number().optional(),
   /** Empty when its template is not kept any more: then nobody can go back to it. */
   image: z.string(),
   changes: z.array(z.string()),

@@ -32,11 +32,27 @@ export async function rollBack(
   const applied = await session.client.call("rollBackService", {
     params: { namespace, name },
     query: queueQuery(flags),
-    body: to === undefined ? {} : { revision: Number(to) },
+    body:
+      to === undefined ? {} : { revision: await keptAs(session, { namespace, name }, Number(to)) },
     signal: session.signal,
   });
   show(session, applied, (changes) => describeChanges(changes, false));
   if (detach) return;
   const { changes } = applied;
   await followRollout(session, new Set([name]), { namespace, isUpdate: true, changes });
+}
+
+/** A revision that came back may be kept under its newest number only. */
+async function keptAs(
+  { client, signal }: Session,
+  params: { readonly namespace: string; readonly name: string },
+  wanted: number,
+): Promise<number> {
+  const history = await client.call("serviceHistory", { params, signal });
+  const alike = new Set([wanted]);
+  for (const { revision, source, status } of history.toReversed()) {
+    if (source !== undefined && alike.has(source)) alike.add(revision);
+    if (alike.has(revision) && status !== "forgotten") return revision;
+  }
+  return wanted;
 }
