@@ -97,9 +97,11 @@ async function withProjectOfFile(
     await (await import("./project.ts")).checkClusterOfProject(session, options);
     return { ...options, namespace };
   }
+  const { aboveText } = await import("./usual-files.ts");
+  const above = options.file === undefined ? aboveText(session.workingDirectory) : "";
   throw new CliError(
     "usage",
-    `No project can be read from ${options.file?.join(", ") ?? "this folder"}. Name it with -n, or its file with -f before the command`,
+    `No project can be read from ${options.file?.join(", ") ?? "this folder"}.${above} Name it with -n, or its file with -f before the command`,
   );
 }
 

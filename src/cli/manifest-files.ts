@@ -16,7 +16,7 @@ import { checkedNamespace } from "./checked-namespace.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 import { readGivenFiles, readTextFile, requireText } from "./text-file.ts";
-import { defaultFiles, defaultOverrides } from "./usual-files.ts";
+import { aboveText, defaultFiles, defaultOverrides } from "./usual-files.ts";
 
 type Place = Pick<Session, "workingDirectory" | "environment" | "namespace" | "note" | "signal">;
 type Variables = Readonly<Record<string, string>>;
@@ -159,12 +159,10 @@ function profilesOf(variables: Variables): readonly string[] {
 function defaultFile(directory: string): readonly string[] {
   const found = firstIn(directory, defaultFiles);
   if (found === undefined) {
-    const above = projectAbove(directory);
-    const remedy =
-      above === undefined
-        ? "Name the file with: -f FILE"
-        : `There is one in ${above}: go there, or name a file with: -f FILE`;
-    throw new CliError("usage", `There is no ${defaultFiles[0]} in ${directory}. ${remedy}`);
+    throw new CliError(
+      "usage",
+      `There is no ${defaultFiles[0]} in ${directory}.${aboveText(directory)} Name the file with: -f FILE`,
+    );
   }
   const override = firstIn(directory, defaultOverrides);
   return override === undefined ? [found] : [found, override];
@@ -190,11 +188,4 @@ function definedOnly(environment: NodeJS.ProcessEnv): Record<string, string> {
     if (value !== undefined) values[name] = value;
   }
   return values;
-}
-
-/** Compose would take that. Here a stray file high up must not decide what `down` removes. */
-function projectAbove(directory: string): string | undefined {
-  const parent = dirname(directory);
-  if (parent === directory) return undefined;
-  return firstIn(parent, defaultFiles) === undefined ? projectAbove(parent) : parent;
 }

@@ -137,10 +137,13 @@ function typedNames(command: Command): readonly Typed[] {
     })),
   ];
   return given.flatMap(({ placeholder, value }) =>
-    [value ?? []].flat().map((text) => ({
-      kind: /^[\w-]*/.exec(placeholder)?.[0] ?? "",
-      text: String(text).replace(/=.*/, ""),
-    })),
+    [value ?? []].flat().map((text) => {
+      // `web:/etc`, of `cp`.
+      const service = /^(?:FROM|TO)$/.test(placeholder) && /^([^:]+):/.exec(String(text))?.[1];
+      if (service) return { kind: "SERVICE", text: service };
+      const kind = /^[\w-]*/.exec(placeholder)?.[0] ?? "";
+      return { kind, text: String(text).replace(/=.*/, "") };
+    }),
   );
 }
 

@@ -3,6 +3,7 @@ import { ServiceError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
 const maxReasons = 3;
+const ofDependency = / waits for \S+ to (?:run|be healthy|complete)/;
 /** A hook that fails makes its task unhealthy, and says so itself. */
 const ofHook = /^Its post_start hook /;
 /** Of a task that is gone it does not matter when it would have been tried again. */
@@ -51,8 +52,10 @@ async function whatFailed(
   const wanted = revisionOf(service);
   // An update before this one may have failed only just now. What was not made has no revision.
   const failures = events.filter(
-    ({ object, revision, reason }) =>
+    ({ object, revision, reason, message }) =>
       object.startsWith("task/") &&
+      // That wait was over before anything could fail.
+      !(reason === "Pending" && ofDependency.test(message)) &&
       // That of a task which is stopped because it has failed.
       reason !== "HookFailed" &&
       (wanted === undefined || revision === wanted || reason === "Pending"),

@@ -204,10 +204,13 @@ function runOf({ name, revision, job }: ServiceView, followed: FollowedRun): Run
     : job.runs.findLast((run) => run.revision === revision);
 }
 
-function failedRun({ namespace, name }: ServiceView, run: RunView | undefined): ServiceError {
+function failedRun({ namespace, name, spec }: ServiceView, run: RunView | undefined): ServiceError {
   const reason = run?.message.replace(/\.$/, "");
   const what = `Run ${run?.number} of ${name} failed: ${reason}. See: skein logs ${namespace}/${name}`;
-  return new ServiceError(name, "failed", what);
+  const again = spec.removedAtEnd
+    ? ""
+    : `\nTo run it again as it is: skein job run ${namespace}/${name}`;
+  return new ServiceError(name, "failed", what + again);
 }
 
 function notePause(session: Session, service: ServiceView): void {

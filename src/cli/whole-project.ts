@@ -2,6 +2,7 @@ import type { ServiceView } from "../api/index.ts";
 import { CliError } from "./cli-error.ts";
 import { confirm } from "./confirm.ts";
 import type { Session } from "./session.ts";
+import { aboveText } from "./usual-files.ts";
 
 /** What a command means without a name: the project, never the cluster. */
 export async function servicesOfProject(
@@ -12,7 +13,7 @@ export async function servicesOfProject(
   if (namespace === undefined) {
     throw new CliError(
       "usage",
-      `There is no Compose file here. Name the services to ${action}, or their namespace with -n. See: skein ls`,
+      `There is no Compose file here.${aboveText(session.workingDirectory)} Name the services to ${action}, or their namespace with -n. See: skein ls`,
     );
   }
   if (session.namespace === undefined)

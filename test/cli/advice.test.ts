@@ -104,6 +104,12 @@ t.test("a namespace in the place of a service is told its flag", async (t) => {
   t.match(told, { message: /\nFor the namespace, write -n shop$/ });
 });
 
+t.test("a mistyped service before a path is told the near ones", async (t) => {
+  const cp = Object.assign(commandAt(makeProgram("0"), ["cp"]), { processedArgs: ["wbe:/a", "."] });
+  const told = await withNearNames(sessionWith({}), cp, new Error('There is no service "wbe".'));
+  t.match(told, { message: /\nDid you mean shop\/web\?$/ });
+});
+
 t.test("numbers apart from their services are joined only where that makes sense", async (t) => {
   await t.rejects(scale(sessionWith({}), ["web", "3"], {}), /Write web=3$/);
   await t.rejects(scale(sessionWith({}), ["web", "3", "4"], {}), /"web" is not SERVICE=NUMBER/);

@@ -162,7 +162,7 @@ t.test("a file that meets its own service under another name is told that name",
 });
 
 t.test("what was rolled back by itself does not go further back unawares", async (t) => {
-  const undone = { listServices: [serviceView({ rollout: "rolled_back" })] };
+  const undone = { listServices: [serviceView({ rollout: "rolled_back" })], serviceHistory: [] };
   const script = sessionWith({}, undone);
   await rollBack(script, "web", { unlessUndone: true });
   t.match(script.notes.join(""), "rolled back already. Nothing is changed.");
@@ -170,6 +170,24 @@ t.test("what was rolled back by itself does not go further back unawares", async
   await t.rejects(rollBack(script, "web", {}), { message: "changed" }, "a script goes on");
   await t.rejects(rollBack(script, "web", { unlessUndone: true, to: "1" }), { message: "changed" });
   await t.rejects(rollBack(sessionWith({}), "web", { unlessUndone: true }), { message: "changed" });
+});
+
+t.test("a revision that came back is found under the number that it is kept by", async (t) => {
+  const serviceHistory = [
+    { revision: 6, source: 4, status: "kept" },
+    { revision: 4, source: 2, status: "forgotten" },
+    { revision: 3, status: "forgotten" },
+    { revision: 2, status: "forgotten" },
+  ];
+  const asked: unknown[] = [];
+  const call = async (route: string, { body }: { body?: unknown }) => {
+    if (route !== "rollBackService") return { ...readings, serviceHistory }[route as "status"];
+    asked.push(body);
+    return { changes: [] };
+  };
+  const session = sessionWith({ client: { call } as unknown as Session["client"] });
+  for (const to of ["2", "3"]) await rollBack(session, "web", { to, detach: true });
+  t.strictSame(asked, [{ revision: 6 }, { revision: 3 }]);
 });
 
 t.test("a file that changes nothing is told of its update that is paused", async (t) => {
@@ -184,7 +202,7 @@ t.test("a file that changes nothing is told of its update that is paused", async
 t.test("a folder inside a project is told where the file is", async (t) => {
   const folder = t.testdir({ "compose.yaml": "services: {}", conf: { deep: {} } });
   const session = sessionWith({ workingDirectory: join(folder, "conf/deep") });
-  t.match(await plan(session, {}).catch(messageOf), `There is one in ${folder}: go there`);
+  t.match(await plan(session, {}).catch(messageOf), `For the project in ${folder}, go there.`);
 });
 
 t.test("a project of which nothing runs is told under which name its folder does", async (t) => {

@@ -139,9 +139,12 @@ export async function cross(stage: Stage, { kind, withRunRows }: Crossing): Prom
   };
   let asItWas = await setUp();
   const type = async (line: string) => {
-    const outcome = await operator.try(line.replace(/(?<= logs.*) -f\b/, ""));
+    // It is right to wait for a job that does not end.
+    const isEndless = kind === "job that runs" && /rollout status \S+$/.test(line);
+    const bounded = isEndless ? `${line} --wait 1s` : line.replace(/(?<= logs.*) -f\b/, "");
+    const outcome = await operator.try(bounded);
     if ((await state()) !== asItWas) asItWas = await setUp();
-    return outcome;
+    return isEndless && outcome.status === 4 ? { ...outcome, status: 0 } : outcome;
   };
   const lines = withoutRepeats(linesFor(name), withRunRows);
   const offers = new Map<string, string>();

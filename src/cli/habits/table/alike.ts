@@ -2,6 +2,7 @@ import { near, none, same } from "../habit.ts";
 
 // What is to be said to the users of several tools.
 
+export const untilUp = "A job is waited for until it ends, and a service until it runs.";
 export const byFile =
   "A service is what its Compose file says: change that, and submit it in its folder. One that `run` has made is removed and run anew.";
 export const byHost =
@@ -37,10 +38,6 @@ export const ofContainers = [
   near("kill [SERVICE...]", "stop [SERVICE...]", "What is killed would be started again."),
   near("pause [SERVICE...]", "stop [SERVICE...]", "Services are stopped, not frozen."),
   near("unpause [SERVICE...]", "start [SERVICE...]", "Services are stopped, not frozen."),
-  near(
-    "wait SERVICE",
-    "ps SERVICE",
-    "What starts or changes a service waits for it. After -d, rollout status does.",
-  ),
+  near("wait SERVICE", "rollout status SERVICE", untilUp),
   attaching,
 ];

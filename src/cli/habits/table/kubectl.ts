@@ -1,5 +1,5 @@
 import { near, none, same, type Tool } from "../habit.ts";
-import { attaching, byContext, byFile, noCordon, wholeService } from "./alike.ts";
+import { attaching, byContext, byFile, noCordon, untilUp, wholeService } from "./alike.ts";
 
 const pods = "pods|pod|po";
 const workloads =
@@ -72,6 +72,7 @@ export const kubectl: Tool = {
       "rollback --unless-undone SERVICE",
       "An update is ended by going back.",
     ),
+    near(`wait --for=CONDITION ${workloads}|${jobs} SERVICE`, "rollout status SERVICE", untilUp),
     none("wait --for=CONDITION [ARGS...]", waits),
     same("delete -f|--filename=FILE", "down -f FILE"),
     same(`delete ${workloads}|${jobs}|${cronJobs} SERVICE...`, "rm SERVICE..."),
@@ -122,6 +123,7 @@ export const kubectl: Tool = {
       "An image runs once, with this terminal unless -d is given.",
     ),
     same("create job [NAME] --from=cronjob/JOB", "cron trigger JOB"),
+    same("create job [NAME] --from=job/JOB", "job run JOB"),
     near(
       `create ${namespaces} NAME`,
       "ns ls",
@@ -176,6 +178,11 @@ export const kubectl: Tool = {
       "config view [ARGS...]",
       "ctx ls",
       "The file of contexts holds tokens, and is not printed.",
+    ),
+    near("config view --minify [ARGS...]", "ctx ls", "The context in use is marked."),
+    none(
+      "config set-context --current [ARGS...]",
+      "The namespace is that of the folder's project, of SKEIN_NAMESPACE, or of the context: ctx add takes -n.",
     ),
     near("config set-context|set-cluster|set-credentials [ARGS...]", "ctx add --help", byContext),
     attaching,
