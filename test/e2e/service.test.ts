@@ -39,12 +39,13 @@ function cleanMachines(t: Test): (name: string) => Promise<DebianMachine> {
   };
 }
 
-/** All of a machine, but for logs, npm's cache, and what systemd, sudo and the engine note. */
+/** All of a machine, but for logs, npm's downloads, and what systemd, sudo and the engine note. */
 async function survey(machine: DebianMachine): Promise<ReadonlySet<string>> {
   const text = await machine.must(`
     find / /run /dev/shm -xdev -regextype egrep -regex \\
-      '/root/.npm|/var/log|.*/systemd-private-.*|/(run|var/lib)/(systemd|sudo|docker|containerd|mount)' -prune \\
-      -o -path /var/lib/skein -prune -print -o -printf '%p %u:%g %m %l\\n'
+      '/root/.npm/_(cacache|logs|update.*)|/var/log|.*/systemd-private-.*|/(run|var/lib)/(systemd|sudo|docker|containerd|mount)' -prune \\
+      -o -path /var/lib/skein -prune -print -o -path '/root/.npm/_npx/*' -prune -printf 'npx\\n' \\
+      -o -path /root/.npm/_npx -o -printf '%p %u:%g %m %l\\n'
     find /etc /usr/local -type f ! -name '*-' ! -name hosts -exec md5sum {} +
     nft --stateless list ruleset; ip -4 route show table all | sed 's/ linkdown//'; ls /sys/class/net
     ps -eo comm=; ss -Hltunp | awk '!/containerd/ { print $5 }'
@@ -109,7 +110,7 @@ t.test(
       await a.must(`${npx} install --dry-run`, "ann"),
       "write /etc/systemd/system/skein.service",
     );
-    t.strictSame(await tracesOn(a, clean), [], "a dry run changes nothing");
+    t.strictSame(await tracesOn(a, clean), ["npx"], "a dry run changes nothing");
 
     // In one shell, which has the groups of before.
     await a.must(
@@ -118,7 +119,7 @@ t.test(
     );
     await a.must(upShop, "ann");
     await a.must("skein firewall enable; skein firewall confirm");
-    await a.must("rm -r /root/.npm/_npx");
+    await a.must("mv /root/.npm/_npx /root/aside");
     await a.reboot();
     t.equal(await a.eventually(page), "hello");
     t.equal(await a.eventually("curl -fsk -m 2 https://shop.localhost"), "hello");
@@ -146,7 +147,7 @@ t.test(
     });
     await a.must("skein exec shop/db sh -c 'echo kept >/data/file'");
     // As after a data directory was moved away: the table is there, and nothing tells of it.
-    await a.must("rm /var/lib/skein/firewall.json");
+    await a.must("rm /var/lib/skein/firewall.json; mv /root/aside /root/.npm/_npx");
     await a.must(typing("y", "sudo skein uninstall"), "ann");
     matchWhole(t, await tracesOn(a, clean), ["/var/lib/skein", /^hello:skein-/, "shop_data"]);
 
@@ -180,7 +181,7 @@ t.test(
       "ann",
     );
     t.match(late, { status: 1, stderr: /taken back.*expired/s });
-    t.strictSame(await tracesOn(b, clean), ["/var/lib/skein"]);
+    t.strictSame(await tracesOn(b, clean), ["/var/lib/skein", "npx"]);
 
     const token = await a.must("skein token create --uses 1");
     await b.must("mkdir -p /srv/skein/proxy.log");

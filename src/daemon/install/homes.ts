@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Settings } from "../settings.ts";
 import type { Step } from "./steps.ts";
@@ -27,6 +28,25 @@ export async function clearingHomes({
       await asUser("rmdir", ...parents.map((name) => join(home, name)));
     };
     steps.push({ says: `remove ${found.join(" and ")}`, take });
+  }
+  return steps;
+}
+
+/** `sudo npx` keeps each package unpacked, ours with its Node, in a folder that npm makes anew at need. */
+export async function clearingNpx(): Promise<readonly Step[]> {
+  const [, , , , , home] = await entryOf("passwd", "root");
+  if (!home) return [];
+  const cache = join(home, ".npm/_npx");
+  const steps: Step[] = [];
+  for (const name of await readdir(cache).catch(() => [])) {
+    const path = join(cache, name);
+    const wanted = await readFile(join(path, "package.json"), "utf8")
+      .then((text) => Object.keys(JSON.parse(text).dependencies).join())
+      .catch(() => "");
+    // Others may publish a package of that name.
+    if (wanted !== "skein" || !existsSync(join(path, "node_modules/skein/deploy/skein.service")))
+      continue;
+    steps.push({ says: `remove ${path}`, take: () => rm(path, { recursive: true, force: true }) });
   }
   return steps;
 }

@@ -18,7 +18,7 @@ import { readSettings, type Settings } from "../settings.ts";
 import { clearNetwork } from "./clear-network.ts";
 import { removingGroup } from "./group.ts";
 import { Holdings, type Member } from "./holdings.ts";
-import { clearingHomes } from "./homes.ts";
+import { clearingHomes, clearingNpx } from "./homes.ts";
 import type { Package } from "./install.ts";
 import { forceHint, leaveCluster, stillListed } from "./leave.ts";
 import { places } from "./places.ts";
@@ -81,6 +81,8 @@ export async function uninstall(
     session.note(`warning: ${what}\n`);
   }
   if (steps.length === 0) return session.print("Skein is not installed: nothing to remove.\n");
+  // Not before: who asks by npx has such a copy in any case.
+  steps.push(...(await clearingNpx()));
   if (flags.dryRun) return session.print(`It would:\n${listOf(steps)}`);
   await confirm(session, {
     yes: flags.yes,
@@ -96,6 +98,7 @@ export async function uninstall(
   if (unit !== undefined && existsSync(unit)) session.print(`Kept: ${unit}, disabled\n`);
   if (flags.purge) return;
   session.print(volumes.map((name) => `Kept: volume ${name}\n`).join(""));
+  if (holdings !== undefined) session.print("Kept: the images of its services\n");
   if (isRemoved(paths.data))
     session.print(`Before this machine joins a cluster again, move ${paths.data} away.\n`);
   if (member && paths.data !== systemDataDirectory)
