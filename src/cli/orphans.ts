@@ -2,15 +2,17 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { ServiceView } from "../api/index.ts";
 import { CodedError, codeOf, messageOf } from "../kernel/index.ts";
-import { isJobMode, type ParseManifestOptions, parseManifest } from "../spec/index.ts";
+import {
+  isJobMode,
+  type ParseManifestOptions,
+  parseManifest,
+  type ServiceSpec,
+} from "../spec/index.ts";
 import { CliError } from "./cli-error.ts";
 import { Deployments } from "./deployments.ts";
 import type { Session } from "./session.ts";
 
-/**
- * What `--remove-orphans` takes of a namespace's services: those that no profile of the files has.
- * A job that runs once, as `skein run` makes them, belongs to no file and stays.
- */
+/** What `--remove-orphans` takes of a namespace's services: those that no profile of the files has. */
 export function orphansAmong(
   present: readonly ServiceView[],
   files: ParseManifestOptions,
@@ -23,9 +25,12 @@ export function orphansAmong(
     );
   }
   const known = new Set(whole.manifest.services.map(({ name }) => name));
-  return present.filter(
-    ({ name, spec }) => !known.has(name) && (spec.schedule !== undefined || !isJobMode(spec.mode)),
-  );
+  return present.filter(({ name, spec }) => !known.has(name) && isOfAFile(spec));
+}
+
+/** A job that runs once, as `skein run` makes them, belongs to no file. */
+export function isOfAFile({ schedule, mode }: ServiceSpec): boolean {
+  return schedule !== undefined || !isJobMode(mode);
 }
 
 /** A service or a project that was renamed finds its address taken, by its own former name. */

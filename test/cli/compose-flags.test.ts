@@ -109,6 +109,19 @@ t.test("Only what is named is recreated, and only what no profile has is an orph
   t.equal(await upWith({ ...both, dryRun: true }, "db"), "apply db for old");
 });
 
+t.test(
+  "down tells of what the file has no more, unless it is asked for less or more",
+  async (t) => {
+    const warns = async (options: Parameters<typeof down>[1], ...names: string[]) => {
+      const notes: string[] = [];
+      await down(cluster({ note: (text) => notes.push(text) }).session, options, names);
+      return /not in the file.*skein rm shop\/old\n/.test(notes.join(""));
+    };
+    t.ok(await warns({}));
+    t.notOk((await warns({}, "web")) || (await warns({ removeOrphans: true })));
+  },
+);
+
 t.test("down -v deletes what was made for the services and is theirs alone", async (t) => {
   t.equal(
     await doneBy((session) => down(session, { volumes: true }, ["db"])),

@@ -4,8 +4,9 @@ import { namedServices } from "../chosen-services.ts";
 import { CliError } from "../cli-error.ts";
 import type { YesFlag } from "../confirm.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
+import { noteLeftOver } from "../left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
-import { orphansAmong } from "../orphans.ts";
+import { isOfAFile, orphansAmong } from "../orphans.ts";
 import { otherNameText } from "../other-name.ts";
 import { checkClusterOfProject } from "../project.ts";
 import type { Session } from "../session.ts";
@@ -110,11 +111,17 @@ async function ofFile(
   const files = { ...(await manifestOptions(session, flags)), services: names };
   const manifest = readManifest(session, flags, files);
   const specs = namedServices(manifest, names);
-  await tellWhereabouts(session, files, manifest);
+  const { otherFolder } = await tellWhereabouts(session, files, manifest);
   const query = { namespace: manifest.namespace };
   const all = await session.client.call("listServices", { query, signal: session.signal });
   const oneOffs = all.filter(({ spec }) => specs.some(({ name }) => name === originOf(spec)));
   const orphans = [...oneOffs, ...(options.removeOrphans ? orphansAmong(all, files) : [])];
+  if (names.length === 0 && !options.removeOrphans) {
+    const others = all
+      .filter(({ spec }) => !spec.isStopped && isOfAFile(spec))
+      .map(({ namespace, name }) => `${namespace}/${name}`);
+    noteLeftOver(session, files, others, otherFolder);
+  }
   const described = all.filter(({ name }) => specs.some((each) => each.name === name));
   return { specs, present: [...described, ...orphans], orphans };
 }

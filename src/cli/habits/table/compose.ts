@@ -35,7 +35,7 @@ export const compose: Tool = {
     near(
       "images [SERVICE...]",
       "image ls",
-      "The images of all projects are listed, with the services that use them.",
+      "There is one list for the images of all projects, with the services that use them.",
     ),
     same("volumes", "volume ls"),
     same("ls", "ns ls"),

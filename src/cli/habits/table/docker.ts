@@ -11,7 +11,7 @@ export const docker: Tool = {
   habits: [
     same("run IMAGE [COMMAND...]"),
     same("ps|ls|list", "ps"),
-    near("ps -l", "ps", "All tasks are listed."),
+    near("ps -l", "ps", "There is no list of the latest only."),
     same("logs SERVICE"),
     same("cp FROM TO"),
     same("exec SERVICE COMMAND..."),
@@ -53,7 +53,7 @@ export const docker: Tool = {
     near(
       "system df",
       "image ls",
-      "Images are listed with their sizes; a volume tells its own when inspected.",
+      "There is no total. The list of images has their sizes; a volume tells its own when inspected.",
     ),
     near("volume create [VOLUME]", "volume ls", "A volume is made where a task first needs it."),
     near(

@@ -285,7 +285,9 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["ps"],
-    habits: [near("-s|--size|--latest", "", "All tasks are listed, without sizes.")],
+    habits: [
+      near("-s|--size|--latest", "", "There is one list of all tasks, and it has no sizes."),
+    ],
   },
   {
     commands: ["restart", "rm"],

@@ -48,7 +48,7 @@ export const swarm: Tool = {
     near("node update --role=ROLE NODE", "voters", noManagers),
     near("node promote|demote NODE...", "voters", noManagers),
     same("node ps NODE", "inspect node/NODE"),
-    near("node ps", "ps", "Tasks are listed with their machines."),
+    near("node ps", "ps", "The list of all tasks names their machines."),
     same("secret create NAME [FILE]"),
     same("secret ls|list", "secret ls"),
     same("secret rm|remove NAME...", "secret rm NAME..."),
