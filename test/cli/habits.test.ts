@@ -139,6 +139,7 @@ t.test("A guess with one meaning does what our own words do", async (t) => {
     "describe pod web.1": "inspect web.1",
     "node update --label-add a=1 --label-add b=2 n1": "node label n1 a=1 b=2",
     "alloc logs -tail -n 5 -f web.1": "logs --tail 5 -f web.1",
+    "rollout undo deploy/web --to-revision=0": "rollback --unless-undone web",
     "rm -f web": "rm --yes web",
     "stop -purge -namespace=shop web": "rm -n shop web",
     "compose stop web": "--here stop web",
@@ -191,6 +192,8 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
     "service update --force --image web:2 web": "up",
     "job run web.nomad.hcl": "up",
     "rollout promote web": "rollout resume web",
+    "wait --for=condition=complete job/migrate": "rollout status migrate",
+    "wait --for=delete deployment/db": undefined,
     "rollout abort web": "rollback --unless-undone web",
     "login -u me -p hush registry.test": "registry login -u me --password-stdin registry.test",
   };

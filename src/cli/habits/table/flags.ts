@@ -267,7 +267,10 @@ export const flagHabits: readonly FlagHabits[] = [
       none("--revision=N", "It follows the newest revision, and fails if another takes its place."),
     ],
   },
-  { commands: ["rollback"], habits: [same("--to-revision=N", "--to N")] },
+  {
+    commands: ["rollback"],
+    habits: [same("--to-revision=0", ""), same("--to-revision=N", "--to N")],
+  },
   {
     commands: ["node drain"],
     habits: [
