@@ -28,6 +28,7 @@ export function historyView(
       ...(back?.length ? { changesBack: [...back] } : {}),
       status: isCurrent ? "current" : template === undefined ? "forgotten" : "kept",
       hasFailed: "hasFailed" in record,
+      ...("hasNotRun" in record && { hasNotRun: true }),
     };
   });
 }

@@ -58,6 +58,8 @@ export const revisionViewSchema = z.object({
   status: z.enum(["current", "kept", "forgotten"]),
   /** Its roll-out was given up: the cluster does not go back to it by itself. */
   hasFailed: z.boolean().default(false),
+  /** It was overtaken before it had a task, and is passed over likewise. */
+  hasNotRun: z.literal(true).optional(),
 });
 
 export const whatIfViewSchema = z.object({

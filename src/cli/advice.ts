@@ -101,7 +101,9 @@ const rollback: Adviser = async ({ service, task, key }, { client, signal }) => 
   const submitted = revisions.filter(({ by }) => by === "submitted");
   const [newest] = revisions;
   const earlier = submitted.slice(newest?.by === "failed" ? 2 : 1);
-  return earlier.some(({ hasFailed, status }) => !hasFailed && status === "kept")
+  return earlier.some(
+    ({ hasFailed, hasNotRun, status }) => !hasFailed && !hasNotRun && status === "kept",
+  )
     ? task && { why: wholeService, offer: `skein rollback ${key}` }
     : { why: `${key} has no other revision to go back to.` };
 };

@@ -1,8 +1,15 @@
-import type { TaskTemplate } from "../spec/index.ts";
+import { isJobMode, type TaskTemplate } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, withEntry } from "./applied.ts";
-import type { ClusterState, RevisionRecord, Service } from "./cluster-state.ts";
+import {
+  type ClusterState,
+  keyOf,
+  type RevisionRecord,
+  type Service,
+  tasksOf,
+} from "./cluster-state.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 import { quotaRefusal } from "./quota.ts";
+import { rulesOf, unrunRules } from "./rules.ts";
 import { sameValue } from "./same-value.ts";
 import { withReplicasKept } from "./scaling.ts";
 import { withTrafficHeld } from "./traffic.ts";
@@ -37,7 +44,7 @@ export function rollBackService(
   }
   const record = { index: state.index, atMs: nowMs, cause: "rollback", source: wanted } as const;
   const next: Service = {
-    ...withRevision(service, template, record),
+    ...withRevision(withUnrunNoted(state, service), template, record),
     updatedAtMs: nowMs,
     rollout: "normal",
   };
@@ -74,6 +81,21 @@ export function withRevision(
   return withTrafficHeld(service, withReplicasKept(service, next));
 }
 
+/**
+ * For a service that is about to get another revision. Where older tasks still do all its work, the
+ * present one has waited, for another service or for room, and is not known to be good for anything.
+ */
+export function withUnrunNoted(state: ClusterState, service: Service): Service {
+  const { spec, templates, revisions = [] } = service;
+  const last = revisions.at(-1);
+  if (rulesOf(state) < unrunRules || last === undefined || isJobMode(spec.mode)) return service;
+  const tasks = tasksOf(state, keyOf(spec));
+  const made = new Set(tasks.map(({ revision }) => revision));
+  const hasRun = [...made].some((revision) => sameValue(templates.get(revision), spec.template));
+  if (hasRun || !tasks.some(({ desired }) => desired === "running")) return service;
+  return { ...service, revisions: revisions.with(-1, { ...last, hasNotRun: true }) };
+}
+
 /** Revisions whose templates are kept though no task is made of them any more. */
 export function keptToGoBack(service: Service): readonly number[] {
   // Of so few, none has to go: nothing needs to be compared.
@@ -100,17 +122,19 @@ function earlierRevisions(service: Service): readonly number[] {
   return found;
 }
 
-/** What the revisions before the present one are made of, the newest first, without failed ones. */
+/** What the revisions before the present one are made of, the newest first, without those that failed or never ran. */
 export function templatesBefore({
   revision,
   templates,
   revisions = [],
 }: Service): readonly (readonly [number, TaskTemplate])[] {
-  const failed = new Set(
-    revisions.filter(({ hasFailed }) => hasFailed).map((each) => each.revision),
+  const passedOver = new Set(
+    revisions
+      .filter(({ hasFailed, hasNotRun }) => hasFailed || hasNotRun)
+      .map((each) => each.revision),
   );
   return [...templates]
-    .filter(([number]) => number < revision && !failed.has(number))
+    .filter(([number]) => number < revision && !passedOver.has(number))
     .sort(([a], [b]) => b - a);
 }
 

@@ -2,7 +2,7 @@ import type { ServiceKey, TaskId } from "../kernel/index.ts";
 import type { ServiceSpec } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, stopped, withEntry } from "./applied.ts";
 import { dueAfterChange, isOtherWork } from "./apply-jobs.ts";
-import { withRevision } from "./apply-rollback.ts";
+import { withRevision, withUnrunNoted } from "./apply-rollback.ts";
 import { scaleByHand } from "./apply-scaling.ts";
 import { noFreePort, withChosenPorts } from "./chosen-ports.ts";
 import { type ClusterState, keyOf, type Service } from "./cluster-state.ts";
@@ -30,7 +30,7 @@ export function putServices(
   for (const spec of settled) {
     const key = keyOf(spec);
     const before = services.get(key);
-    const next = nextService(before, spec, { index: state.index, nowMs });
+    const next = nextService(before, spec, { state, nowMs });
     const changed = next === before ? undefined : unexpectedChange(state, key, expected);
     if (changed !== undefined) return rejected(state, "conflict", changed);
     services.set(key, next);
@@ -45,8 +45,9 @@ export function putServices(
 export function nextService(
   before: Service | undefined,
   spec: ServiceSpec,
-  { index, nowMs }: { readonly index: number; readonly nowMs: number },
+  { state, nowMs }: { readonly state: ClusterState; readonly nowMs: number },
 ): Service {
+  const { index } = state;
   if (before === undefined) {
     return {
       spec,
@@ -73,7 +74,9 @@ export function nextService(
     return withTrafficHeld(before, changed);
   }
   const record = { index, atMs: nowMs, cause: "submitted" } as const;
-  return { ...withRevision(changed, spec.template, record), rollout: "normal" };
+  const { revisions } = withUnrunNoted(state, before);
+  const noted = { ...changed, ...(revisions && { revisions }) };
+  return { ...withRevision(noted, spec.template, record), rollout: "normal" };
 }
 
 export function scaleService(state: ClusterState, command: CommandOf<"scale_service">): Applied {
@@ -89,7 +92,7 @@ export function scaleService(state: ClusterState, command: CommandOf<"scale_serv
     ...described,
     mode: { kind: "replicated", replicas: command.replicas },
   };
-  const next = nextService(service, spec, { index: state.index, nowMs: command.nowMs });
+  const next = nextService(service, spec, { state, nowMs: command.nowMs });
   const changed =
     next === service ? undefined : unexpectedChange(state, command.service, command.expected);
   if (changed !== undefined) return rejected(state, "conflict", changed);

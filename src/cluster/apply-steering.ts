@@ -1,6 +1,6 @@
 import { isJobMode, type ServiceSpec } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, withEntry } from "./applied.ts";
-import { withRevision } from "./apply-rollback.ts";
+import { withRevision, withUnrunNoted } from "./apply-rollback.ts";
 import type { ClusterState, Service } from "./cluster-state.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 
@@ -21,7 +21,7 @@ export function steerService(
     return rejected(state, "conflict", `${key} is stopped. Start it with: skein start ${key}`);
   }
   if (isStopped === (action === "stop") && action !== "restart") return accepted(state);
-  const next = steered(service, action, { index: state.index, nowMs });
+  const next = steered(service, action, { state, nowMs });
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
@@ -42,11 +42,12 @@ function adviceOnJob(
 function steered(
   service: Service,
   action: CommandOf<"steer_service">["action"],
-  { index, nowMs }: { readonly index: number; readonly nowMs: number },
+  { state, nowMs }: { readonly state: ClusterState; readonly nowMs: number },
 ): Service {
+  const { index } = state;
   if (action === "restart") {
     const record = { index, atMs: nowMs, cause: "restart" } as const;
-    const next = withRevision(service, service.spec.template, record);
+    const next = withRevision(withUnrunNoted(state, service), service.spec.template, record);
     return { ...next, updatedAtMs: nowMs, rollout: "normal" };
   }
   const { isStopped: _before, ...rest } = service.spec;

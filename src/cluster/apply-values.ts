@@ -126,7 +126,7 @@ function withCurrent(
     const spec = mapValueUses(service.spec, (use) =>
       valueKey(use) === valueKey(wanted) ? { ...use, version } : use,
     );
-    services.set(key, nextService(service, spec, { index: state.index, nowMs }));
+    services.set(key, nextService(service, spec, { state, nowMs }));
   }
   return withValue({ ...state, services }, { ...value, current: version });
 }

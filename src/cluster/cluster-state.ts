@@ -42,6 +42,8 @@ export type RevisionRecord = {
   readonly source?: number;
   /** Its roll-out was given up: nobody goes back to it unasked. */
   readonly hasFailed?: true;
+  /** The next one came before it had a task: nobody goes back to it unasked either. */
+  readonly hasNotRun?: true;
 };
 
 /** Who paused a roll-out: its failures, its canary that is to be looked at, or a person. */

@@ -119,8 +119,8 @@ async function goingBack(
 ): Promise<Draft> {
   const params = paramsOf(id);
   const history = await client.call("serviceHistory", { params, signal });
-  const target = history.find(({ revision, hasFailed, changesBack = [] }) =>
-    wanted === undefined ? !hasFailed && changesBack.length > 0 : revision === wanted,
+  const target = history.find(({ revision, hasFailed, hasNotRun, changesBack = [] }) =>
+    wanted === undefined ? !hasFailed && !hasNotRun && changesBack.length > 0 : revision === wanted,
   );
   if (target === undefined || target.status === "forgotten") {
     const which = wanted === undefined ? "earlier revision" : `revision ${wanted}`;

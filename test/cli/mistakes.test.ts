@@ -172,6 +172,19 @@ t.test("what was rolled back by itself does not go further back unawares", async
   await t.rejects(rollBack(sessionWith({}), "web", { unlessUndone: true }), { message: "changed" });
 });
 
+t.test("who rolls a migration back is told of the update that this lets go", async (t) => {
+  const dependsOn = [{ service: "migrate" }];
+  const listServices = (updated: number) => [
+    serviceView({ name: "migrate" }),
+    { ...serviceView({ running: 1, updated }), spec: { dependsOn, template: {} } },
+  ];
+  const asked = sessionWith({ ask: no }, { listServices: listServices(0) });
+  await t.rejects(rollBack(asked, "shop/migrate", {}), { code: "interrupted" });
+  t.match(asked.notes.join(""), /waits for migrate.*skein rollback shop\/web\n$/);
+  const updated = sessionWith({ ask: no }, { listServices: listServices(1) });
+  await t.rejects(rollBack(updated, "shop/migrate", {}), { message: "changed" });
+});
+
 t.test("a revision that came back is found under the number that it is kept by", async (t) => {
   const serviceHistory = [
     { revision: 6, source: 4, status: "kept" },

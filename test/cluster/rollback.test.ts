@@ -1,7 +1,7 @@
 import t from "tap";
 import { apply, type Command } from "../../src/cluster/index.ts";
-import { serviceKey } from "../../src/kernel/index.ts";
-import { applyAll, clusterOf, serviceSpec, template, updateTasks } from "../builders.ts";
+import { serviceKey, taskId } from "../../src/kernel/index.ts";
+import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { webAfter } from "./states.ts";
 
@@ -45,6 +45,23 @@ t.test("what the cluster had to go back from is passed over", async (t) => {
   t.equal(webAfter(...commands).spec.template.image, "web:2");
   t.equal(webAfter(...commands, rollBack()).spec.template.image, "web:1");
   t.equal(webAfter(...commands, rollBack(3)).spec.template.image, "web:bad", "unless it is named");
+});
+
+t.test("what never had a task is passed over, once all members know that", async (t) => {
+  const restart: Command = { kind: "steer_service", service: web, action: "restart", nowMs: 7 };
+  const imageAfter = (rules: number, ...more: readonly Command[]) => {
+    const held = [put("web:1"), updateTasks({ create: [task()] }), put("web:held")];
+    const state = applyAll([...held, ...more], { ...clusterOf("n1"), rules });
+    return state.services.get(web)?.spec.template.image;
+  };
+  t.equal(imageAfter(5, put("web:bad"), failure), "web:1");
+  t.equal(imageAfter(5, put("web:3"), rollBack()), "web:1");
+  t.equal(imageAfter(5, restart, put("web:3"), rollBack()), "web:1");
+  t.equal(imageAfter(5, rollBack(), put("web:bad"), failure), "web:1");
+  t.equal(imageAfter(5, put("web:3"), rollBack(2)), "web:held", "unless it is named");
+  const started = updateTasks({ create: [task({ id: taskId("t2"), revision: 2 })] });
+  t.equal(imageAfter(5, started, put("web:3"), rollBack()), "web:held", "not what has begun");
+  t.equal(imageAfter(4, put("web:3"), rollBack()), "web:held");
 });
 
 t.test("the cluster goes back to nothing that was paused because it failed", async (t) => {

@@ -10,6 +10,7 @@ import { counted } from "../../kernel/index.ts";
 import { CliError } from "../cli-error.ts";
 import { clockText } from "../clock-text.ts";
 import { findNamed } from "../find-task.ts";
+import { keptAs } from "../kept-revision.ts";
 import { findService, type Session, show, warnWithoutQuorum } from "../session.ts";
 import { age, remaining, shortImage, table } from "../table.ts";
 import { historyLines, noteMissing } from "./past.ts";
@@ -161,7 +162,13 @@ function historyTable(revisions: readonly RevisionView[], nowMs: number): string
       each.by === "failed" ? "restored" : each.by,
       shortImage(each.image) || "-",
       each.changes.join(", ") || "-",
-      each.hasFailed ? `failed, ${each.status}` : each.status,
+      statusOf(each, revisions),
     ]),
   );
+}
+
+function statusOf(of: RevisionView, all: readonly RevisionView[]): string {
+  const kept = keptAs(all, of.revision);
+  const status = kept === of.revision ? of.status : `same as ${kept}`;
+  return `${of.hasFailed ? "failed, " : of.hasNotRun ? "never ran, " : ""}${status}`;
 }

@@ -1,7 +1,9 @@
+import type { ServiceView } from "../../api/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { confirm } from "../confirm.ts";
 import { followRollout } from "../follow.ts";
+import { keptAs } from "../kept-revision.ts";
 import { findService, type Session, show } from "../session.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 
@@ -17,7 +19,8 @@ export async function rollBack(
   text: string,
   { to, unlessUndone, detach, ...flags }: Options,
 ): Promise<void> {
-  const { namespace, name, rollout } = await findService(session, text);
+  const service = await findService(session, text);
+  const { namespace, name, rollout } = service;
   const key = `${namespace}/${name}`;
   if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
     throw new CliError("usage", `"${to}" is not a revision. See: skein history ${key}`);
@@ -29,12 +32,16 @@ export async function rollBack(
     if (unlessUndone) return;
     await confirm(session, { question: "Go back further?" });
   }
+  await askAboutWaiting(session, service);
+  const params = { namespace, name };
+  const { signal } = session;
+  const history =
+    to === undefined ? undefined : await session.client.call("serviceHistory", { params, signal });
   const applied = await session.client.call("rollBackService", {
-    params: { namespace, name },
+    params,
     query: queueQuery(flags),
-    body:
-      to === undefined ? {} : { revision: await keptAs(session, { namespace, name }, Number(to)) },
-    signal: session.signal,
+    body: history === undefined ? {} : { revision: keptAs(history, Number(to)) },
+    signal,
   });
   show(session, applied, (changes) => describeChanges(changes, false));
   if (detach) return;
@@ -42,17 +49,21 @@ export async function rollBack(
   await followRollout(session, new Set([name]), { namespace, isUpdate: true, changes });
 }
 
-/** A revision that came back may be kept under its newest number only. */
-async function keptAs(
-  { client, signal }: Session,
-  params: { readonly namespace: string; readonly name: string },
-  wanted: number,
-): Promise<number> {
-  const history = await client.call("serviceHistory", { params, signal });
-  const alike = new Set([wanted]);
-  for (const { revision, source, status } of history.toReversed()) {
-    if (source !== undefined && alike.has(source)) alike.add(revision);
-    if (alike.has(revision) && status !== "forgotten") return revision;
+/** The old migration's success would do for the new application, which then starts on the old data. */
+async function askAboutWaiting(session: Session, { namespace, name }: ServiceView): Promise<void> {
+  const all = await session.client.call("listServices", {
+    query: { namespace },
+    signal: session.signal,
+  });
+  const waiting = all.filter(
+    ({ spec, running, updated }) =>
+      running > 0 && updated === 0 && spec.dependsOn?.some(({ service }) => service === name),
+  );
+  for (const other of waiting) {
+    const key = `${namespace}/${other.name}`;
+    session.note(
+      `warning: the update of ${key} waits for ${name}, and goes on when the former ${name} is ready. To take that back first: skein rollback ${key}\n`,
+    );
   }
-  return wanted;
+  if (waiting.length > 0) await confirm(session, { question: `Roll back only ${name}?` });
 }
