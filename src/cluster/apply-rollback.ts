@@ -34,7 +34,7 @@ export function rollBackService(
     const which = wanted === undefined ? "earlier revision" : `revision ${wanted}`;
     const isAlike = wanted === undefined && templatesBefore(service).length > 0;
     const what = isAlike
-      ? `Nothing is left to undo: the earlier revisions of ${key} have failed, or are the same as what runs.`
+      ? `Nothing is left to undo: the earlier revisions of ${key} have failed, never ran, or are the same as what runs.`
       : `Service ${key} has no ${which} to go back to.`;
     const message = `${what} See: skein history ${key}`;
     return rejected(state, "not_found", message);

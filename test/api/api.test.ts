@@ -209,7 +209,7 @@ t.test("a deploy of what a roll-back has brought back ends its warning", async (
       body: {},
       signal,
     }),
-    /the earlier revisions of shop\/web have failed, or are the same as what runs/,
+    /the earlier revisions of shop\/web have failed, never ran, or are the same as what runs/,
   );
 });
 

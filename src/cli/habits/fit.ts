@@ -29,7 +29,7 @@ export function fitOf(program: Command, habit: Habit, words: readonly string[]):
   });
   const spelt = pattern.words.filter(isSpeltOut);
   // Only where the habit names a kind: elsewhere `jobs/mail` is a service of the namespace `jobs`.
-  const namesKind = /\b(?:sts|svc|po)\b/.test(habit.typed);
+  const namesKind = /\b(?:sts|svc|po|jobs\|job SERVICE)\b/.test(habit.typed);
   let captured = matchWords(pattern.words, namesKind ? kindApart(read.operands) : read.operands);
   if (captured === undefined) return undefined;
   let flags = read.flags;
