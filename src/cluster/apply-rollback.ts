@@ -44,7 +44,7 @@ export function rollBackService(
   }
   const record = { index: state.index, atMs: nowMs, cause: "rollback", source: wanted } as const;
   const next: Service = {
-    ...withRevision(withUnrunNoted(state, service), template, record),
+    ...withRevision(withVerdict(state, service), template, record),
     updatedAtMs: nowMs,
     rollout: "normal",
   };
@@ -84,11 +84,16 @@ export function withRevision(
 /**
  * For a service that is about to get another revision. Where older tasks still do all its work, the
  * present one has waited, for another service or for room, and is not known to be good for anything.
+ * Nor is that of a job whose last run has failed.
  */
-export function withUnrunNoted(state: ClusterState, service: Service): Service {
+export function withVerdict(state: ClusterState, service: Service): Service {
   const { spec, templates, revisions = [] } = service;
   const last = revisions.at(-1);
-  if (rulesOf(state) < unrunRules || last === undefined || isJobMode(spec.mode)) return service;
+  if (rulesOf(state) < unrunRules || last === undefined) return service;
+  if (isJobMode(spec.mode)) {
+    const run = service.runs?.findLast(({ revision }) => revision === service.revision);
+    return withFailure(service, spec.schedule === undefined && run?.state === "failed");
+  }
   const tasks = tasksOf(state, keyOf(spec));
   const made = new Set(tasks.map(({ revision }) => revision));
   const hasRun = [...made].some((revision) => sameValue(templates.get(revision), spec.template));

@@ -2,7 +2,7 @@ import type { ServiceKey, TaskId } from "../kernel/index.ts";
 import type { ServiceSpec } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, stopped, withEntry } from "./applied.ts";
 import { dueAfterChange, isOtherWork } from "./apply-jobs.ts";
-import { withRevision, withUnrunNoted } from "./apply-rollback.ts";
+import { withRevision, withVerdict } from "./apply-rollback.ts";
 import { scaleByHand } from "./apply-scaling.ts";
 import { noFreePort, withChosenPorts } from "./chosen-ports.ts";
 import { type ClusterState, keyOf, type Service } from "./cluster-state.ts";
@@ -74,7 +74,7 @@ export function nextService(
     return withTrafficHeld(before, changed);
   }
   const record = { index, atMs: nowMs, cause: "submitted" } as const;
-  const { revisions } = withUnrunNoted(state, before);
+  const { revisions } = withVerdict(state, before);
   const noted = { ...changed, ...(revisions && { revisions }) };
   return { ...withRevision(noted, spec.template, record), rollout: "normal" };
 }

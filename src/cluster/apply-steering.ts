@@ -1,6 +1,6 @@
 import { isJobMode, type ServiceSpec } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, withEntry } from "./applied.ts";
-import { withRevision, withUnrunNoted } from "./apply-rollback.ts";
+import { withRevision, withVerdict } from "./apply-rollback.ts";
 import type { ClusterState, Service } from "./cluster-state.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 
@@ -47,7 +47,7 @@ function steered(
   const { index } = state;
   if (action === "restart") {
     const record = { index, atMs: nowMs, cause: "restart" } as const;
-    const next = withRevision(withUnrunNoted(state, service), service.spec.template, record);
+    const next = withRevision(withVerdict(state, service), service.spec.template, record);
     return { ...next, updatedAtMs: nowMs, rollout: "normal" };
   }
   const { isStopped: _before, ...rest } = service.spec;

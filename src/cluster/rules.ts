@@ -11,7 +11,7 @@ import type { Observations } from "./observations.ts";
  * 1: version 0.1. 2: tokens that are keys, and what tasks of removed services hold. 3: addresses,
  * networks, secrets and all other new settings of services; version 0.2. 4: roles, names and
  * namespaces of tokens, the cluster's name, and what is noted for the audit. 5: nobody goes back
- * unasked to a revision that never ran.
+ * unasked to a revision that never ran, or whose job failed.
  */
 export const knownRules = 5;
 /** From these on services have addresses. */
@@ -22,7 +22,7 @@ export const imageRules = 3;
 export const httpsRules = 3;
 /** From these on there are roles, and every member keeps an audit. */
 export const rolesRules = 4;
-/** From these on it is noted of a revision that it never ran. */
+/** From these on it is noted of a revision that it never ran, or that its job failed. */
 export const unrunRules = 5;
 const firstRules = 1;
 

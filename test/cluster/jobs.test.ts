@@ -56,6 +56,21 @@ t.test("a job that is triggered gets a run with the next number", async (t) => {
   t.strictSame(webAfter(job, plan(start(7), end(7)), trigger).runs?.at(-1), run(8));
 });
 
+t.test(
+  "a job goes back to no revision whose run has failed, once all members know that",
+  async (t) => {
+    const of = (image: string) => put({ mode, template: template({ image }) });
+    const back: Command = { kind: "roll_back_service", service: web, nowMs: 30 };
+    const imageAfter = (rules: number, ...runs: readonly RunChange[]) =>
+      webAfter({ kind: "raise_rules", rules }, of("v1"), of("v2"), plan(...runs), of("v3"), back)
+        .spec.template.image;
+    const second = start(1, { revision: 2 });
+    t.equal(imageAfter(5, second, end(1)), "v1");
+    t.equal(imageAfter(5, second, { ...end(1), state: "succeeded" }), "v2");
+    t.equal(imageAfter(4, second, end(1)), "v2");
+  },
+);
+
 t.test("a run is triggered beside another only where the schedule allows it", async (t) => {
   const refusal = "conflict: Run 1 of shop/web is still going on. See: skein ps";
   t.equal(verdict(stateAfter(job, trigger), trigger), refusal);
