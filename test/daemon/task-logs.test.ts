@@ -66,6 +66,16 @@ t.test("who follows gets the end of what there was, and all that comes", async (
   ending.abort();
 });
 
+t.test("the runs of a job come one after the other", async (t) => {
+  const { logs, run, setTasks } = startNode();
+  const runs = [2, 1].map((n) => task({ id: taskId(`t${n}`), run: n, createdAtMs: n }));
+  for (const { id } of runs) await run(id, 0, `${id} begins`, `${id} ends`);
+  setTasks(...runs);
+  const { signal } = new AbortController();
+  const lines = logs.of(() => true, { follow: false, signal })[Symbol.asyncIterator]();
+  t.strictSame(await textsOf(lines, 5), ["t1 begins", "t1 ends", "t2 begins", "t2 ends"]);
+});
+
 t.test("a node that does not answer is named, once while it is followed", async (t) => {
   const ending = new AbortController();
   let failures = 0;

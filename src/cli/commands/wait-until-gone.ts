@@ -5,6 +5,7 @@ import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 
 const pollMs = 250;
+const hasEnded = new Set(["completed", "failed"]);
 
 type Waited = { readonly namespace: string; readonly service?: string };
 
@@ -58,9 +59,11 @@ async function waitForTasks(
   await afterAccepted(signal, async () => {
     for (;;) {
       const tasks = await client.call("listTasks", { query, signal });
-      const left = (await waitedFor(tasks.filter((task) => task.status !== "unknown"))).length;
-      if (left === 0) return;
-      if (left !== shown) session.note(`stopping ${counted(left, "task")} …\n`);
+      const awaited = await waitedFor(tasks.filter((task) => task.status !== "unknown"));
+      if (awaited.length === 0) return;
+      // Those that have ended, as a job's earlier runs, are only cleared away.
+      const left = awaited.filter(({ status }) => !hasEnded.has(status)).length;
+      if (left !== shown && left > 0) session.note(`stopping ${counted(left, "task")} …\n`);
       shown = left;
       await sleep(pollMs, undefined, { signal });
     }

@@ -84,16 +84,28 @@ export class TaskLogs {
     const known = state.get().tasks;
     const wanted = () => {
       const now = state.get();
-      return [...now.tasks].filter(([, task]) => isWanted(task, now));
+      return [...now.tasks.values()].filter((task) => isWanted(task, now));
     };
-    return mergeStreams<Task, LogEntry>({
-      sources: () => new Map(wanted()),
+    // The runs of a job have the same names, so only their order tells them apart.
+    const sourceOf = ({ id, service, slot, run }: Task) =>
+      options.follow || run === undefined ? id : `${service}.${slot}`;
+    return mergeStreams<readonly Task[], LogEntry>({
+      sources: () => Map.groupBy(wanted(), sourceOf),
       changed: options.follow ? state : undefined,
-      // Of what comes later nothing is past.
-      open: (task) =>
-        this.#ofTask(task, known.has(task.id) ? options : { ...options, tail: undefined }),
+      open: (tasks) => this.#inTurn(tasks, known, options),
       signal: options.signal,
     });
+  }
+
+  async *#inTurn(
+    tasks: readonly Task[],
+    known: ClusterState["tasks"],
+    options: LogOptions,
+  ): AsyncIterable<LogEntry> {
+    for (const task of tasks.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
+      // Of what comes later nothing is past.
+      yield* this.#ofTask(task, known.has(task.id) ? options : { ...options, tail: undefined });
+    }
   }
 
   /** While following, a task's lines go on in its next container, and after its node was away. */
