@@ -77,7 +77,7 @@ export async function install(
     ...writing(places.settings, variablesText({ ...variables, ...kept }), 0o600),
     ...[...setup.dropIns].flatMap(([path, text]) => writing(path, text, 0o644)),
     ...writing(places.unit, unitText(shipped, paths.data, program), 0o644),
-    ...handingToken(settings, setup.variables),
+    ...handingToken(settings, variables["SKEIN_JOIN"] === setup.variables["SKEIN_JOIN"]),
   ];
   const wasRunning = (await unitProperty("MainPID")) !== "0";
   const isStartDue = changes.length > 0 || !wasRunning;
@@ -143,7 +143,7 @@ function refuseOtherData(before: Variables, { data }: Paths): void {
   );
 }
 
-function handingToken(settings: Settings, before: Variables): readonly Step[] {
+function handingToken(settings: Settings, isJoinKept: boolean): readonly Step[] {
   if (settings.join.length === 0) return [];
   const member = loadCredentials(settings.dataDirectory);
   if (member !== undefined) {
@@ -152,7 +152,7 @@ function handingToken(settings: Settings, before: Variables): readonly Step[] {
   }
   const seeds = settings.join.join(",");
   const kept = `This machine is set to join ${seeds}. For a new cluster instead, add --join ""\n`;
-  const token = joinToken(settings, before["SKEIN_JOIN"] === seeds ? kept : "");
+  const token = joinToken(settings, isJoinKept ? kept : "");
   decodeToken(token);
   return writing(places.joinToken, token, 0o600);
 }
