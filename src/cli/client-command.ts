@@ -108,7 +108,10 @@ async function withProjectOfFile(
 // Made once for all commands, as every start makes all of these.
 export const outputOptions = [
   new Option("-o, --output <FORM>", "table, wide (a table that is not cut) or json"),
-  new Option("--json", "the same as -o json: one document for each answer, or with -f one a line"),
+  new Option(
+    "--json",
+    "the same as -o json: one document for each answer, or with -f one a line; a failure is text on stderr",
+  ),
 ];
 
 export const clientOptions = [

@@ -157,6 +157,9 @@ t.test("A guess with one meaning does what our own words do", async (t) => {
     "docker volume inspect data": "volume inspect data",
     "nomad job run s.yml": "up -f s.yml",
     "job plan s.yml": "plan -f s.yml",
+    "plan s.yaml": "plan -f s.yaml",
+    "rollback web 1": "rollback --to 1 web",
+    "undo web": "rollback --unless-undone web",
     "job validate s.yml": "config -q -f s.yml",
   };
   for (const [typed, ours] of Object.entries(cases)) {
@@ -187,6 +190,8 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
     "volume prune -f": "volume prune",
     "up --force-recreate -V": "up --force-recreate",
     "stack deploy": "up",
+    "plan web": "up --dry-run web",
+    "up --build --abort-on-container-exit --exit-code-from web": "once --build web",
     "ls -o yaml": "ls --json",
     "docker ps -l": "ps",
     "service update --force --image web:2 web": "up",

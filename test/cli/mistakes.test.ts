@@ -203,6 +203,29 @@ t.test("a revision that came back is found under the number that it is kept by",
   t.strictSame(asked, [{ revision: 6 }, { revision: 3 }]);
 });
 
+t.test("a revision that failed or never ran is not brought back unawares", async (t) => {
+  const serviceHistory = [
+    { revision: 3, status: "kept", hasNotRun: true },
+    { revision: 2, status: "kept", hasFailed: true },
+    { revision: 1, status: "kept" },
+  ];
+  const session = sessionWith({ ask: no }, { serviceHistory });
+  for (const to of ["3", "2"])
+    await t.rejects(rollBack(session, "web", { to }), { code: "interrupted" });
+  t.match(session.notes.join(""), /3 of shop\/web never ran.*2 of shop\/web has failed/s);
+  await t.rejects(rollBack(session, "web", { to: "1" }), { message: "changed" });
+});
+
+t.test("a machine that is removed is said to keep its copies of volumes", async (t) => {
+  const told = async (name: string) => {
+    const session = sessionWith({}, { removeNode: { name, volumes: [] } });
+    await removeNodes(session, [name], {});
+    return session.notes.join("");
+  };
+  t.match(await told("n1"), "n1 still holds data of shop_data");
+  t.equal(await told("n2"), "");
+});
+
 t.test("a file that changes nothing is told of its update that is paused", async (t) => {
   const session = sessionWith({}, { listServices: [serviceView({ rollout: "paused" })] });
   const change = { namespace: "shop", name: "web", details: [] };
@@ -273,13 +296,14 @@ t.test("a stuck drain offers no machine where it cannot see the volumes", async 
 
 t.test("only data that a machine has is said to be kept", async (t) => {
   const volumes = ["shop_data", "never_made"].map((volume) => ({ volume, nodes: ["n2"] }));
-  const told = async (more: object) => {
+  const told = async (more: object, output: Session["output"] = "table") => {
     const printed: string[] = [];
-    const session = sessionWith({ print: (text) => printed.push(text) }, more);
+    const session = sessionWith({ output, print: (text) => printed.push(text) }, more);
     await showRemoved(session, [{ index: 1, removed: [], volumes, unnamedVolumesOn: [] }]);
     return printed.join("");
   };
   t.equal(await told({}), "kept the data of volume shop_data on n1\n");
+  t.same(JSON.parse(await told({}, "json")).volumes, [{ volume: "shop_data", nodes: ["n1"] }]);
   const silent = { listVolumes: { volumes: [], unanswered: [{ node: "n2" }] } };
   t.match(await told(silent), "never_made on n2", "unless one does not answer");
 });

@@ -1,4 +1,4 @@
-import type { ServiceView } from "../../api/index.ts";
+import type { ServiceView, VolumeView } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import { adviceOn, adviceText } from "../advice.ts";
 import { describeChanges } from "../changes-text.ts";
@@ -245,6 +245,8 @@ export async function removeNodes(
       return `machine ${name} (${status}, ${counted(tasks, "task")}); the data of its volumes stays behind`;
     }),
   );
+  // Afterwards nobody can ask them. With force they are mostly gone, and not waited for.
+  const copies = force ? [] : await ownVolumes(session);
   for (const node of names) {
     const { name, volumes } = await session.client.call("removeNode", {
       params: { node },
@@ -260,5 +262,16 @@ export async function removeNodes(
         `the data of volume ${volume} stays behind on ${name}: ${services.join(", ")} will start without it: empty, on an older copy, or on another replica's\n`,
     );
     session.print(`removed ${name}\n${left.join("")}`);
+    const unlisted = copies.filter((copy) => copy.node === name).map((copy) => copy.name);
+    if (unlisted.length > 0) {
+      session.note(
+        `notice: ${name} still holds data of ${unlisted.join(", ")}, which the cluster no longer lists. Uninstalling with --purge there deletes it.\n`,
+      );
+    }
   }
+}
+
+async function ownVolumes({ client, signal }: Session): Promise<readonly VolumeView[]> {
+  const list = await client.call("listVolumes", { signal }).catch(() => undefined);
+  return list?.volumes.filter(({ isOwn }) => isOwn) ?? [];
 }

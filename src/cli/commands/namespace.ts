@@ -143,12 +143,12 @@ export async function showRemoved(session: Session, answers: readonly Removed[])
       `volumes without a name stay on ${[...unnamedOn].join(", ")}. See: skein volume ls\n`,
     );
   }
+  const found = await asFound(session, volumes);
   if (session.output === "json") {
-    session.print(`${JSON.stringify({ removed, volumes })}\n`);
-    return volumes.length;
+    session.print(`${JSON.stringify({ removed, volumes: found })}\n`);
+    return found.length;
   }
   session.print(removed.map((key) => `removed ${key}\n`).join(""));
-  const found = await asFound(session, volumes);
   for (const { volume, nodes } of found) {
     const where = nodes.length === 0 ? "" : ` on ${nodes.join(", ")}`;
     session.print(`kept the data of volume ${volume}${where}\n`);

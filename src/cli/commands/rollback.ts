@@ -35,18 +35,34 @@ export async function rollBack(
   await askAboutWaiting(session, service);
   const params = { namespace, name };
   const { signal } = session;
-  const history =
-    to === undefined ? undefined : await session.client.call("serviceHistory", { params, signal });
+  const body = to === undefined ? {} : { revision: await chosenRevision(session, params, to) };
   const applied = await session.client.call("rollBackService", {
     params,
     query: queueQuery(flags),
-    body: history === undefined ? {} : { revision: keptAs(history, Number(to)) },
+    body,
     signal,
   });
   show(session, applied, (changes) => describeChanges(changes, false));
   if (detach) return;
   const { changes } = applied;
   await followRollout(session, new Set([name]), { namespace, isUpdate: true, changes });
+}
+
+async function chosenRevision(
+  session: Session,
+  params: Pick<ServiceView, "namespace" | "name">,
+  to: string,
+): Promise<number> {
+  const history = await session.client.call("serviceHistory", { params, signal: session.signal });
+  const revision = keptAs(history, Number(to));
+  const { status, hasFailed, hasNotRun } = history.find((each) => each.revision === revision) ?? {};
+  if (status === "kept" && (hasFailed || hasNotRun)) {
+    const key = `${params.namespace}/${params.name}`;
+    const past = hasFailed ? "has failed before" : "never ran";
+    session.note(`warning: revision ${to} of ${key} ${past}. See: skein history ${key}\n`);
+    await confirm(session, { question: "Bring it back all the same?" });
+  }
+  return revision;
 }
 
 /** The old migration's success would do for the new application, which then starts on the old data. */

@@ -64,7 +64,7 @@ export const flagHabits: readonly FlagHabits[] = [
         "It returns once the services run, and they go on without it.",
       ),
       near(
-        "--exit-code-from|--attach|--no-attach=SERVICE",
+        "--attach|--no-attach=SERVICE",
         "",
         "It returns once the services run, and they go on without it.",
       ),
@@ -257,6 +257,10 @@ export const flagHabits: readonly FlagHabits[] = [
   {
     commands: ["pull"],
     habits: [same("-q|--quiet|--ignore-buildable", "")],
+  },
+  {
+    commands: ["plan"],
+    habits: [none("--remove-orphans|--prune", "What that would remove, up shows with --dry-run.")],
   },
   {
     commands: ["rollout status"],

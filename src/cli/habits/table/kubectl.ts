@@ -61,7 +61,7 @@ export const kubectl: Tool = {
     same(`scale ${workloads} SERVICE --replicas=N`, "scale SERVICE=N"),
     same("scale SERVICE --replicas=N", "scale SERVICE=N"),
     same(`rollout restart [${workloads}] SERVICE`, "restart SERVICE"),
-    same(`rollout undo [${workloads}] SERVICE`, "rollback --unless-undone SERVICE"),
+    same(`[rollout] undo [${workloads}] SERVICE`, "rollback --unless-undone SERVICE"),
     same(`rollout history [${workloads}] SERVICE`, "history SERVICE"),
     same(`rollout pause [${workloads}] SERVICE`, "rollout pause SERVICE"),
     same(`rollout resume [${workloads}] SERVICE`, "rollout resume SERVICE"),

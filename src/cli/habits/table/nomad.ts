@@ -11,7 +11,13 @@ export const nomad: Tool = {
     same("job run BASE.yaml", "up -f BASE.yaml"),
     same("job run BASE.yml", "up -f BASE.yml"),
     near("[job] plan NAME.nomad|NAME.hcl", "plan", noHcl),
-    same("[job] plan FILE", "plan -f FILE"),
+    same("[job] plan BASE.yaml", "plan -f BASE.yaml"),
+    same("[job] plan BASE.yml", "plan -f BASE.yml"),
+    near(
+      "[job] plan SERVICE...",
+      "up --dry-run SERVICE...",
+      "A plan is for a whole file, which -f names.",
+    ),
     near("[job] validate [NAME.nomad|NAME.hcl]", "config -q", noHcl),
     same("[job] validate FILE", "config -q -f FILE"),
     none("job init [FILE]", noHcl),
@@ -25,7 +31,7 @@ export const nomad: Tool = {
     same("job restart SERVICE", "restart SERVICE"),
     same("job scale SERVICE N", "scale SERVICE=N"),
     same("job history|deployments SERVICE", "history SERVICE"),
-    same("job revert SERVICE N", "rollback --to N SERVICE"),
+    same("[job] revert|rollback SERVICE N", "rollback --to N SERVICE"),
     same("job dispatch JOB", "job run JOB"),
     same("job periodic force JOB", "cron trigger JOB"),
     near(
