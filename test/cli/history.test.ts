@@ -19,7 +19,9 @@ function revision(overrides: Partial<RevisionView>): RevisionView {
 
 t.test("the history says which revision failed, and which was restored for that", async (t) => {
   const revisions = [
-    revision({ revision: 3, by: "failed", status: "current" }),
+    revision({ revision: 5, status: "current" }),
+    revision({ revision: 4, status: "forgotten" }),
+    revision({ revision: 3, by: "failed" }),
     revision({ revision: 2, image: "web:bad", hasFailed: true }),
     revision({}),
   ];
@@ -37,7 +39,9 @@ t.test("the history says which revision failed, and which was restored for that"
   t.strictSame(
     rows.map((row) => row.split(/ {2,}/)),
     [
-      ["3", "-", "restored", "web:1", "-", "current"],
+      ["5", "-", "submitted", "web:1", "no longer known", "current"],
+      ["4", "-", "submitted", "web:1", "no longer known", "forgotten"],
+      ["3", "-", "restored", "web:1", "-", "kept"],
       ["2", "-", "submitted", "web:bad", "-", "failed, kept"],
       ["1", "-", "submitted", "web:1", "-", "kept"],
     ],

@@ -161,10 +161,18 @@ function historyTable(revisions: readonly RevisionView[], nowMs: number): string
       each.createdAt === null ? "-" : `${age(each.createdAt, nowMs)} ago`,
       each.by === "failed" ? "restored" : each.by,
       shortImage(each.image) || "-",
-      each.changes.join(", ") || "-",
+      changeText(each, revisions),
       statusOf(each, revisions),
     ]),
   );
+}
+
+/** A change is told by comparing with the revision before, which takes both. */
+function changeText({ revision, changes }: RevisionView, all: readonly RevisionView[]): string {
+  if (changes.length > 0) return changes.join(", ");
+  const isKept = (number: number) =>
+    all.some((each) => each.revision === number && each.status !== "forgotten");
+  return revision === 1 || (isKept(revision) && isKept(revision - 1)) ? "-" : "no longer known";
 }
 
 function statusOf(of: RevisionView, all: readonly RevisionView[]): string {
