@@ -226,6 +226,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
       members: gossip.members,
       log: raft.status,
       explanations: scheduler.explanations,
+      isUpgrading: (node) => observations.get().reports.get(node)?.isUpgrading === true,
     }),
   );
   const upgrades = startUpgrades(base, {
@@ -233,6 +234,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     raft,
     observations,
     proxy,
+    events,
     content: supplies.content,
     hasLooked: agent.hasLooked,
     routesIndex: routes.routesIndex,

@@ -25,6 +25,9 @@ const memberTexts: Readonly<Record<MemberStatus, string>> = {
   left: "has left: its daemon was stopped.",
 };
 
+const upgradeText =
+  "does not answer, as an upgrade restarts its daemon. Its tasks stay unless that takes a minute.";
+
 /**
  * Tells of other machines' coming and going, as this node sees it. When nobody answers it is
  * this node that is alone: then nobody else is blamed.
@@ -42,7 +45,11 @@ export class MemberWatch {
     this.#heard = new Set(members.keys());
   }
 
-  changes(members: ReadonlyMap<NodeId, MemberBelief>, state: ClusterState): readonly EventDraft[] {
+  changes(
+    members: ReadonlyMap<NodeId, MemberBelief>,
+    state: ClusterState,
+    isUpgrading?: (node: NodeId) => boolean,
+  ): readonly EventDraft[] {
     const others = [...members].filter(([node]) => node !== this.#self && state.nodes.has(node));
     const isIsolated = others.length > 1 && others.every(([, { status }]) => status !== "alive");
     const drafts: EventDraft[] = [];
@@ -64,7 +71,8 @@ export class MemberWatch {
       // A new machine is told of when it is admitted.
       if (isNew || told === undefined || told.status === belief.status) continue;
       const name = nodeName(state, node);
-      const message = `${name} ${memberTexts[belief.status]}`;
+      const isInTurn = belief.status !== "alive" && isUpgrading?.(node);
+      const message = `${name} ${isInTurn ? upgradeText : memberTexts[belief.status]}`;
       const reason = memberReasons[belief.status];
       const key = `${reason}/${node}/${belief.incarnation}`;
       drafts.push({ reason, object: nodeObject(state, node), node: name, message, key });

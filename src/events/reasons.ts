@@ -90,7 +90,9 @@ export const eventReasons = {
   NodeSuspect: warning(
     "A machine does not answer; requests go to other replicas where there are any.",
   ),
-  NodeFailed: warning("A machine was given up; its tasks are started elsewhere."),
+  NodeFailed: warning(
+    "A machine was given up; its tasks are started elsewhere. Where an upgrade restarts its daemon, the message says so, and they stay.",
+  ),
   NodeLeft: normal(
     "A machine has said that it leaves. No daemon says so: expect `NodeFailed` of one that is stopped, and `NodeRemoved` of one that is uninstalled.",
   ),
@@ -98,6 +100,7 @@ export const eventReasons = {
   NodeIsolated: warning("No other machine answers this one."),
   NodeConnected: normal("Other machines answer this one again."),
   DaemonStarted: normal("The daemon of a machine has started."),
+  UpgradeFailed: warning("A version has failed its trial on a machine, which runs the former one."),
 
   LeaderChanged: normal("Another node leads."),
   VotersChanged: normal("Other nodes vote."),

@@ -355,6 +355,7 @@ t.test(
     );
     await t.rejects(machine.must("skein upgrade ./bad.tgz", "ann"), /is back on 0\.3\.0/);
     t.equal(await machine.must(daemonId), before, "systemd has seen no end");
+    t.match(await machine.must("skein events --reason UpgradeFailed"), /a is back on 0\.3\.0/);
     await machine.reboot();
     await machine.must("timeout 60 sh -c 'until skein node ls | grep -F 0.3.0+; do sleep 1; done'");
     for (const user of ["ann", undefined])

@@ -172,6 +172,19 @@ t.test(
   },
 );
 
+t.test("a daemon that an upgrade restarts is not told of as a lost machine", async (t) => {
+  const n2 = (status: "alive" | "failed") => new Map([[nodeId("n2"), { status, incarnation: 1 }]]);
+  const told = (isUpgrading: boolean) => {
+    const watch = new MemberWatch(nodeId("n1"), n2("alive"));
+    return (["failed", "alive"] as const)
+      .flatMap((status) => watch.changes(n2(status), clusterOf("n1", "n2"), () => isUpgrading))
+      .map(({ message }) => message)
+      .join("\n");
+  };
+  t.match(told(true), /^n2 .*an upgrade restarts its daemon.*\nn2 answers again\.$/);
+  t.match(told(false), /^n2 .*it was given up.*\nn2 answers again\.$/);
+});
+
 t.test("a machine that was only admitted is not missed before it was heard of", async (t) => {
   const state = clusterOf("n1", "n2");
   const watch = new MemberWatch(nodeId("n1"), new Map());

@@ -172,8 +172,8 @@ t.test("nor is a daemon launched from one, until it is closed", async (t) => {
 t.test("a package that cannot be used leaves nothing", async (t) => {
   const { versions, offer } = machine(t);
   await t.rejects(
-    offer("2", "", { "bin/skein": "#!/bin/sh\nexit 1" }),
-    /fails when asked for its version/,
+    offer("2", "", { "bin/skein": "#!/bin/sh\necho boom >&2; exit 1" }),
+    /fails when asked for its version \(boom\)/,
   );
   await t.rejects(offer("2", "", { "../beside": "" }), /leads out of it/);
   await t.rejects(offer("2", "", { "package.json": "{}" }), /not that of Skein/);

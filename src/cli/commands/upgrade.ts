@@ -153,6 +153,7 @@ async function atRest(session: Session, machines: readonly Reached[]): Promise<r
     if (onTrial !== undefined) session.note(`${machine.name}: still trying ${onTrial.name}\n`);
     const standing =
       machine.standing && (await afterTrial(session, machine, onTrial?.watchMs ?? 0));
+    if (onTrial !== undefined) session.note(`${machine.name}: runs ${standing?.current.name}\n`);
     rested.push({ ...machine, standing });
   }
   return rested;
@@ -225,7 +226,8 @@ function stopped(
     ? "Interrupted. A machine that is trying a version finishes that by itself."
     : messageOf(cause);
   const back = mayGoBack && done > 0 ? " To go back: skein upgrade --rollback" : "";
-  const where = `Stopped with ${done} of ${counted(all, "machine")} changed. The same command goes on from here.${back}`;
+  const next = signal.aborted ? "The same command" : "Once that is mended, the command";
+  const where = `Stopped with ${done} of ${counted(all, "machine")} changed. ${next} goes on from here.${back}`;
   return new CodedError(
     signal.aborted ? "interrupted" : (codeOf(cause) ?? "failed"),
     `${why}\n${where}`,

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { mkdtempDisposable, readdir, readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -128,7 +128,11 @@ async function tarballOf(
   ];
   await promisify(execFile)("npm", args, { cwd: workingDirectory, env: environment, signal }).catch(
     (cause: unknown) => {
-      const why = codeOf(cause) === "ENOENT" ? "npm is not installed." : messageOf(cause).trim();
+      const isUnpacked = existsSync(join(path, "dist")) && !existsSync(join(path, "scripts"));
+      const said = isUnpacked
+        ? "it is an unpacked package, and no checkout. Name its tarball."
+        : messageOf(cause).trim();
+      const why = codeOf(cause) === "ENOENT" ? "npm is not installed." : said;
       throw new CliError("failed", `${source} cannot be packed: ${why}`, { cause });
     },
   );

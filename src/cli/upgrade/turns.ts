@@ -93,6 +93,6 @@ export async function takeTurn(
   if (current.name === to.name) return;
   throw new CliError(
     "failed",
-    `${to.name} has failed on ${machine.name}: ${failure}. ${machine.name} is back on ${current.name}.`,
+    `${to.name} has failed on ${machine.name}: ${failure}. ${machine.name} is back on ${current.name}.\nAll that it printed is in the log of that daemon. For the service, type there: sudo journalctl -u skein`,
   );
 }

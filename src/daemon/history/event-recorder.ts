@@ -38,6 +38,7 @@ type Watched = {
   readonly members: ReadableCell<ReadonlyMap<NodeId, MemberBelief>>;
   readonly log: ReadableCell<LogStatus>;
   readonly explanations: ReadableCell<Explanations>;
+  readonly isUpgrading?: (node: NodeId) => boolean;
 };
 
 /** A quorum that is away for a moment, while another leader is elected, is not lost. */
@@ -79,10 +80,11 @@ export class EventRecorder {
   }
 
   /** Tells of everything that changes from now on. Returns the undo. */
-  watch({ statuses, members, log, explanations }: Watched): () => void {
+  watch(watched: Watched): () => void {
+    const { statuses, log, explanations } = watched;
     const stops = [
       this.#watchTasks(statuses),
-      this.#watchMembers(members, log),
+      this.#watchMembers(watched),
       this.#watchLog(log),
       this.#watchQuorum(log),
       this.#watchPending(explanations),
@@ -123,11 +125,11 @@ export class EventRecorder {
     return statuses.subscribe(look);
   }
 
-  #watchMembers(members: Watched["members"], log: ReadableCell<LogStatus>): () => void {
+  #watchMembers({ members, log, isUpgrading }: Watched): () => void {
     const { self } = this.#options;
     const watch = new MemberWatch(self, members.get());
     return members.subscribe(() => {
-      const drafts = watch.changes(members.get(), this.#known());
+      const drafts = watch.changes(members.get(), this.#known(), isUpgrading);
       const { voters, hasQuorum } = log.get();
       // A few tell what all see; those that hear of no voter tell for themselves.
       const isTeller = voters.includes(self) || !hasQuorum;

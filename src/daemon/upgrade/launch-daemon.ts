@@ -10,6 +10,16 @@ import { Versions } from "../../upgrade/io/versions.ts";
 import { ownDirectory } from "../identity/own-directory.ts";
 import { defaultDataDirectory } from "../settings.ts";
 
+/** By the environment, as the version that goes on may be another program in this process. */
+const failureVariable = "SKEIN_FAILED_TRIAL";
+
+/** Which version has failed its trial just before this daemon began, and why. To be asked once. */
+export function failedTrial(): string | undefined {
+  const failure = process.env[failureVariable];
+  delete process.env[failureVariable];
+  return failure;
+}
+
 /**
  * What `skein daemon` does before it reads its flags, which may be those of a later version.
  * Resolves only where the package in `root` is the one to run; with its trial, if it is on one.
@@ -33,6 +43,9 @@ export async function launchDaemon(
     versions.refuseOpen();
     const chosen = await chooseVersion(versions, { args, clock, note });
     if (chosen === undefined) process.exit(0);
+    const { failure } = versions.read();
+    if (state.trial !== undefined && failure !== undefined)
+      process.env[failureVariable] = `${state.trial.of.name} has failed its trial: ${failure}`;
     return realpathSync(chosen) === root ? undefined : become(ownProgramIn(chosen), args);
   } catch (error) {
     note(messageOf(error));

@@ -1,6 +1,7 @@
 import type { UpgradeHandlers } from "../../api/server.ts";
-import { rulesOf } from "../../cluster/index.ts";
+import { nodeName, rulesOf } from "../../cluster/index.ts";
 import type { Content } from "../../content/index.ts";
+import { nodeObject } from "../../events/index.ts";
 import { Cell, messageOf, type NodeId, type ReadableCell, whenCell } from "../../kernel/index.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
 import { NetworkError, PeerCodec, type PeerNetwork } from "../../network/index.ts";
@@ -14,8 +15,9 @@ import {
 import { Desk } from "../../upgrade/io/desk.ts";
 import { Versions } from "../../upgrade/io/versions.ts";
 import type { Base } from "../base.ts";
+import type { EventRecorder } from "../history/event-recorder.ts";
 import type { UpgradeNews } from "../report/report-loop.ts";
-import { rootOf } from "./launch-daemon.ts";
+import { failedTrial, rootOf } from "./launch-daemon.ts";
 import { proveWell, spreadMs, type Vitals } from "./prove-well.ts";
 import { renewProxy } from "./renew-proxy.ts";
 
@@ -37,6 +39,7 @@ export function startUpgrades(
   parts: Vitals & {
     readonly network: PeerNetwork;
     readonly content: Content;
+    readonly events: Pick<EventRecorder, "note">;
     readonly starting: AsyncDisposableStack;
   },
 ): Upgrades {
@@ -50,6 +53,7 @@ export function startUpgrades(
   });
   starting.defer(proxy.pid.subscribe(() => news.set({ ...news.get(), proxyPid: proxy.pid.get() })));
   const versions = new Versions(base.paths.data, rootOf(base.mainPath));
+  tellOfFailedTrial(base, parts.events);
   let asker = base.self;
   const desk = new Desk({
     versions,
@@ -107,6 +111,15 @@ export function startUpgrades(
     trial?.say({ kind: "unwell", reason: messageOf(error) });
   };
   return { handlers: { askUpgrade }, news, settleIn: () => void settleIn().catch(onError) };
+}
+
+function tellOfFailedTrial({ store, self, version }: Base, events: Pick<EventRecorder, "note">) {
+  const failure = failedTrial();
+  if (failure === undefined) return;
+  const state = store.state.get();
+  const node = nodeName(state, self);
+  const message = `${failure}. ${node} is back on ${version}.`;
+  events.note({ reason: "UpgradeFailed", object: nodeObject(state, self), node, message });
 }
 
 function inWords(cause: unknown): never {

@@ -61,7 +61,7 @@ export async function stage(
     await rm(draft, { recursive: true, force: true });
     throw new UpgradeError(
       "conflict",
-      `${name} cannot be used in ${directory}: ${messageOf(cause)}.`,
+      `${name}, unpacked into ${directory}, cannot be used: ${messageOf(cause)}.`,
       { cause },
     );
   }
