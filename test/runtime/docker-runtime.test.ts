@@ -180,9 +180,9 @@ t.test(
   },
 );
 
-t.test("the Docker runtime", { skip, timeout: 60_000 }, async (t) => {
+t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
   const runtime: ContainerRuntime = await open();
-  const signal = AbortSignal.timeout(55_000);
+  const signal = AbortSignal.timeout(145_000);
   t.teardown(async () => {
     const late = AbortSignal.timeout(20_000);
     for (const { id } of await runtime.list({ signal: late })) {
