@@ -118,6 +118,8 @@ export function createdContainerOf({ Id, State, Labels }: ContainerInfo): Contai
 }
 
 function stateOf(state: Inspection["State"]): Container["state"] {
+  // The exit code 0 that the engine tells of it is that of no process.
+  if (state.Status === "removing" && timeOf(state.StartedAt) === 0) return { kind: "created" };
   switch (state.Status) {
     case "created":
     case "configured": // Podman's word.
