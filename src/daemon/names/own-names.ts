@@ -16,6 +16,8 @@ export const machineNamesSchema = namesStatusSchema.extend({
 /** How names are on one machine. */
 export type MachineNames = z.infer<typeof machineNamesSchema>;
 
+const notYet = "its proxy has not set them up yet";
+
 /** What the proxy says, or why it says nothing. */
 export function ownNames({ settings, store, paths }: Base, proxy: ProxyClient): MachineNames {
   const status = proxy.names.get();
@@ -24,7 +26,7 @@ export function ownNames({ settings, store, paths }: Base, proxy: ProxyClient): 
   if (store.state.get().addresses === undefined) {
     return { ...off, reason: "not all machines of the cluster are upgraded" };
   }
-  if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set them up yet" };
+  if (proxy.warnings().length === 0) return { ...off, reason: notYet };
   const remedy = toStopProxy(paths.proxySocket);
   return { ...off, reason: "its proxy runs since before the upgrade", remedy, isProxyOld: true };
 }
@@ -47,7 +49,7 @@ export const processesNeed = "A plain process gets names only where `unshare --m
 type Machine = {
   readonly self: NodeId;
   readonly state: ClusterState;
-  readonly names: NamesStatus;
+  readonly names: NamesStatus & { readonly isChosen?: boolean };
   readonly runtime: string;
   /** Of `--address-range`. */
   readonly askedRange: string | undefined;
@@ -58,7 +60,9 @@ export function namesWarnings(machine: Machine): readonly string[] {
   const { state, names, askedRange } = machine;
   const range = state.addresses?.range;
   if (range === undefined) return [];
-  const warnings = [...names.problems, ...unenforced(machine)];
+  // A daemon that has just started has not heard its proxy, whose rules hold all the while.
+  const isUnknown = names.reason === notYet && !names.isChosen;
+  const warnings = [...names.problems, ...(isUnknown ? [] : unenforced(machine))];
   if (askedRange === undefined || askedRange === range) return warnings;
   return [
     ...warnings,
