@@ -139,7 +139,7 @@ function failedOr(task: TaskView): TaskView {
 }
 
 function pendingText({ name, pending }: ServiceView): string {
-  return `${name} can be placed nowhere now:\n${pending.map((reason) => `  ${reason}`).join("\n")}`;
+  return `${name} cannot start now:\n${pending.map((reason) => `  ${reason}`).join("\n")}`;
 }
 
 async function removeQuietly(session: Session, params: OneOff): Promise<void> {

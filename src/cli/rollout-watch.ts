@@ -216,7 +216,9 @@ function failedRun({ namespace, name, spec }: ServiceView, run: RunView | undefi
 function notePause(session: Session, service: ServiceView): void {
   const { namespace, name, rollout, pauseCause } = service;
   const goOn = `skein rollout resume ${namespace}/${name}`;
-  if (rollout === "paused" && pauseCause !== "canary") {
+  if (rollout === "paused" && pauseCause === "failed") {
+    session.note(`The update of ${name} has failed, and is paused. What helps: skein status\n`);
+  } else if (rollout === "paused" && pauseCause !== "canary") {
     session.note(`The update of ${name} is paused. To go on with it: ${goOn}\n`);
   }
   if (pauseCause !== "canary") return;

@@ -183,7 +183,7 @@ t.test("who scales a service whose update is paused does not wait for the update
   };
   const [seen] = await followRollout(session, web, { namespace: "shop", isUpdate: false });
   t.equal(seen?.running, 3);
-  t.match(notes.at(-1), /paused.*skein rollout resume shop\/web/);
+  t.match(notes.at(-1), /has failed, and is paused.*skein status\n/, "and is not led on into it");
 });
 
 t.test("replicas that were scaled away are not told of as pending", async (t) => {

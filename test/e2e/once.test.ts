@@ -112,6 +112,28 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
       t.equal(await printed("skein ls -q"), "");
     },
   );
+
+  await t.test(
+    "a test waits for a long migration, and is told of a service that is not the file's",
+    { timeout },
+    async (t) => {
+      const migrated = { migrate: { condition: "service_completed_successfully" } };
+      const chain = {
+        // Longer than anything is waited for that has no place.
+        migrate: { ...service, ...shell("sleep 13"), restart: "no" },
+        api: { ...service, ...shell("sleep 999"), environment: ["V"], depends_on: migrated },
+        check: { ...service, ...shell("echo checked"), depends_on: ["api"] },
+      };
+      writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "ci", services: chain }));
+      const check = (version: number) => typed(`V=${version} skein once -f ci.yaml check`);
+      t.match(await check(1), { status: 0, stdout: "checked\n" });
+      t.notMatch((await check(1)).stderr, /warning/);
+      const { stderr } = await check(2);
+      t.match(stderr, /ci\/api is used as it is deployed, which is not what the file says/);
+      t.notMatch(stderr, /ci\/migrate is used/);
+      await printed("skein down -f ci.yaml");
+    },
+  );
 });
 
 t.test(

@@ -78,7 +78,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
         {
           args: ["--constraint", "node.hostname==mars", testImage],
           status: 125,
-          stderr: /nowhere/,
+          stderr: /cannot start now/,
         },
       ];
       for (const { args, ...expected } of cases) {

@@ -20,6 +20,7 @@ import { followRollout } from "../follow.ts";
 import { launch } from "../launch.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { madeUpFile, namedVolumes } from "../one-off.ts";
+import { noteOutdated } from "../outdated.ts";
 import type { Session } from "../session.ts";
 import { servicesToSubmit } from "../submission.ts";
 import { variablesOf } from "../variables.ts";
@@ -66,6 +67,7 @@ export async function once(
 
   const deployed = await client.call("listServices", { query: { namespace }, signal });
   const needs = needsOf(manifest, options.deps === false ? undefined : own, deployed);
+  await noteOutdated(session, manifest, { deployed: needs.present, files, build: options.build });
   // The passwords of its routes are the running service's business.
   const services = manifest.services.map((each) => (each === own ? { ...own, ingress: [] } : each));
   const specs = await servicesToSubmit(
@@ -118,10 +120,19 @@ function needsOf(
   const needed = of === undefined ? [] : withDependencies(manifest, [of]).slice(1);
   const isNeeded = (name: string) => needed.some((each) => each.name === name);
   const dependsOn = (of?.dependsOn ?? []).map((on) => ({ ...on, restart: false }));
+  const viewOf = (name: string) => deployed.find((each) => each.name === name);
+  const awaited = new Set(dependsOn.map(({ service }) => service).filter(isNeeded));
+  // What has not started yet waits in its turn, as for a migration that takes long.
+  for (const name of awaited) {
+    if (viewOf(name)?.updated) continue;
+    for (const { service } of needed.find((each) => each.name === name)?.dependsOn ?? [])
+      if (isNeeded(service)) awaited.add(service);
+  }
   return {
     dependsOn,
-    awaited: new Set(dependsOn.map(({ service }) => service).filter(isNeeded)),
-    missing: needed.filter(({ name }) => !deployed.some((each) => each.name === name)),
+    awaited,
+    missing: needed.filter(({ name }) => viewOf(name) === undefined),
+    present: needed.filter(({ name }) => viewOf(name) !== undefined),
     stopped: deployed.filter(({ name, spec }) => spec.isStopped && isNeeded(name)),
   };
 }

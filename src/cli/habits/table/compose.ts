@@ -9,11 +9,6 @@ export const compose: Tool = {
   names: ["docker compose", "docker-compose", "compose"],
   habits: [
     same("up [SERVICE...]"),
-    near(
-      "up --exit-code-from=SERVICE [OTHERS...]",
-      "once SERVICE",
-      "Here up returns when the services run. For the exit status of one, run that once: what it depends on is started first.",
-    ),
     same("down [SERVICE...]", "down --if-deployed [SERVICE...]"),
     near(
       "ps --services",

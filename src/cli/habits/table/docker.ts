@@ -68,7 +68,12 @@ export const docker: Tool = {
     same("context use NAME", "ctx use NAME"),
     same("context rm|remove NAME...", "ctx rm NAME..."),
     near("context [ARGS...]", "ctx add --help", byContext),
-    none("commit|create|diff|export|history|import ARGS...", ofEngine),
+    near(
+      "diff SERVICE",
+      "up --dry-run SERVICE",
+      "A container's files are compared by docker, on its machine. Here the Compose file is compared with what runs.",
+    ),
+    none("commit|create|export|history|import ARGS...", ofEngine),
     none("load|manifest|plugin|save|search|tag|trust [ARGS...]", ofEngine),
     none("image build|history|import|inspect|load|save|tag [ARGS...]", ofEngine),
     ...ofContainers,

@@ -63,6 +63,11 @@ export const flagHabits: readonly FlagHabits[] = [
         "",
         "It returns once the services run, and they go on without it.",
       ),
+      none("--exit-code", "Only plan ends with 10 on a change, and that is for the whole file."),
+      none(
+        "--exit-code-from=SERVICE",
+        "That takes two commands here. First `skein up --build` deploys the project, without that service if it has a profile. Then `skein once --build SERVICE` runs it, and ends with its status.",
+      ),
       near(
         "--attach|--no-attach=SERVICE",
         "",
