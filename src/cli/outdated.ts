@@ -6,7 +6,7 @@ import type { SubmissionOptions } from "./submission-step.ts";
 
 /**
  * Says which of the `deployed` services `up` would change, and a one-off does not: a test would
- * else pass on the former version unawares.
+ * else pass on the former version unawares. With `build` their images are built, to be compared.
  */
 export async function noteOutdated(
   session: Session,
@@ -18,27 +18,21 @@ export async function noteOutdated(
   }: Pick<SubmissionOptions, "files" | "build"> & { readonly deployed: readonly ServiceSpec[] },
 ): Promise<void> {
   if (deployed.length === 0) return;
+  if (build) {
+    const builder = new (await import("./images/builder.ts")).Builder(session, manifest, files);
+    for (const each of buildsFor(manifest.builds ?? [], deployed))
+      await builder.build(each, { isQuiet: true });
+  }
+  const { client, signal } = session;
   const quiet = { ...session, note: () => undefined };
-  const changed = await servicesToSubmit(quiet, manifest, { isDryRun: true, only: deployed, files })
-    .then((services) =>
-      session.client.call("applyServices", {
-        body: { services, dryRun: true },
-        signal: session.signal,
-      }),
-    )
-    .then(({ changes }) => changes.filter(({ action }) => action === "update"))
+  const changes = await servicesToSubmit(quiet, manifest, { isDryRun: true, only: deployed, files })
+    .then((services) => client.call("applyServices", { body: { services, dryRun: true }, signal }))
+    .then((applied) => applied.changes.filter(({ action }) => action === "update"))
     // What `up` would refuse need not keep the one-off from running.
     .catch(() => []);
-  for (const spec of deployed) {
-    const { namespace, name } = spec;
-    if (changed.some((each) => each.name === name)) {
-      session.note(
-        `warning: ${namespace}/${name} is used as it is deployed, which is not what the file says now. Only up changes it.\n`,
-      );
-    } else if (build && buildsFor(manifest.builds ?? [], [spec]).length > 0) {
-      session.note(
-        `warning: ${namespace}/${name} is used as it is deployed, and is not built anew. Only up --build does that.\n`,
-      );
-    }
+  for (const { namespace, name } of changes) {
+    session.note(
+      `warning: ${namespace}/${name} is used as it is deployed, which is not what this folder has now. Only up changes it.\n`,
+    );
   }
 }

@@ -119,10 +119,15 @@ function needsOf(
 ) {
   const needed = of === undefined ? [] : withDependencies(manifest, [of]).slice(1);
   const isNeeded = (name: string) => needed.some((each) => each.name === name);
-  const dependsOn = (of?.dependsOn ?? []).map((on) => ({ ...on, restart: false }));
+  // A migration counts also where only another service waits for it, which runs on without.
+  const completions = needed
+    .flatMap((each) => each.dependsOn ?? [])
+    .filter(({ service, condition }) => condition === "completed" && isNeeded(service));
+  const all = Map.groupBy([...(of?.dependsOn ?? []), ...completions], ({ service }) => service);
+  const dependsOn = [...all.values()].flatMap(([on]) => (on ? { ...on, restart: false } : []));
   const viewOf = (name: string) => deployed.find((each) => each.name === name);
   const awaited = new Set(dependsOn.map(({ service }) => service).filter(isNeeded));
-  // What has not started yet waits in its turn, as for a migration that takes long.
+  // What has not started yet waits in its turn, and may do so for long.
   for (const name of awaited) {
     if (viewOf(name)?.updated) continue;
     for (const { service } of needed.find((each) => each.name === name)?.dependsOn ?? [])

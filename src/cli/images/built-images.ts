@@ -27,7 +27,10 @@ export async function withBuiltImages(
   for (const [image, [build]] of Map.groupBy(manifest.builds ?? [], (each) => each.image)) {
     if (build === undefined) continue;
     const { local, isDue } = await judge(session, { manifest, build }, options);
-    if (isDue && options.isDryRun) session.note(`${build.service}: ${image} would be built\n`);
+    if (isDue && options.isDryRun)
+      session.note(
+        `${build.service}: ${image} would be built. What that changes is shown only after: skein build\n`,
+      );
     const facts = isDue && !options.isDryRun ? await builder.build(build) : local;
     if (facts === undefined) continue;
     pins.set(image, pinnedByContent(image, facts.fingerprint));

@@ -66,7 +66,7 @@ export const flagHabits: readonly FlagHabits[] = [
       none("--exit-code", "Only plan ends with 10 on a change, and that is for the whole file."),
       none(
         "--exit-code-from=SERVICE",
-        "That takes two commands here. First `skein up --build` deploys the project, without that service if it has a profile. Then `skein once --build SERVICE` runs it, and ends with its status.",
+        "First give that service `profiles: [ci]` in the file, or up keeps it running. Then `skein up --build` deploys the others, and `skein once --build SERVICE` runs it and ends with its status.",
       ),
       near(
         "--attach|--no-attach=SERVICE",
@@ -265,7 +265,10 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["plan"],
-    habits: [none("--remove-orphans|--prune", "What that would remove, up shows with --dry-run.")],
+    habits: [
+      none("--remove-orphans|--prune", "What that would remove, up shows with --dry-run."),
+      none("--build", "A plan compares images as they were last built. Run `skein build` first."),
+    ],
   },
   {
     commands: ["rollout status"],
