@@ -58,7 +58,7 @@ export function taskTable(
       task.containerNames ? `${nameOf(task)} (${task.containerNames.join(", ")})` : nameOf(task),
       (transfer && task.status === "preparing" ? "pulling" : statusWord(task)) + readyText(task),
       task.phase,
-      task.health === "none" || task.isPaused ? "-" : task.health,
+      task.health === "none" || task.isPaused || task.status === "unknown" ? "-" : task.health,
       String(task.restarts),
       task.node,
       task.address ?? "-",

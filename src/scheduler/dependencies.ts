@@ -99,6 +99,7 @@ function hasStarted({ facts }: Draft, task: Task): boolean {
 /** How far the nearest of its tasks is, in brackets. */
 function statusText({ facts }: Draft, [task]: readonly Task[]): string {
   if (task === undefined) return "";
+  if (!facts.isAlive(task.nodeId)) return ` (the machine of ${task.slot} does not answer)`;
   const status = facts.status(task);
   const state = status?.phase === "running" ? status.health : status?.phase;
   return ` (${task.slot} is ${state ?? "pending"})`;

@@ -322,6 +322,10 @@ t.test("what depends on another service", async (t) => {
     t.equal(awaited("started", {}, starting, sick), undefined);
     t.equal(awaited("started", {}, { status: { phase: "completed" } }), undefined);
     t.equal(awaited("started", {}, starting, { on: "n2" }), "db to run (1 is starting)");
+    t.equal(
+      awaited("healthy", {}, { on: "n2" }),
+      "db to be healthy (the machine of 1 does not answer)",
+    );
     t.equal(awaited("started", {}, { status: null }), "db to run (1 is pending)");
     t.equal(awaited("healthy", {}, sick), "db to be healthy (1 is unhealthy)");
     t.equal(
