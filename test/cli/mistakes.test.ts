@@ -226,6 +226,17 @@ t.test("a machine that is removed is said to keep its copies of volumes", async 
   t.equal(await told("n2"), "");
 });
 
+t.test("who leaves two machines is told that one votes", async (t) => {
+  const told = async (total: number) => {
+    const left = { ...status, nodes: { ...status.nodes, total } };
+    const session = sessionWith({}, { status: left, removeNode: { name: "n3", volumes: [] } });
+    await removeNodes(session, ["n3"], {});
+    return session.notes.join("");
+  };
+  t.match(await told(2), "only one votes");
+  t.equal(await told(3), "");
+});
+
 t.test("a file that changes nothing is told of its update that is paused", async (t) => {
   const session = sessionWith({}, { listServices: [serviceView({ rollout: "paused" })] });
   const change = { namespace: "shop", name: "web", details: [] };

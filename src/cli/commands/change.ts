@@ -9,6 +9,7 @@ import { followRollout } from "../follow.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
 import { findService, type Session, show } from "../session.ts";
 import { warnOfSilentNodes } from "../silent-nodes.ts";
+import { twoMachines } from "../two-machines.ts";
 import { servicesToSteer } from "../whole-project.ts";
 import { showRemoved } from "./namespace.ts";
 import { eachEvenIfQueued, type QueueFlags, queueQuery } from "./queue.ts";
@@ -269,6 +270,10 @@ export async function removeNodes(
       );
     }
   }
+  const status = await session.client
+    .call("status", { signal: session.signal })
+    .catch(() => undefined);
+  if (status?.nodes.total === 2) session.note(twoMachines);
 }
 
 async function ownVolumes({ client, signal }: Session): Promise<readonly VolumeView[]> {

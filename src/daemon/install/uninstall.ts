@@ -6,6 +6,7 @@ import { socketTransport } from "../../api/io/http-transport.ts";
 import { CliError } from "../../cli/cli-error.ts";
 import { confirm, type YesFlag } from "../../cli/confirm.ts";
 import type { Session } from "../../cli/session.ts";
+import { twoMachines } from "../../cli/two-machines.ts";
 import { messageOf } from "../../kernel/index.ts";
 import { systemClock as clock } from "../../kernel/io/system.ts";
 import { dropClusterKey } from "../../network/io/cluster-key.ts";
@@ -165,6 +166,7 @@ async function leaving(
     return [];
   }
   if (status.nodes.total === 1) return [];
+  if (status.nodes.total === 3) session.note(twoMachines);
   const { name } = status.node;
   const client = new ApiClient(socketTransport(apiSocket));
   const take = async () => {
