@@ -48,7 +48,8 @@ export async function parseAndRun(program: Command, typed: readonly string[]): P
   // What the table does not know either fails as it did.
   const line = meant?.argv ?? argv;
   await program.parseAsync(line, { from: "user" }).catch((error: unknown) => {
-    throw withChoices(error, commandAt(program, line));
+    const command = commandAt(program, line);
+    throw withUsage(withChoices(error, command), command);
   });
 }
 
@@ -58,6 +59,14 @@ function withChoices(error: unknown, group: Command): unknown {
   if (!isUnknown || group.parent === null || error.message.includes("Did you mean")) return error;
   const names = group.commands.map((each) => each.name()).join(", ");
   const message = `${error.message}\n(${group.name()} has ${names})`;
+  return new CommanderError(error.exitCode, error.code, message);
+}
+
+/** Where an argument is missing, it says which ones the command takes. */
+function withUsage(error: unknown, command: Command): unknown {
+  if (!(error instanceof CommanderError) || error.code !== "commander.missingArgument")
+    return error;
+  const message = `${error.message}\n(${command.name()} takes ${command.usage()})`;
   return new CommanderError(error.exitCode, error.code, message);
 }
 

@@ -117,12 +117,14 @@ async function noteStranger(session: Session, { namespace, name }: ServiceView):
   );
 }
 
-/** Those of this name; else those that Swarm calls so, as `shop_web`; else the pods that have such a container. */
+/** Those of this name; else those that Swarm calls so, as `shop_web`; else those that have such a container. */
 export function servicesCalled(all: readonly ServiceView[], text: string): readonly ServiceView[] {
   const ways = [
     all.filter(({ name }) => name === text),
     all.filter((each) => `${each.namespace}_${each.name}` === text),
     all.filter((each) => namesOf(each).includes(text)),
+    // Of `container_name`.
+    all.filter(({ spec }) => spec.network?.aliases?.includes(text)),
   ];
   return ways.find((found) => found.length > 0) ?? [];
 }

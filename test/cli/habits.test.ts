@@ -177,6 +177,7 @@ t.test("Flags of exec may follow the service; those of its command are left alon
     options: { terminal: true, container: "side" },
   });
   t.match(await outcome("exec web --"), "missing required argument");
+  t.match(await outcome("volume export data"), /'FILE'\n\(export takes .*<VOLUME> <FILE>\)$/);
 });
 
 t.test("What is only near is offered with one's own arguments, and not run", async (t) => {

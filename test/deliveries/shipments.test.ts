@@ -4,6 +4,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { DeliveriesView } from "../../src/api/index.ts";
 import { shipmentsOf, withShipments } from "../../src/cli/deliveries/shipments.ts";
+import { describeShipments } from "../../src/cli/deliveries/shipments-text.ts";
 import { maxDeliveryBytes } from "../../src/deliveries/listing.ts";
 import { assert } from "../../src/kernel/index.ts";
 import { parseManifest, renderManifestText } from "../../src/spec/index.ts";
@@ -34,6 +35,7 @@ function projectOf(t: Test, files: Files) {
     ]);
     const manifest = parse(JSON.stringify({ services: Object.fromEntries(services) }));
     const shipments = shipmentsOf(manifest, { project, home }, known);
+    const told = describeShipments(shipments, [], known);
     known.mounts = shipments.map(({ spec, mount }) => ({ service: spec.name, mount }));
     const lines = known.mounts.map(({ service, mount: { target, source = "", delivery } }) =>
       [
@@ -47,7 +49,7 @@ function projectOf(t: Test, files: Files) {
     );
     const specs = manifest.services.map((spec) => withShipments(spec, shipments));
     const load = shipments[0]?.load;
-    return { manifest, specs, lines, load, paths: load?.entries.map(({ path }) => path) };
+    return { manifest, specs, lines, told, load, paths: load?.entries.map(({ path }) => path) };
   }
   return { project, up };
 }
@@ -70,6 +72,17 @@ t.test("what may be settings roams, and what is plainly data does not", async (t
     "a/4 p_logs",
     "a/5 p_data",
     "a/6 p_x x roams",
+  ]);
+});
+
+t.test("a read-only path that is missing is warned of, as it is likely mistyped", async (t) => {
+  const { told } = projectOf(t, { "html/i": "x" }).up({
+    a: ["./html:/0:ro", "./htlm:/1:ro", "./data:/2"],
+  });
+  t.strictSame(told.map((line) => line.replace(/ \(.*/, "")).sort(), [
+    "files: ./data",
+    "files: ./html",
+    "warning: ./htlm",
   ]);
 });
 

@@ -34,7 +34,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
       depends_on: ["db"],
     },
     side: { ...service, ...shell("echo of side; sleep 999"), environment: { A: "side" } },
-    db: { ...service, ...shell("sleep 999") },
+    db: { ...service, ...shell("sleep 999"), container_name: "kinds-store" },
     tool: { ...service, ...shell("echo of tool"), profiles: ["tools"] },
   };
   Object.assign(services.side, { network_mode: "service:web" });
@@ -97,6 +97,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
     t.equal(await printed("skein compose exec side sh -c 'echo $A'"), "side\n");
     t.equal(await printed("skein logs side"), "web.1/side (n1) | of side\n");
     t.match(await printed("skein compose logs"), /web.1 \(n1\) \| of web\n.*\/side .* of side\n/s);
+    t.equal(await printed("skein exec kinds-store echo by name"), "by name\n");
     t.match(await typed("skein stop side"), { status: 2, stderr: /: skein stop kinds\/web\n$/ });
   });
 
@@ -120,7 +121,12 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
       const migrated = { migrate: { condition: "service_completed_successfully" } };
       const chain = {
         // Longer than anything is waited for that has no place.
-        migrate: { ...service, ...shell("sleep 13"), restart: "no" },
+        migrate: {
+          ...service,
+          ...shell('sleep 13; test -z "$BAD"'),
+          environment: ["BAD"],
+          restart: "no",
+        },
         api: { ...service, ...shell("sleep 999"), environment: ["V"], depends_on: migrated },
         check: { ...service, ...shell("echo checked"), depends_on: ["api"] },
       };
@@ -129,8 +135,10 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
       t.match(await check(1), { status: 0, stdout: "checked\n" });
       t.notMatch((await check(1)).stderr, /warning/);
       const { stderr } = await check(2);
-      t.match(stderr, /ci\/api is used as it is deployed, which is not what the file says/);
+      t.match(stderr, /ci\/api is used as it is deployed, which is not what this folder has/);
       t.notMatch(stderr, /ci\/migrate is used/);
+      await printed("V=1 BAD=1 skein up -d -f ci.yaml migrate");
+      t.match(await check(1), { status: 125, stdout: /^$/, stderr: /Run 2 of migrate failed/ });
       await printed("skein down -f ci.yaml");
     },
   );
@@ -165,5 +173,14 @@ t.test(
     await operator.must("skein compose run -T cms sh -c 'echo written > /site/new'");
     t.match(await operator.must("skein exec cms cat /site/new"), "written");
     t.not((await operator.try("skein compose run -T cms wget -q -T 5 -O - db")).status, 0);
+
+    const tests = {
+      services: { check: { ...brief, image: "example/web:1", depends_on: ["web"] } },
+    };
+    writeFileSync(join(folder, "compose.override.yaml"), JSON.stringify(tests));
+    const check = () => operator.must("skein once -T --build check true 2>&1");
+    t.notMatch(await check(), /warning/);
+    writeFileSync(join(folder, "Dockerfile"), "FROM example/web:1\nENV BUILT=again\n");
+    t.match(await check(), /shop\/web is used as it is deployed/);
   },
 );

@@ -20,7 +20,9 @@ export function describeShipments(
     const isChanged = alike.some((each) => changed.includes(each));
     const news =
       isKnown && first.place.kind !== "missing" ? `, ${isChanged ? "changed" : "unchanged"}` : "";
-    return `files: ${path} (${contentOf(first)}${news}): ${fateOf(first, alike, known)}${leftOutOf(first)}`;
+    // Nobody means to serve nothing: most likely the path is mistyped.
+    const isEmpty = first.place.kind === "missing" && first.load && first.mount.kind !== "volume";
+    return `${isEmpty ? "warning" : "files"}: ${path} (${contentOf(first)}${news}): ${fateOf(first, alike, known)}${leftOutOf(first)}`;
   });
 }
 
