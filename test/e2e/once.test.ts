@@ -115,7 +115,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
   );
 
   await t.test(
-    "a test waits for a long migration, and is told of a service that is not the file's",
+    "a test waits for a long migration and for an update, and is told of a service that is not the file's",
     { timeout },
     async (t) => {
       const migrated = { migrate: { condition: "service_completed_successfully" } };
@@ -137,8 +137,10 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
       const { stderr } = await check(2);
       t.match(stderr, /ci\/api is used as it is deployed, which is not what this folder has/);
       t.notMatch(stderr, /ci\/migrate is used/);
-      await printed("V=1 BAD=1 skein up -d -f ci.yaml migrate");
-      t.match(await check(1), { status: 125, stdout: /^$/, stderr: /Run 2 of migrate failed/ });
+      await printed("V=2 skein up -d -f ci.yaml api");
+      t.match(await check(2), { status: 0, stderr: /of the old version.*api: 1\/1 running\n/s });
+      await printed("V=2 BAD=1 skein up -d -f ci.yaml migrate");
+      t.match(await check(2), { status: 125, stdout: /^$/, stderr: /Run 2 of migrate failed/ });
       await printed("skein down -f ci.yaml");
     },
   );

@@ -67,6 +67,7 @@ export async function once(
 
   const deployed = await client.call("listServices", { query: { namespace }, signal });
   const needs = needsOf(manifest, options.deps === false ? undefined : own, deployed);
+  await untilUpdated(session, needs.updating, { namespace, deployed });
   await noteOutdated(session, manifest, { deployed: needs.present, files, build: options.build });
   // The passwords of its routes are the running service's business.
   const services = manifest.services.map((each) => (each === own ? { ...own, ingress: [] } : each));
@@ -126,20 +127,51 @@ function needsOf(
   const all = Map.groupBy([...(of?.dependsOn ?? []), ...completions], ({ service }) => service);
   const dependsOn = [...all.values()].flatMap(([on]) => (on ? { ...on, restart: false } : []));
   const viewOf = (name: string) => deployed.find((each) => each.name === name);
-  const awaited = new Set(dependsOn.map(({ service }) => service).filter(isNeeded));
   // What has not started yet waits in its turn, and may do so for long.
-  for (const name of awaited) {
-    if (viewOf(name)?.updated) continue;
-    for (const { service } of needed.find((each) => each.name === name)?.dependsOn ?? [])
-      if (isNeeded(service)) awaited.add(service);
-  }
+  const withAwaited = (names: readonly string[], counts: (name: string) => boolean) => {
+    const found = new Set(names.filter(counts));
+    for (const name of found) {
+      if (viewOf(name)?.updated) continue;
+      for (const { service } of needed.find((each) => each.name === name)?.dependsOn ?? [])
+        if (counts(service)) found.add(service);
+    }
+    return found;
+  };
+  const direct = dependsOn.map(({ service }) => service);
+  const changing = deployed.filter(hasUpdateUnderWay).map(({ name }) => name);
   return {
     dependsOn,
-    awaited,
+    awaited: withAwaited(direct, isNeeded),
+    updating: withAwaited(changing, (name) => isNeeded(name) && isAtWork(viewOf(name))),
     missing: needed.filter(({ name }) => viewOf(name) === undefined),
     present: needed.filter(({ name }) => viewOf(name) !== undefined),
     stopped: deployed.filter(({ name, spec }) => spec.isStopped && isNeeded(name)),
   };
+}
+
+/** Until then calls may reach the former version, and a test would pass on that. */
+async function untilUpdated(
+  session: Session,
+  names: ReadonlySet<string>,
+  {
+    namespace,
+    deployed,
+  }: { readonly namespace: string; readonly deployed: readonly ServiceView[] },
+): Promise<void> {
+  if (names.size === 0) return;
+  // An earlier roll-back of what they wait for is no failure of these updates.
+  const changes = deployed
+    .filter(({ rollout }) => rollout === "rolled_back")
+    .map(({ name }) => ({ namespace, name, action: "none" as const, details: [] }));
+  await followRollout(session, names, { namespace, isUpdate: true, changes });
+}
+
+function hasUpdateUnderWay({ job, rollout, running, updated }: ServiceView): boolean {
+  return job === null && rollout === "normal" && running > updated;
+}
+
+function isAtWork(service: ServiceView | undefined): boolean {
+  return service !== undefined && !service.spec.isStopped;
 }
 
 async function submitWith(
