@@ -172,7 +172,8 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
     for (const path of paths.values()) {
       for (const afterMs of [0, 0, 1, 1, 2, 4, 8]) await hangUp(n1.socketPath, path, afterMs);
     }
-    t.ok(await n1.get("/v1/status"));
+    // Without a limit of its own: on a busy machine the daemon may still work on all that.
+    await t.resolves(firstDocument(n1.socketPath, "/v1/status"));
   });
 
   await t.test("what differs from the document would be noticed", async (t) => {
