@@ -13,6 +13,14 @@ function signers(): readonly number[] {
   return (children ?? []).filter(isSigner).map(Number);
 }
 
+/** A process has no command line for a moment after its start. No answer is taken meanwhile. */
+function startedSigners(): readonly number[] {
+  const deadlineMs = Date.now() + 5_000;
+  let found = signers();
+  while (found.length === 0 && Date.now() < deadlineMs) found = signers();
+  return found;
+}
+
 const authority = await runApart("createAuthority", "CN=ours");
 const request = {
   ...authority,
@@ -43,7 +51,7 @@ t.test("one process signs for all who ask, each its own, and then ends", async (
 
 t.test("a certificate is made also when that process is killed", async (t) => {
   const asked = runApart("createNodeCertificate", request);
-  t.equal(signers().length, 1);
+  t.equal(startedSigners().length, 1);
   for (const pid of signers()) process.kill(pid, "SIGKILL");
   t.ok(isSigned(await asked));
 });
