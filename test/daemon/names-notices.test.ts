@@ -67,9 +67,9 @@ t.test(
       warned({ names: { way: "route", problems: ["taken"] } }),
       /^taken\|.*without a firewall/,
     );
-    const starting = { ...namesOff, reason: "its proxy has not set them up yet" };
-    t.equal(warned({ names: { ...starting, isChosen: false } }), "", "it is not known yet");
-    t.match(warned({ names: { ...starting, isChosen: true } }), /not enforced/);
+    const starting = (isChosen: boolean) => ({ names: { ...namesOff, isChosen }, isAwaited: true });
+    t.equal(warned(starting(false)), "", "it is not known yet");
+    t.match(warned(starting(true)), /not enforced/);
     t.match(warned({ runtime: "process" }), /plain processes/);
     t.equal(warned({ ...namedCluster({ web: {}, db: apart }), names: namesOff }), "");
     t.match(warned({ askedRange: "10.8.0.0/16" }), /10.8.0.0\/16 has no effect.*198.18.0.0\/15/);

@@ -16,8 +16,6 @@ export const machineNamesSchema = namesStatusSchema.extend({
 /** How names are on one machine. */
 export type MachineNames = z.infer<typeof machineNamesSchema>;
 
-const notYet = "its proxy has not set them up yet";
-
 /** What the proxy says, or why it says nothing. */
 export function ownNames({ settings, store, paths }: Base, proxy: ProxyClient): MachineNames {
   const status = proxy.names.get();
@@ -26,7 +24,7 @@ export function ownNames({ settings, store, paths }: Base, proxy: ProxyClient): 
   if (store.state.get().addresses === undefined) {
     return { ...off, reason: "not all machines of the cluster are upgraded" };
   }
-  if (proxy.warnings().length === 0) return { ...off, reason: notYet };
+  if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set them up yet" };
   const remedy = toStopProxy(paths.proxySocket);
   return { ...off, reason: "its proxy runs since before the upgrade", remedy, isProxyOld: true };
 }
@@ -53,6 +51,8 @@ type Machine = {
   readonly runtime: string;
   /** Of `--address-range`. */
   readonly askedRange: string | undefined;
+  /** The daemon has just started and not heard its proxy, whose rules hold all the while. */
+  readonly isAwaited?: boolean;
 };
 
 /** What a person has to know of names on this machine. That they are off is no news by itself. */
@@ -60,8 +60,7 @@ export function namesWarnings(machine: Machine): readonly string[] {
   const { state, names, askedRange } = machine;
   const range = state.addresses?.range;
   if (range === undefined) return [];
-  // A daemon that has just started has not heard its proxy, whose rules hold all the while.
-  const isUnknown = names.reason === notYet && !names.isChosen;
+  const isUnknown = machine.isAwaited && !names.isChosen;
   const warnings = [...names.problems, ...(isUnknown ? [] : unenforced(machine))];
   if (askedRange === undefined || askedRange === range) return warnings;
   return [

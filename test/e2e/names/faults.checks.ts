@@ -25,14 +25,20 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
     async (t) => {
       using open = client.hold("db:5432", "tcp");
       t.has(await open.say("before"), { text: "before" });
+      const web = await cluster.inside("shop/web", 1);
+      const vault = `${await web.address("vault")}:8200`;
       const calls = await client.callsDuring("db:5432", async () => {
         await Promise.all([
           machines.signalDaemon(1, "SIGKILL"),
           machines.signalDaemon(2, "SIGTERM"),
         ]);
         t.has(await open.say("meanwhile"), { text: "meanwhile" });
-        for (const number of [1, 2]) machines.startDaemon(number);
-        await untilMended();
+        const barred = await client.callsDuring(vault, async () => {
+          for (const number of [1, 2]) machines.startDaemon(number);
+          await untilMended();
+        });
+        t.ok(barred.length > 0);
+        t.equal(failures(barred).length, barred.length, "what is kept apart stays so");
       });
       t.has(await open.say("after"), { text: "after" });
       t.strictSame(failures(calls), [], `of ${calls.length} calls`);
