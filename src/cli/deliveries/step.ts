@@ -6,8 +6,11 @@ import type { SubmissionStep } from "../submission-step.ts";
 export const deliverFiles: SubmissionStep = async (session, read, options) => {
   const manifest = await takePathsFromHere(session, read, options);
   const mounts = manifest.services.flatMap(({ template }) => mountsOf(template));
-  if (!mounts.some(isLocalMount)) return manifest;
+  if (!mounts.some(({ kind }) => kind === "bind")) return manifest;
   const project = resolve(session.workingDirectory, options.files.projectPath ?? ".");
+  const { mistypedPaths } = await import("./mistyped-paths.ts");
+  for (const line of mistypedPaths(mounts, project)) session.note(`${line}\n`);
+  if (!mounts.some(isLocalMount)) return manifest;
   const { deliver } = await import("./deliver.ts");
   return { ...manifest, services: await deliver(session, manifest, { ...options, project }) };
 };
