@@ -11,7 +11,7 @@ export { chosenContext } from "./contexts/chosen-context.ts";
 const defaultPort = 7946;
 const systemSocket = "/run/skein/skein.sock";
 const toStartService =
-  "Name another node with --host, or look after the service here: it may still be starting, as in an upgrade.\nWhy it has ended, and what helps: sudo journalctl -u skein\nIf it was only stopped: sudo systemctl start skein";
+  "Name another node with --host, or look after the service here: it may still be starting, as in an upgrade, or the machine was removed from its cluster.\nWhy it has ended, and what helps: sudo journalctl -u skein\nIf it was only stopped: sudo systemctl start skein";
 
 /** Where the daemon's local socket may be: as root, else under the user's own data directory. */
 export function defaultSocketPaths(environment: NodeJS.ProcessEnv): readonly string[] {

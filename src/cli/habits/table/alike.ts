@@ -2,6 +2,7 @@ import { near, none, same } from "../habit.ts";
 
 // What is to be said to the users of several tools.
 
+export const untilNow = "Events are listed up to now.";
 export const untilUp = "A job is waited for until it ends, and a service until it runs.";
 export const byFile =
   "A service is what its Compose file says: change that, and submit it in its folder. One that `run` has made is removed and run anew.";

@@ -1,5 +1,5 @@
 import { near, same, type Tool } from "../habit.ts";
-import { ofContainers } from "./alike.ts";
+import { ofContainers, untilNow } from "./alike.ts";
 
 const removesRunning =
   "Stopped containers go by themselves. Here rm takes the names of services, and removes also those that run.";
@@ -32,6 +32,7 @@ export const compose: Tool = {
     same("pull [SERVICE...]"),
     same("config|convert", "config"),
     same("events [SERVICE...]", "events -f [SERVICE...]"),
+    near("events --until=TIME [SERVICE...]", "events [SERVICE...]", untilNow),
     near(
       "images [SERVICE...]",
       "image ls",

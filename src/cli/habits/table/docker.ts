@@ -1,5 +1,5 @@
 import { near, none, same, type Tool } from "../habit.ts";
-import { byContext, byFile, ofContainers } from "./alike.ts";
+import { byContext, byFile, ofContainers, untilNow } from "./alike.ts";
 
 const ofEngine = "That is about the engine of one machine: use docker there.";
 const cleansUp = "Containers go by themselves, and images once no service or rollback needs them.";
@@ -21,6 +21,7 @@ export const docker: Tool = {
     same("start SERVICE..."),
     same("rm|remove SERVICE...", "rm SERVICE..."),
     same("events", "events -f"),
+    near("events --until=TIME", "events", untilNow),
     same("info", "status"),
     same("system info", "status"),
     same("system events", "events -f"),
@@ -56,10 +57,9 @@ export const docker: Tool = {
       "There is no total. The list of images has their sizes; a volume tells its own when inspected.",
     ),
     near("volume create [VOLUME]", "volume ls", "A volume is made where a task first needs it."),
-    near(
+    none(
       "network [ARGS...]",
-      "ls",
-      "Networks are made by `networks` in the Compose file; a service tells its own when inspected.",
+      "Networks are made by `networks` in the Compose file. `skein inspect SERVICE` tells those of a service.",
     ),
     near("update|rename ARGS...", "up", byFile),
     same("context ls|list", "ctx ls"),
