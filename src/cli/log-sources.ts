@@ -41,6 +41,7 @@ export async function askedFor(
     };
   }
   const found = await Array.fromAsync(texts, (text) => findNamed(session, text));
+  for (const { service } of found) noteEarlierRuns(session, service);
   const sources = joined(
     found.flatMap(({ service, task, companion }) => {
       const object = objectOf(service, task);
@@ -50,6 +51,15 @@ export async function askedFor(
   const namespaces = new Set(found.map(({ service }) => service.namespace));
   const isOne = found.length === 1 && found[0]?.task !== undefined && sources.length === 1;
   return { sources, names: isOne ? "none" : namespaces.size > 1 ? "namespace" : "task" };
+}
+
+/** Lines do not name their run, and those of the newest may have gone with their machine. */
+function noteEarlierRuns({ note }: Session, { namespace, name, job }: ServiceView): void {
+  const newest = job?.runs.at(-1);
+  if (newest?.state !== "succeeded" || !job?.runs.some(({ failed }) => failed > 0)) return;
+  note(
+    `notice: run ${newest.number} of ${name}, the newest, has succeeded; lines may also be of attempts that failed before. See: skein job runs ${namespace}/${name}\n`,
+  );
 }
 
 function objectOf({ namespace, name }: ServiceView, task?: string): string {
