@@ -24,6 +24,8 @@ type Launch = {
   readonly submit: () => Promise<void>;
   /** Follows the services that it waits for, and fails where they will not come so far. */
   readonly dependencies?: ((session: Session) => Promise<unknown>) | undefined;
+  /** Says what may be behind an exit code other than 0. */
+  readonly afterFailure?: () => Promise<void>;
 };
 
 /** Submits a one-off, and stays with it: to its end and its exit code, or detached until it runs. */
@@ -35,7 +37,11 @@ export async function launch(session: Session, oneOff: OneOff, how: Launch): Pro
   if (!how.detach) {
     await passExitCode(session, async () => {
       await start();
-      return await runHere(session, oneOff, how);
+      const end = await runHere(session, oneOff, how);
+      // The exit code counts for more than its explanation.
+      if (end.kind === "exited" && end.exitCode !== 0)
+        await how.afterFailure?.().catch(() => undefined);
+      return end;
     });
     return;
   }

@@ -141,9 +141,43 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
       t.match(await check(2), { status: 0, stderr: /of the old version.*api: 1\/1 running\n/s });
       await printed("V=2 BAD=1 skein up -d -f ci.yaml migrate");
       t.match(await check(2), { status: 125, stdout: /^$/, stderr: /Run 2 of migrate failed/ });
+      await printed("V=2 skein up -f ci.yaml migrate");
+      t.match((await typed("skein logs ci/migrate")).stderr, /run 3 of migrate, the newest, has/);
       await printed("skein down -f ci.yaml");
     },
   );
+
+  await t.test("a test does not pass on what a failed update has left", { timeout }, async (t) => {
+    const update_config = { monitor: "2s", failure_action: "${ACTION:-rollback}" };
+    const api = { ...service, ...shell('test -z "$BAD" && sleep 999'), environment: ["BAD"] };
+    const check = { ...service, ...shell("echo checked"), depends_on: ["api"] };
+    const both = { api: { ...api, deploy: { update_config } }, check };
+    writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "back", services: both }));
+    await printed("skein up -f ci.yaml api");
+    t.match(await typed("BAD=1 skein up -f ci.yaml api"), { status: 1, stderr: /rolled back/ });
+    const refused = { status: 1, stdout: /^$/ };
+    const run = (variables: string) => typed(`${variables} skein once -f ci.yaml check`);
+    t.match(await run("BAD=1"), {
+      ...refused,
+      stderr: /back\/api has failed, and was rolled back/,
+    });
+    t.equal(await printed("BAD=1 skein once --no-deps -f ci.yaml check"), "checked\n");
+    t.match(await run(""), { status: 0, stdout: "checked\n" }, "the folder has what runs");
+    await typed("BAD=1 ACTION=pause skein up -f ci.yaml api");
+    t.match(await run("BAD=1 ACTION=pause"), { ...refused, stderr: /has failed, and is paused/ });
+    await printed("skein down -f ci.yaml");
+  });
+
+  await t.test("one that fails names what it needs and is not well", { timeout }, async (t) => {
+    const both = {
+      api: { ...service, ...shell("sleep 2; echo boom; exit 3") },
+      check: { ...service, ...shell("sleep 6; exit 9"), depends_on: ["api"] },
+    };
+    writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "ill", services: both }));
+    const stderr = /it depends on ill\/api, which is not well: .*boom/;
+    t.match(await typed("skein once -f ci.yaml check"), { status: 9, stderr });
+    await printed("skein down -f ci.yaml");
+  });
 });
 
 t.test(

@@ -20,7 +20,7 @@ import { followRollout } from "../follow.ts";
 import { launch } from "../launch.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { madeUpFile, namedVolumes } from "../one-off.ts";
-import { noteOutdated } from "../outdated.ts";
+import { checkOutdated } from "../outdated.ts";
 import type { Session } from "../session.ts";
 import { servicesToSubmit } from "../submission.ts";
 import { variablesOf } from "../variables.ts";
@@ -68,7 +68,8 @@ export async function once(
   const deployed = await client.call("listServices", { query: { namespace }, signal });
   const needs = needsOf(manifest, options.deps === false ? undefined : own, deployed);
   await untilUpdated(session, needs.updating, { namespace, deployed });
-  await noteOutdated(session, manifest, { deployed: needs.present, files, build: options.build });
+  const { build } = options;
+  await checkOutdated(session, manifest, { needed: needs.present, deployed, files, build });
   // The passwords of its routes are the running service's business.
   const services = manifest.services.map((each) => (each === own ? { ...own, ingress: [] } : each));
   const specs = await servicesToSubmit(
@@ -78,7 +79,7 @@ export async function once(
       isDryRun: false,
       only: [own, ...needs.missing],
       keepsValuesInUse: true,
-      build: options.build,
+      build,
       registryAuth: options.registryAuth,
       files,
     },
@@ -107,7 +108,9 @@ export async function once(
   const follow = (waiting: Session) =>
     followRollout(waiting, needs.awaited, { namespace, isUpdate: false });
   const dependencies = needs.awaited.size > 0 ? follow : undefined;
-  await launch(session, { namespace, name }, { ...streams, detach, rm, submit, dependencies });
+  const afterFailure = () => noteTroubles(session, namespace, needs);
+  const how = { ...streams, detach, rm, submit, dependencies, afterFailure };
+  await launch(session, { namespace, name }, how);
 }
 
 type Needs = ReturnType<typeof needsOf>;
@@ -190,6 +193,21 @@ async function submitWith(
   for (const notice of notices) note(`warning: ${notice}\n`);
   for (const { namespace, name } of [...stopped, ...missing])
     note(`starting ${namespace}/${name}, which it depends on\n`);
+}
+
+/** As in Compose it starts once they have started, though they may die right after. */
+async function noteTroubles(
+  { client, signal, note }: Session,
+  namespace: string,
+  { missing, present }: Needs,
+): Promise<void> {
+  const names = new Set([...missing, ...present].map(({ name }) => name));
+  if (names.size === 0) return;
+  const services = await client.call("listServices", { query: { namespace }, signal });
+  for (const { name, troubles: [first] = [] } of services) {
+    if (first === undefined || !names.has(name)) continue;
+    note(`notice: it depends on ${namespace}/${name}, which is not well: ${first.message}\n`);
+  }
 }
 
 function uniqueEnd(): string {
