@@ -41,6 +41,7 @@ export class RolloutWatch {
   readonly #options: FollowOptions;
   readonly #startedAt: number;
   readonly #shown = new Map<string, string>();
+  readonly #failedJobs = new Set<string>();
   readonly #unreverted = new Set<string>();
   readonly #reasons = new NewReasons();
   readonly #stall: StallWatch;
@@ -89,7 +90,10 @@ export class RolloutWatch {
     else for (const service of services) this.#noteRollback(service);
     if (scaled !== undefined) this.#others.compareReplicas(services, scaled);
     const failed = services.find((service) => runOf(service, run)?.state === "failed");
-    if (failed !== undefined) throw failedRun(failed, runOf(failed, run));
+    if (failed !== undefined) {
+      this.#failedJobs.add(failed.name);
+      throw failedRun(failed, runOf(failed, run));
+    }
     const unsettled = services.filter((service) => !isSettled(service, run));
     if (unsettled.length > 0) this.#settledAt = undefined;
     // Without a quorum nothing gets any further, and what looks settled may be old.
@@ -99,6 +103,7 @@ export class RolloutWatch {
       if (!(await this.#starts.hasShown(service))) watched.push(service);
     }
     if (unsettled.length > 0) {
+      await this.#judgeBlocked(unsettled);
       await this.#judgePending(unsettled);
       await this.#stall.look(services);
       await this.#sayWhatIsWaitedFor(unsettled);
@@ -167,6 +172,17 @@ export class RolloutWatch {
     // Before all else: what was rolled back runs as it should, but not what was asked for.
     if (stopped !== undefined) throw await stoppedRollout(this.#session, stopped, this.#told);
     this.#others.compare(services);
+  }
+
+  /** No patience helps what waits for a job that has failed. */
+  async #judgeBlocked(unsettled: readonly ServiceView[]): Promise<void> {
+    for (const service of unsettled) {
+      const isBlocked = service.spec.dependsOn?.some(
+        (on) => on.isRequired && on.condition === "completed" && this.#failedJobs.has(on.service),
+      );
+      if (isBlocked && service.pending.length > 0)
+        await judgeWaiting(this.#session, service, this.#told);
+    }
   }
 
   async #judgePending(unsettled: readonly ServiceView[]): Promise<void> {

@@ -271,6 +271,27 @@ t.test("of a job that runs again nothing is told of the run before", async (t) =
   t.match(notes.join(""), /web\.1 on n2: preparing/);
 });
 
+t.test("what waits for a job that has failed is not waited for", async (t) => {
+  const times = { dueAt: null, startedAt: new Date(0).toISOString(), endedAt: null };
+  const run = { ...times, number: 1, trigger: "deploy", revision: 2, message: "" } as const;
+  const runs = [{ ...run, state: "failed", succeeded: 0, failed: 1 } as const];
+  const job = { completions: 1, retries: 0, schedule: null, nextDueAt: null, runs };
+  const migrate = { ...service({ name: "migrate" }), job };
+  const dependsOn = [
+    { service: "migrate", condition: "completed", isRequired: true, restart: false } as const,
+  ];
+  const waits = service({ spec: serviceSpec({ dependsOn }), pending: ["waits"] });
+  const session = sessionWith({
+    [views]: Array(2).fill([migrate, waits]),
+    "/v1/services/shop/web/why": [whyWaiting("waiting_for_dependency", "It waits.")],
+  });
+  const both = new Set(["migrate", "web"]);
+  await t.rejects(followRollout({ ...session, now: () => 0 }, both, update), {
+    code: "failed",
+    message: /Run 1 of migrate failed.*not all of web can start now/s,
+  });
+});
+
 t.test("who waits for a service that others remove is told so", async (t) => {
   const session = sessionWith({ [views]: [[service()], [], []] });
   const failed = { code: "conflict", message: /web was removed meanwhile/ };
