@@ -155,7 +155,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
     writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "back", services: both }));
     await printed("skein up -f ci.yaml api");
     t.match(await typed("BAD=1 skein up -f ci.yaml api"), { status: 1, stderr: /rolled back/ });
-    const refused = { status: 1, stdout: /^$/ };
+    const refused = { status: 125, stdout: /^$/ };
     const run = (variables: string) => typed(`${variables} skein once -f ci.yaml check`);
     t.match(await run("BAD=1"), {
       ...refused,

@@ -67,44 +67,47 @@ export async function once(
 
   const deployed = await client.call("listServices", { query: { namespace }, signal });
   const needs = needsOf(manifest, options.deps === false ? undefined : own, deployed);
-  await untilUpdated(session, needs.updating, { namespace, deployed });
-  const { build } = options;
-  await checkOutdated(session, manifest, { needed: needs.present, deployed, files, build });
-  // The passwords of its routes are the running service's business.
-  const services = manifest.services.map((each) => (each === own ? { ...own, ingress: [] } : each));
-  const specs = await servicesToSubmit(
-    session,
-    { ...manifest, services },
-    {
-      isDryRun: false,
-      only: [own, ...needs.missing],
-      keepsValuesInUse: true,
-      build,
-      registryAuth: options.registryAuth,
-      files,
-    },
-  );
-  const service = specs.find(({ name }) => name === own.name) ?? own;
   const name =
     options.name ?? `${text.replace(/.*\//, "").slice(0, maxNameLength)}-run-${uniqueEnd()}`;
-  const job = oneOffOf(service, { name, container: containerOf(session, service, text) });
-  const { dependsOn } = needs;
-  const running = deployed.find((each) => each.name === own.name);
-  const spec: ServiceSpec = {
-    ...job,
-    ...(rm && { removedAtEnd: true }),
-    ...(dependsOn.length > 0 && { dependsOn }),
-    placement: await placementOf(session, job, running),
-    template: {
-      ...job.template,
-      ...changes,
-      environment: { ...job.template.environment, ...changes.environment },
-      engine: { ...job.template.engine, tty: streams.tty, openStdin: streams.interactive },
-      ...(!detach && { startsAttached: true }),
-    },
+  const submit = async () => {
+    const { build } = options;
+    await untilUpdated(session, needs.updating, { namespace, deployed });
+    await checkOutdated(session, manifest, { needed: needs.present, deployed, files, build });
+    // The passwords of its routes are the running service's business.
+    const services = manifest.services.map((each) =>
+      each === own ? { ...own, ingress: [] } : each,
+    );
+    const specs = await servicesToSubmit(
+      session,
+      { ...manifest, services },
+      {
+        isDryRun: false,
+        only: [own, ...needs.missing],
+        keepsValuesInUse: true,
+        build,
+        registryAuth: options.registryAuth,
+        files,
+      },
+    );
+    const service = specs.find((each) => each.name === own.name) ?? own;
+    const job = oneOffOf(service, { name, container: containerOf(session, service, text) });
+    const { dependsOn } = needs;
+    const running = deployed.find((each) => each.name === own.name);
+    const spec: ServiceSpec = {
+      ...job,
+      ...(rm && { removedAtEnd: true }),
+      ...(dependsOn.length > 0 && { dependsOn }),
+      placement: await placementOf(session, job, running),
+      template: {
+        ...job.template,
+        ...changes,
+        environment: { ...job.template.environment, ...changes.environment },
+        engine: { ...job.template.engine, tty: streams.tty, openStdin: streams.interactive },
+        ...(!detach && { startsAttached: true }),
+      },
+    };
+    await submitWith(session, [...specs.filter((each) => each !== service), spec], needs);
   };
-  const all = [...specs.filter((each) => each !== service), spec];
-  const submit = () => submitWith(session, all, needs);
   const follow = (waiting: Session) =>
     followRollout(waiting, needs.awaited, { namespace, isUpdate: false });
   const dependencies = needs.awaited.size > 0 ? follow : undefined;
