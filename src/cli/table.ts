@@ -78,6 +78,11 @@ export function cores(millis: number): string {
   return String(Math.round(millis / 100) / 10);
 }
 
+/** Of what somebody has written, such as a reservation of `0.25`, no digit is lost. */
+export function exactCores(millis: number): string {
+  return String(millis / 1_000);
+}
+
 /** Binary units with one digit: `1.5G`. */
 export function bytes(count: number): string {
   const units = ["B", "K", "M", "G", "T"];

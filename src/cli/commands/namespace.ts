@@ -5,7 +5,7 @@ import type { YesFlag } from "../confirm.ts";
 import { confirmHarm, serviceLoss } from "../harm.ts";
 import { type Session, show } from "../session.ts";
 import { warnOfSilentNodes } from "../silent-nodes.ts";
-import { bytes, cores, table } from "../table.ts";
+import { bytes, exactCores, table } from "../table.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 import { waitUntilGone } from "./wait-until-gone.ts";
 
@@ -42,7 +42,7 @@ function namespaceTable(views: readonly NamespaceView[]): string {
       namespace,
       of(String(services), quota.services, String),
       of(String(tasks), quota.tasks, String),
-      of(cores(cpuMillis), quota.cpuMillis, cores),
+      of(exactCores(cpuMillis), quota.cpuMillis, exactCores),
       of(bytes(memoryBytes), quota.memoryBytes, bytes),
     ]),
   );

@@ -5,7 +5,7 @@ import { wayOut } from "../drain-way-out.ts";
 import { parseDurationMs } from "../duration.ts";
 import { recentEvents, recentText } from "../recent-events.ts";
 import { type Session, show } from "../session.ts";
-import { age, bytes, cores, type Facts, factsText, table } from "../table.ts";
+import { age, bytes, cores, exactCores, type Facts, factsText, table } from "../table.ts";
 
 /** `skein node inspect NAME` */
 export async function inspectNode(session: Session, name: string): Promise<void> {
@@ -36,7 +36,7 @@ function nodeText(node: NodeDetail, nowMs: number): string {
     ["runtime", node.runtime],
     ["platform", node.platform],
     ["labels", labels.length === 0 ? "none" : labels.join(", ")],
-    ["cpu", `${usedCpu}${cores(cpu.reservedMillis)} reserved of ${cores(cpu.capacityMillis)}`],
+    ["cpu", `${usedCpu}${exactCores(cpu.reservedMillis)} reserved of ${cores(cpu.capacityMillis)}`],
     [
       "memory",
       `${usedMemory}${bytes(memory.reservedBytes)} reserved of ${bytes(memory.capacityBytes)}`,

@@ -10,7 +10,16 @@ import { shortEndpoints } from "../addresses-text.ts";
 import { attentionText } from "../attention-text.ts";
 import { transfersNow, transferText } from "../images/transfer-watch.ts";
 import { findService, type Session, show, warnWithoutQuorum, withoutQuorum } from "../session.ts";
-import { age, bytes, cores, type Facts, factsText, shortImage, table } from "../table.ts";
+import {
+  age,
+  bytes,
+  cores,
+  exactCores,
+  type Facts,
+  factsText,
+  shortImage,
+  table,
+} from "../table.ts";
 import { taskTable, transfersFor } from "../task-table.ts";
 import { showQueued } from "./queue.ts";
 
@@ -141,7 +150,7 @@ function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
 /** Used of all, and what tasks have reserved. */
 function cpuText({ cpu }: NodeView): string {
   const used = cpu.usedMillis === null ? "" : `${cores(cpu.usedMillis)}/`;
-  return `${used}${cores(cpu.capacityMillis)} (req ${cores(cpu.reservedMillis)})`;
+  return `${used}${cores(cpu.capacityMillis)} (req ${exactCores(cpu.reservedMillis)})`;
 }
 
 function memoryText({ memory }: NodeView): string {
