@@ -94,11 +94,18 @@ export async function withNearNames(
   const isOfServices = command.registeredArguments[0]?.name().startsWith("SERVICE");
   const whole = blamed.find(({ text }) => near.some((name) => name.startsWith(`${text}/`)));
   const more =
-    whole !== undefined && ["ps", "logs"].includes(command.name())
-      ? `For the namespace, write -n ${whole.text}`
-      : (didYouMean(near) ?? (isOfServices ? await otherName(session) : undefined));
+    (whole && forNamespace(command.name(), whole.text)) ??
+    didYouMean(near) ??
+    (isOfServices ? await otherName(session) : undefined);
   if (more === undefined) return error;
   return new CliError("not_found", `${message}\n${more}`, { cause: error });
+}
+
+/** Of the commands that are about a whole namespace where no service is named. */
+function forNamespace(verb: string, namespace: string): string | undefined {
+  if (["ps", "logs"].includes(verb)) return `For the namespace, write -n ${namespace}`;
+  if (!["stop", "start", "restart"].includes(verb)) return undefined;
+  return `For all of the namespace: skein ${verb} -n ${namespace}`;
 }
 
 /** For a list that is empty, which is no error. */

@@ -102,6 +102,9 @@ t.test("a namespace in the place of a service is told its flag", async (t) => {
   const ps = Object.assign(commandAt(makeProgram("0"), ["ps"]), { processedArgs: [["shop"]] });
   const told = await withNearNames(sessionWith({}), ps, new Error('There is no service "shop".'));
   t.match(told, { message: /\nFor the namespace, write -n shop$/ });
+  const stop = Object.assign(commandAt(makeProgram("0"), ["stop"]), { processedArgs: [["shop"]] });
+  const all = await withNearNames(sessionWith({}), stop, new Error('There is no service "shop".'));
+  t.match(all, { message: /: skein stop -n shop$/ });
 });
 
 t.test("a mistyped service before a path is told the near ones", async (t) => {

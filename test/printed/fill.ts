@@ -14,6 +14,7 @@ const holes: readonly Filling[] = [
   [/^key$/, "tls", /^skein secret set /],
   [/^ownSocket$/, "/run/stage/n1/skein.sock"],
   [/^replicas$/, "1"],
+  [/^verb$/, "stop|start|restart", /near-names/],
   [/^revision$/, "1", /@src\/views/],
   [/^id$/, "shop/web", /@src\/views/],
   [/^valueCommands/, "secret|config-file"],
