@@ -58,7 +58,7 @@ function noteEarlierRuns({ note }: Session, { namespace, name, job }: ServiceVie
   const newest = job?.runs.at(-1);
   if (newest?.state !== "succeeded" || !job?.runs.some(({ failed }) => failed > 0)) return;
   note(
-    `notice: run ${newest.number} of ${name}, the newest, has succeeded; lines may also be of attempts that failed before. See: skein job runs ${namespace}/${name}\n`,
+    `notice: run ${newest.number} of ${name}, the newest, has succeeded; lines may be of attempts that failed before, and those of a removed machine are gone. See: skein job runs ${namespace}/${name}\n`,
   );
 }
 

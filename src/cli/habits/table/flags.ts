@@ -66,7 +66,7 @@ export const flagHabits: readonly FlagHabits[] = [
       none("--exit-code", "Only plan ends with 10 on a change, and that is for the whole file."),
       none(
         "--exit-code-from=SERVICE",
-        "First give that service `profiles: [ci]` in the file, or up keeps it running. Then `skein up --build` deploys the others, and `skein once --build SERVICE` runs it and ends with its status.",
+        "That service needs a profile in the file, such as `profiles: [ci]`, or up keeps it running. Then `skein up --build` deploys the others, and `skein once --build SERVICE` runs it and ends with its status.",
       ),
       near(
         "--attach|--no-attach=SERVICE",
