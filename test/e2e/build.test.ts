@@ -77,5 +77,12 @@ t.test(
       });
       t.strictSame(await tags(), [`kinds-${name}:latest`]);
     });
+
+    await t.test("a service that is named is built whatever its profile", async (t) => {
+      const services = { [name]: { build: ".", profiles: ["ci"] } };
+      write("ci.yaml", JSON.stringify({ name: "kinds", services }));
+      const built = await node.skein("build", "-f", join(directory, "app/ci.yaml"), name);
+      t.match(built, { status: 0, stdout: `${name}: kinds-${name}@content:` });
+    });
   },
 );

@@ -18,7 +18,7 @@ export async function build(
   names: readonly string[],
   flags: BuildFlags,
 ): Promise<void> {
-  const files = await manifestOptions(session, flags);
+  const files = { ...(await manifestOptions(session, flags)), services: names };
   const manifest = readManifest(session, flags, files);
   const builds = chosen(manifest.builds ?? [], names);
   if (builds.length === 0) session.note("No service has `build`.\n");
