@@ -1,5 +1,15 @@
 import { randomUUID } from "node:crypto";
-import { chmod, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from "node:fs/promises";
+import {
+  chmod,
+  mkdtemp,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  utimes,
+  writeFile,
+} from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
@@ -166,14 +176,17 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     const program = join(image, "run");
     await chmod(program, 0o755);
     // The clock of files goes in steps.
-    const { ctimeMs } = await stat(program);
-    while (Date.now() < ctimeMs + 50) await systemClock.sleep(10, { signal });
+    const nextStep = () => systemClock.sleep(50, { signal });
+    await nextStep();
     const id = await run({ image });
+    await nextStep();
     t.equal(await runtime.isMadeOf?.(id, image, { signal }), true);
-    // As tools do that copy files with their times.
+    // As tools do that copy files with their times. Not in place: the shell may still be reading.
     const { mtime } = await stat(program);
-    await writeFile(program, "#!/bin/sh\nexec sleep 61\n");
-    await utimes(program, mtime, mtime);
+    const copy = `${program}.new`;
+    await writeFile(copy, "#!/bin/sh\nexec sleep 61\n", { mode: 0o755 });
+    await utimes(copy, mtime, mtime);
+    await rename(copy, program);
     t.equal(await runtime.isMadeOf?.(id, image, { signal }), false);
   });
 
