@@ -139,7 +139,9 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     t.match(await tab.agree("Resume"), "skein node resume n2");
     await tab.press("1");
     await allRun(tab);
-    t.match(await service(), { running: 2, desired: 2 });
+    // The restart may still have an old task beside the new ones.
+    const settled = await eventually(service, ({ running }) => running === 2);
+    t.match(settled, { running: 2, desired: 2 });
   });
 
   await t.test("roll back a bad update", { timeout }, async (t) => {
