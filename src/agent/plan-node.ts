@@ -343,7 +343,8 @@ function endOfPresent(
   const isKept =
     healthCheck === undefined ? restart.condition === "none" : healthCheck.keepUnhealthy === true;
   if (health?.health !== "unhealthy" || (isKept && !health.isForGood)) return undefined;
-  const message = `${containerText(container.name)} is unhealthy: ${health.message}`;
+  const how = health.isForGood ? "was stopped" : "is unhealthy";
+  const message = `${containerText(container.name)} ${how}: ${health.message}`;
   return { cause: "unhealthy", message, workedForMs: health.wasHealthyForMs };
 }
 

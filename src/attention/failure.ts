@@ -44,7 +44,7 @@ const container = "^The container(?: (?<name>\\S+))?";
 
 const readers: readonly (readonly [RegExp, (said: Said, groups: Groups) => Failure])[] = [
   [new RegExp(`${container} was killed because it used more memory`), outOfMemory],
-  [new RegExp(`${container} is unhealthy: (?<words>.*)`, "s"), unhealthy],
+  [new RegExp(`${container} (?:is unhealthy|was stopped): (?<words>.*)`, "s"), unhealthy],
   [
     new RegExp(
       `${container} exited \\(exit code (?<code>-?\\d+)\\).*?(?: It printed last: "(?<output>.*?)(?:"\\.)?)?$`,

@@ -15,6 +15,17 @@ export function reasonsOf({ pending, troubles = [] }: ServiceView): readonly str
   ];
 }
 
+/** A hook that fails makes its task unhealthy. What it has printed is in the message, and in no log. */
+export function isOfHook(message: string): boolean {
+  return /(?:^|: )Its post_start hook .* failed: /s.test(message);
+}
+
+/** The job that a pending task waits for, and whether that has said that it has failed. */
+export function awaitedJob(reason: string): { name: string; hasFailed: boolean } | undefined {
+  const [, name, failed] = / waits for (\S+) to complete(: its run \d+ failed)?/.exec(reason) ?? [];
+  return name === undefined ? undefined : { name, hasFailed: failed !== undefined };
+}
+
 /** Gives each reason once. Those that differ in particulars alone are one. */
 export class NewReasons {
   readonly #told = new Map<string, Set<string>>();

@@ -1,5 +1,6 @@
 import type { ServiceView, TaskView } from "../api/index.ts";
 import { ServiceError } from "./cli-error.ts";
+import { isOfHook } from "./reasons.ts";
 import type { Session } from "./session.ts";
 
 /** From here on without progress it is looked into; at once where what fails stays so. */
@@ -159,6 +160,7 @@ function wayOn(service: ServiceView, waiting: readonly TaskView[]): string {
   const lines = waiting
     .slice(0, 5)
     .map((task) => `\n  ${task.name} on ${task.node}: ${standingOf(task)}`);
-  const logs = waiting.every(hasNeverRun) ? "" : `skein logs ${key}, `;
+  const isAllSaid = waiting.every((task) => hasNeverRun(task) || isOfHook(task.message));
+  const logs = isAllSaid ? "" : `skein logs ${key}, `;
   return ` ${next} See: ${logs}skein ps ${key}${lines.join("")}`;
 }

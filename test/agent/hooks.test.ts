@@ -61,7 +61,7 @@ t.test("a hook that fails, or never ends, fails its container", async (t) => {
   await rig.clock.advance(2_000);
   t.match(only(statuses.get()), {
     restarts: 1,
-    message: /1 \(first\) failed.* status 2.*"no database"/,
+    message: /^The container was stopped: .*1 \(first\) failed.* status 2.*"no database"/,
   });
 
   await using once = nodeWith({ postStart: hooks, restart: noRestart });

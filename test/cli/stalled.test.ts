@@ -57,6 +57,14 @@ t.test("what fails and is not to be started again is said at once", async (t) =>
   await ofBefore(20, () => serviceView({ spec, revision: 7 }));
 });
 
+t.test("what a hook has printed is not looked for in the logs", async (t) => {
+  const told = (message: string) =>
+    watching([taskView({ restarts: 3, message })])(60, () => serviceView());
+  const hook = "The container was stopped: Its post_start hook 1 (a) failed: no";
+  await t.rejects(told(hook), { message: /See: skein ps/ });
+  await t.rejects(told("The container exited."), { message: /See: skein logs/ });
+});
+
 t.test("what says nothing is given up on later, and its health check has its time", async (t) => {
   await t.rejects(
     watching([taskView()])(120, () => serviceView()),
