@@ -6,6 +6,9 @@ import { type FollowOptions, RolloutWatch } from "./rollout-watch.ts";
 import type { Session } from "./session.ts";
 import { withTicks } from "./with-ticks.ts";
 
+/** A failure is kept for the end where that comes so soon. */
+const nearEndMs = 3_000;
+
 /**
  * Follows services until each is as it should be, or cannot be, with a line for every step.
  * @throws CliError `failed` for a roll-out that stopped, or whose tasks do not stay up,
@@ -30,6 +33,7 @@ async function untilSettled(
 ): Promise<readonly ServiceView[]> {
   const left = new Set(names);
   const failures: ServiceError[] = [];
+  const untold = new Map<ServiceError, number>();
   const watch = new RolloutWatch(session, left, options);
   const done = new AbortController();
   const signal = AbortSignal.any([session.signal, done.signal]);
@@ -39,17 +43,20 @@ async function untilSettled(
   for await (const all of withTicks(stream, { everyMs: 250, end: () => done.abort() })) {
     newest = all ?? newest;
     const services = newest.filter(({ name }) => left.has(name));
+    // All is said again at the end, which may be far.
+    for (const [error, failedAt] of untold) {
+      if (session.now() - failedAt < nearEndMs) continue;
+      untold.delete(error);
+      watch.note(error.service, error.message.replace(/\n.*/s, ""));
+    }
     try {
       if (!(await watch.look(services))) continue;
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
       failures.push(error);
       left.delete(error.service);
-      if (left.size > 0) {
-        // All is said again at the end, which may be far.
-        watch.note(error.service, error.message.replace(/\n.*/s, ""));
-        continue;
-      }
+      untold.set(error, session.now());
+      if (left.size > 0) continue;
     }
     const failure = together(failures);
     if (failure !== undefined) throw failure;

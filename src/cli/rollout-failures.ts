@@ -1,11 +1,9 @@
 import type { ServiceView } from "../api/index.ts";
 import { ServiceError } from "./cli-error.ts";
+import { isOfHook } from "./reasons.ts";
 import type { Session } from "./session.ts";
 
 const maxReasons = 3;
-const ofDependency = / waits for \S+ to (?:run|be healthy|complete)/;
-/** A hook that fails makes its task unhealthy, and says so itself. */
-const ofHook = /^Its post_start hook /;
 /** Of a task that is gone it does not matter when it would have been tried again. */
 const nextStep = / (?:Restart|Attempt) \d+, (?:at once|in [\d.]+ s)\.$/;
 
@@ -15,6 +13,19 @@ export type Told = {
   /** Undefined where it does not matter, as with a number of replicas. */
   readonly revisionOf: (service: ServiceView) => number | undefined;
 };
+
+export function isOfDependency(reason: string): boolean {
+  return / waits for \S+ to (?:run|be healthy|complete)/.test(reason);
+}
+
+/** Of what waits for a job that has failed, and has said why. */
+export function heldUp({ name, running, updated }: ServiceView, job: string): ServiceError {
+  const what =
+    running > updated
+      ? `The former version of ${name} goes on; its update`
+      : `What is missing of ${name}`;
+  return new ServiceError(name, "not_placeable", `${what} waits until a run of ${job} succeeds.`);
+}
 
 export async function stoppedRollout(
   session: Session,
@@ -55,14 +66,14 @@ async function whatFailed(
     ({ object, revision, reason, message }) =>
       object.startsWith("task/") &&
       // That wait was over before anything could fail.
-      !(reason === "Pending" && ofDependency.test(message)) &&
+      !(reason === "Pending" && isOfDependency(message)) &&
       // That of a task which is stopped because it has failed.
       reason !== "HookFailed" &&
       (wanted === undefined || revision === wanted || reason === "Pending"),
   );
   // The last words of each kind; a pause by hand needs no reason.
   const texts = failures.map(({ reason, message }) =>
-    reason === "Unhealthy" && !ofHook.test(message)
+    reason === "Unhealthy" && !isOfHook(message)
       ? `The health check fails. ${message}`
       : message.replace(nextStep, ""),
   );

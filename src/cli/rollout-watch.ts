@@ -2,8 +2,14 @@ import type { Change, JobView, RunView, ServiceView } from "../api/index.ts";
 import { ServiceError } from "./cli-error.ts";
 import { OthersWatch, type Scaled } from "./others-watch.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
-import { NewReasons } from "./reasons.ts";
-import { judgeWaiting, stoppedRollout, type Told } from "./rollout-failures.ts";
+import { awaitedJob, NewReasons } from "./reasons.ts";
+import {
+  heldUp,
+  isOfDependency,
+  judgeWaiting,
+  stoppedRollout,
+  type Told,
+} from "./rollout-failures.ts";
 import type { Session } from "./session.ts";
 import { isWaitedFor, StallWatch, standingOf } from "./stalled.ts";
 import { StartWatch } from "./start-watch.ts";
@@ -103,7 +109,7 @@ export class RolloutWatch {
       if (!(await this.#starts.hasShown(service))) watched.push(service);
     }
     if (unsettled.length > 0) {
-      await this.#judgeBlocked(unsettled);
+      this.#judgeBlocked(unsettled);
       await this.#judgePending(unsettled);
       await this.#stall.look(services);
       await this.#sayWhatIsWaitedFor(unsettled);
@@ -132,8 +138,14 @@ export class RolloutWatch {
     }
     // What was pending before a step down is listed until the leader has planned again.
     const isFull = service.running >= service.desired && service.updated >= service.desired;
-    for (const reason of this.#reasons.of(isFull ? { ...service, pending: [] } : service))
-      this.note(service.name, reason);
+    const pending = isFull ? [] : service.pending.filter((each) => !this.#isToldByJob(each));
+    for (const reason of this.#reasons.of({ ...service, pending })) this.note(service.name, reason);
+  }
+
+  /** A job that is followed says itself why it has failed. */
+  #isToldByJob(reason: string): boolean {
+    const job = awaitedJob(reason);
+    return job?.hasFailed === true && (this.#names.has(job.name) || this.#failedJobs.has(job.name));
   }
 
   /** Of an update that another command began: else the old tasks would pass for the new ones. */
@@ -175,13 +187,12 @@ export class RolloutWatch {
   }
 
   /** No patience helps what waits for a job that has failed. */
-  async #judgeBlocked(unsettled: readonly ServiceView[]): Promise<void> {
+  #judgeBlocked(unsettled: readonly ServiceView[]): void {
     for (const service of unsettled) {
-      const isBlocked = service.spec.dependsOn?.some(
+      const job = service.spec.dependsOn?.find(
         (on) => on.isRequired && on.condition === "completed" && this.#failedJobs.has(on.service),
-      );
-      if (isBlocked && service.pending.length > 0)
-        await judgeWaiting(this.#session, service, this.#told);
+      )?.service;
+      if (job !== undefined && service.pending.some(isOfDependency)) throw heldUp(service, job);
     }
   }
 

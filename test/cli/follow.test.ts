@@ -273,23 +273,27 @@ t.test("of a job that runs again nothing is told of the run before", async (t) =
 
 t.test("what waits for a job that has failed is not waited for", async (t) => {
   const times = { dueAt: null, startedAt: new Date(0).toISOString(), endedAt: null };
-  const run = { ...times, number: 1, trigger: "deploy", revision: 2, message: "" } as const;
+  const run = { ...times, number: 1, trigger: "deploy", revision: 2, message: "no table" } as const;
   const runs = [{ ...run, state: "failed", succeeded: 0, failed: 1 } as const];
   const job = { completions: 1, retries: 0, schedule: null, nextDueAt: null, runs };
   const migrate = { ...service({ name: "migrate" }), job };
   const dependsOn = [
     { service: "migrate", condition: "completed", isRequired: true, restart: false } as const,
   ];
-  const waits = service({ spec: serviceSpec({ dependsOn }), pending: ["waits"] });
-  const session = sessionWith({
-    [views]: Array(2).fill([migrate, waits]),
-    "/v1/services/shop/web/why": [whyWaiting("waiting_for_dependency", "It waits.")],
-  });
-  const both = new Set(["migrate", "web"]);
-  await t.rejects(followRollout({ ...session, now: () => 0 }, both, update), {
+  const pending = ["web.1 waits for migrate to complete: its run 1 failed (no table)."];
+  const waits = service({ spec: serviceSpec({ dependsOn }), pending });
+  const notes: string[] = [];
+  const session = {
+    ...sessionWith({ [views]: Array(2).fill([migrate, waits]) }),
+    now: () => 0,
+    note: (text: string) => void notes.push(text),
+  };
+  await t.rejects(followRollout(session, new Set(["migrate", "web"]), update), {
     code: "failed",
-    message: /Run 1 of migrate failed.*not all of web can start now/s,
+    message:
+      /^Run 1 of migrate failed: no table\. .*web.* waits until a run of migrate succeeds\.$/s,
   });
+  t.notMatch(notes.join(""), "no table", "why is said once");
 });
 
 t.test("who waits for a service that others remove is told so", async (t) => {
