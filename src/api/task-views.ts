@@ -79,6 +79,8 @@ export const logEntrySchema = z.object({
   time,
   namespace: z.string(),
   task: z.string(),
+  /** Of a job. */
+  run: z.number().int().optional(),
   node: z.string(),
   /** `missing`: the node does not answer, so what the task printed there is not known. */
   stream: z.enum(["stdout", "stderr", "missing"]),

@@ -53,7 +53,7 @@ export async function askedFor(
   return { sources, names: isOne ? "none" : namespaces.size > 1 ? "namespace" : "task" };
 }
 
-/** Lines do not name their run, and those of the newest may have gone with their machine. */
+/** The last lines may be of a failure: the newest run may have printed nothing, or its machine is gone. */
 function noteEarlierRuns({ note }: Session, { namespace, name, job }: ServiceView): void {
   const newest = job?.runs.at(-1);
   if (newest?.state !== "succeeded" || !job?.runs.some(({ failed }) => failed > 0)) return;

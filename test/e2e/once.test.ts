@@ -123,11 +123,18 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
         // Longer than anything is waited for that has no place.
         migrate: {
           ...service,
-          ...shell('sleep 13; test -z "$BAD"'),
+          ...shell('echo migrating; sleep 13; test -z "$BAD"'),
           environment: ["BAD"],
           restart: "no",
         },
-        api: { ...service, ...shell("sleep 999"), environment: ["V"], depends_on: migrated },
+        api: {
+          ...service,
+          ...shell("sleep 999"),
+          environment: ["V"],
+          depends_on: migrated,
+          // Its update is still under way when the next command has started.
+          post_start: [{ command: ["/bin/sh", "-c", "sleep 5"] }],
+        },
         check: { ...service, ...shell("echo checked"), depends_on: ["api"] },
       };
       writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "ci", services: chain }));
@@ -137,12 +144,16 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
       const { stderr } = await check(2);
       t.match(stderr, /ci\/api is used as it is deployed, which is not what this folder has/);
       t.notMatch(stderr, /ci\/migrate is used/);
+      await printed("skein rollout status ci/api");
       await printed("V=2 skein up -d -f ci.yaml api");
       t.match(await check(2), { status: 0, stderr: /of the old version.*api: 1\/1 running\n/s });
       await printed("V=2 BAD=1 skein up -d -f ci.yaml migrate");
       t.match(await check(2), { status: 125, stdout: /^$/, stderr: /Run 2 of migrate failed/ });
       await printed("V=2 skein up -f ci.yaml migrate");
-      t.match((await typed("skein logs ci/migrate")).stderr, /run 3 of migrate, the newest, has/);
+      t.match(
+        (await typed("skein logs ci/migrate 2>&1")).stdout,
+        /run 3 of migrate, the newest, has.*migrating\n-- ci\/migrate.1, run 2 --\n.*run 3 --\n.*migrating\n$/s,
+      );
       await printed("skein down -f ci.yaml");
     },
   );

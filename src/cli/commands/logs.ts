@@ -70,13 +70,12 @@ export async function logs(
   try {
     const sent = withoutMissing(session, together(streams, { areEndless: follow }));
     const entries = Object.keys(search).length === 0 ? sent : onlyFound(session, sent, search);
-    if (session.output === "json" && !follow) await printList(session, entries);
-    else {
-      for await (const entry of entries) {
-        if (session.output === "json") session.print(`${JSON.stringify(entry)}\n`);
-        else session.print(lineOf(entry, names, options), { asItStands: true });
-      }
-    }
+    if (session.output !== "json") {
+      for await (const entry of withRunsNamed(session, entries))
+        session.print(lineOf(entry, names, options), { asItStands: true });
+    } else if (follow) {
+      for await (const entry of entries) session.print(`${JSON.stringify(entry)}\n`);
+    } else await printList(session, entries);
   } catch (error) {
     if (!signal.aborted) throw error;
   } finally {
@@ -109,6 +108,23 @@ async function* withoutMissing(
     }
   }
   if (isEmpty && missing.size > 0) session.setExitCode(exitCode.unreachable);
+}
+
+/** The runs of a job have tasks of the same names: stderr says where the lines of a later one begin. */
+async function* withRunsNamed(
+  { note }: Session,
+  entries: AsyncIterable<LogEntry>,
+): AsyncIterable<LogEntry> {
+  const runs = new Map<string, number>();
+  for await (const entry of entries) {
+    const { namespace, task, run = 1 } = entry;
+    const key = `${namespace}/${task}`;
+    if (run !== (runs.get(key) ?? 1)) {
+      runs.set(key, run);
+      note(`-- ${key}, run ${run} --\n`);
+    }
+    yield entry;
+  }
 }
 
 /** A daemon that is too old to search sends every line. */

@@ -121,6 +121,7 @@ export class TaskLogs {
       time: timeText(timeMs),
       namespace,
       task: taskName(state.get(), task),
+      ...(task.run !== undefined && { run: task.run }),
       node: nodeName(state.get(), task.nodeId),
       ...rest,
     });
