@@ -39,8 +39,11 @@ export async function launch(session: Session, oneOff: OneOff, how: Launch): Pro
       await start();
       const end = await runHere(session, oneOff, how);
       // The exit code counts for more than its explanation.
-      if (end.kind === "exited" && end.exitCode !== 0)
-        await how.afterFailure?.().catch(() => undefined);
+      if (end.kind === "exited" && end.exitCode !== 0) {
+        await how.afterFailure?.().catch((error: unknown) => {
+          session.note(`notice: how its dependencies are is not known: ${messageOf(error)}\n`);
+        });
+      }
       return end;
     });
     return;

@@ -73,40 +73,12 @@ export async function once(
     const { build } = options;
     await untilUpdated(session, needs.updating, { namespace, deployed });
     await checkOutdated(session, manifest, { needed: needs.present, deployed, files, build });
-    // The passwords of its routes are the running service's business.
-    const services = manifest.services.map((each) =>
-      each === own ? { ...own, ingress: [] } : each,
-    );
-    const specs = await servicesToSubmit(
-      session,
-      { ...manifest, services },
-      {
-        isDryRun: false,
-        only: [own, ...needs.missing],
-        keepsValuesInUse: true,
-        build,
-        registryAuth: options.registryAuth,
-        files,
-      },
-    );
-    const service = specs.find((each) => each.name === own.name) ?? own;
+    const { service, others } = await prepared(session, { files, manifest, own, needs }, options);
     const job = oneOffOf(service, { name, container: containerOf(session, service, text) });
-    const { dependsOn } = needs;
     const running = deployed.find((each) => each.name === own.name);
-    const spec: ServiceSpec = {
-      ...job,
-      ...(rm && { removedAtEnd: true }),
-      ...(dependsOn.length > 0 && { dependsOn }),
-      placement: await placementOf(session, job, running),
-      template: {
-        ...job.template,
-        ...changes,
-        environment: { ...job.template.environment, ...changes.environment },
-        engine: { ...job.template.engine, tty: streams.tty, openStdin: streams.interactive },
-        ...(!detach && { startsAttached: true }),
-      },
-    };
-    await submitWith(session, [...specs.filter((each) => each !== service), spec], needs);
+    const placement = await placementOf(session, job, running);
+    const spec = asAsked({ ...job, placement }, needs, { ...streams, detach, rm, changes });
+    await submitWith(session, [...others, spec], needs);
   };
   const follow = (waiting: Session) =>
     followRollout(waiting, needs.awaited, { namespace, isUpdate: false });
@@ -117,6 +89,48 @@ export async function once(
 }
 
 type Needs = ReturnType<typeof needsOf>;
+
+type Project = { readonly files: ParseManifestOptions; readonly manifest: Manifest };
+
+/** The service and what is missing of its dependencies, with images built and values stored. */
+async function prepared(
+  session: Session,
+  { files, manifest, own, needs }: Project & { readonly own: ServiceSpec; readonly needs: Needs },
+  { build, registryAuth }: OnceOptions,
+) {
+  // The passwords of its routes are the running service's business.
+  const services = manifest.services.map((each) => (each === own ? { ...own, ingress: [] } : each));
+  const only = [own, ...needs.missing];
+  const how = { isDryRun: false, only, keepsValuesInUse: true, build, registryAuth, files };
+  const specs = await servicesToSubmit(session, { ...manifest, services }, how);
+  const service = specs.find((each) => each.name === own.name) ?? own;
+  return { service, others: specs.filter((each) => each !== service) };
+}
+
+type Asked = ReturnType<typeof streamsOf> & {
+  readonly detach: boolean;
+  readonly rm: boolean;
+  readonly changes: Partial<TaskTemplate>;
+};
+
+function asAsked(
+  job: ServiceSpec,
+  { dependsOn }: Needs,
+  { tty, interactive, detach, rm, changes }: Asked,
+): ServiceSpec {
+  return {
+    ...job,
+    ...(rm && { removedAtEnd: true }),
+    ...(dependsOn.length > 0 && { dependsOn }),
+    template: {
+      ...job.template,
+      ...changes,
+      environment: { ...job.template.environment, ...changes.environment },
+      engine: { ...job.template.engine, tty, openStdin: interactive },
+      ...(!detach && { startsAttached: true }),
+    },
+  };
+}
 
 /** What a service depends on, also by way of others. What is deployed of that is not updated. */
 function needsOf(
@@ -245,11 +259,7 @@ function changesOf(
 }
 
 /** With the profile of the service, and with what `-v` adds to it as one more file would. */
-async function readProject(
-  session: Session,
-  text: string,
-  options: OnceOptions,
-): Promise<{ readonly files: ParseManifestOptions; readonly manifest: Manifest }> {
+async function readProject(session: Session, text: string, options: OnceOptions): Promise<Project> {
   const service = text.replace(/.*\//, "");
   const files = { ...(await manifestOptions(session, options)), services: [service] };
   const manifest = readManifest(session, options, files);
