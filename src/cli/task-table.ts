@@ -49,10 +49,16 @@ export function taskTable(
     alike.get(`${namespace}/${name}`)?.some((each) => each.run !== run) && run !== null
       ? `Run ${run}.`
       : "";
-  const rows = tasks.map((task) => {
-    const service = namesakes
-      .get(task.service)
-      ?.find(({ namespace }) => namespace === task.namespace);
+  const unplaced = new Map(services.map((each) => [each, unplacedRows(each, tasks)]));
+  const serviceOf = (task: TaskView) =>
+    namesakes.get(task.service)?.find(({ namespace }) => namespace === task.namespace);
+  // The row of what waits to take its place stands for one that is gone.
+  const shown = tasks.filter((task) => {
+    const service = serviceOf(task);
+    return !(task.hasStopped && service && unplaced.get(service)?.length);
+  });
+  const rows = shown.map((task) => {
+    const service = serviceOf(task);
     const transfer = transfers.find((each) => isAwaited(each, task, service));
     return [
       task.containerNames ? `${nameOf(task)} (${task.containerNames.join(", ")})` : nameOf(task),
@@ -70,7 +76,7 @@ export function taskTable(
         : `${runText(task) || revisionText(task, service)} ${messageText(task)}`.trim(),
     ];
   });
-  return table(headings, [...rows, ...services.flatMap((each) => unplacedRows(each, tasks))], {
+  return table(headings, [...rows, ...[...unplaced.values()].flat()], {
     spare: ["PHASE", "ADDRESS", "AGE"],
   });
 }

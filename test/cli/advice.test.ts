@@ -5,15 +5,19 @@ import { drainNode, StuckDrain } from "../../src/cli/commands/node.ts";
 import { why } from "../../src/cli/commands/planning.ts";
 import { promote } from "../../src/cli/commands/promote.ts";
 import { logOut } from "../../src/cli/commands/registry.ts";
+import { rollBack } from "../../src/cli/commands/rollback.ts";
 import { urlMeantBy } from "../../src/cli/commands/route.ts";
 import { listServices } from "../../src/cli/commands/see.ts";
 import { findNamed, findTask } from "../../src/cli/find-task.ts";
+import { manifestOptions, readManifest } from "../../src/cli/manifest-files.ts";
 import { withNearNames } from "../../src/cli/near-names.ts";
+import { checkOutdated } from "../../src/cli/outdated.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { aboutTask } from "../../src/cli/task-for-service.ts";
 import { taskTable } from "../../src/cli/task-table.ts";
 import { noteServiceAsImage } from "../../src/cli/whole-project.ts";
+import { CodedError } from "../../src/kernel/index.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";
@@ -200,6 +204,30 @@ t.test("the tasks of two runs of a job are told apart", async (t) => {
   t.notMatch(taskTable(runs.slice(1), [], [], 0), "Run");
 });
 
+t.test("an undo to the revision that runs is no failure, as with kubectl", async (t) => {
+  const refusing = (message: string) =>
+    sessionWith({ serviceHistory: [], rollBackService: new CodedError("conflict", message) });
+  const session = refusing("Revision 2 is what shop/web runs already.");
+  await rollBack(session, "web", { unlessUndone: true, to: "2" });
+  t.match(session.told.join(""), "runs already. Nothing is changed.");
+  await t.rejects(rollBack(session, "web", { to: "2" }), { code: "conflict" });
+  const raced = refusing("shop/web was changed meanwhile.");
+  await t.rejects(rollBack(raced, "web", { unlessUndone: true, to: "2" }), { code: "conflict" });
+});
+
+t.test("a one-off says so where its dependencies cannot be compared with the folder", async (t) => {
+  const workingDirectory = t.testdir({
+    "compose.yaml": "{name: shop, services: {web: {image: a}}}",
+  });
+  const applyServices = new Error("Not with this token.");
+  const session = sessionWith({ applyServices }, { workingDirectory });
+  const files = await manifestOptions(session, {});
+  const manifest = readManifest(session, {}, files);
+  const needed = manifest.services;
+  await checkOutdated(session, manifest, { needed, deployed: [serviceView()], files });
+  t.match(session.told.join(""), "could not be compared with this folder: Not with this token.");
+});
+
 t.test("a restart without replicas says so", async (t) => {
   const spec = serviceSpec({ mode: { kind: "replicated", replicas: 0 } });
   const session = sessionWith({ listServices: [serviceView({ spec })] });
@@ -225,6 +253,11 @@ t.test("a task that is gone, and only remembered, is stopped", async (t) => {
   const task = taskView({ desired: "stopped", status: "stopping" });
   t.match(taskTable([task], [], [], 0), /web\.1 +stopping/);
   t.match(taskTable([{ ...task, hasStopped: true }], [], [], 0), /web\.1 +stopped/);
+  const waiting = serviceView({ desired: 1, pending: ["web.1 waits for its volume."] });
+  const rows = taskTable([{ ...task, hasStopped: true }], [waiting], [], 0)
+    .trim()
+    .split("\n");
+  t.match(rows.slice(1).join(), /^web \(1 more\) +pending/, "one replica, one row");
 });
 
 t.test("scale without = is answered with one's own numbers", async (t) => {

@@ -1,4 +1,5 @@
 import type { ServiceView } from "../../api/index.ts";
+import { codeOf, messageOf } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { confirm } from "../confirm.ts";
@@ -36,16 +37,21 @@ export async function rollBack(
   const params = { namespace, name };
   const { signal } = session;
   const body = to === undefined ? {} : { revision: await chosenRevision(session, params, to) };
-  const applied = await session.client.call("rollBackService", {
-    params,
-    query: queueQuery(flags),
-    body,
-    signal,
-  });
+  const applied = await session.client
+    .call("rollBackService", { params, query: queueQuery(flags), body, signal })
+    .catch((error: unknown) => {
+      if (!(unlessUndone && runsAlready(error))) throw error;
+      session.note(`notice: ${messageOf(error)} Nothing is changed.\n`);
+    });
+  if (applied === undefined) return;
   show(session, applied, (changes) => describeChanges(changes, false));
   if (detach) return;
   const { changes } = applied;
   await followRollout(session, new Set([name]), { namespace, isUpdate: true, changes });
+}
+
+function runsAlready(error: unknown): boolean {
+  return codeOf(error) === "conflict" && messageOf(error).endsWith(" runs already.");
 }
 
 async function chosenRevision(

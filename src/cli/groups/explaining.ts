@@ -87,7 +87,10 @@ export function addExplaining(program: Command): void {
       .description("bring an earlier revision back")
       .argument("<SERVICE>")
       .option("--to <REV>", "the revision; default: the one before")
-      .option("--unless-undone", "do nothing where the last update was rolled back by itself")
+      .option(
+        "--unless-undone",
+        "do nothing where the last update was rolled back by itself, or REV runs",
+      )
       .option("-d, --detach", "return when it is accepted")
       .option(...noQueue),
     async (session, [name], options) =>
