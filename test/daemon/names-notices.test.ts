@@ -67,8 +67,9 @@ t.test(
       warned({ names: { way: "route", problems: ["taken"] } }),
       /^taken\|.*without a firewall/,
     );
-    const starting = (isChosen: boolean) => ({ names: { ...namesOff, isChosen }, isAwaited: true });
+    const starting = (isChosen: boolean) => ({ names: { ...namesOff, isChosen }, unheardForMs: 0 });
     t.equal(warned(starting(false)), "", "it is not known yet");
+    t.match(warned({ ...starting(false), unheardForMs: 30_000 }), /not enforced/, "not for ever");
     t.match(warned(starting(true)), /not enforced/);
     t.match(warned({ runtime: "process" }), /plain processes/);
     t.equal(warned({ ...namedCluster({ web: {}, db: apart }), names: namesOff }), "");

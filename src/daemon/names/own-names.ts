@@ -51,16 +51,19 @@ type Machine = {
   readonly runtime: string;
   /** Of `--address-range`. */
   readonly askedRange: string | undefined;
-  /** The daemon has just started and not heard its proxy, whose rules hold all the while. */
-  readonly isAwaited?: boolean;
+  /** How long a daemon has run that has not heard its proxy yet, whose rules hold all the while. */
+  readonly unheardForMs?: number | undefined;
 };
+
+/** For so long after its start a daemon waits to hear from its proxy how names are. */
+const proxyPatienceMs = 30_000;
 
 /** What a person has to know of names on this machine. That they are off is no news by itself. */
 export function namesWarnings(machine: Machine): readonly string[] {
-  const { state, names, askedRange } = machine;
+  const { state, names, askedRange, unheardForMs = proxyPatienceMs } = machine;
   const range = state.addresses?.range;
   if (range === undefined) return [];
-  const isUnknown = machine.isAwaited && !names.isChosen;
+  const isUnknown = unheardForMs < proxyPatienceMs && !names.isChosen;
   const warnings = [...names.problems, ...(isUnknown ? [] : unenforced(machine))];
   if (askedRange === undefined || askedRange === range) return warnings;
   return [

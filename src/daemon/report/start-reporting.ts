@@ -21,9 +21,6 @@ import { type MachineMeter, watchUsage } from "./machine-usage.ts";
 import { watchReachability } from "./reachability.ts";
 import { startReportLoop, type UpgradeNews } from "./report-loop.ts";
 
-/** For so long after its start a daemon waits to hear from its proxy how names are. */
-const proxyPatienceMs = 30_000;
-
 /**
  * Measures this machine, and publishes this node's report whenever something of it changed.
  * Gives what a person has to look at here, which everybody is told.
@@ -103,7 +100,7 @@ export async function startReporting(
       names: ownNames(base, parts.proxy),
       runtime: kind,
       askedRange: settings.addressRange,
-      isAwaited: parts.proxy.names.get() === undefined && clock.now() - startedAt < proxyPatienceMs,
+      unheardForMs: parts.proxy.names.get() === undefined ? clock.now() - startedAt : undefined,
     }),
     ...clockWarnings(others.clockAheadMs.get() ?? 0),
     ...diskWarnings(raft.status.get(), {

@@ -33,12 +33,16 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
           machines.signalDaemon(2, "SIGTERM"),
         ]);
         t.has(await open.say("meanwhile"), { text: "meanwhile" });
-        const barred = await client.callsDuring(vault, async () => {
-          for (const number of [1, 2]) machines.startDaemon(number);
-          await untilMended();
+        const allowed = await web.callsDuring(vault, async () => {
+          const barred = await client.callsDuring(vault, async () => {
+            for (const number of [1, 2]) machines.startDaemon(number);
+            await untilMended();
+          });
+          t.ok(barred.length > 0);
+          t.equal(failures(barred).length, barred.length, "what is kept apart stays so");
         });
-        t.ok(barred.length > 0);
-        t.equal(failures(barred).length, barred.length, "what is kept apart stays so");
+        t.ok(allowed.length > 0);
+        t.strictSame(failures(allowed), [], "who may call it is answered all the while");
       });
       t.has(await open.say("after"), { text: "after" });
       t.strictSame(failures(calls), [], `of ${calls.length} calls`);
