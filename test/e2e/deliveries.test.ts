@@ -105,6 +105,10 @@ await t.test(
     const refused = await up();
     t.match(refused.stderr, /application:\n {2}\.\/site\/both \(on n1\)\nNothing was submitted/);
     t.not(refused.status, 0);
+    writeFiles(directory, { "side.yaml": `services: {side: {image: "${testImage}"}}` });
+    const beside = await up("-f", join(directory, "side.yaml"), "--dry-run", "side");
+    t.match(beside, { status: 0 }, "the files of a service that is not named are no obstacle");
+    t.notMatch(beside.stderr, "./site");
     const seen = () =>
       inApp("cd /site; echo $(/conf/run; grep . both o* theirs /css/new /acme.json)");
     const kept = "theirs:app /css/new:app /acme.json:app";

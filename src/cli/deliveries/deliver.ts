@@ -18,12 +18,15 @@ import { upload } from "./upload.ts";
 export async function deliver(
   session: Session,
   manifest: Manifest,
-  options: Pick<SubmissionOptions, "isDryRun" | "onConflict"> & { readonly project: string },
+  options: Pick<SubmissionOptions, "isDryRun" | "onConflict" | "only"> & {
+    readonly project: string;
+  },
 ): Promise<ServiceSpec[]> {
   const { client, signal, environment } = session;
   const known = await knownDeliveries(session, manifest.namespace);
   const origin = { project: realpathSync(options.project), home: environment["HOME"] || homedir() };
-  const shipments = shipmentsOf(manifest, origin, known);
+  const all = shipmentsOf(manifest, origin, known);
+  const shipments = ofChosen(all, options.only);
   const changed = shipments.filter(({ mount: { source, delivery } }) =>
     known.mounts.every(
       ({ mount }) =>
@@ -45,7 +48,14 @@ export async function deliver(
     if (pieces.length > 0) await client.call("spreadContent", { body: { pieces }, signal });
     if (sent > 0) session.note(`files: sent ${bytes(sent)}\n`);
   }
-  return manifest.services.map((spec) => withShipments(spec, shipments));
+  return manifest.services.map((spec) => withShipments(spec, all));
+}
+
+/** Those of the paths that these services mount, whoever else does. */
+function ofChosen(all: readonly Shipment[], only: SubmissionOptions["only"]): readonly Shipment[] {
+  const own = all.filter(({ spec }) => only?.some(({ name }) => name === spec.name) ?? true);
+  const paths = new Set(own.map(({ place }) => place.path));
+  return all.filter(({ place }) => paths.has(place.path));
 }
 
 async function knownDeliveries(
