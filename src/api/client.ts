@@ -169,9 +169,12 @@ async function responseSchema(name: RouteName): Promise<Check> {
 
 function pathOf(pattern: string, params: object, query: object): string {
   const values = new Map<string, unknown>(Object.entries(params));
-  const path = pattern.replace(/:(\w+)/g, (_, name: string) =>
-    encodeURIComponent(String(values.get(name))),
-  );
+  const path = pattern.replace(/:(\w+)/g, (_, name: string) => {
+    const value = values.get(name);
+    // Only a program without types comes here.
+    if (value === undefined) throw new ApiError("invalid", `${pattern} needs params.${name}.`);
+    return encodeURIComponent(String(value));
+  });
   const pairs = Object.entries(query).filter(([, value]) => value !== undefined);
   if (pairs.length === 0) return path;
   return `${path}?${pairs.map(([key, value]) => `${key}=${encodeURIComponent(String(value))}`).join("&")}`;

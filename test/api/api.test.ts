@@ -530,6 +530,10 @@ t.test("without the token nothing is told", async (t) => {
 
 t.test("nobody at the socket: says so", async (t) => {
   const client = new ApiClient(socketTransport("/tmp/skein-no-such.sock"));
+  await t.rejects(client.call("getService", { signal }), {
+    code: "invalid",
+    message: /needs params\.namespace/,
+  });
   await t.rejects(client.call("status", { signal }), { code: "unreachable" });
 });
 
