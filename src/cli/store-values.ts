@@ -63,7 +63,7 @@ export const storeValues: SubmissionStep = async (session, manifest, options) =>
     // No service changes for it, so nothing else would tell.
     if (!isStaged && before !== undefined && version !== before.version) {
       const what = `${valueKey(file)} of a certificate ${isDryRun ? "would be" : "is"} replaced`;
-      session.note(`notice: the ${what}\n`);
+      session.note(`notice: the ${what}; no service changes for that\n`);
     }
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
     if (!isStaged || version === before?.version || others.length === 0) continue;

@@ -134,6 +134,7 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
       );
       const typo = await type("audit", "--action=exce", "web");
       t.match(typo.stderr, /^none has that action; others have: exec, up$/m);
+      t.match((await type("audit", "--until=2d")).stderr, /^none until \d{4}-/m);
       const [event] = await n1.json<EventView[]>("events", "--reason=ServiceUpdated");
       t.strictSame(event?.by, by);
     },

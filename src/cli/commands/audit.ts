@@ -44,6 +44,9 @@ export async function audit(
     const known = [...new Set(records.map((record) => record.action))].sort();
     if (known.length > 0) session.note(`none has that action; others have: ${known.join(", ")}\n`);
   }
+  // A time of day that is still to come is yesterday's.
+  if (view.records.length === 0 && query.until !== undefined)
+    session.note(`none until ${clockText(query.until, session.now())}\n`);
   if (view.isCut) session.note("older ones are left out; see --until, --tail and OBJECT\n");
   if (!view.isWhole) {
     session.note(
