@@ -68,10 +68,22 @@ function noQuorum(scene: Scene): Finding {
   return {
     ...common,
     patienceMs: isSure ? 0 : electionMs,
-    cause: `There is no quorum, as ${names} ${byCount(silent.length, "does", "do")} not answer and only ${answering} of ${log.voters.length} voters ${byCount(answering, "is", "are")} left: ${effect}${outOfReach(scene)}.`,
+    cause: `There is no quorum, as ${names} ${byCount(silent.length, "does", "do")} not answer and only ${answering} of ${log.voters.length} voters ${byCount(answering, "is", "are")} left: ${effect}${fenced(scene)}${outOfReach(scene)}.`,
     remedy: `Bring back ${names}; if ${byCount(silent.length, "it is", "they are")} gone for good, recover the cluster from the machines that are left.`,
     actions: [doctor(), typed("Recover", "skein recover")],
   };
+}
+
+/** The exception to what runs on. */
+function fenced({ state, sightings }: Scene): string {
+  const keys = [...sightings].flatMap(([key, all]) =>
+    state.services.get(key)?.spec.failover?.isFenced && all.some(({ task }) => isWanted(task))
+      ? [key]
+      : [],
+  );
+  if (keys.length === 0) return "";
+  const names = listed(keys.sort(compareText));
+  return `, and ${names} ${byCount(keys.length, "is", "are")} fenced and ${byCount(keys.length, "stops", "stop")} here`;
 }
 
 /** Services that have all their tasks on silent machines: nobody can start them elsewhere now. */

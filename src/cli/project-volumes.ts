@@ -19,7 +19,7 @@ export async function volumesGoingWith(
     const nodes = unanswered.map(({ node }) => node).join(", ");
     throw new CliError(
       "unreachable",
-      `The volumes of ${nodes} are not known now, so nothing was removed. Try again later, or leave -v out.`,
+      `The volumes of ${nodes} are not known now, so nothing was removed. Try again later, or leave -v out. See: skein status`,
     );
   }
   const keys = [...specs, ...alsoGoing].map(({ namespace, name }) => `${namespace}/${name}`);

@@ -257,6 +257,10 @@ t.test("without a quorum a service is named that has tasks on silent machines on
     causeWith({ ...replicas(1), ...only("n3") }),
     /have to wait, and shop\/web has no task on a machine that answers\.$/,
   );
+  t.match(
+    causeWith({ ...replicas(3), failover: { afterMs: 40_000, isFenced: true } }),
+    /have to wait, and shop\/web is fenced and stops here\.$/,
+  );
   for (const count of [0, 3]) t.match(causeWith(replicas(count)), /changes have to wait\.$/);
 });
 
