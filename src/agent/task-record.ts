@@ -102,7 +102,7 @@ export function recordEnd(
 export function recordFencedOff(record: TaskRecord): TaskRecord {
   if (record.runningId === undefined) return record;
   const message =
-    "Stopped here: this node reaches no majority of the voters, and another one may run it.";
+    "Stopped here: this node had lost the majority of the voters, so that another one could run it.";
   return recordInterrupted(record, { message });
 }
 

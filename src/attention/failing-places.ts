@@ -200,6 +200,9 @@ function slowStart(
 ): Ailment | undefined {
   // One with a health check becomes unhealthy in its own time; a pause between starts is meant.
   if (status?.phase === "running" || status?.retryAtMs !== undefined) return undefined;
+  // It is not meant to run then, which the lack of a quorum tells of.
+  const isFenced = scene.state.services.get(task.service)?.spec.failover?.isFenced === true;
+  if (isFenced && !scene.log.hasQuorum) return undefined;
   const sinceMs = Math.max(task.createdAtMs, status?.sinceMs ?? scene.startedAtMs);
   if (scene.nowMs - sinceMs < startMs) return undefined;
   const node = nodeName(scene.state, task.nodeId);

@@ -191,6 +191,19 @@ t.test("a start is slow only after five minutes", async (t) => {
   t.strictSame(looking.words(), []);
 });
 
+t.test("a fenced task that waits for a quorum is no slow start", async (t) => {
+  const { world, looking, set } = running({
+    ...replicas(1),
+    failover: { afterMs: 40_000, isFenced: true },
+  });
+  world.pass(600_000);
+  set({ phase: "preparing", sinceMs: world.now - 400_000 });
+  t.match(looking.words().join(), "fetching the image");
+  const log = { ...leading, leader: undefined, hasQuorum: false };
+  looking.own = { log, leaderlessSinceMs: world.now };
+  t.notMatch(looking.words().join(), "fetching the image");
+});
+
 t.test("an update that waits for an image that cannot be had says so", async (t) => {
   const message = "The image web:2 is not on this machine and cannot be pulled: manifest unknown.";
   const update = { ...serviceSpec().update, order: "stop-first" } as const;
