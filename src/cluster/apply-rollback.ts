@@ -9,7 +9,7 @@ import {
 } from "./cluster-state.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 import { quotaRefusal } from "./quota.ts";
-import { rulesOf, unrunRules } from "./rules.ts";
+import { rulesOf, unrunJobRules, unrunRules } from "./rules.ts";
 import { sameValue } from "./same-value.ts";
 import { withReplicasKept } from "./scaling.ts";
 import { withTrafficHeld } from "./traffic.ts";
@@ -84,21 +84,23 @@ export function withRevision(
 /**
  * For a service that is about to get another revision. Where older tasks still do all its work, the
  * present one has waited, for another service or for room, and is not known to be good for anything.
- * Nor is that of a job whose last run has failed.
+ * Nor is that of a job whose last run has failed, or that has had none.
  */
 export function withVerdict(state: ClusterState, service: Service): Service {
   const { spec, templates, revisions = [] } = service;
   const last = revisions.at(-1);
   if (rulesOf(state) < unrunRules || last === undefined) return service;
+  const unrun = { ...service, revisions: revisions.with(-1, { ...last, hasNotRun: true }) };
   if (isJobMode(spec.mode)) {
+    const isAtOnce = spec.schedule === undefined;
     const run = service.runs?.findLast(({ revision }) => revision === service.revision);
-    return withFailure(service, spec.schedule === undefined && run?.state === "failed");
+    if (isAtOnce && run === undefined && rulesOf(state) >= unrunJobRules) return unrun;
+    return withFailure(service, isAtOnce && run?.state === "failed");
   }
   const tasks = tasksOf(state, keyOf(spec));
   const made = new Set(tasks.map(({ revision }) => revision));
   const hasRun = [...made].some((revision) => sameValue(templates.get(revision), spec.template));
-  if (hasRun || !tasks.some(({ desired }) => desired === "running")) return service;
-  return { ...service, revisions: revisions.with(-1, { ...last, hasNotRun: true }) };
+  return hasRun || !tasks.some(({ desired }) => desired === "running") ? service : unrun;
 }
 
 /** Revisions whose templates are kept though no task is made of them any more. */

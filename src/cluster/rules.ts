@@ -11,9 +11,9 @@ import type { Observations } from "./observations.ts";
  * 1: version 0.1. 2: tokens that are keys, and what tasks of removed services hold. 3: addresses,
  * networks, secrets and all other new settings of services; version 0.2. 4: roles, names and
  * namespaces of tokens, the cluster's name, and what is noted for the audit. 5: nobody goes back
- * unasked to a revision that never ran, or whose job failed.
+ * unasked to a revision that never ran, or whose job failed. 6: nor to that of a job that had no run.
  */
-export const knownRules = 5;
+export const knownRules = 6;
 /** From these on services have addresses. */
 export const namesRules = 3;
 /** From these on every member knows what to do with an image that is pinned by content. */
@@ -24,6 +24,8 @@ export const httpsRules = 3;
 export const rolesRules = 4;
 /** From these on it is noted of a revision that it never ran, or that its job failed. */
 export const unrunRules = 5;
+/** From these on the same is noted of a job's revision that had no run. */
+export const unrunJobRules = 6;
 const firstRules = 1;
 
 /** The rules by which the next command is applied, everywhere. */

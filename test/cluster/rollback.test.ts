@@ -64,6 +64,20 @@ t.test("what never had a task is passed over, once all members know that", async
   t.equal(imageAfter(4, put("web:3"), rollBack()), "web:held");
 });
 
+t.test("nor is a migration run that was mended before it had a run", async (t) => {
+  const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
+  const job = (image: string): Command => ({
+    kind: "put_services",
+    specs: [serviceSpec({ mode, template: template({ image }) })],
+    nowMs: 1,
+  });
+  const outcome = (rules: number) =>
+    apply(applyAll([job("bad"), job("good")], { ...clusterOf("n1"), rules }), 9, rollBack())
+      .outcome;
+  t.match(outcome(6), { kind: "rejected", message: /no earlier revision to go back to/ });
+  t.match(outcome(5), { kind: "accepted" });
+});
+
 t.test("the cluster goes back to nothing that was paused because it failed", async (t) => {
   const paused = updateTasks({ rollouts: [{ service: web, state: "paused" }] });
   const resumed: Command = { kind: "steer_rollout", service: web, action: "resume", nowMs: 7 };

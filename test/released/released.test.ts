@@ -77,15 +77,16 @@ t.test("what was stored under rules 3 opens whole, and gets roles and an audit",
   t.match((await node.skein("audit")).stdout, /create +token.*\n +name wall/);
 });
 
-t.test("what was stored under rules 4 opens whole", async (t) => {
-  const directory = unpacked(t, "rules-4");
-  const before = JSON.parse(readFileSync(join(directory, "before.json"), "utf8"));
-  const [node] = nodesIn(directory);
-  if (node === undefined) throw new Error("no node");
-  await node.start(undefined);
-  await until("it leads", async () => (await node.skein("scale", "shop/web=0")).status === 0);
-  t.strictSame(await node.json("history", "shop/web"), before.history);
-});
+for (const rules of [4, 5])
+  t.test(`what was stored under rules ${rules} opens whole`, async (t) => {
+    const directory = unpacked(t, `rules-${rules}`);
+    const before = JSON.parse(readFileSync(join(directory, "before.json"), "utf8"));
+    const [node] = nodesIn(directory);
+    if (node === undefined) throw new Error("no node");
+    await node.start(undefined);
+    await until("it leads", async () => (await createViewer(node)).status === 0);
+    t.strictSame(await node.json("history", "shop/web"), before.history);
+  });
 
 t.test(`what ${release} has stored opens whole`, async (t) => {
   const directory = unpacked(t, release);
