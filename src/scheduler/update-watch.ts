@@ -85,6 +85,9 @@ export function isProven(
     (each) => each.cause !== "lost" && !isUpToDate(service, each.task.revision),
   );
   if (!isUpdate || task.revision !== service.revision) return true;
+  // Where all have ended there is nothing to watch, and a roll-back has to run the old one again.
+  const all = [task, ...position.leaving.map((each) => each.task)];
+  if (all.every((each) => facts.status(each)?.phase === "completed")) return true;
   return isEstablished(draft, task, watch(task));
 }
 

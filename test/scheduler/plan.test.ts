@@ -403,6 +403,17 @@ t.test("tasks that fail", async (t) => {
     t.equal(world.state.tasks.size, 1, "after a quiet minute the failure is forgotten");
   });
 
+  t.test("that completed make way at once for a successor that has, and run again", async (t) => {
+    const world = new World(["n1"], { behaviourOf: () => "completes" });
+    const restart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
+    const update = { ...serviceSpec().update, order: "start-first", monitorMs: 60_000 } as const;
+    for (const image of ["a", "b", "a"]) {
+      world.put({ mode: replicas(1), update, template: template({ restart, image }) });
+      world.run(10_000);
+    }
+    matchWhole(t, world.running(), [{ revision: 3 }]);
+  });
+
   t.test("that completed, or may not be restarted, are left alone", async (t) => {
     const world = new World(["n1"]);
     const restart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
