@@ -8,6 +8,8 @@ export const changeSchema = z.object({
   details: z.array(z.string()),
   /** The revision that it is then; absent where nothing was submitted. */
   revision: z.number().optional(),
+  /** Of a roll-back: the revision that came back. */
+  source: z.number().optional(),
 });
 
 export const appliedSchema = z.object({

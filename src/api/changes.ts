@@ -25,6 +25,13 @@ export function changeOf(
   return { namespace, name, action: "update", details };
 }
 
+/** Of the roll-back at that index of the log: it says which revision came back. */
+export function changeBack(before: Service, after: Service, index: number): Change {
+  const change = changeOf(before, after.spec);
+  const source = after.revisions?.find((record) => record.index === index)?.source;
+  return source === undefined ? change : { ...change, source };
+}
+
 /** From those that it has, which are not those of its spec where it scales by itself. */
 export function changeOfReplicas(before: Service, wanted: number): Change {
   const having = (replicas: number): ServiceSpec => ({

@@ -15,7 +15,7 @@ import { isPinned, type ServiceSpec } from "../spec/index.ts";
 import { acceptanceOfRollbacks } from "./accept-rollbacks.ts";
 import type { Attention } from "./attention-views.ts";
 import type { Change } from "./change-views.ts";
-import { changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
+import { changeBack, changeOf, changeOfReplicas, othersThan, withRevision } from "./changes.ts";
 import type { RecoveryView } from "./cluster-views.ts";
 import type {
   AuditHandlers,
@@ -341,7 +341,7 @@ export function makeHandlers(
       const chosen = revision === undefined ? {} : { revision };
       const about = { service, nowMs: backend.now(), ...expecting({ [service]: body.version }) };
       const index = await change({ kind: "roll_back_service", ...about, ...chosen }, request);
-      return { index, changes: madeAt(index, changeOf(before, find(service).spec)) };
+      return { index, changes: madeAt(index, changeBack(before, find(service), index)) };
     },
     steerService: async (request) => {
       const { params, body } = request;

@@ -122,12 +122,17 @@ function failedRollBack({ key, service }: Case, { what, isFailing, back }: Faile
   const failed = isAutomatic
     ? `The update to revision ${service.revision - 1} failed, and so did the roll-back to revision ${sourceOf(service)}`
     : `${rolloutName(service)} failed`;
+  const outside = "look for a cause outside the service, such as its data or what it calls";
+  const cause = isAutomatic
+    ? `what ran before fails too: ${outside}`
+    : `if that revision has ever worked, ${outside}`;
   const ways = isFailing
-    ? "what ran before fails too: look for a cause outside the service, such as its data or what it calls"
+    ? cause
     : "no task fails now: finish the roll-back, or deploy a mended version";
+  const further = `; else roll back ${isAutomatic ? "further" : "from it"}`;
   return {
     cause: `${failed}: ${what}.`,
-    remedy: sentence(`${ways}${back.length === 0 ? "" : "; else roll back further"}`),
+    remedy: sentence(`${ways}${back.length === 0 ? "" : further}`),
     actions: [...back, ...(isFailing ? [] : [resumeRollout(key, "Finish the roll-back")])],
   };
 }

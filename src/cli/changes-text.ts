@@ -5,12 +5,13 @@ import { shortImage } from "./table.ts";
 export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean): string {
   if (changes.every((change) => change.action === "none")) return "no changes\n";
   const marks = { create: "+", update: "~", none: "=" };
-  const lines = changes.map(({ action, namespace, name, details }) => {
+  const lines = changes.map(({ action, namespace, name, details, source }) => {
+    const back = source === undefined ? "" : ` (back to revision ${source})`;
     const detail =
       details.length === 0
         ? ""
         : `  ${(action === "create" ? details.map(shortImage) : details).join(", ")}`;
-    return `${marks[action]} ${namespace}/${name}${action === "none" ? "  unchanged" : detail}\n`;
+    return `${marks[action]} ${namespace}/${name}${action === "none" ? "  unchanged" : detail}${back}\n`;
   });
   return lines.join("") + (isDryRun ? "nothing was changed (dry run)\n" : "");
 }

@@ -78,7 +78,7 @@ t.test("decisions explained", { skip, timeout: 380_000 }, async (t) => {
     t.match(stdout, /^2 .* submitted .*environment COLOUR changed .*current$/m);
     const back = await node.skein("rollback", "web");
     t.equal(back.status, 0, back.stderr);
-    t.match(back.stdout, /environment COLOUR changed/);
+    t.match(back.stdout, /environment COLOUR changed \(back to revision 1\)/);
     const [{ revision = 0 } = {}] = await node.json<TaskView[]>("ps", "web");
     t.equal(revision, 3);
     t.equal((await node.skein("rollback", "web", "--to", "3")).status, 7);
