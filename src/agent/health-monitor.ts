@@ -158,7 +158,7 @@ export class HealthMonitor implements AsyncDisposable {
         signal,
       });
       if (exitCode === 0) return { kind: "passed" };
-      return failed(`The command ended with exit code ${exitCode}. ${output.trim()}`.trim());
+      return failed(`The command ended with exit code ${exitCode}. ${output}`);
     }
     const endpoint = target.endpoints.find((each) => each.target === test.port);
     if (endpoint === undefined) {
@@ -175,5 +175,6 @@ export class HealthMonitor implements AsyncDisposable {
 }
 
 function failed(message: string): ProbeResult {
-  return { kind: "failed", message: message.slice(0, maxMessageLength) };
+  const line = message.replace(/\s+/g, " ").trim();
+  return { kind: "failed", message: line.slice(0, maxMessageLength) };
 }

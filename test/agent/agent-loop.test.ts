@@ -503,7 +503,7 @@ t.test("a task that another node may run by now", async (t) => {
     await rig.clock.advance(60_000);
     t.equal(rig.running.length, 0, "it stays so");
     matchWhole(t, agent.statuses.get(), [
-      { phase: "preparing", restarts: 1, endpoints: [], message: /no majority/ },
+      { phase: "preparing", restarts: 1, endpoints: [], message: /lost the majority/ },
     ]);
     rig.fencedOff.set(new Set());
     await rig.clock.advance(1_000);

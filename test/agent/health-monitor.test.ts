@@ -78,7 +78,7 @@ t.test("a command that fails is quoted, in at most 500 characters", async (t) =>
   const first = "The command ended with exit code 2.";
   for (const [output, message] of [
     ["", first],
-    ["\n sick \n", `${first} sick`],
+    ["\n sick\n\tand tired \n", `${first} sick and tired`],
     ["x".repeat(600), `${first} `.padEnd(500, "x")],
   ] as const) {
     told.output = output;

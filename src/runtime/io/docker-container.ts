@@ -160,7 +160,9 @@ function imageHealthOf({ Health }: Inspection["State"]): Container["imageHealth"
   const message =
     last === undefined || last.ExitCode === 0
       ? ""
-      : `The health check of the image ended with exit code ${last.ExitCode}. ${last.Output}`.trim();
+      : `The health check of the image ended with exit code ${last.ExitCode}. ${last.Output}`
+          .replace(/\s+/g, " ")
+          .trim();
   switch (Health?.Status) {
     case "starting":
     case "healthy":

@@ -155,7 +155,11 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--since-time=TIME", "--since TIME"),
       same("--prefix|--job|--no-task-ids", ""),
       same("--raw", "--no-log-prefix"),
-      near("--previous", "", "A container that is started again keeps what it printed."),
+      near(
+        "--previous",
+        "",
+        "A container that is started again keeps what it printed. Of tasks that are gone, as after a roll-back, `events` has the last words.",
+      ),
       near("--stderr|--stdout", "--json", "In JSON each line names its stream."),
       near("--details", "", "Lines carry no labels and no variables."),
     ],
