@@ -146,6 +146,27 @@ t.test(
   },
 );
 
+t.test("rollout status of a job with a schedule ends as its run does", async (t) => {
+  const times = { dueAt: null, startedAt: new Date(0).toISOString(), endedAt: null };
+  const run = { ...times, number: 1, trigger: "manual", revision: 2, message: "" } as const;
+  const schedule = {
+    cron: "@daily",
+    timezone: "UTC",
+    overlap: "forbid",
+    isSuspended: false,
+  } as const;
+  const backup = (state: "active" | "failed") => {
+    const runs = [{ ...run, state, succeeded: 0, failed: 0 }];
+    return service({ job: { completions: 1, retries: 0, schedule, nextDueAt: null, runs } });
+  };
+  const active = [backup("active")];
+  const session = sessionWith({
+    "/v1/services": [active, active],
+    [views]: [active, active, active, [backup("failed")]],
+  });
+  await t.rejects(awaitRollout(session, ["web"]), { code: "failed", message: /^Run 1 of web/ });
+});
+
 t.test("who scales is told of an update that is rolled back meanwhile", async (t) => {
   const back = service({ rollout: "rolled_back", running: 1, updated: 1 });
   const told = async (first: ServiceView) => {

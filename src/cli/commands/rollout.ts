@@ -20,7 +20,11 @@ export async function awaitRollout(
     texts.length === 0
       ? await deployed(session)
       : await Array.fromAsync(withKindJoined(texts), (text) => findWorkload(session, text));
-  const ended = await within(session, seconds, (limited) => follow(limited, named));
+  const ended = await within(session, seconds, async (limited) => {
+    // What a schedule has begun is no part of a project's deployment.
+    if (texts.length > 0) for (const service of named) await followScheduled(limited, service);
+    return await follow(limited, named);
+  });
   show(session, ended, () => "");
 }
 
@@ -35,6 +39,20 @@ async function follow(
     ended.push(...(await followRollout(session, names, { namespace, isUpdate: true, changes })));
   }
   return ended;
+}
+
+/** Of a job with a schedule: the run that goes on, else the last that took place. */
+async function followScheduled(
+  session: Session,
+  { namespace, name, job }: ServiceView,
+): Promise<void> {
+  if (job === null || job.schedule === null) return;
+  const newest =
+    job.runs.findLast(({ state }) => state === "active") ??
+    job.runs.findLast(({ state }) => state !== "skipped");
+  if (newest === undefined) return;
+  const run = { name, number: newest.number };
+  await followRollout(session, new Set([name]), { namespace, isUpdate: false, run });
 }
 
 async function deployed(session: Session): Promise<readonly ServiceView[]> {
