@@ -9,9 +9,16 @@ export function historyView(
   options: DifferenceOptions = {},
 ): RevisionView[] {
   const records = revisions ?? [...templates.keys()].map((each) => ({ revision: each, index: 0 }));
+  // What has come back is known under its newer number.
+  const known = new Map(templates);
+  for (const { revision: newer, source } of revisions?.toReversed() ?? []) {
+    const template = known.get(newer);
+    if (source !== undefined && template !== undefined) known.set(source, template);
+  }
   return records.toReversed().map((record) => {
-    const template = templates.get(record.revision);
-    const before = templates.get(record.revision - 1);
+    const template = known.get(record.revision);
+    const before = known.get(record.revision - 1);
+    const isKept = templates.has(record.revision);
     const isCurrent = record.revision === revision;
     const back = template && describeDifference(spec, { ...spec, template }, options);
     return {
@@ -25,8 +32,8 @@ export function historyView(
         template === undefined || before === undefined
           ? []
           : [...describeDifference({ ...spec, template: before }, { ...spec, template }, options)],
-      ...(back?.length ? { changesBack: [...back] } : {}),
-      status: isCurrent ? "current" : template === undefined ? "forgotten" : "kept",
+      ...(isKept && back?.length ? { changesBack: [...back] } : {}),
+      status: isCurrent ? "current" : isKept ? "kept" : "forgotten",
       hasFailed: "hasFailed" in record,
       ...("hasNotRun" in record && { hasNotRun: true }),
     };

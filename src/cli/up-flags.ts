@@ -29,7 +29,7 @@ export function withScales(manifest: Manifest, pairs: readonly string[]): Manife
  * give no new containers anyway. A job is not run again.
  */
 export async function withRestarts(
-  { client, signal }: Session,
+  { client, signal, note }: Session,
   changes: Changes,
   { before, isDryRun }: { readonly before: readonly ServiceView[]; readonly isDryRun: boolean },
 ): Promise<Changes> {
@@ -37,6 +37,10 @@ export async function withRestarts(
   for (const change of changes) {
     const { namespace, name } = change;
     const old = before.find((each) => each.name === name);
+    if (old?.job?.schedule === null && change.action === "none")
+      note(
+        `notice: ${name} is a job, and is not run again. For that: skein job run ${namespace}/${name}\n`,
+      );
     if (
       old === undefined ||
       old.spec.isStopped ||
