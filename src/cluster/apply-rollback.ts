@@ -9,7 +9,7 @@ import {
 } from "./cluster-state.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 import { quotaRefusal } from "./quota.ts";
-import { rulesOf, unrunJobRules, unrunRules } from "./rules.ts";
+import { rulesOf, unrunFirstRules, unrunRules } from "./rules.ts";
 import { sameValue } from "./same-value.ts";
 import { withReplicasKept } from "./scaling.ts";
 import { withTrafficHeld } from "./traffic.ts";
@@ -32,10 +32,10 @@ export function rollBackService(
   const template = wanted === undefined ? undefined : service.templates.get(wanted);
   if (wanted === undefined || template === undefined) {
     const which = wanted === undefined ? "earlier revision" : `revision ${wanted}`;
-    const isAlike = wanted === undefined && templatesBefore(service).length > 0;
-    const what = isAlike
-      ? `Nothing is left to undo: the earlier revisions of ${key} have failed, never ran, or are the same as what runs.`
-      : `Service ${key} has no ${which} to go back to.`;
+    const what =
+      wanted === undefined && service.revision > 1
+        ? `Nothing is left to undo: the earlier revisions of ${key} have failed, never ran, or are the same as what runs.`
+        : `Service ${key} has no ${which} to go back to.`;
     const message = `${what} See: skein history ${key}`;
     return rejected(state, "not_found", message);
   }
@@ -94,13 +94,27 @@ export function withVerdict(state: ClusterState, service: Service): Service {
   if (isJobMode(spec.mode)) {
     const isAtOnce = spec.schedule === undefined;
     const run = service.runs?.findLast(({ revision }) => revision === service.revision);
-    if (isAtOnce && run === undefined && rulesOf(state) >= unrunJobRules) return unrun;
+    if (isAtOnce && run === undefined && rulesOf(state) >= unrunFirstRules) return unrun;
     return withFailure(service, isAtOnce && run?.state === "failed");
   }
   const tasks = tasksOf(state, keyOf(spec));
+  if (tasks.length === 0 && rulesOf(state) >= unrunFirstRules && waitsFromTheStart(service))
+    return unrun;
   const made = new Set(tasks.map(({ revision }) => revision));
   const hasRun = [...made].some((revision) => sameValue(templates.get(revision), spec.template));
   return hasRun || !tasks.some(({ desired }) => desired === "running") ? service : unrun;
+}
+
+/** Of one without tasks: nobody has stopped or scaled it, and it has other services to wait for. */
+function waitsFromTheStart({ spec, version, revisions = [] }: Service): boolean {
+  const { mode, dependsOn = [], isStopped, autoscale } = spec;
+  const isAtRest = isStopped || autoscale || (mode.kind === "replicated" && mode.replicas === 0);
+  return (
+    !isAtRest &&
+    dependsOn.length > 0 &&
+    version === revisions.at(-1)?.index &&
+    revisions.slice(0, -1).every(({ hasNotRun }) => hasNotRun)
+  );
 }
 
 /** Revisions whose templates are kept though no task is made of them any more. */

@@ -11,7 +11,7 @@ import type { Observations } from "./observations.ts";
  * 1: version 0.1. 2: tokens that are keys, and what tasks of removed services hold. 3: addresses,
  * networks, secrets and all other new settings of services; version 0.2. 4: roles, names and
  * namespaces of tokens, the cluster's name, and what is noted for the audit. 5: nobody goes back
- * unasked to a revision that never ran, or whose job failed. 6: nor to that of a job that had no run.
+ * unasked to a revision that never ran, or whose job failed. 6: nor where no other had run before.
  */
 export const knownRules = 6;
 /** From these on services have addresses. */
@@ -24,8 +24,8 @@ export const httpsRules = 3;
 export const rolesRules = 4;
 /** From these on it is noted of a revision that it never ran, or that its job failed. */
 export const unrunRules = 5;
-/** From these on the same is noted of a job's revision that had no run. */
-export const unrunJobRules = 6;
+/** From these on that is noted also of a job without a run, and of a first deployment that waited. */
+export const unrunFirstRules = 6;
 const firstRules = 1;
 
 /** The rules by which the next command is applied, everywhere. */

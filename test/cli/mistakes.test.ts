@@ -38,6 +38,7 @@ const readings = {
   listNodes: [nodeDetail({ name: "alpha" }), nodeDetail({ name: "alpha2" })],
   getNode: nodeDetail(),
   listNamespaces: [{ namespace: "shop" }],
+  serviceHistory: [],
   listValues: [{ name: "shop_password" }],
   listVolumes: {
     volumes: [{ name: "shop_data", node: "n1", status: "unused", isOwn: true }],
@@ -214,6 +215,22 @@ t.test("a revision that failed or never ran is not brought back unawares", async
     await t.rejects(rollBack(session, "web", { to }), { code: "interrupted" });
   t.match(session.notes.join(""), /3 of shop\/web never ran.*2 of shop\/web has failed/s);
   await t.rejects(rollBack(session, "web", { to: "1" }), { message: "changed" });
+});
+
+t.test("nor a first deployment that was failing when it was replaced", async (t) => {
+  const serviceHistory = [
+    { revision: 2, status: "current", createdAt: new Date(0).toISOString() },
+    { revision: 1, status: "kept", changesBack: ["image web:2 -> web:1"] },
+  ];
+  const after = (...types: readonly string[]) => {
+    const listEvents = { events: types.map((type) => ({ type, revision: 1 })) };
+    return sessionWith({ ask: no }, { serviceHistory, listEvents });
+  };
+  const failing = after("Warning");
+  await t.rejects(rollBack(failing, "web", {}), { code: "interrupted" });
+  t.match(failing.notes.join(""), "revision 1 of shop/web was failing shortly before");
+  await t.rejects(rollBack(after("Warning", "Normal"), "web", {}), { message: "changed" });
+  await t.rejects(rollBack(after(), "web", {}), { message: "changed" });
 });
 
 t.test("a machine that is removed is said to keep its copies of volumes", async (t) => {

@@ -74,8 +74,34 @@ t.test("nor is a migration run that was mended before it had a run", async (t) =
   const outcome = (rules: number) =>
     apply(applyAll([job("bad"), job("good")], { ...clusterOf("n1"), rules }), 9, rollBack())
       .outcome;
-  t.match(outcome(6), { kind: "rejected", message: /no earlier revision to go back to/ });
+  t.match(outcome(6), { kind: "rejected", message: /^Nothing is left to undo/ });
   t.match(outcome(5), { kind: "accepted" });
+});
+
+t.test("nor a first deployment that only waited for another service", async (t) => {
+  const dependsOn = [
+    { service: "db", condition: "started", isRequired: true, restart: false } as const,
+  ];
+  const waiting = (image: string): Command => ({
+    kind: "put_services",
+    specs: [serviceSpec({ dependsOn, template: template({ image }) })],
+    nowMs: 1,
+  });
+  const steer = (action: "stop" | "start"): Command => ({
+    kind: "steer_service",
+    service: web,
+    action,
+    nowMs: 7,
+  });
+  const unrun = (rules: number, ...commands: readonly Command[]) =>
+    applyAll([waiting("web:1"), ...commands, waiting("web:3")], { ...clusterOf("n1"), rules })
+      .services.get(web)
+      ?.revisions?.flatMap(({ revision, hasNotRun }) => (hasNotRun ? revision : []));
+  t.strictSame(unrun(6, waiting("web:2")), [1, 2]);
+  t.strictSame(unrun(6, updateTasks({ create: [task()] })), []);
+  t.strictSame(unrun(6, steer("stop")), [], "its tasks may be forgotten");
+  t.strictSame(unrun(6, steer("stop"), steer("start")), []);
+  t.strictSame(unrun(5), []);
 });
 
 t.test("the cluster goes back to nothing that was paused because it failed", async (t) => {

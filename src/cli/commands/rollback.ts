@@ -3,6 +3,7 @@ import { codeOf, messageOf } from "../../kernel/index.ts";
 import { describeChanges } from "../changes-text.ts";
 import { CliError } from "../cli-error.ts";
 import { confirm } from "../confirm.ts";
+import { doubtAbout, revisionBefore } from "../doubtful-revision.ts";
 import { followRollout } from "../follow.ts";
 import { keptAs } from "../kept-revision.ts";
 import { findService, type Session, show } from "../session.ts";
@@ -36,7 +37,7 @@ export async function rollBack(
   await askAboutWaiting(session, service);
   const params = { namespace, name };
   const { signal } = session;
-  const body = to === undefined ? {} : { revision: await chosenRevision(session, params, to) };
+  const body = await chosenRevision(session, params, to);
   const applied = await session.client
     .call("rollBackService", { params, query: queueQuery(flags), body, signal })
     .catch((error: unknown) => {
@@ -54,21 +55,23 @@ function runsAlready(error: unknown): boolean {
   return codeOf(error) === "conflict" && messageOf(error).endsWith(" runs already.");
 }
 
+/** The request for the revision that is named, or else for the one before; asks where that is in doubt. */
 async function chosenRevision(
   session: Session,
   params: Pick<ServiceView, "namespace" | "name">,
-  to: string,
-): Promise<number> {
+  to: string | undefined,
+): Promise<{ readonly revision?: number }> {
   const history = await session.client.call("serviceHistory", { params, signal: session.signal });
-  const revision = keptAs(history, Number(to));
-  const { status, hasFailed, hasNotRun } = history.find((each) => each.revision === revision) ?? {};
-  if (status === "kept" && (hasFailed || hasNotRun)) {
+  const revision = to === undefined ? revisionBefore(history) : keptAs(history, Number(to));
+  if (revision === undefined) return {};
+  const doubt = await doubtAbout(session, params, history, revision);
+  if (doubt !== undefined) {
     const key = `${params.namespace}/${params.name}`;
-    const past = hasFailed ? "has failed before" : "never ran";
-    session.note(`warning: revision ${to} of ${key} ${past}. See: skein history ${key}\n`);
+    const which = to ?? revision;
+    session.note(`warning: revision ${which} of ${key} ${doubt}. See: skein history ${key}\n`);
     await confirm(session, { question: "Bring it back all the same?" });
   }
-  return revision;
+  return to === undefined ? {} : { revision };
 }
 
 /** The old migration's success would do for the new application, which then starts on the old data. */
