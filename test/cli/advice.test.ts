@@ -16,6 +16,7 @@ import { makeProgram } from "../../src/cli/program.ts";
 import type { Session } from "../../src/cli/session.ts";
 import { aboutTask } from "../../src/cli/task-for-service.ts";
 import { taskTable } from "../../src/cli/task-table.ts";
+import { withRestarts } from "../../src/cli/up-flags.ts";
 import { noteServiceAsImage } from "../../src/cli/whole-project.ts";
 import { CodedError } from "../../src/kernel/index.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
@@ -226,6 +227,16 @@ t.test("a one-off says so where its dependencies cannot be compared with the fol
   const needed = manifest.services;
   await checkOutdated(session, manifest, { needed, deployed: [serviceView()], files });
   t.match(session.told.join(""), "could not be compared with this folder: Not with this token.");
+});
+
+t.test("who wants a job made anew is told how to run it", async (t) => {
+  const mode = { kind: "global-job", retries: 0 } as const;
+  const job = { completions: null, retries: 0, schedule: null, nextDueAt: null, runs: [] };
+  const before = [serviceView({ spec: serviceSpec({ mode }), job })];
+  const session = sessionWith({});
+  const change = { namespace: "shop", name: "web", action: "none" as const, details: [] };
+  await withRestarts(session, [change], { before, isDryRun: false });
+  t.match(session.told.join(""), /^notice: web is a job.*skein job run shop\/web\n$/);
 });
 
 t.test("a restart without replicas says so", async (t) => {

@@ -1,4 +1,5 @@
 import t from "tap";
+import { historyView } from "../../src/api/history-view.ts";
 import { apply, type Command } from "../../src/cluster/index.ts";
 import { serviceKey, taskId } from "../../src/kernel/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
@@ -102,6 +103,16 @@ t.test("nor a first deployment that only waited for another service", async (t) 
   t.strictSame(unrun(6, steer("stop")), [], "its tasks may be forgotten");
   t.strictSame(unrun(6, steer("stop"), steer("start")), []);
   t.strictSame(unrun(5), []);
+});
+
+t.test("history tells what a revision was that is kept under a newer number only", async (t) => {
+  const service = webAfter(put("web:1"), put("web:2"), rollBack());
+  const templates = new Map([...service.templates].filter(([revision]) => revision !== 1));
+  matchWhole(t, historyView({ ...service, templates }), [
+    { revision: 3, source: 1 },
+    { revision: 2, changes: ["image web:1 -> web:2"] },
+    { revision: 1, image: "web:1", status: "forgotten" },
+  ]);
 });
 
 t.test("the cluster goes back to nothing that was paused because it failed", async (t) => {
