@@ -37,7 +37,7 @@ const holes: readonly Filling[] = [
   [/^name$|^wanted$/, "prod", /^skein (?:ctx|cluster-name) /],
   [/^where\.join/, "10.0.0.1 -n shop", /^skein ctx add /],
   [/^name$/, "paused", /^docker unpause/],
-  [/^name$/, "backup", /^skein job runs? .*(?:rollout-watch|log-sources)/],
+  [/^name$/, "backup", /^skein job runs? .*(?:rollout-watch|log-sources|up-flags)/],
   [/(?:^|\.)name$|^service$/, "web"],
   [/^host\.slice/, "db"],
   [/^host$/, "shop.localhost"],
