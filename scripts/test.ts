@@ -28,8 +28,11 @@ const together = [
   "page",
 ].map((name) => `test/${name}`);
 
-/** They hold the product to what it may use and to short times: nothing may run beside them. */
-const timed = ["hostile", "main-job", ...(isLong ? ["idle", "names-load"] : [])].map(
+/**
+ * Nothing may run beside them: they hold the product to what it may use and to short times, or
+ * drive Chromium, which drops its requests whenever a container changes the host's addresses.
+ */
+const timed = ["hostile", "main-job", "page", ...(isLong ? ["idle", "names-load"] : [])].map(
   (name) => `test/e2e/${name}.test.ts`,
 );
 

@@ -26,7 +26,7 @@ export class Tab implements AsyncDisposable {
     await page.addInitScript(
       `addEventListener("securitypolicyviolation", (it) => console.log("refused:", it.violatedDirective, it.sample))`,
     );
-    await page.goto(address);
+    await load(page, address);
     return tab;
   }
 
@@ -83,4 +83,23 @@ export class Tab implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.page.context().close();
   }
+}
+
+/** Again where Chromium drops a request because a container has just got its address on the host. */
+async function load(page: Page, address: string): Promise<void> {
+  let drops = 0;
+  const isDrop = (text = "") => text.includes("ERR_NETWORK_CHANGED");
+  page.on("requestfailed", (request) => {
+    if (isDrop(request.failure()?.errorText)) drops += 1;
+  });
+  for (let attempts = 0; attempts < 3; attempts += 1) {
+    const before = drops;
+    if (attempts > 0) await page.goto("about:blank");
+    await page.goto(address).catch((error: Error) => {
+      if (!isDrop(error.message)) throw error;
+      drops += 1;
+    });
+    if (drops === before) return;
+  }
+  throw new Error(`The host's addresses keep changing while ${address} loads.`);
 }
