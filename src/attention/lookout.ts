@@ -149,8 +149,9 @@ export class Lookout {
   }
 
   /** Facts forget: a new leader, or a new task at a place, begins to count anew. */
-  #sinceOf({ id, sinceMs }: Finding, nowMs: number): number {
-    const isRemembered = nowMs - this.#lookedAtMs <= memoryMs;
+  #sinceOf({ id, reason, sinceMs }: Finding, nowMs: number): number {
+    // Membership does not: a later time is that of another outage, since the last look.
+    const isRemembered = nowMs - this.#lookedAtMs <= memoryMs && reason !== "node_lost";
     const seenMs = (isRemembered ? this.#sinceMs.get(id) : undefined) ?? nowMs;
     return sinceMs !== undefined && sinceMs <= seenMs + lagMs ? sinceMs : seenMs;
   }

@@ -250,6 +250,17 @@ t.test("without a quorum the silent voters are one thing; an election is none", 
   );
 });
 
+t.test("a machine that was back between two looks is missed since it went again", async (t) => {
+  const { world, looking } = running(replicas(0));
+  const since = () => looking.concerns().find(({ reason }) => reason === "node_lost")?.sinceMs ?? 0;
+  world.setMember("n3", "failed");
+  const first = since();
+  world.setMember("n3", "alive");
+  world.pass(30_000);
+  world.setMember("n3", "failed");
+  t.equal(since() - first, 30_000);
+});
+
 t.test("without a quorum nobody is told to give up what runs on the silent ones", async (t) => {
   const { world, looking } = running({ ...replicas(1), ...only("n3") });
   const log = { ...leading, leader: undefined, hasQuorum: false };
