@@ -23,7 +23,7 @@ export function socketTransport(socketPath: string, remedy = isItRunning): HttpT
     new TransportError(
       "unreachable",
       codeOf(error) === "EACCES"
-        ? `No access to ${socketPath}. A daemon that starts lets others in after some seconds; else run as the daemon's user (root) or as a member of the group skein, or name a node with --host.`
+        ? `No access to ${socketPath}. Have root add you to the group skein, then log in anew; or run as the daemon's user (root), or name a node with --host. A daemon that has just started lets the group in after some seconds.`
         : `No daemon answers at ${socketPath} (${codeOf(error) ?? error.message}). ${remedy}`,
       { cause: error },
     );

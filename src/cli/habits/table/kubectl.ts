@@ -109,8 +109,8 @@ export const kubectl: Tool = {
     ),
     near("delete SERVICE", "rm SERVICE", "A service goes together with its containers."),
     same("drain NODE", "node drain NODE"),
-    same("uncordon NODE", "node resume NODE"),
-    near("cordon NODE", "node drain NODE", noCordon),
+    same("[node] uncordon NODE", "node resume NODE"),
+    near("[node] cordon NODE", "node drain NODE", noCordon),
     same(`label ${nodes} NODE LABEL...`, "node label NODE LABEL..."),
     none(
       "taint [ARGS...]",
