@@ -1,6 +1,7 @@
 import { Readable } from "node:stream";
 import t from "tap";
 import { ApiClient, ApiError, type ApiTransport } from "../../src/api/index.ts";
+import { once } from "../../src/cli/commands/once.ts";
 import { run } from "../../src/cli/commands/run.ts";
 import { oneOffSpec, type RunOptions } from "../../src/cli/one-off.ts";
 import type { Session } from "../../src/cli/session.ts";
@@ -119,4 +120,12 @@ t.test("without a quorum a one-off is refused, not queued for when nobody waits"
     await (detach ? t.rejects(running, { code: "no_quorum" }) : running);
     t.strictSame(asked, ["/v1/services?queue=false"]);
   }
+});
+
+t.test("a name that cannot be is a wrong command line, and nobody is asked", async (t) => {
+  const session = sessionIn("/", () => Promise.reject(new Error("nobody is asked")));
+  const options = { name: "my check" };
+  const refusal = { code: "usage", message: /my check.*at most 63 letters/ };
+  await t.rejects(once(session, "web", [], options), refusal);
+  await t.rejects(run(session, "redis:7", [], options), refusal);
 });

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { relative, resolve } from "node:path";
 import { isatty } from "node:tty";
 import type { ServiceView } from "../../api/index.ts";
+import { serviceNameProblem } from "../../cluster/names.ts";
 import {
   containersOf,
   type Manifest,
@@ -56,6 +57,8 @@ export async function once(
 ): Promise<void> {
   const { client, signal } = session;
   const { detach = false, rm = !detach } = options;
+  const problem = options.name === undefined ? undefined : serviceNameProblem(options.name);
+  if (problem !== undefined) throw new CliError("usage", `--name ${problem}.`);
   const streams = streamsOf(options);
   const changes = changesOf(session, command[0] === "--" ? command.slice(1) : command, options);
   const { files, manifest } = await readProject(session, text, options);
