@@ -23,6 +23,8 @@ const replanMs = 5_000;
 const memoryMs = 60_000;
 /** A time that a report brings a moment after the thing was seen here is that thing's. */
 const lagMs = 5_000;
+/** Membership and the log forget nothing: a later time is that of another outage, or update. */
+const dated: ReadonlySet<Finding["reason"]> = new Set(["node_lost", "update_rolled_back"]);
 
 /** What one look finds. */
 export type Outlook = {
@@ -150,8 +152,7 @@ export class Lookout {
 
   /** Facts forget: a new leader, or a new task at a place, begins to count anew. */
   #sinceOf({ id, reason, sinceMs }: Finding, nowMs: number): number {
-    // Membership does not: a later time is that of another outage, since the last look.
-    const isRemembered = nowMs - this.#lookedAtMs <= memoryMs && reason !== "node_lost";
+    const isRemembered = nowMs - this.#lookedAtMs <= memoryMs && !dated.has(reason);
     const seenMs = (isRemembered ? this.#sinceMs.get(id) : undefined) ?? nowMs;
     return sinceMs !== undefined && sinceMs <= seenMs + lagMs ? sinceMs : seenMs;
   }

@@ -261,6 +261,19 @@ t.test("a machine that was back between two looks is missed since it went again"
   t.equal(since() - first, 30_000);
 });
 
+t.test("an update that is rolled back like the one before has its own time", async (t) => {
+  const behaviourOf = (image: string) => (image.startsWith("bad") ? "fails" : "serves");
+  const { world, looking } = running(replicas(1), { behaviourOf });
+  const update = { ...serviceSpec().update, failureAction: "rollback" } as const;
+  for (const image of ["bad:1", "bad:2"]) {
+    const fromMs = world.now;
+    world.put({ ...replicas(1), template: template({ image }), update });
+    world.run(30_000);
+    const concern = looking.concerns().find(({ reason }) => reason === "update_rolled_back");
+    t.ok((concern?.sinceMs ?? 0) >= fromMs, image);
+  }
+});
+
 t.test("without a quorum nobody is told to give up what runs on the silent ones", async (t) => {
   const { world, looking } = running({ ...replicas(1), ...only("n3") });
   const log = { ...leading, leader: undefined, hasQuorum: false };
