@@ -10,8 +10,14 @@ export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean):
     const detail =
       details.length === 0
         ? ""
-        : `  ${(action === "create" ? details.map(shortImage) : details).join(", ")}`;
+        : `  ${(action === "create" ? details.map(shortImage) : details.map(spoken)).join(", ")}`;
     return `${marks[action]} ${namespace}/${name}${action === "none" ? "  unchanged" : detail}${back}\n`;
   });
   return lines.join("") + (isDryRun ? "nothing was changed (dry run)\n" : "");
+}
+
+/** In a difference, being stopped is a fact like any other. */
+function spoken(detail: string): string {
+  if (detail === "stopped added: true") return "stopping";
+  return detail === "stopped removed (was true)" ? "starting again" : detail;
 }

@@ -94,9 +94,12 @@ function taskText(
   nowMs: number,
 ): string {
   const own = events.filter(({ objectId, reason }) => objectId === task.id && !told.has(reason));
+  const since = age(task.createdAt, nowMs);
+  // The age is the task's, not that of its phase.
+  const time = task.phase === "Running" ? ` for ${since}` : `, created ${since} ago`;
   const state = task.hasStopped
     ? `Stopped on ${task.node}`
-    : `${task.phase} on ${task.node} for ${age(task.createdAt, nowMs)}`;
+    : `${task.phase} on ${task.node}${time}`;
   const decided = task.createdAtIndex === null ? "" : `, log index ${task.createdAtIndex}`;
   const lines = [
     `${task.name}  ${state}  (revision ${task.revision}${decided})`,
