@@ -15,6 +15,8 @@ export const exitCode = {
   /** Of `plan --exit-code`: there are changes. */
   changes: 10,
   interrupted: 130,
+  /** As a shell reports a program that SIGPIPE has ended. */
+  readerGone: 141,
 } as const;
 
 const byCode: Readonly<Record<string, number>> = {

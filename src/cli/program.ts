@@ -1,5 +1,5 @@
 import { Command, CommanderError } from "commander";
-import { codeOf, messageOf } from "../kernel/index.ts";
+import { messageOf } from "../kernel/index.ts";
 import {
   addOptions,
   addProjectName,
@@ -36,6 +36,7 @@ import { addVolumes } from "./groups/volumes.ts";
 import { groupedHelp } from "./help.ts";
 import { hasPrinted, parseAndRun } from "./parse.ts";
 import { outputOf, type Shared } from "./process-session.ts";
+import { watchReaders } from "./reader.ts";
 import { type Asked, typedHere } from "./typed-here.ts";
 import { visible } from "./visible.ts";
 
@@ -101,8 +102,7 @@ function addVersion(program: Command, version: string): void {
 
 /** Runs the command line and resolves with the exit status; errors are printed, never thrown. */
 export async function runProgram(program: Command, argv: readonly string[]): Promise<number> {
-  endWithReader(process.stdout);
-  endWithReader(process.stderr);
+  const isLossOfReader = watchReaders(program);
   let asked: Asked = {};
   program.hook("preAction", (_program, command) => {
     asked = { ...givenBefore(command), ...command.opts<Shared>() };
@@ -111,6 +111,7 @@ export async function runProgram(program: Command, argv: readonly string[]): Pro
     await parseAndRun(program, argv);
     return Number(process.exitCode ?? exitCode.done);
   } catch (error) {
+    if (isLossOfReader(error)) return exitCode.readerGone;
     if (error instanceof CommanderError) {
       if (!hasPrinted(error)) process.stderr.write(visible(`${error.message}\n`));
       return error.exitCode === 0 ? exitCode.done : exitCode.usage;
@@ -118,11 +119,4 @@ export async function runProgram(program: Command, argv: readonly string[]): Pro
     process.stderr.write(visible(`skein: ${typedHere(messageOf(error), asked)}\n`));
     return exitCodeOf(error);
   }
-}
-
-/** A reader that has seen enough, as `head` does, is no failure; a full disk is one. */
-function endWithReader(stream: NodeJS.WriteStream): void {
-  stream.on("error", (error) => {
-    process.exit(codeOf(error) === "EPIPE" ? exitCode.done : exitCode.failed);
-  });
 }
