@@ -18,7 +18,7 @@ t.test("a reader that has left changes neither what is done nor the status", asy
     writeFileSync(file, JSON.stringify({ name: "shop", services }));
   /** The status of `skein … 2>&1 | true`. */
   const unread = async (...args: readonly string[]) => {
-    const child = spawn(skein, ["--host", node.socketPath, ...args], { signal: t.signal });
+    const child = spawn(skein, ["--host", node.socketPath, ...args], { timeout: 60_000 });
     for (const stream of child.stdio) stream?.destroy();
     return (await once(child, "exit"))[0];
   };
