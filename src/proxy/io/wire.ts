@@ -1,10 +1,10 @@
 import type { Socket } from "node:net";
 import { descriptorOf, readInto, reset, writeAllNow, writeNow } from "./direct-io.ts";
 import { readMaxBytes, singleWriteMaxBytes } from "./limits.ts";
+import { Room } from "./room.ts";
 import { turn } from "./turn.ts";
 
-const incoming = new ArrayBuffer(readMaxBytes);
-const room = new Uint8Array(incoming);
+const incoming = Room.of(readMaxBytes);
 
 export const noBytes: Buffer = Buffer.alloc(0);
 
@@ -17,18 +17,9 @@ export type Reader = {
 
 const waitingReadMaxBytes = 2_048;
 
-/** Of the short lengths, made once each: a view costs as much as reading a head does. */
-const views = Array.from<Buffer | undefined>({ length: 2_048 });
-
-function viewOf(length: number): Buffer {
-  if (length >= views.length) return Buffer.from(incoming, 0, length);
-  views[length] ??= Buffer.from(incoming, 0, length);
-  return views[length];
-}
-
 /** False where the socket has to be read as a stream. */
 export function lendReads(socket: Socket, reader: Reader): boolean {
-  return readInto(socket, room, (length) => reader.onData(viewOf(length)));
+  return readInto(socket, incoming.bytes, (length) => reader.onData(incoming.first(length)));
 }
 
 /**
