@@ -1,3 +1,5 @@
+// The global one is a getter, which each request would call several times.
+import { performance } from "node:perf_hooks";
 import {
   type Logger,
   type NodeId,
