@@ -129,7 +129,7 @@ export function parseCall(text: string): Call | undefined {
   }
 }
 
-function writeNumber(to: Uint8Array, at: number, value: number): void {
+export function writeNumber(to: Uint8Array, at: number, value: number): void {
   for (let octet = 0; octet < 4; octet++) to[at + octet] = value >>> (24 - 8 * octet);
 }
 

@@ -153,14 +153,16 @@ t.test("a certificate of another cluster brings no call", async (t) => {
 });
 
 t.test("an idle call outlasts hours and new certificates; an idle link ends", async (t) => {
-  const { a, dialer, edge, call, links, open } = await startCarriers(t);
+  const { a, dialer, edge, call, cable, links, open } = await startCarriers(t);
   const { client } = await call(await startEcho(t));
   dialer.configure(tlsIdentity((await configuration("a")).tls), undefined);
   edge.reconfigure(await configuration("b"));
   for (let hour = 0; hour < 3; hour++) {
-    const before = links[0]?.bytesRead;
+    const ping = new Promise((resolve) => {
+      cable.tap = resolve;
+    });
     for (const afterMs of [0, linkPingMs]) a.sweep(hour * 3_600_000 + afterMs);
-    await until(() => links[0]?.bytesRead !== before, "a ping comes");
+    await ping;
     t.equal(await echoed(client, "there"), "there");
   }
   client.end();

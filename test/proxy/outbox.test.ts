@@ -1,6 +1,12 @@
 import { PassThrough } from "node:stream";
+import { setImmediate as endOfTurn } from "node:timers/promises";
 import t from "tap";
-import { FrameReader, frameKinds, payloadMaxBytes } from "../../src/proxy/call-frames.ts";
+import {
+  FrameReader,
+  frameKinds,
+  headerBytes,
+  payloadMaxBytes,
+} from "../../src/proxy/call-frames.ts";
 import { Outbox } from "../../src/proxy/io/calls/outbox.ts";
 import { linkBacklogFramesMax } from "../../src/proxy/io/limits.ts";
 import { until } from "./fixtures/rig.ts";
@@ -8,11 +14,24 @@ import { until } from "./fixtures/rig.ts";
 const { data, end, opened, pong } = frameKinds;
 const nothing = new Uint8Array();
 
+function outboxOn(line: PassThrough): Outbox {
+  return new Outbox({
+    get isWritable() {
+      return line.writable;
+    },
+    write: (bytes, onSent) => {
+      line.write(bytes, onSent);
+      return false;
+    },
+    destroy: () => line.destroy(),
+  });
+}
+
 t.test(
   "on a full line a sender waits; an answer overtakes its data, and its end does not",
   async (t) => {
     const line = new PassThrough({ highWaterMark: 1 });
-    const outbox = new Outbox(line);
+    const outbox = outboxOn(line);
     let [taken, wakes] = [0, 0];
     while (outbox.add(data, 1, new Uint8Array(payloadMaxBytes), () => wakes++)) taken++;
     outbox.add(end, 1, nothing);
@@ -26,9 +45,27 @@ t.test(
   },
 );
 
+t.test("short frames of one turn leave in groups, and those of a quiet link at once", async (t) => {
+  const writes: number[] = [];
+  const write = (bytes: Uint8Array) => writes.push(bytes.length / headerBytes) > 0;
+  const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
+  for (let i = 0; i < 5; i++) outbox.add(data, 1, nothing);
+  t.strictSame(writes, [2, 2]);
+  await endOfTurn();
+  t.strictSame(writes, [2, 2, 1]);
+  let atOnce = 0;
+  for (let i = 0; i < 100; i++) {
+    outbox.add(data, 1, nothing);
+    if (outbox.isEmpty) atOnce++;
+    await endOfTurn();
+  }
+  t.ok(atOnce >= 90, `${atOnce} of 100`);
+  t.equal(writes.length, 103);
+});
+
 t.test("who asks and never reads is hung up on", async (t) => {
   const line = new PassThrough({ highWaterMark: 1 });
-  const outbox = new Outbox(line);
+  const outbox = outboxOn(line);
   for (let i = 0; i < linkBacklogFramesMax; i++) outbox.add(pong, 0, nothing);
   t.notOk(line.destroyed);
   outbox.add(pong, 0, nothing);

@@ -9,14 +9,19 @@ import type { NodeId } from "../../kernel/index.ts";
 import { namesNode } from "../node-name.ts";
 import { encodePreamble, type Preamble, tunnelStatus } from "../preamble.ts";
 import { absorbErrors } from "./connect-tcp.ts";
+import { canReadInto } from "./direct-io.ts";
 import { tunnelTimeoutMs } from "./limits.ts";
 
 /** The data path's names in the TLS handshake, the preferred one first. */
 export const dataProtocols: readonly string[] = ["skein-data/2", "skein-data/1"];
 /** What proxies speak that do not know services: of a preamble they read the task alone. */
 const taskOnlyProtocol = "skein-data/1";
-/** The connection that calls between services share. */
-export const callsProtocol = "skein-calls/1";
+/** The connection that calls between services share: it goes on in records, or stays within TLS. */
+export const sealedCallsProtocol = "skein-calls/2";
+export const callsProtocols: readonly string[] = [
+  ...(canReadInto ? [sealedCallsProtocol] : []),
+  "skein-calls/1",
+];
 
 /** All of TLS 1.3. Node's own first choice, AES-256, costs more and is stronger than the keys are. */
 export const tlsSettings = {
@@ -44,6 +49,10 @@ export function tlsIdentity(pem: {
 
 export function isDataProtocol(name: TLSSocket["alpnProtocol"]): boolean {
   return typeof name === "string" && dataProtocols.includes(name);
+}
+
+export function isCallsProtocol(name: TLSSocket["alpnProtocol"]): boolean {
+  return typeof name === "string" && callsProtocols.includes(name);
 }
 
 /** The way to the node and into it is open: only what was asked for is not there. */

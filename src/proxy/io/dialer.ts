@@ -1,10 +1,11 @@
 import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import type { NodeId, ServiceKey } from "../../kernel/index.ts";
 import type { NodeRoute } from "../../names/index.ts";
 import type { Endpoint } from "../index.ts";
 import { connectDetour, connectTcp } from "./connect-tcp.ts";
 import {
-  callsProtocol,
+  callsProtocols,
   connectNode,
   type NodeAddress,
   openTunnel,
@@ -54,10 +55,10 @@ export class Dialer {
   }
 
   /** A connection for the calls to a node. Rejects when there is no way to it. */
-  async dialCalls(node: NodeRoute): Promise<Socket> {
+  async dialCalls(node: NodeRoute): Promise<TLSSocket> {
     if (this.#identity === undefined) throw new Error("The proxy has no node certificate yet.");
     return await connectNode(this.#addressOf(node), this.#identity, {
-      protocols: [callsProtocol],
+      protocols: callsProtocols,
       // A proxy that does not know the protocol has ended the handshake.
       greet: (socket) => Promise.resolve(socket),
     });

@@ -1,6 +1,7 @@
 import { writeSync, writevSync } from "node:fs";
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
 import { headerBytes, payloadMaxBytes } from "../call-frames.ts";
+import { Room } from "./room.ts";
 
 /**
  * Reading and writing without a new buffer each time, which would cost more than the cipher does.
@@ -22,14 +23,18 @@ type Innards = Socket & {
 };
 
 /** With its header a read fills four records of TLS, and begins no fifth. */
-const shared = new ArrayBuffer(payloadMaxBytes - headerBytes);
-const whole = new Uint8Array(shared);
-let fields: readonly (symbol | undefined)[] | undefined;
+const shared = Room.of(payloadMaxBytes - headerBytes);
+const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
+  Object.getOwnPropertySymbols(new Socket()).find(({ description }) => description === name),
+);
+
+/** Whether the sockets of this Node are made as expected. */
+export const canReadInto = buffer !== undefined && callback !== undefined;
 
 /** Starts reading. The octets are lent: the next read of any socket overwrites them. */
 export function readLent(socket: Socket, onRead: (bytes: Uint8Array) => void): void {
-  const onLength = (length: number) => void onRead(new Uint8Array(shared, 0, length));
-  if (!readInto(socket, whole, onLength)) socket.on("data", onRead);
+  const onLength = (length: number) => void onRead(shared.first(length));
+  if (!readInto(socket, shared.bytes, onLength)) socket.on("data", onRead);
   socket.resume();
 }
 
@@ -40,10 +45,6 @@ export function readInto(
   onRead: (length: number) => void,
 ): boolean {
   const innards = socket as Innards;
-  fields ??= ["kBuffer", "kBufferCb"].map((name) =>
-    Object.getOwnPropertySymbols(socket).find(({ description }) => description === name),
-  );
-  const [buffer, callback] = fields;
   if (!buffer || !callback || !innards._handle?.useUserBuffer) return false;
   // What the stream holds already would be overtaken.
   if (socket.readableLength > 0) return false;
@@ -53,16 +54,39 @@ export function readInto(
   return true;
 }
 
-/**
- * Writes lent octets to a plain socket. True when the kernel has taken them all; else the rest is
- * copied, and `onWritten` follows.
- */
-export function writeLent(socket: Socket, bytes: Uint8Array, onWritten: () => void): boolean {
-  const taken =
-    socket.writableLength === 0 ? writeNow(descriptorOf(socket), bytes, 0, bytes.length) : 0;
-  if (taken === bytes.length) return true;
-  socket.write(new Uint8Array(bytes.subarray(taken)), onWritten);
-  return false;
+/** The same for the connection beneath TLS, which gets no more of it. They still close together. */
+export function readBeneath(
+  secure: Socket,
+  room: Uint8Array,
+  onRead: (length: number) => void,
+): Socket | undefined {
+  const plain = (secure as Innards)._parent;
+  return plain && readInto(plain, room, onRead) ? plain.resume() : undefined;
+}
+
+/** Writes lent octets to a plain socket that is connected, and that nobody else writes to. */
+export class LentWriter {
+  readonly #socket: Innards;
+  /** Asking for it is a call into Node. */
+  readonly #descriptor: number;
+  #mayBeBehind = true;
+
+  constructor(socket: Socket) {
+    this.#socket = socket as Innards;
+    this.#descriptor = descriptorOf(socket);
+  }
+
+  /** True when the kernel has taken them all; else the rest is copied, and `onWritten` follows. */
+  write(bytes: Uint8Array, onWritten: () => void): boolean {
+    const socket = this.#socket;
+    this.#mayBeBehind &&= socket.writableLength > 0;
+    const isClear = !this.#mayBeBehind && socket._handle;
+    const taken = isClear ? writeNow(this.#descriptor, bytes, 0, bytes.length) : 0;
+    if (taken === bytes.length) return true;
+    this.#mayBeBehind = true;
+    socket.write(new Uint8Array(bytes.subarray(taken)), onWritten);
+    return false;
+  }
 }
 
 /** Negative where there is none. Once the socket is destroyed, the number is another one's. */
@@ -97,7 +121,7 @@ export function writeAllNow(descriptor: number, pieces: readonly Uint8Array[]): 
 export function wasReset(socket: Socket): boolean {
   const descriptor = descriptorOf(socket);
   try {
-    if (descriptor >= 0) writeSync(descriptor, whole, 0, 0);
+    if (descriptor >= 0) writeSync(descriptor, shared.bytes, 0, 0);
     return false;
   } catch {
     return true;
@@ -131,6 +155,5 @@ export function letGo(socket: Socket): void {
   events.drain = undefined;
   events.end = undefined;
   events.close = undefined;
-  const callback = fields?.[1];
   if (callback !== undefined) (socket as Innards)[callback] = null;
 }

@@ -11,7 +11,13 @@ import { nodesNamed } from "../node-name.ts";
 import { writeProxyHeader } from "../proxy-header.ts";
 import { answerText } from "./answers.ts";
 import { absorbErrors, connectTcp, connectUnix } from "./connect-tcp.ts";
-import { callsProtocol, dataProtocols, isDataProtocol, tlsSettings } from "./data-path.ts";
+import {
+  callsProtocols,
+  dataProtocols,
+  isCallsProtocol,
+  isDataProtocol,
+  tlsSettings,
+} from "./data-path.ts";
 import { endWhenSilent } from "./end-when-silent.ts";
 import {
   apiConnectionsMax,
@@ -76,7 +82,7 @@ export class Edge {
   constructor(configuration: ProxyConfiguration, options: EdgeOptions) {
     this.#configuration = configuration;
     this.#options = options;
-    const calls = options.serveCalls === undefined ? [] : [callsProtocol];
+    const calls = options.serveCalls === undefined ? [] : callsProtocols;
     this.#tls = createTlsServer({
       ...configuration.tls,
       ...tlsSettings,
@@ -179,7 +185,7 @@ export class Edge {
     this.#classified(socket);
     const protocol = socket.alpnProtocol;
     if (protocol === noticeProtocol) void this.#hearRemovals(socket);
-    else if (!isDataProtocol(protocol) && protocol !== callsProtocol) this.#passToApi(socket);
+    else if (!isDataProtocol(protocol) && !isCallsProtocol(protocol)) this.#passToApi(socket);
     else if (socket.authorized) this.#serveNode(socket);
     else socket.destroy();
   }
@@ -204,7 +210,7 @@ export class Edge {
     }
     this.#tunnels.set(socket, nodes);
     socket.once("close", () => this.#tunnels.delete(socket));
-    if (socket.alpnProtocol === callsProtocol) this.#options.serveCalls?.(socket, nodes);
+    if (isCallsProtocol(socket.alpnProtocol)) this.#options.serveCalls?.(socket, nodes);
     else void serveTunnel(socket, this.#options.targets);
   }
 

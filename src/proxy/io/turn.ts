@@ -1,7 +1,8 @@
 import { singleWriteMaxBytes } from "./limits.ts";
 
-/** So many reads and writes do not wait after one has waited alone. */
+/** So many reads and writes do not wait after some in a row have waited alone. */
 const unhurriedCount = 32;
+const lonelyTurns = 4;
 
 /** Octets of several waiters, one after the other. Each may deal with its own ahead of time. */
 class Batch<Waiter> {
@@ -41,6 +42,7 @@ class Turn {
   readonly reads = new Batch<{ deliver(): void }>((waiter) => waiter.deliver());
   readonly writes = new Batch<{ flush(): void }>((waiter) => waiter.flush());
   #waiting = 0;
+  #lonely = 0;
   #goAhead = 0;
 
   /** Whether something more is to wait. Then the end of the turn is sure to follow. */
@@ -55,7 +57,8 @@ class Turn {
   }
 
   readonly #end = (): void => {
-    if (this.#waiting === 1) this.#goAhead = unhurriedCount;
+    this.#lonely = this.#waiting === 1 ? this.#lonely + 1 : 0;
+    if (this.#lonely >= lonelyTurns) this.#goAhead = unhurriedCount;
     this.reads.settle();
     this.#waiting = 0;
     this.writes.settle();

@@ -1,4 +1,4 @@
-import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import {
   type Frame,
   type FrameKind,
@@ -6,8 +6,8 @@ import {
   frameKinds,
   streamIdMax,
 } from "../../call-frames.ts";
-import { readLent } from "../direct-io.ts";
 import { linkDoubtMs, linkPingMs, linkSilenceMaxMs, streamsPerLinkMax } from "../limits.ts";
+import { Line } from "./line.ts";
 import { Outbox } from "./outbox.ts";
 
 /** This side's end of a call on a link. */
@@ -29,12 +29,11 @@ const nothing = new Uint8Array();
 
 /** The connection that one node's calls to another share. It is always read: streams wait, it never. */
 export class Link {
-  readonly #socket: Socket;
+  readonly #line: Line;
   readonly #outbox: Outbox;
   readonly #events: LinkEvents;
   readonly #streams = new Map<number, Stream>();
   #lastId = 0;
-  #reads = 0;
   #heard: { readonly reads: number; readonly atMs: number } | undefined;
   /** Of the ping that is not answered yet. */
   #pingedAtMs: number | undefined;
@@ -42,21 +41,19 @@ export class Link {
   #isDoubted = false;
   #isClosed = false;
 
-  constructor(socket: Socket, events: LinkEvents) {
-    this.#socket = socket;
-    this.#outbox = new Outbox(socket);
+  constructor(socket: TLSSocket, events: LinkEvents) {
     this.#events = events;
-    const reader = new FrameReader((frame) => !this.#isClosed && this.#onFrame(frame));
-    readLent(socket, (chunk) => {
-      this.#reads += 1;
-      if (!reader.read(chunk)) this.cut();
+    this.#line = new Line(socket, {
+      hasDialled: events.onOpen === undefined,
+      reader: new FrameReader((frame) => !this.#isClosed && this.#onFrame(frame)),
+      onOver: () => this.cut(),
     });
-    for (const event of ["end", "close"]) socket.once(event, () => this.cut());
+    this.#outbox = new Outbox(this.#line);
   }
 
   /** Goes up whenever something arrives. */
   get reads(): number {
-    return this.#reads;
+    return this.#line.reads;
   }
 
   /** How long the last ping took, or the present one if that is longer already. */
@@ -78,7 +75,7 @@ export class Link {
 
   /** It is not ending, and has numbers left. */
   get takesCalls(): boolean {
-    return this.#socket.writable && this.#lastId < streamIdMax;
+    return this.#line.isWritable && this.#lastId < streamIdMax;
   }
 
   get isEmpty(): boolean {
@@ -127,7 +124,7 @@ export class Link {
 
   sweep(nowMs: number): void {
     if (this.#isDoubted && nowMs - (this.#pingedAtMs ?? nowMs) >= linkDoubtMs) this.cut();
-    if (this.#heard?.reads !== this.#reads) this.#heard = { reads: this.#reads, atMs: nowMs };
+    if (this.#heard?.reads !== this.reads) this.#heard = { reads: this.reads, atMs: nowMs };
     const silenceMs = nowMs - this.#heard.atMs;
     if (silenceMs >= linkSilenceMaxMs && this.#pingedAtMs !== undefined) this.cut();
     else if (silenceMs >= linkPingMs) this.ping();
@@ -135,14 +132,14 @@ export class Link {
 
   /** Closes an empty one, when the other side has got all that was sent. */
   end(): void {
-    this.#socket.end();
+    this.#line.end();
   }
 
   /** Closes it now, and resets its streams. */
   cut(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#socket.destroy();
+    this.#line.destroy();
     this.#events.onClose();
     for (const id of this.#streams.keys()) this.#reset(id);
   }
@@ -162,8 +159,11 @@ export class Link {
         return true;
       case frameKinds.ping:
         this.send(frameKinds.pong, 0);
+        // Who has dialled greets with a ping, and says no more until it has the answer.
+        this.#line.leaveTls();
         return true;
       case frameKinds.pong:
+        this.#line.leaveTls();
         this.#roundTripMs = this.#pingAgeMs;
         this.#pingedAtMs = undefined;
         this.#isDoubted = false;

@@ -1,38 +1,38 @@
-import type { Writable } from "node:stream";
-import {
-  type FrameKind,
-  frameKinds,
-  headerBytes,
-  payloadMaxBytes,
-  writeFrame,
-} from "../../call-frames.ts";
-import { linkBacklogBytes, linkBacklogFramesMax } from "../limits.ts";
+import { type FrameKind, frameKinds, headerBytes, writeFrame } from "../../call-frames.ts";
+import { linkBacklogBytes, linkBacklogFramesMax, singleWriteMaxBytes } from "../limits.ts";
+import { Room } from "../room.ts";
+import { turn } from "../turn.ts";
+import { textMaxBytes } from "./cipher.ts";
+import type { Line } from "./line.ts";
+
+type Outlet = Pick<Line, "isWritable" | "write" | "destroy">;
 
 /** Frames that leave in one write. */
 type Batch = {
-  readonly bytes: Buffer;
+  readonly room: Room;
   length: number;
   frames: number;
   readonly waiting: (() => void)[];
 };
 
-const batchBytes = 2 * (headerBytes + payloadMaxBytes);
 const sparesMax = 16;
 /** Of all links, so that an idle one holds none. */
-const spares: Buffer[] = [];
+const spares: Room[] = [];
 
-/** Sends the frames of a link: the first at once, and together those that come while it leaves. */
+/** Sends the frames of a link: each at once while it is quiet, and several in a write under load. */
 export class Outbox {
-  readonly #socket: Writable;
+  readonly #line: Outlet;
   readonly #queue: Batch[] = [];
   /** What may overtake data: on a slow line a new call would not be answered in time behind them. */
   readonly #urgent: Batch[] = [];
-  #leaving: readonly Batch[] = [];
+  #leaving: Batch | undefined;
+  #wasUrgent = false;
   #bytes = 0;
   #frames = 0;
+  #framesOfTurn = 0;
 
-  constructor(socket: Writable) {
-    this.#socket = socket;
+  constructor(line: Outlet) {
+    this.#line = line;
   }
 
   get isEmpty(): boolean {
@@ -45,55 +45,75 @@ export class Outbox {
 
   /** Copies the payload. False when it is congested: then `onSent` follows when the frame has left. */
   add(kind: FrameKind, stream: number, payload: Uint8Array, onSent?: () => void): boolean {
-    if (this.#frames >= linkBacklogFramesMax) this.#socket.destroy();
-    if (!this.#socket.writable) return true;
+    if (this.#frames >= linkBacklogFramesMax) this.#line.destroy();
+    if (!this.#line.isWritable) return true;
     const { isCongested } = this;
     const size = headerBytes + payload.length;
     const keepsPlace =
       kind === frameKinds.data || kind === frameKinds.end || kind === frameKinds.reset;
     const batch = batchWithRoom(keepsPlace ? this.#queue : this.#urgent, size);
-    writeFrame(batch.bytes, batch.length, { kind, stream, payload });
+    writeFrame(batch.room.bytes, batch.length, { kind, stream, payload });
     batch.length += size;
     batch.frames += 1;
     this.#bytes += size;
     this.#frames += 1;
     if (isCongested && onSent !== undefined) batch.waiting.push(onSent);
-    if (this.#leaving.length === 0) this.#sendNext();
+    if (this.#leaving === undefined && !this.#awaitsCompany()) this.#sendAll();
     return !isCongested;
   }
 
-  /** Data go along with what is urgent, or a steady run of new calls would keep them waiting. */
-  #sendNext(): void {
-    const leaving = this.#urgent.splice(0);
-    const data = this.#queue.shift();
-    if (data !== undefined) leaving.push(data);
-    this.#leaving = leaving;
-    const last = leaving.at(-1);
-    if (leaving.length > 1) this.#socket.cork();
-    for (const batch of leaving) {
-      const bytes = batch.bytes.subarray(0, batch.length);
-      this.#socket.write(bytes, batch === last ? this.#onSent : undefined);
+  /** At the end of a turn of the loop in which a frame has waited. */
+  flush(): void {
+    this.#framesOfTurn = 0;
+    if (this.#leaving === undefined) this.#sendAll();
+  }
+
+  /**
+   * Short frames leave in pairs, and late in a long turn in larger groups. One write for a whole turn
+   * would be cheaper still, but then the two machines work by turns, each waiting for the other.
+   */
+  #awaitsCompany(): boolean {
+    if (this.#bytes > singleWriteMaxBytes || !turn.admits()) return false;
+    if (this.#framesOfTurn === 0) turn.writes.add(this, 0);
+    this.#framesOfTurn += 1;
+    return this.#frames < Math.max(2, this.#framesOfTurn / 4);
+  }
+
+  #sendAll(): void {
+    for (;;) {
+      const batch = this.#next();
+      this.#leaving = batch;
+      if (batch === undefined) return;
+      if (!this.#line.write(batch.room.first(batch.length), this.#onSent)) return;
+      this.#release(batch);
     }
-    this.#socket.uncork();
+  }
+
+  /** Data take turns with what is urgent, or a steady run of new calls would keep them waiting. */
+  #next(): Batch | undefined {
+    this.#wasUrgent = this.#urgent.length > 0 && (!this.#wasUrgent || this.#queue.length === 0);
+    return (this.#wasUrgent ? this.#urgent : this.#queue).shift();
   }
 
   readonly #onSent = (error?: Error | null): void => {
-    if (error) return;
-    for (const batch of this.#leaving) {
-      this.#bytes -= batch.length;
-      this.#frames -= batch.frames;
-      if (spares.length < sparesMax) spares.push(batch.bytes);
-      for (const wake of batch.waiting) wake();
-    }
-    this.#sendNext();
+    if (error || this.#leaving === undefined) return;
+    this.#release(this.#leaving);
+    this.#sendAll();
   };
+
+  #release(batch: Batch): void {
+    this.#bytes -= batch.length;
+    this.#frames -= batch.frames;
+    if (spares.length < sparesMax) spares.push(batch.room);
+    for (const wake of batch.waiting) wake();
+  }
 }
 
 function batchWithRoom(queue: Batch[], size: number): Batch {
   const last = queue.at(-1);
-  if (last !== undefined && last.length + size <= batchBytes) return last;
-  const bytes = spares.pop() ?? Buffer.allocUnsafeSlow(batchBytes);
-  const batch = { bytes, length: 0, frames: 0, waiting: [] };
+  if (last !== undefined && last.length + size <= textMaxBytes) return last;
+  const room = spares.pop() ?? Room.of(textMaxBytes);
+  const batch = { room, length: 0, frames: 0, waiting: [] };
   queue.push(batch);
   return batch;
 }

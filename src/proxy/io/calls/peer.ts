@@ -1,4 +1,4 @@
-import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import type { CallFailure, NodeRoute } from "../../../names/index.ts";
 import {
   connectTimeoutMs,
@@ -18,7 +18,7 @@ import { type Placing, placeCall } from "./place-call.ts";
  */
 export class Peer {
   readonly route: NodeRoute;
-  readonly #dial: () => Promise<Socket>;
+  readonly #dial: () => Promise<TLSSocket>;
   /** The one that takes new calls is among them; the others end with their last stream. */
   readonly #links = new Set<Link>();
   #current: Link | undefined;
@@ -30,7 +30,7 @@ export class Peer {
   #calledAtMs = 0;
   #isDisposed = false;
 
-  constructor(route: NodeRoute, dial: () => Promise<Socket>) {
+  constructor(route: NodeRoute, dial: () => Promise<TLSSocket>) {
     this.route = route;
     this.#dial = dial;
   }
@@ -109,7 +109,7 @@ export class Peer {
   }
 
   /** Whether it answers: in TLS 1.3 the handshake is over before the other side has judged us. */
-  #greet(socket: Socket): Promise<boolean> {
+  #greet(socket: TLSSocket): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const link: Link = new Link(socket, {
       onPong: () => {

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { readLent, writeLent } from "../direct-io.ts";
+import { LentWriter, readLent } from "../direct-io.ts";
 import { ReplicaSocket } from "../replica-socket.ts";
 
 /** How connections with callers and tasks end. What was cut short must never look complete. */
@@ -40,9 +40,10 @@ export function watchEndings(socket: Socket, { onEnd, onClose }: Endings): void 
 export function splice(one: Socket, other: Socket, onClosed: () => void): void {
   let open = 2;
   const pump = (from: Socket, to: Socket) => {
+    const writer = new LentWriter(to);
     const readOn = () => from.resume();
     readLent(from, (bytes) => {
-      if (!writeLent(to, bytes, readOn)) from.pause();
+      if (!writer.write(bytes, readOn)) from.pause();
     });
     watchEndings(from, {
       onEnd: () => to.end(),

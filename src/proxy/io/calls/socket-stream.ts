@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { decodeCredit, encodeCredit, type Frame, frameKinds } from "../../call-frames.ts";
 import { costOf, firstWindowBytes, ReceiveWindow, type WindowBudget } from "../../call-window.ts";
-import { readLent, writeLent } from "../direct-io.ts";
+import { LentWriter, readLent } from "../direct-io.ts";
 import { slowReaderTimeoutMs } from "../limits.ts";
 import type { Link, Stream } from "./link.ts";
 import { reset, watchEndings } from "./program-socket.ts";
@@ -18,6 +18,7 @@ export class SocketStream implements Stream {
   readonly #link: Link;
   readonly #id: number;
   readonly #socket: Socket;
+  readonly #writer: LentWriter;
   readonly #window: ReceiveWindow;
   #credit = firstWindowBytes;
   #isAwaitingLink = false;
@@ -27,6 +28,7 @@ export class SocketStream implements Stream {
     this.#link = link;
     this.#id = id;
     this.#socket = socket;
+    this.#writer = new LentWriter(socket);
     this.#window = new ReceiveWindow(budget);
     watchEndings(socket, {
       onEnd: () => link.send(frameKinds.end, id),
@@ -43,7 +45,7 @@ export class SocketStream implements Stream {
     switch (frame.kind) {
       case frameKinds.data:
         if (this.#hasPeerEnded || !this.#window.receive(frame.payload.length)) return false;
-        if (writeLent(this.#socket, frame.payload, this.#grantWhenTaken)) this.#grantWhenTaken();
+        if (this.#writer.write(frame.payload, this.#grantWhenTaken)) this.#grantWhenTaken();
         return true;
       case frameKinds.credit:
         this.#credit += decodeCredit(frame.payload);

@@ -1,0 +1,74 @@
+import t, { type Test } from "tap";
+import { connectTcp } from "../../src/proxy/io/connect-tcp.ts";
+import { connectNode, tlsIdentity } from "../../src/proxy/io/data-path.ts";
+import { configurations, echoed, endingOf, startCarriers, startEcho } from "./fixtures/carriers.ts";
+
+const word = "not for the wire";
+const tlsData = 0x17;
+
+/** What passes the cable for a word and its echo, on a new link. */
+async function overheard(t: Test, protocols?: readonly string[]): Promise<Buffer[]> {
+  const { call, cable, dialer, node } = await startCarriers(t);
+  if (protocols !== undefined) {
+    const address = { ...node, connect: () => connectTcp({ ...node, timeoutMs: 10_000 }) };
+    const identity = tlsIdentity(configurations.a.tls);
+    dialer.dialCalls = () =>
+      connectNode(address, identity, { protocols, greet: async (link) => link });
+  }
+  const { client } = await call(await startEcho(t));
+  const chunks: Buffer[] = [];
+  cable.tap = (chunk) => chunks.push(chunk);
+  t.equal(await echoed(client, word), word);
+  t.notOk(Buffer.concat(chunks).includes(word), "it is not in the clear");
+  return chunks;
+}
+
+t.test("calls travel in records, with a key for each link and direction", async (t) => {
+  const chunks = [...(await overheard(t)), ...(await overheard(t))];
+  t.strictSame(
+    chunks.map((chunk) => chunk.readUInt32BE()),
+    Array(4).fill(8 + word.length),
+  );
+  // Text and nonce are the same in all four.
+  t.equal(new Set(chunks.map((chunk) => chunk.toString("hex"))).size, 4);
+});
+
+t.test("a resumed session has keys of its own", async (t) => {
+  const { call, cable, links } = await startCarriers(t);
+  const port = await startEcho(t);
+  const records = new Set<string>();
+  for (const turn of [0, 1]) {
+    const { client } = await call(port);
+    t.equal(links[turn]?.isSessionReused(), turn === 1);
+    cable.tap = (chunk) => records.add(chunk.toString("hex"));
+    await echoed(client, word);
+    cable.tap = undefined;
+    links[turn]?.destroy();
+    await endingOf(client);
+  }
+  t.equal(records.size, 4);
+});
+
+t.test("with a proxy that knows no records, calls stay within TLS", async (t) => {
+  const chunks = await overheard(t, ["skein-calls/1"]);
+  t.strictSame(
+    chunks.map(([kind]) => kind),
+    [tlsData, tlsData],
+  );
+});
+
+t.test(
+  "a record that is changed on its way resets the calls, and the next has a new link",
+  async (t) => {
+    const { call, cable } = await startCarriers(t);
+    const port = await startEcho(t);
+    const { client } = await call(port);
+    cable.tap = (chunk) => chunk.writeUInt8(chunk.readUInt8(12) ^ 1, 12);
+    client.write(word);
+    t.equal(await endingOf(client), "ECONNRESET");
+    t.equal(client.bytesRead, 0);
+    cable.tap = undefined;
+    t.equal(await echoed((await call(port)).client, word), word);
+    t.equal(cable.connections, 2);
+  },
+);
