@@ -10,6 +10,7 @@ import { namesBench } from "./bench/names.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
 import { pageBench } from "./bench/page.ts";
 import { planBench } from "./bench/plan.ts";
+import { hostTicks } from "./bench/processes.ts";
 import { proxyBench } from "./bench/proxy.ts";
 import { raftBench } from "./bench/raft.ts";
 import { asText, type Bench, type BenchOptions } from "./bench/report.ts";
@@ -49,7 +50,13 @@ async function main(): Promise<number> {
   process.once("SIGTERM", interrupt);
   try {
     const { bench, isJson, options } = readArguments(stop.signal);
+    const before = hostTicks();
     const cases = await bench.run(options);
+    const after = hostTicks();
+    const stolen = after.stolen - before.stolen;
+    const percent = Math.round((100 * stolen) / (stolen + after.busy - before.busy));
+    if (percent > 0)
+      options.say(`The hypervisor withheld ${percent} % of the CPU time that was asked for.`);
     if (isJson) console.log(JSON.stringify({ bench: bench.name, cases }, undefined, 1));
     else console.log(asText(bench.name, cases));
     return cases.every(({ holds }) => holds) ? 0 : 1;

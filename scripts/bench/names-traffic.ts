@@ -3,7 +3,7 @@ import { layPaths, type Path, type Paths } from "./names-paths.ts";
 import { type NamesRig, runOn } from "./names-rig.ts";
 import { untilWorks } from "./orchestrate-sides.ts";
 import { cpuSeconds } from "./processes.ts";
-import { type Case, toCase } from "./report.ts";
+import { type Case, toCase, warmUpSeconds } from "./report.ts";
 
 type Sample = {
   /** Connections, exchanges or octets. */
@@ -107,8 +107,8 @@ async function compare(rig: NamesRig, paths: Paths, name: string, load: Load): P
   );
   const used = wanted.flatMap((pairing) => [pairings[pairing].ours, pairings[pairing].peer]);
   const samples = new Map<Path, Sample[]>(used.map((path) => [paths[path], []]));
-  // Until compilers have seen the code.
-  for (const path of [paths.oursFar, paths.haproxy]) await measure(rig, path, load);
+  const warmUp = { ...rig, seconds: warmUpSeconds };
+  for (const path of [paths.oursFar, paths.haproxy]) await measure(warmUp, path, load);
   const turns = [...samples];
   for (let round = 1; round <= rig.rounds; round++) {
     for (const [path, list] of turns.reverse()) list.push(await measure(rig, path, load));

@@ -189,3 +189,10 @@ export function timesWoken(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   return Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1]);
 }
+
+/** Ticks of all cores since the boot: those at work, and those that a hypervisor has withheld. */
+export function hostTicks(): { readonly busy: number; readonly stolen: number } {
+  const ticks = readFileSync("/proc/stat", "utf8").split(/\s+/, 9).map(Number);
+  const [, user = 0, nice = 0, system = 0, , , irq = 0, softIrq = 0, stolen = 0] = ticks;
+  return { busy: user + nice + system + irq + softIrq, stolen };
+}

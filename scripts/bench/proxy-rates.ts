@@ -6,11 +6,9 @@ import { UnableToRun } from "./errors.ts";
 import { cpuSeconds, onCore } from "./processes.ts";
 import type { ProxyLoad } from "./proxy-loads.ts";
 import { type Contender, host, loadCore } from "./proxy-rig.ts";
-import { type BenchOptions, type Case, toCase } from "./report.ts";
+import { type BenchOptions, type Case, toCase, warmUpSeconds } from "./report.ts";
 import { measureLoad } from "./wrk.ts";
 
-/** Until Node's compiler is done: it works on the proxy's one core, and its time would count. */
-const warmUpSeconds = 5;
 const handshakesPerSecond = 2_000;
 const streamsPerConnection = 8;
 

@@ -129,3 +129,6 @@ export function describeLoad(): string {
   const warning = lastMinute > cores / 2 ? ", TOO BUSY for numbers to be trusted" : "";
   return `${cores} cores, load average ${lastMinute.toFixed(2)}${warning}`;
 }
+
+/** Until Node's compiler is done: it works on a proxy's one core, and its time would count. */
+export const warmUpSeconds = 5;
