@@ -3,6 +3,7 @@ import { codeOf } from "../kernel/index.ts";
 import { CliError } from "./cli-error.ts";
 import { fitTables, makeSession, type Shared } from "./process-session.ts";
 import type { Session } from "./session.ts";
+import { projectWords } from "./typed-here.ts";
 
 type Action = (
   session: Session,
@@ -50,8 +51,8 @@ export function withSession(
   action: Action,
   { hasContext } = { hasContext: true },
 ): void {
-  shared(command, async (args, own: Shared) => {
-    const options = joined(givenBefore(command), own);
+  shared(command, async (args) => {
+    const options = optionsOf(command);
     const interrupted = new AbortController();
     const interrupt = () => interrupted.abort(new CliError("interrupted", "Interrupted."));
     process.once("SIGINT", interrupt);
@@ -91,7 +92,7 @@ async function withProjectOfFile(
   session: Session,
 ): Promise<Shared> {
   const isAsked = options.file !== undefined || options.here === true;
-  if (!isAsked || command.options.some(({ long }) => long === "--file")) return options;
+  if (!isAsked || readsFile(command)) return options;
   const namespace = await session.project?.();
   if (namespace !== undefined) {
     await (await import("./project.ts")).checkClusterOfProject(session, options);
@@ -141,6 +142,18 @@ export function addOptions(command: Command, options: readonly Option[]): void {
 /** The options that stand before the command's own name. */
 export function givenBefore({ parent }: Command): Partial<Shared> {
   return parent === null ? {} : { ...givenBefore(parent), ...parent.opts<Partial<Shared>>() };
+}
+
+/** Those before its name and behind it. */
+export function optionsOf(command: Command): Shared {
+  const options = joined(givenBefore(command), command.opts<Shared>());
+  // Elsewhere `-n` only chooses what to look at: this folder's file may be of another project.
+  const isAboutFile = options.file !== undefined || readsFile(command);
+  return isAboutFile ? { ...options, project: projectWords(options.namespace, options) } : options;
+}
+
+function readsFile({ options }: Command): boolean {
+  return options.some(({ long }) => long === "--file");
 }
 
 /** The later value counts; of an option that may be given several times, all do. */

@@ -4,19 +4,17 @@ import { CliError } from "./cli-error.ts";
 import type { ChosenContext } from "./contexts/chosen-context.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
 import type { Session } from "./session.ts";
-import { typedHere } from "./typed-here.ts";
+import { type Asked, typedHere } from "./typed-here.ts";
 import { visible } from "./visible.ts";
 
-export type Shared = ManifestFlags & {
-  readonly host?: string;
-  readonly context?: string;
-  readonly tokenFile?: string;
-  readonly output?: string;
-  readonly json?: boolean;
-  readonly namespace?: string;
-  readonly here?: boolean;
-  readonly allNamespaces?: boolean;
-};
+export type Shared = ManifestFlags &
+  Asked & {
+    readonly output?: string;
+    readonly json?: boolean;
+    readonly namespace?: string;
+    readonly here?: boolean;
+    readonly allNamespaces?: boolean;
+  };
 
 export function makeSession(
   options: Shared,

@@ -5,6 +5,7 @@ import {
   addProjectName,
   clientOptions,
   givenBefore,
+  optionsOf,
   outputOptions,
   shared,
 } from "./client-command.ts";
@@ -105,7 +106,7 @@ export async function runProgram(program: Command, argv: readonly string[]): Pro
   const isLossOfReader = watchReaders(program);
   let asked: Asked = {};
   program.hook("preAction", (_program, command) => {
-    asked = { ...givenBefore(command), ...command.opts<Shared>() };
+    asked = optionsOf(command);
   });
   try {
     await parseAndRun(program, argv);

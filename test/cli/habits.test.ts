@@ -210,6 +210,23 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
   }
 });
 
+t.test(
+  "The commands in a note keep the cluster, the file and the project of the line",
+  async (t) => {
+    for (const [typed, commands] of Object.entries({
+      "compose -f t.yml -p ci up --exit-code-from web": [
+        "-p ci -f t.yml up --build",
+        "-p ci -f t.yml once --build SERVICE",
+      ],
+      "plan --build --host /none -f t.yml": ["--host /none -f t.yml build"],
+      "kubectl --context far delete all --all": ["--context far down -n NAMESPACE"],
+    })) {
+      t.strictSame(String(await outcome(typed)).match(/(?<=`skein )[^`]+/g), commands, typed);
+      for (const command of commands) t.match(await outcome(command), { options: Object }, command);
+    }
+  },
+);
+
 t.test("A Compose file may be named behind the command as well as before it", async (t) => {
   for (const [late, early] of Object.entries({
     "stop -f s.yml web": "-f s.yml stop web",

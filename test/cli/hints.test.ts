@@ -2,6 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { type Command, CommanderError } from "commander";
 import t from "tap";
 import ts from "typescript";
+import { optionsOf } from "../../src/cli/client-command.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import { typedHere } from "../../src/cli/typed-here.ts";
 import { addDaemonCommand } from "../../src/daemon/command.ts";
@@ -128,4 +129,34 @@ t.test("Whoever has named a node gets commands that name it, too", async (t) => 
     "See: skein --host '/a b/s' --token-file t ls",
   );
   t.equal(await problemWith(["--host", "n2", "--token-file", "t", "logs", "a/web"]), undefined);
+});
+
+t.test("Whoever has named a file or its project gets commands that name them, too", async (t) => {
+  const after = (line: string, text: string) => {
+    const program = makeProgram("0");
+    let said = "";
+    for (const command of program.commands) {
+      command.action(() => {
+        said = typedHere(text, optionsOf(command));
+      });
+    }
+    program.parse(line.split(" "), { from: "user" });
+    return said;
+  };
+  t.equal(after("lint -f c.yml", "or see `skein convert`"), "or see `skein -f c.yml convert`");
+  t.equal(
+    after("-f a up -f b -p ci", "Or: skein up --no-build"),
+    "Or: skein -n ci -f a -f b up --no-build",
+  );
+  t.equal(
+    after("up -p ci --host h", "Or: skein build, skein ls"),
+    "Or: skein --host h -n ci build, skein --host h ls",
+  );
+  t.equal(after("-f a ps web", "Deploy it: skein up"), "Deploy it: skein -f a up");
+  t.equal(after("pull -f a", "Then: skein up -f a"), "Then: skein up -f a");
+  t.equal(
+    after("ps -n other", "Or: skein up"),
+    "Or: skein up",
+    "this folder's file is not offered for another project",
+  );
 });

@@ -4,7 +4,7 @@ import { exitCode } from "../exit-code.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
 import { type Session, show } from "../session.ts";
 import { servicesToSubmit } from "../submission.ts";
-import { quoted } from "../typed-here.ts";
+import { projectWords, quoted } from "../typed-here.ts";
 
 /**
  * `skein pull [SERVICE…]`: which tags have moved. A service keeps its digest until it is told
@@ -55,21 +55,9 @@ export async function pull(
   show(session, moved, () => lines.join("") || noNews);
   if (isUnsure && !flags.ignorePullFailures) session.setExitCode(exitCode.failed);
   if (moved.length === 0) return;
-  const sameFiles = [...projectWords(session, flags), ...names].map(quoted);
+  const lenience = flags.allowIgnored ? ["--allow-ignored"] : [];
+  const sameFiles = [...projectWords(session.namespace, flags), ...lenience, ...names].map(quoted);
   const update = ["skein up --pull always", ...sameFiles].join(" ");
   session.note(`Services keep the images that they run. To update them: ${update}\n`);
   session.setExitCode(exitCode.changes);
-}
-
-function projectWords(
-  { namespace }: Session,
-  { file = [], envFile = [], profile = [], allowIgnored }: ManifestFlags,
-): readonly string[] {
-  return [
-    ...(namespace === undefined ? [] : ["-n", namespace]),
-    ...file.flatMap((each) => ["-f", each]),
-    ...envFile.flatMap((each) => ["--env-file", each]),
-    ...profile.flatMap((each) => ["--profile", each]),
-    ...(allowIgnored ? ["--allow-ignored"] : []),
-  ];
 }

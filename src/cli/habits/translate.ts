@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { commandAt, optionOf, pathOf } from "../command-tree.ts";
-import { quoted } from "../typed-here.ts";
+import { notedHere, quoted } from "../typed-here.ts";
 import { type Fit, fitOf, ownHabit } from "./fit.ts";
 import { type OurFlag, ourFlag, readWords } from "./given-flags.ts";
 import type { Habit } from "./habit.ts";
@@ -39,6 +39,7 @@ type Line = {
 const telltale = / -|\.[a-z]/;
 
 const ofNamespace = /^(?:-n|-p|--namespace|--project-name)$/;
+const ofFiles = /^(?:-f|--file|--env-file|--profile)$/;
 const ofCluster = /^(?:-H|--(?:host|token-file|context|kubeconfig))$/;
 
 /** What a command line of another tool is here. Undefined where the table does not know it. */
@@ -103,7 +104,7 @@ function translationOf(
   { habit, command, captured, flags: given }: Fit,
   leading: readonly OurFlag[],
 ): Translation {
-  if (habit.kind === "none") return hint([habit.note]);
+  if (habit.kind === "none") return withChoices(hint([habit.note]), [...leading, ...given]);
   const path = pathOf(command);
   // Compose takes `--dry-run` before the command too, where we take it only behind.
   const isTaken = ({ kind, name }: OurFlag) =>
@@ -119,7 +120,7 @@ function translationOf(
     objection(before) ??
     objection(kept, path) ??
     twoStacks(captured, [...before, ...(portsByP ? [] : kept)]);
-  if (refusal !== undefined) return refusal;
+  if (refusal !== undefined) return withChoices(refusal, [...before, ...kept]);
   const isRepeated = ({ kind, words }: OurFlag) =>
     kind === "near" && kept.some((each) => each.kind === "own" && each.name === words.join(" "));
   const start = [...wordsOf(before), ...path, ...wordsOf(kept.filter((flag) => !isRepeated(flag)))];
@@ -134,6 +135,13 @@ function translationOf(
   const dropped = namesNone ? [] : (captured["ARGS"] ?? []);
   const offer = { command, argv, notes, dropped, line, start: typed(start), whom };
   return { kind: "hint", text: offerText(notes, [line]), offer };
+}
+
+/** The commands in a hint are to reach the cluster and the project that the line has named. */
+function withChoices(said: Translation, flags: readonly OurFlag[]): Translation {
+  if (said.kind !== "hint") return said;
+  const of = (names: RegExp) => wordsOf(flags.filter(({ words }) => names.test(words[0] ?? "")));
+  return hint([notedHere(said.text, of(ofCluster), [...of(ofNamespace), ...of(ofFiles)])]);
 }
 
 export function offerText(notes: readonly string[], lines: readonly string[]): string {

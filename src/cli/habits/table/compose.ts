@@ -13,7 +13,7 @@ export const compose: Tool = {
     near(
       "ps --services",
       "config --services",
-      "That names the services of the file, whether they run or not.",
+      "Services are listed from the file here, whether they run or not.",
     ),
     same("ps [SERVICE...]", "ps --here [SERVICE...]"),
     same("logs --index=N SERVICE", "logs SERVICE.N"),
