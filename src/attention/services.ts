@@ -248,7 +248,14 @@ function failedRun({ key, service }: Case): Finding[] {
   if (!isJobMode(service.spec.mode) || !isAlike(service, run.revision, service.revision)) return [];
   const message = run.message.replace(/^.*? failed (?:once|\d+ times): /, "");
   const template = service.spec.template;
-  const { predicate } = failureOf({ message, template, node: "its machine", isRepeated: false });
+  const { predicate, reason } = failureOf({
+    message,
+    template,
+    node: "its machine",
+    isRepeated: false,
+  });
+  const hasNoOutput =
+    message !== run.message && ["start_failed", "image_unavailable"].includes(reason);
   return [
     {
       ...ofService(key, "job_failed"),
@@ -257,7 +264,10 @@ function failedRun({ key, service }: Case): Finding[] {
       sinceMs: run.endedAtMs,
       cause: `Run ${run.number} of the job has failed: its last attempt ${predicate(1)}.`,
       remedy: "Mend the cause, and run the job again.",
-      actions: [logs(key), typed("Run again", `skein job run ${key}`, key)],
+      actions: [
+        hasNoOutput ? why(key) : logs(key),
+        typed("Run again", `skein job run ${key}`, key),
+      ],
     },
   ];
 }

@@ -10,8 +10,8 @@ export type Stopped = { readonly namespace: string; readonly name?: string };
 export async function warnOfSilentNodes(
   { client, signal, note }: Session,
   stopped: readonly Stopped[],
-): Promise<void> {
-  if (stopped.length === 0) return;
+): Promise<{ readonly haveAllAnswered: boolean }> {
+  if (stopped.length === 0) return { haveAllAnswered: true };
   const [nodes, tasks] = await Promise.all([
     client.call("listNodes", { signal }),
     client.call("listTasks", { query: {}, signal }),
@@ -35,4 +35,6 @@ export async function warnOfSilentNodes(
       `warning: ${who} does not answer. ${tasksThere} may still run and serve; those that are to stop do so when it is back. See: skein node ls\n`,
     );
   }
+  const areReady = nodes.length > 0 && nodes.every(({ status }) => status === "ready");
+  return { haveAllAnswered: areReady && unknown.length === 0 };
 }

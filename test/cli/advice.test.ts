@@ -81,6 +81,18 @@ t.test("who stops or removes something is told of a machine that does not answer
   }
 });
 
+t.test("stop says that it is done only where that is known", async (t) => {
+  const told = async (flags: { detach?: boolean }, answers = {}) => {
+    const session = sessionWith({ listTasks: [], ...answers });
+    await steer(session, "stop", ["web"], flags);
+    return session.told.at(-1);
+  };
+  t.equal(await told({}), "stopped shop/web\n");
+  t.equal(await told({ detach: true }), "stopping shop/web\n");
+  t.equal(await told({}, { listNodes: new Error("gone") }), "stopping shop/web\n");
+  t.match(await told({}, { listNodes: [nodeDetail({ status: "failed" })] }), /^warning/);
+});
+
 t.test("a promotion whose port is taken does not advise removing its source", async (t) => {
   const message = "Service prod/web cannot have a.example/: service shop/web has it. Or: skein rm";
   const promoteService = Object.assign(new Error(message), { code: "port_taken" });

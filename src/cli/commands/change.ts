@@ -105,7 +105,10 @@ export async function steer(
     );
   });
   if (!detach) for (const wait of waits) await wait();
-  if (action === "stop") await warnOfSilentNodes(session, found);
+  if (action !== "stop") return;
+  const { haveAllAnswered } = await warnOfSilentNodes(session, found);
+  if (detach || !haveAllAnswered) return;
+  for (const { namespace, name } of found) session.note(`stopped ${namespace}/${name}\n`);
 }
 
 /**

@@ -177,7 +177,10 @@ async function leaving(
     dropClusterKey(data);
   };
   return [
-    { says: `move the tasks of ${name} elsewhere, and leave cluster ${status.clusterId}`, take },
+    {
+      says: `move the tasks of ${name} elsewhere, and leave cluster ${status.clusterName ?? status.clusterId}`,
+      take,
+    },
   ];
 }
 

@@ -274,6 +274,26 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
+    name: "a job's program is not there",
+    run: async (t, scene) => {
+      const image = join(scene.directory, "no-program");
+      const deploy = { mode: "replicated-job", restart_policy: { max_attempts: 1 } };
+      await scene.up("unstarted", { migrate: { image, deploy } });
+      const item = await scene.tells(t, {
+        object: "service/unstarted/migrate",
+        reason: "job_failed",
+        cause: /its last attempt cannot start/,
+      });
+      t.notOk(
+        item.actions.some(({ kind }) => kind === "logs"),
+        "it has no logs to offer",
+      );
+      writeFileSync(image, "#!/bin/sh\n", { mode: 0o755 });
+      await scene.act(item, /Run again/);
+      await scene.isOver(t, item);
+    },
+  },
+  {
     name: "a job fails, and a service waits for it",
     isQuick: true,
     run: async (t, scene) => {
