@@ -1,7 +1,10 @@
 import t, { type Test } from "tap";
 import { connectTcp } from "../../src/proxy/io/connect-tcp.ts";
 import { connectNode, tlsIdentity } from "../../src/proxy/io/data-path.ts";
+import { lastSilenceMs, linkDoubtMs } from "../../src/proxy/io/limits.ts";
+import type { ServedConnection } from "../../src/proxy/io/tcp-listener.ts";
 import { configurations, echoed, endingOf, startCarriers, startEcho } from "./fixtures/carriers.ts";
+import { startTcpServer } from "./fixtures/rig.ts";
 
 const word = "not for the wire";
 const tlsData = 0x17;
@@ -72,3 +75,36 @@ t.test(
     t.equal(cable.connections, 2);
   },
 );
+
+t.test("a link whose dialler is doubted before it has greeted carries calls", async (t) => {
+  const { b, call, cable } = await startCarriers(t);
+  const serve = b.serve.bind(b);
+  b.serve = (socket, nodes) => {
+    serve(socket, nodes);
+    b.noteNodes({
+      silentNodes: nodes.map((nodeId) => ({ nodeId, isLost: true })),
+      removedNodes: [],
+    });
+  };
+  const { client, failure } = await call(await startEcho(t));
+  if (!t.equal(failure, undefined)) return;
+  await echoed(client, word);
+  b.sweep(performance.now() + linkDoubtMs);
+  t.equal(await echoed(client, word), word, "the doubt is over");
+  t.equal(cable.connections, 1);
+});
+
+t.test("a retiring proxy keeps a link on which only it speaks", async (t) => {
+  const { call, edge } = await startCarriers(t);
+  const served = t.capture(edge, "serve", edge.serve);
+  const dots = 30;
+  const port = await startTcpServer(t, (socket) => {
+    const say = () => (socket.bytesWritten < dots ? socket.write(".") : socket.end());
+    const timer = setInterval(say, (2 * lastSilenceMs) / dots);
+    t.teardown(() => clearInterval(timer));
+  });
+  const { client } = await call(port);
+  (served()[0] as unknown as { returned: ServedConnection }).returned.drainSoon();
+  t.equal(await endingOf(client), "end");
+  t.equal(client.bytesRead, dots);
+});

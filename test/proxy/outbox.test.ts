@@ -63,6 +63,20 @@ t.test("short frames of one turn leave in groups, and those of a quiet link at o
   t.equal(writes.length, 103);
 });
 
+t.test("no frame overtakes the opening of its stream, however many wait", async (t) => {
+  const line = new PassThrough({ highWaterMark: 1 });
+  const outbox = outboxOn(line);
+  for (let stream = 1; stream <= 1_000; stream++) {
+    outbox.add(frameKinds.open, stream, new Uint8Array(1_000));
+    outbox.add(frameKinds.reset, stream, nothing);
+  }
+  const last = new Map<number, number>();
+  const reader = new FrameReader(({ kind, stream }) => last.set(stream, kind).size > 0);
+  line.on("data", (chunk) => reader.read(chunk));
+  await until(() => outbox.isEmpty, "all has left");
+  t.equal([...last.values()].filter((kind) => kind === frameKinds.reset).length, 1_000);
+});
+
 t.test("who asks and never reads is hung up on", async (t) => {
   const line = new PassThrough({ highWaterMark: 1 });
   const outbox = outboxOn(line);

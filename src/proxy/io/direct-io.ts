@@ -24,12 +24,13 @@ type Innards = Socket & {
 
 /** With its header a read fills four records of TLS, and begins no fifth. */
 const shared = Room.of(payloadMaxBytes - headerBytes);
+const sample = new Socket();
 const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
-  Object.getOwnPropertySymbols(new Socket()).find(({ description }) => description === name),
+  Object.getOwnPropertySymbols(sample).find(({ description }) => description === name),
 );
 
 /** Whether the sockets of this Node are made as expected. */
-export const canReadInto = buffer !== undefined && callback !== undefined;
+export const canReadInto = buffer !== undefined && callback !== undefined && "_parent" in sample;
 
 /** Starts reading. The octets are lent: the next read of any socket overwrites them. */
 export function readLent(socket: Socket, onRead: (bytes: Uint8Array) => void): void {
@@ -80,7 +81,8 @@ export class LentWriter {
   write(bytes: Uint8Array, onWritten: () => void): boolean {
     const socket = this.#socket;
     this.#mayBeBehind &&= socket.writableLength > 0;
-    const isClear = !this.#mayBeBehind && socket._handle;
+    // A time-out is put off only by what passes through the stream.
+    const isClear = !this.#mayBeBehind && socket._handle && !socket.timeout;
     const taken = isClear ? writeNow(this.#descriptor, bytes, 0, bytes.length) : 0;
     if (taken === bytes.length) return true;
     this.#mayBeBehind = true;

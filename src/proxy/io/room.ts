@@ -4,7 +4,7 @@ const shortBytes = 2_048;
 export class Room {
   readonly bytes: Buffer;
   /** Of the short lengths, made once each: a view costs as much as reading a head does. */
-  readonly #views = Array.from<Buffer | undefined>({ length: shortBytes });
+  readonly #views = new Array<Buffer | undefined>(shortBytes);
 
   constructor(bytes: Buffer) {
     this.bytes = bytes;

@@ -17,6 +17,9 @@ type LineOptions = {
 /** Larger than a record, so that few have to be put together. */
 const incoming = Room.of(262_144);
 
+/** Loading it takes some 25 ms, which a first call has better use for. */
+const readsBeforeSodium = 100;
+
 /** The octets of a link: within TLS at first, then in records whose keys that session exports. */
 export class Line {
   readonly #secure: TLSSocket;
@@ -69,7 +72,6 @@ export class Line {
     }
     this.#socket = plain.once("end", onOver);
     this.#sealed = { records, writer: new LentWriter(plain) };
-    void loadSodium();
   }
 
   /** True when the kernel has taken them. Else they have to stay as they are until `onSent`. */
@@ -95,6 +97,7 @@ export class Line {
   #onRead(chunk: Uint8Array): void {
     const { reader, onOver } = this.#options;
     this.#reads += 1;
+    if (this.#reads === readsBeforeSodium && this.#sealed !== undefined) void loadSodium();
     const isInOrder = this.#sealed?.records.open(chunk, reader) ?? reader.read(chunk);
     if (!isInOrder) onOver();
   }

@@ -34,6 +34,8 @@ export class Link {
   readonly #events: LinkEvents;
   readonly #streams = new Map<number, Stream>();
   #lastId = 0;
+  /** Who answers asks nothing until a second frame shows that the other side has left TLS too. */
+  #framesToAwait: number;
   #heard: { readonly reads: number; readonly atMs: number } | undefined;
   /** Of the ping that is not answered yet. */
   #pingedAtMs: number | undefined;
@@ -43,8 +45,10 @@ export class Link {
 
   constructor(socket: TLSSocket, events: LinkEvents) {
     this.#events = events;
+    const hasDialled = events.onOpen === undefined;
+    this.#framesToAwait = hasDialled ? 0 : 2;
     this.#line = new Line(socket, {
-      hasDialled: events.onOpen === undefined,
+      hasDialled,
       reader: new FrameReader((frame) => !this.#isClosed && this.#onFrame(frame)),
       onOver: () => this.cut(),
     });
@@ -113,7 +117,7 @@ export class Link {
   ping(): void {
     if (this.#pingedAtMs !== undefined) return;
     this.#pingedAtMs = performance.now();
-    this.send(frameKinds.ping, 0);
+    if (this.#framesToAwait === 0) this.send(frameKinds.ping, 0);
   }
 
   /** It is cut soon, unless it answers. */
@@ -151,6 +155,9 @@ export class Link {
   }
 
   #onFrame(frame: Frame): boolean {
+    if (this.#framesToAwait > 0 && --this.#framesToAwait === 0 && this.#pingedAtMs !== undefined) {
+      this.send(frameKinds.ping, 0);
+    }
     switch (frame.kind) {
       case frameKinds.open:
         return frame.stream > this.#lastId && this.#events.onOpen?.(frame) === true;

@@ -26,7 +26,8 @@ export class Outbox {
   /** What may overtake data: on a slow line a new call would not be answered in time behind them. */
   readonly #urgent: Batch[] = [];
   #leaving: Batch | undefined;
-  #wasUrgent = false;
+  /** What follows it, and takes no more frames. */
+  #round: Batch[] = [];
   #bytes = 0;
   #frames = 0;
   #framesOfTurn = 0;
@@ -89,10 +90,16 @@ export class Outbox {
     }
   }
 
-  /** Data take turns with what is urgent, or a steady run of new calls would keep them waiting. */
+  /**
+   * All that is urgent, for it may open the streams that the data are of. Then some of those, or a
+   * steady run of new calls would keep them waiting.
+   */
   #next(): Batch | undefined {
-    this.#wasUrgent = this.#urgent.length > 0 && (!this.#wasUrgent || this.#queue.length === 0);
-    return (this.#wasUrgent ? this.#urgent : this.#queue).shift();
+    if (this.#round.length === 0) {
+      if (this.#urgent.length === 0) return this.#queue.shift();
+      this.#round = [...this.#urgent.splice(0), ...this.#queue.splice(0, 1)];
+    }
+    return this.#round.shift();
   }
 
   readonly #onSent = (error?: Error | null): void => {
