@@ -109,7 +109,7 @@ iptables -t nat -I POSTROUTING -d ${to} -j ACCEPT`;
   await runOn(rig, machine, "sh", "-ec", script);
 }
 
-/** With our kind of keys and our cipher, and no log. It resumes sessions by default. */
+/** With our kind of keys and the cipher of our TLS, and no log. It resumes sessions by default. */
 async function startHaproxies(
   rig: NamesRig,
   version: keyof typeof pairPorts,
