@@ -28,7 +28,7 @@ const manifest = {
         ...["/lib", "/lib64"].map((path) => `${path}:${path}:ro`),
       ],
       ports: ["8080:80"],
-      deploy: { replicas: numbers.length },
+      deploy: { replicas: numbers.length, placement: { max_replicas_per_node: 1 } },
     },
   },
 };
