@@ -48,7 +48,7 @@ export async function changedAtMs(image: string): Promise<number> {
 }
 
 export const whyNotAttached =
-  "The process runtime cannot join its programs with a client. Add -d, and see what it prints with: skein logs; or run a container engine.";
+  "The process runtime cannot join its programs with a client. Add -d, and read its logs; or run a container engine.";
 
 /** Refuses what would make the program work wrongly; see the runtime for what is not enforced. */
 export function refuseUnsupported({
@@ -69,7 +69,9 @@ export function refuseUnsupported({
       "The process runtime cannot take the network from a program (network_mode: none): leave it out, or run a container engine.",
     );
   }
-  const [option] = Object.keys(engine ?? {});
+  // That it has no terminal and no input is true of every process.
+  const { tty, openStdin, ...others } = engine ?? {};
+  const [option] = Object.keys({ ...others, ...(tty && { tty }), ...(openStdin && { openStdin }) });
   if (option !== undefined) {
     const words = option.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
     throw new RuntimeError(
