@@ -27,7 +27,7 @@ export function makeSession(
     : process.env["SKEIN_NAMESPACE"] || context?.namespace;
   const namespace = options.namespace ?? usual;
   const output = outputOf(options);
-  const shown = (text: string) => visible(output === "json" ? text : typedHere(text, options));
+  const shown = (text: string) => visible(output === "json" ? text : asResult(text, options));
   let client: Session["client"] | undefined;
   let project: Promise<string | undefined> | undefined;
   const session: Session = {
@@ -67,7 +67,12 @@ export function makeSession(
 export async function fitTables(options: Shared): Promise<void> {
   if (!isatty(1) || options.output === "wide") return;
   const { fitTablesTo } = await import("./table.ts");
-  await fitTablesTo(process.stdout, (text) => visible(typedHere(text, options)));
+  await fitTablesTo(process.stdout, (text) => visible(asResult(text, options)));
+}
+
+/** A result is full of people's own texts, and may be about other projects than that of the file. */
+function asResult(text: string, asked: Asked): string {
+  return typedHere(text, { ...asked, project: [] });
 }
 
 /** Empty at the end of the input. The terminal itself edits the line, so Ctrl-C stays a signal. */

@@ -12,9 +12,12 @@ const given = /(?<=[:;,] |\()skein (?=[a-z])/g;
 /** What is meant for another machine than the one that was asked. */
 const elsewhere = /\b(?:on (?:another|a member|a cluster node)|Recover there)\b[^.]*$/;
 
-/** One that reads a Compose file, and names none itself, nor a namespace. */
+/**
+ * One that reads a Compose file, and names none itself, nor a namespace. Behind a place in that
+ * file ours stand between backticks: any other is the file's own text.
+ */
 const ofFile =
-  /(?<=: |`)skein (?=(?:up|once|build|convert)\b(?![^`\n]* (?:-[fn]|--env-file|--profile) ))/g;
+  /(?<=: |`)skein (?<!:\d+:\d+: .*: skein )(?=(?:up|once|build|convert)\b(?![^`\n]* (?:-[fn]|--env-file|--profile) ))/g;
 
 /**
  * A message whose commands work as typed where this one was: whoever has named a node with `--host`
@@ -62,11 +65,21 @@ export function projectWords(
 function withOptions(text: string, commands: RegExp, words: readonly string[]): string {
   if (words.length === 0) return text;
   return text.replace(commands, (start, offset: number) =>
+    isCited(text, offset) ||
     elsewhere.test(text.slice(0, offset)) ||
     /^(?:daemon|ctx)\b/.test(text.slice(offset + start.length))
       ? start
       : `${start}${words.map(quoted).join(" ")} `,
   );
+}
+
+/** What stands between quotation marks is somebody's own text, or what a program has printed. */
+function isCited(text: string, offset: number): boolean {
+  const from = text.lastIndexOf("\n", offset) + 1;
+  const [line = ""] = text.slice(from).split("\n", 1);
+  return line
+    .matchAll(/"(?:[^"\\]|\\.)*"/g)
+    .some(({ 0: cited, index }) => from + index < offset && offset < from + index + cited.length);
 }
 
 /** As a shell takes it for one word. */

@@ -153,6 +153,11 @@ t.test("Whoever has named a file or its project gets commands that name them, to
     "Or: skein --host h -n ci build, skein --host h ls",
   );
   t.equal(after("-f a ps web", "Deploy it: skein up"), "Deploy it: skein -f a up");
+  t.equal(
+    after("up -f a --host h", 'It printed last: "bad: skein up". See: skein ps "x"'),
+    'It printed last: "bad: skein up". See: skein --host h ps "x"',
+  );
+  t.equal(after("up -f a", "a:1:2: first do: skein up"), "a:1:2: first do: skein up");
   t.equal(after("pull -f a", "Then: skein up -f a"), "Then: skein up -f a");
   t.equal(
     after("ps -n other", "Or: skein up"),

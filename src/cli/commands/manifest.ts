@@ -14,6 +14,7 @@ import {
   readManifest,
 } from "../manifest-files.ts";
 import { type Session, warnWithoutQuorum } from "../session.ts";
+import { projectWords, typedHere } from "../typed-here.ts";
 
 type ConfigFlags = ManifestFlags & {
   readonly format?: string;
@@ -56,11 +57,12 @@ export async function lint(
     throw new CliError("usage", linted.problems.map(formatProblem).join("\n"));
   }
   const { warnings } = linted;
+  const project = projectWords(undefined, flags);
   if (session.output === "json") session.print(`${JSON.stringify(warnings, undefined, 2)}\n`);
   else
     session.print(
       noticeLines(warnings)
-        .map((line) => `${line}\n`)
+        .map((line) => `${typedHere(line, { project })}\n`)
         .join(""),
     );
   if (flags.strict && warnings.length > 0) session.setExitCode(1);
