@@ -91,7 +91,10 @@ export async function withNearNames(
   const near = isForServices
     ? [...new Set(found.map((name) => name.replace(/\.\d+$/, "")))]
     : found;
-  const isOfServices = command.registeredArguments[0]?.name().startsWith("SERVICE");
+  // What a file lacks, it lacks under any name.
+  const isOfServices =
+    command.registeredArguments[0]?.name().startsWith("SERVICE") &&
+    !["up", "once", "build"].includes(command.name());
   const whole = blamed.find(({ text }) => near.some((name) => name.startsWith(`${text}/`)));
   const more =
     (whole && forNamespace(command.name(), whole.text)) ??

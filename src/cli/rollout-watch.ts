@@ -11,7 +11,7 @@ import {
   type Told,
 } from "./rollout-failures.ts";
 import type { Session } from "./session.ts";
-import { isWaitedFor, StallWatch, standingOf } from "./stalled.ts";
+import { hasNeverRun, isWaitedFor, StallWatch, standingOf } from "./stalled.ts";
 import { StartWatch } from "./start-watch.ts";
 
 /** After this long without any progress, a service that cannot be placed counts as stuck. */
@@ -98,7 +98,7 @@ export class RolloutWatch {
     const failed = services.find((service) => runOf(service, run)?.state === "failed");
     if (failed !== undefined) {
       this.#failedJobs.add(failed.name);
-      throw failedRun(failed, runOf(failed, run));
+      throw await failedRun(this.#session, failed, runOf(failed, run));
     }
     const unsettled = services.filter((service) => !isSettled(service, run));
     if (unsettled.length > 0) this.#settledAt = undefined;
@@ -231,9 +231,19 @@ function runOf({ name, revision, job }: ServiceView, followed: FollowedRun): Run
     : job.runs.findLast((run) => run.revision === revision);
 }
 
-function failedRun({ namespace, name, spec }: ServiceView, run: RunView | undefined): ServiceError {
+async function failedRun(
+  { client, signal }: Session,
+  { namespace, name, spec }: ServiceView,
+  run: RunView | undefined,
+): Promise<ServiceError> {
+  // The failure stands without the answer.
+  const tasks = await client
+    .call("listTasks", { query: { namespace, service: name }, signal })
+    .catch(() => []);
+  const hasNoLogs = tasks.length > 0 && tasks.every(hasNeverRun);
+  const logs = hasNoLogs ? "" : ` See: skein logs ${namespace}/${name}`;
   const reason = run?.message.replace(/\.$/, "");
-  const what = `Run ${run?.number} of ${name} failed: ${reason}. See: skein logs ${namespace}/${name}`;
+  const what = `Run ${run?.number} of ${name} failed: ${reason}.${logs}`;
   const again = spec.removedAtEnd
     ? ""
     : `\nTo run it again as it is: skein job run ${namespace}/${name}`;

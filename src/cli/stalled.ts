@@ -134,7 +134,7 @@ export function notStayingUp(service: ServiceView, tasks: readonly TaskView[]): 
   return new ServiceError(service.name, "failed", endsWell ? what + remedy : what);
 }
 
-function hasNeverRun({ status, exitCode, restarts }: TaskView): boolean {
+export function hasNeverRun({ status, exitCode, restarts }: TaskView): boolean {
   return status === "failed" && exitCode === null && restarts === 0;
 }
 

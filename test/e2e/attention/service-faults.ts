@@ -288,6 +288,9 @@ export const serviceFaults: readonly Fault[] = [
         item.actions.some(({ kind }) => kind === "logs"),
         "it has no logs to offer",
       );
+      const again = await scene.type("skein job run unstarted/migrate 2>&1", { statuses: [1] });
+      t.match(again, "Run 2 of migrate failed");
+      t.notMatch(again, "skein logs");
       writeFileSync(image, "#!/bin/sh\n", { mode: 0o755 });
       await scene.act(item, /Run again/);
       await scene.isOver(t, item);
