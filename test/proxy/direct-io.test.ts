@@ -30,3 +30,17 @@ t.test("what a socket has read before is neither lost nor overtaken", async (t) 
   await once(socket.end("two"), "close");
   t.equal(read, "onetwo");
 });
+
+t.test(
+  "this Node lets reads bypass the stream, until a time-out has to know of them",
+  async (t) => {
+    const socket = connect(await startEcho(t), "127.0.0.1");
+    await once(socket, "connect");
+    const byStream: boolean[] = [];
+    readLent(socket, () => byStream.push(`${new Error("here").stack}`.includes("onStreamRead")));
+    socket.write("one");
+    await until(() => byStream.length === 1, "the first word is back");
+    await once(socket.setTimeout(60_000).end("two"), "close");
+    t.strictSame(byStream, [false, true]);
+  },
+);

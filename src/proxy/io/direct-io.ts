@@ -12,15 +12,20 @@ import { Room } from "./room.ts";
  * same. `direct-io.test.ts` tells whether the pinned Node is.
  */
 type Innards = Socket & {
-  _handle?: {
-    readonly fd?: number;
-    readStop?(): void;
-    useUserBuffer?(buffer: Uint8Array): void;
-  } | null;
+  _handle?: Handle | null;
   _events?: Partial<Record<"data" | "drain" | "end" | "close", unknown>>;
   _parent?: Socket | null;
   [field: symbol]: unknown;
 };
+
+type Handle = {
+  readonly fd?: number;
+  onread?: (this: Handle) => unknown;
+  readStop?(): void;
+  useUserBuffer?(buffer: Uint8Array): void;
+};
+
+type StreamBinding = { readonly streamBaseState?: Int32Array; readonly kReadBytesOrError?: number };
 
 /** With its header a read fills four records of TLS, and begins no fifth. */
 const shared = Room.of(payloadMaxBytes - headerBytes);
@@ -31,6 +36,12 @@ const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
 
 /** Whether the sockets of this Node are made as expected. */
 export const canReadInto = buffer !== undefined && callback !== undefined && "_parent" in sample;
+
+/** Where Node leaves the length of a read, or its error. */
+const { streamBaseState: outcomes, kReadBytesOrError: lengthAt } =
+  (process as { binding?(name: "stream_wrap"): StreamBinding }).binding?.("stream_wrap") ?? {};
+/** Node's own, the same for all handles. */
+let readAsStream: Handle["onread"];
 
 /** Starts reading. The octets are lent: the next read of any socket overwrites them. */
 export function readLent(socket: Socket, onRead: (bytes: Uint8Array) => void): void {
@@ -52,7 +63,24 @@ export function readInto(
   if (innards[buffer] !== room) innards._handle.useUserBuffer(room);
   innards[buffer] = room;
   innards[callback] = onRead;
+  bypassStream(socket, innards._handle, onRead);
   return true;
+}
+
+/**
+ * Node's reader sees every kind of socket of the process, so V8 looks up each of its fields anew. It
+ * is left with ends, errors, and the sockets whose time-out a read has to put off.
+ */
+function bypassStream(socket: Socket, handle: Handle, onRead: (length: number) => void): void {
+  readAsStream ??= handle.onread;
+  if (outcomes === undefined || lengthAt === undefined || readAsStream === undefined) return;
+  const read = (): void => {
+    const length = outcomes[lengthAt] ?? 0;
+    if (length > 0 && !socket.timeout) onRead(length);
+    else readAsStream?.call(handle);
+  };
+  // By way of a name: V8 makes a function in the old generation if it is assigned to a field at once.
+  handle.onread = read;
 }
 
 /** The same for the connection beneath TLS, which gets no more of it. They still close together. */
