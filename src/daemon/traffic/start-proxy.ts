@@ -28,6 +28,10 @@ export function proxyCommand(mainPath: string, socketPath: string): readonly str
     "--expose-gc",
     // Little survives a request: waiting for other threads to get a core takes longer than the work.
     "--no-parallel-scavenge",
+    // For the same reason V8 would keep the young generation tiny, and pause all the more often.
+    "--min-semi-space-size=4",
+    // Nothing here has an AsyncLocalStorage, whose context each read would save and restore.
+    "--no-async-context-frame",
     mainPath,
     "proxy",
     "--socket",
