@@ -55,8 +55,7 @@ export class HostRouter<T> {
 
   /** `host` is a Host field, with or without a port; `target` a request target. */
   match(host: string, target: string): Match<T> | undefined {
-    const name = hostName(host);
-    const rules = this.#rules.get(name) ?? this.#rules.get(wildcardOf(name));
+    const rules = this.#rules.get(host) ?? this.#rulesOf(hostName(host));
     if (rules === undefined || target === "*") return undefined;
     if (rules[0]?.mindsPath === false) return rules[0];
     const path = pathOf(target);
@@ -67,6 +66,10 @@ export class HostRouter<T> {
       if (isPrefix(rule.path, path)) return rule;
     }
     return undefined;
+  }
+
+  #rulesOf(name: string): readonly Rule<T>[] | undefined {
+    return this.#rules.get(name) ?? this.#rules.get(wildcardOf(name));
   }
 }
 

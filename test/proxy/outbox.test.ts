@@ -9,6 +9,8 @@ import {
 } from "../../src/proxy/call-frames.ts";
 import { Outbox } from "../../src/proxy/io/calls/outbox.ts";
 import { linkBacklogFramesMax } from "../../src/proxy/io/limits.ts";
+import { turn } from "../../src/proxy/io/turn.ts";
+import { WaitingRead } from "../../src/proxy/io/waiting-read.ts";
 import { until } from "./fixtures/rig.ts";
 
 const { data, end, opened, pong } = frameKinds;
@@ -45,14 +47,14 @@ t.test(
   },
 );
 
-t.test("short frames of one turn leave in groups, and those of a quiet link at once", async (t) => {
+t.test("short frames of one turn leave together, and those of a quiet link at once", async (t) => {
   const writes: number[] = [];
   const write = (bytes: Uint8Array) => writes.push(bytes.length / headerBytes) > 0;
   const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
   for (let i = 0; i < 5; i++) outbox.add(data, 1, nothing);
-  t.strictSame(writes, [2, 2]);
+  t.strictSame(writes, []);
   await endOfTurn();
-  t.strictSame(writes, [2, 2, 1]);
+  t.strictSame(writes, [5]);
   let atOnce = 0;
   for (let i = 0; i < 100; i++) {
     outbox.add(data, 1, nothing);
@@ -60,7 +62,18 @@ t.test("short frames of one turn leave in groups, and those of a quiet link at o
     await endOfTurn();
   }
   t.ok(atOnce >= 90, `${atOnce} of 100`);
-  t.equal(writes.length, 103);
+  t.equal(writes.length, 101);
+});
+
+t.test("what a turn has for a link leaves before what came on it is handed on", async (t) => {
+  const order: string[] = [];
+  const write = () => order.push("sent") > 0;
+  const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
+  const read = new WaitingRead(turn.lateReads, { onWaited: (lent) => order.push(`${lent}`) });
+  while (!read.keep(Buffer.from("came")));
+  outbox.add(data, 1, nothing);
+  await endOfTurn();
+  t.strictSame(order, ["sent", "came"]);
 });
 
 t.test("no frame overtakes the opening of its stream, however many wait", async (t) => {

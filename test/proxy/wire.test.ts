@@ -107,6 +107,22 @@ t.test("reads that wait keep their octets and their order", async (t) => {
   for (const { socket, far } of [busy, client]) for (const each of [socket, far]) each.destroy();
 });
 
+t.test("a wire's second read of a turn leaves the waiting read of another whole", async (t) => {
+  const open = await listen(t);
+  const pairs = [await open(), await open(), await open()] as const;
+  const [busy, one, other] = pairs;
+  const reads: string[] = [];
+  for (const { wire } of [one, other]) wire.read({ onData: (lent) => reads.push(`${lent}`) });
+  makeBusy(busy.wire);
+  one.wire.onData(Buffer.from("1"));
+  other.wire.onData(Buffer.from("other"));
+  one.wire.deliver();
+  one.wire.onData(Buffer.from("a longer one"));
+  await nextTurn();
+  t.strictSame(reads, ["1", "other", "a longer one"]);
+  for (const { socket, far } of pairs) for (const each of [socket, far]) each.destroy();
+});
+
 /** A connection to a replica whose reads the test makes, in a turn in which they wait. */
 async function busyUpstream(t: Test) {
   const busy = await (await listen(t))();

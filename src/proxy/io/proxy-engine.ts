@@ -36,6 +36,7 @@ import { Quota } from "./quota.ts";
 import { RemovalTeller } from "./removal-teller.ts";
 import { Gate } from "./rules/gate.ts";
 import { ServiceCalls } from "./service-calls.ts";
+import { turn } from "./turn.ts";
 import type { Team } from "./workers/team.ts";
 
 /** Whether another proxy is going to be started, or serves already. */
@@ -86,7 +87,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#limit = new ConnectionLimit(options.team?.census, options.connectionsMax);
     this.#listeners = new ListenerSet(this.#limit, options.inherited ?? new Map(), options.team);
     this.#context = {
-      nowMs: () => performance.now(),
+      nowMs: turn.nowMs,
       dialer: this.#dialer,
       failures: new FailureLog(options.logger ?? silentLogger),
       usage: this.#usage,

@@ -19,4 +19,14 @@ export class Room {
     this.#views[length] ??= this.bytes.subarray(0, length);
     return this.#views[length];
   }
+
+  /** Moves a part to the start, which for a short one is cheaper than a view of its own. */
+  toFront(start: number, end: number): Buffer {
+    this.bytes.copyWithin(0, start, end);
+    return this.first(end - start);
+  }
+
+  isFront(view: Buffer): boolean {
+    return view.length < shortBytes && this.#views[view.length] === view;
+  }
 }

@@ -1,18 +1,22 @@
 import { singleWriteMaxBytes } from "./limits.ts";
+import { Room } from "./room.ts";
 
 /** So many reads and writes do not wait after some in a row have waited alone. */
 const unhurriedCount = 32;
 const lonelyTurns = 4;
 
 /** Octets of several waiters, one after the other. Each may deal with its own ahead of time. */
-class Batch<Waiter> {
-  readonly bytes: Buffer = Buffer.allocUnsafeSlow(8 * singleWriteMaxBytes);
+class Batch<Waiter> extends Room {
   /** Where the next one's octets go. */
   end = 0;
-  readonly #waiters: Waiter[] = [];
-  readonly #act: (waiter: Waiter) => void;
+  /** Never shortened: it would have to grow again in each turn. */
+  readonly #waiters: (Waiter | undefined)[] = [];
+  readonly #places: number[] = [];
+  #count = 0;
+  readonly #act: (waiter: Waiter, place: number) => void;
 
-  constructor(act: (waiter: Waiter) => void) {
+  constructor(act: (waiter: Waiter, place: number) => void) {
+    super(Buffer.allocUnsafeSlow(8 * singleWriteMaxBytes));
     this.#act = act;
   }
 
@@ -21,15 +25,24 @@ class Batch<Waiter> {
   }
 
   add(waiter: Waiter, length: number): void {
-    this.#waiters.push(waiter);
+    this.#places[this.#count] = this.end;
+    this.#waiters[this.#count++] = waiter;
     this.end += length;
   }
 
   settle(): void {
-    for (const waiter of this.#waiters) this.#act(waiter);
-    this.#waiters.length = 0;
+    for (let at = 0; at < this.#count; at++) {
+      const waiter = this.#waiters[at];
+      this.#waiters[at] = undefined;
+      if (waiter !== undefined) this.#act(waiter, this.#places[at] ?? 0);
+    }
+    this.#count = 0;
     this.end = 0;
   }
+}
+
+function deliver(read: { deliverInTurn(place: number): void }, place: number): void {
+  read.deliverInTurn(place);
 }
 
 /**
@@ -39,11 +52,20 @@ class Batch<Waiter> {
  * quiet proxy lets few wait.
  */
 class Turn {
-  readonly reads = new Batch<{ deliver(): void }>((waiter) => waiter.deliver());
+  readonly reads = new Batch(deliver);
   readonly writes = new Batch<{ flush(): void }>((waiter) => waiter.flush());
+  /**
+   * Of links, which come after the writes: the other machine then has work while this one hands on
+   * what it got. The other way round, all calls bunch up and the two work by turns.
+   */
+  readonly lateReads = new Batch(deliver);
   #waiting = 0;
   #lonely = 0;
   #goAhead = 0;
+  #endMs = -1;
+
+  /** The reads that have waited share one look at the clock. */
+  readonly nowMs = (): number => (this.#endMs < 0 ? performance.now() : this.#endMs);
 
   /** Whether something more is to wait. Then the end of the turn is sure to follow. */
   admits(): boolean {
@@ -59,9 +81,12 @@ class Turn {
   readonly #end = (): void => {
     this.#lonely = this.#waiting === 1 ? this.#lonely + 1 : 0;
     if (this.#lonely >= lonelyTurns) this.#goAhead = unhurriedCount;
+    if (this.reads.end > 0) this.#endMs = performance.now();
     this.reads.settle();
+    this.#endMs = -1;
     this.#waiting = 0;
     this.writes.settle();
+    this.lateReads.settle();
   };
 }
 

@@ -5,7 +5,7 @@ import { AnswerBody } from "./answer-body.ts";
 import { endOfHead } from "./answers.ts";
 import type { EndpointUse, Exchange } from "./exchange.ts";
 import { interimAnswersMax } from "./limits.ts";
-import { Wire } from "./wire.ts";
+import { restOf, Wire } from "./wire.ts";
 
 /** What a connection belongs to: its endpoint. */
 export interface ConnectionOwner {
@@ -175,7 +175,7 @@ export class UpstreamConnection {
     this.#pass(
       exchange,
       exchange.answerHead(status, text) + endOfHead(exchange),
-      bytes.subarray(head.end),
+      restOf(bytes, head.end),
     );
   }
 

@@ -3,6 +3,7 @@ import { descriptorOf, readInto, reset, writeAllNow, writeNow } from "./direct-i
 import { readMaxBytes, singleWriteMaxBytes } from "./limits.ts";
 import { Room } from "./room.ts";
 import { turn } from "./turn.ts";
+import { WaitingRead } from "./waiting-read.ts";
 
 const incoming = Room.of(readMaxBytes);
 
@@ -15,11 +16,15 @@ export type Reader = {
   readonly isUnused?: boolean;
 };
 
-const waitingReadMaxBytes = 2_048;
-
 /** False where the socket has to be read as a stream. */
 export function lendReads(socket: Socket, reader: Reader): boolean {
   return readInto(socket, incoming.bytes, (length) => reader.onData(incoming.first(length)));
+}
+
+/** What a read has from `start` on. The read itself may not be looked at again. */
+export function restOf(lent: Buffer, start: number): Buffer {
+  if (turn.reads.isFront(lent)) return turn.reads.toFront(start, lent.length);
+  return incoming.isFront(lent) ? incoming.toFront(start, lent.length) : lent.subarray(start);
 }
 
 /**
@@ -32,7 +37,7 @@ export class Wire {
   readonly #descriptor: number;
   #isPaused = true;
   #reader: Reader | undefined;
-  #waitingRead: Buffer | undefined;
+  readonly #waitingRead = new WaitingRead(turn.reads, this);
   /** Its write that waits. */
   #waitingAt = 0;
   #waitingBytes = 0;
@@ -52,23 +57,18 @@ export class Wire {
 
   /** A short read may wait for the end of the turn, unless another one follows it. */
   onData(lent: Buffer): void {
-    const { reads } = turn;
-    const fits = lent.length <= waitingReadMaxBytes && reads.hasRoom(lent.length);
-    if (fits && this.#waitingRead === undefined && !this.#reader?.isUnused && turn.admits()) {
-      reads.bytes.set(lent, reads.end);
-      this.#waitingRead = reads.bytes.subarray(reads.end, reads.end + lent.length);
-      reads.add(this, lent.length);
-      return;
-    }
+    if (!this.#reader?.isUnused && this.#waitingRead.keep(lent)) return;
     this.deliver();
     if (!this.#socket.destroyed) this.#reader?.onData(lent);
   }
 
   /** Hands on the read that waits: to be called before the socket's end is acted on. */
   deliver(): void {
-    const read = this.#waitingRead;
-    this.#waitingRead = undefined;
-    if (read !== undefined) this.#reader?.onData(read);
+    this.#waitingRead.deliver();
+  }
+
+  onWaited(lent: Buffer): void {
+    this.#reader?.onData(lent);
   }
 
   pause(): void {

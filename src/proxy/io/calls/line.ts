@@ -4,6 +4,8 @@ import type { FrameReader } from "../../call-frames.ts";
 import { sealedCallsProtocol } from "../data-path.ts";
 import { LentWriter, readBeneath, readLent } from "../direct-io.ts";
 import { Room } from "../room.ts";
+import { turn } from "../turn.ts";
+import { WaitingRead } from "../waiting-read.ts";
 import { keyBytes, loadSodium } from "./cipher.ts";
 import { Records } from "./records.ts";
 
@@ -24,6 +26,7 @@ const readsBeforeSodium = 100;
 export class Line {
   readonly #secure: TLSSocket;
   readonly #options: LineOptions;
+  readonly #waitingRead = new WaitingRead(turn.lateReads, { onWaited: (lent) => this.#open(lent) });
   #socket: Socket;
   #sealed: { readonly records: Records; readonly writer: LentWriter } | undefined;
   #reads = 0;
@@ -35,7 +38,7 @@ export class Line {
     this.#socket = secure;
     this.#options = options;
     readLent(secure, (chunk) => this.#onRead(chunk));
-    for (const event of ["end", "close"]) secure.once(event, options.onOver);
+    for (const event of ["end", "close"]) secure.once(event, this.#onEnd);
   }
 
   /** Goes up whenever something arrives. */
@@ -70,7 +73,7 @@ export class Line {
       onOver();
       return;
     }
-    this.#socket = plain.once("end", onOver);
+    this.#socket = plain.once("end", this.#onEnd);
     this.#sealed = { records, writer: new LentWriter(plain) };
   }
 
@@ -94,10 +97,24 @@ export class Line {
     this.#secure.destroy();
   }
 
+  readonly #onEnd = (): void => {
+    this.#waitingRead.deliver();
+    this.#options.onOver();
+  };
+
   #onRead(chunk: Uint8Array): void {
-    const { reader, onOver } = this.#options;
     this.#reads += 1;
-    if (this.#reads === readsBeforeSodium && this.#sealed !== undefined) void loadSodium();
+    // Within TLS none waits: after the greeting, the very next read is of records.
+    if (this.#sealed !== undefined) {
+      if (this.#reads === readsBeforeSodium) void loadSodium();
+      if (this.#waitingRead.keep(chunk)) return;
+      this.#waitingRead.deliver();
+    }
+    this.#open(chunk);
+  }
+
+  #open(chunk: Uint8Array): void {
+    const { reader, onOver } = this.#options;
     const isInOrder = this.#sealed?.records.open(chunk, reader) ?? reader.read(chunk);
     if (!isInOrder) onOver();
   }

@@ -30,7 +30,7 @@ export class Outbox {
   #round: Batch[] = [];
   #bytes = 0;
   #frames = 0;
-  #framesOfTurn = 0;
+  #awaitsFlush = false;
 
   constructor(line: Outlet) {
     this.#line = line;
@@ -65,19 +65,16 @@ export class Outbox {
 
   /** At the end of a turn of the loop in which a frame has waited. */
   flush(): void {
-    this.#framesOfTurn = 0;
+    this.#awaitsFlush = false;
     if (this.#leaving === undefined) this.#sendAll();
   }
 
-  /**
-   * Short frames leave in pairs, and late in a long turn in larger groups. One write for a whole turn
-   * would be cheaper still, but then the two machines work by turns, each waiting for the other.
-   */
+  /** The short frames of one turn leave together. */
   #awaitsCompany(): boolean {
     if (this.#bytes > singleWriteMaxBytes || !turn.admits()) return false;
-    if (this.#framesOfTurn === 0) turn.writes.add(this, 0);
-    this.#framesOfTurn += 1;
-    return this.#frames < Math.max(2, this.#framesOfTurn / 4);
+    if (!this.#awaitsFlush) turn.writes.add(this, 0);
+    this.#awaitsFlush = true;
+    return true;
   }
 
   #sendAll(): void {
@@ -96,7 +93,9 @@ export class Outbox {
    */
   #next(): Batch | undefined {
     if (this.#round.length === 0) {
-      if (this.#urgent.length === 0) return this.#queue.shift();
+      // `shift` is a call into V8's runtime, and most often there is just one.
+      if (this.#urgent.length === 0)
+        return this.#queue.length > 1 ? this.#queue.shift() : this.#queue.pop();
       this.#round = [...this.#urgent.splice(0), ...this.#queue.splice(0, 1)];
     }
     return this.#round.shift();
