@@ -7,7 +7,7 @@ import { residentMib } from "./processes.ts";
 import { small } from "./proxy-loads.ts";
 import { alternate, countAnswers, runLoad } from "./proxy-rates.ts";
 import { type Contender, host } from "./proxy-rig.ts";
-import { type BenchOptions, type Case, toCase } from "./report.ts";
+import { type BenchOptions, type Case, median, toCase } from "./report.ts";
 
 const request = `GET /${small.bodyBytes} HTTP/1.1\r\nHost: ${host}\r\n\r\n`;
 const shareOfRate = 0.7;
@@ -38,9 +38,11 @@ export async function compareLatency(
   peer: Contender,
   options: PaceOptions,
 ): Promise<readonly Case[]> {
-  const rate = Math.round(
-    (shareOfRate * (await countAnswers(peer, small, options))) / options.seconds,
+  // By a single look, a lucky moment of the host would overload both in all rounds.
+  const [rates = []] = await alternate([peer], options, (contender, seconds) =>
+    countAnswers(contender, small, { ...options, seconds }),
   );
+  const rate = Math.round((shareOfRate * median(rates)) / options.seconds);
   const [own = [], other = []] = await alternate([ours, peer], options, (contender, seconds) =>
     atRate(contender, rate, { ...options, seconds }),
   );

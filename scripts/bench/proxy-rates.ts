@@ -38,7 +38,7 @@ export async function compareRates(
   );
 }
 
-/** All of them once in each round, after a warm-up. */
+/** All of them once in each round, forwards and backwards by turns, after a warm-up. */
 export async function alternate<Sample>(
   contenders: readonly Contender[],
   { rounds, seconds }: BenchOptions,
@@ -46,8 +46,9 @@ export async function alternate<Sample>(
 ): Promise<readonly (readonly Sample[])[]> {
   for (const contender of contenders) await measure(contender, warmUpSeconds);
   const samples = new Map(contenders.map((contender) => [contender, [] as Sample[]]));
+  const turns = [...samples];
   for (let round = 0; round < rounds; round += 1) {
-    for (const [contender, list] of samples) list.push(await measure(contender, seconds));
+    for (const [contender, list] of turns.reverse()) list.push(await measure(contender, seconds));
   }
   return [...samples.values()];
 }
