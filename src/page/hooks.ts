@@ -49,10 +49,13 @@ export function usePaced<Row>(read: (live: Live) => readonly Row[]): readonly Ro
   const drawn = useRef<readonly Row[]>([]);
   drawn.current = read(live);
   useWhileSeen(async ({ clock, signal }) => {
-    for (;;) {
+    for (let freeAtMs = 0; ; freeAtMs = clock.monotonic() + 1_000) {
       await whenCell(live.changes, () => !areSame(drawn.current, read(live)), { signal });
+      const earlyMs = freeAtMs - clock.monotonic();
+      if (earlyMs > 0) await clock.sleep(earlyMs, { signal });
       redraw();
-      await clock.sleep(1_000, { signal });
+      // Preact draws after this step; until then the rows still differ.
+      drawn.current = read(live);
     }
   }, []);
   return drawn.current;
