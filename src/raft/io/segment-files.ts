@@ -12,7 +12,9 @@ const uselessPattern = /\.(?:tmp|spare)$/;
 /** Segments at hand; more than one only after a large compaction. */
 const maxSpares = 2;
 /** Filled in steps, so that a commit never waits behind the whole of a segment. */
-const fillStep = Buffer.alloc(2 ** 22);
+const fillBytes = 2 ** 22;
+/** A buffer that could be resized has pages of its own, which take no memory while they are only read. */
+const fillStep = new Uint8Array(new ArrayBuffer(fillBytes, { maxByteLength: fillBytes }));
 
 /** One file of the log, open. Its length never changes. */
 export type Segment = {
@@ -186,8 +188,8 @@ export class SegmentFiles {
     try {
       const descriptor = this.#disk.open(temporary, mode);
       try {
-        for (let offset = 0; offset < bytes; offset += fillStep.byteLength) {
-          const data = fillStep.subarray(0, Math.min(fillStep.byteLength, bytes - offset));
+        for (let offset = 0; offset < bytes; offset += fillBytes) {
+          const data = fillStep.subarray(0, Math.min(fillBytes, bytes - offset));
           await writeFully(this.#disk, descriptor, { data, offset });
         }
       } finally {
