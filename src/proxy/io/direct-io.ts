@@ -38,10 +38,18 @@ const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
 export const canReadInto = buffer !== undefined && callback !== undefined && "_parent" in sample;
 
 /** Where Node leaves the length of a read, or its error. */
-const { streamBaseState: outcomes, kReadBytesOrError: lengthAt } =
-  (process as { binding?(name: "stream_wrap"): StreamBinding }).binding?.("stream_wrap") ?? {};
+const { streamBaseState: outcomes, kReadBytesOrError: lengthAt } = streamBinding();
 /** Node's own, the same for all handles. */
 let readAsStream: Handle["onread"];
+
+function streamBinding(): StreamBinding {
+  try {
+    return (process as unknown as { binding(name: string): StreamBinding }).binding("stream_wrap");
+  } catch {
+    // It is deprecated, and a later Node may refuse it.
+    return {};
+  }
+}
 
 /** Starts reading. The octets are lent: the next read of any socket overwrites them. */
 export function readLent(socket: Socket, onRead: (bytes: Uint8Array) => void): void {

@@ -67,7 +67,8 @@ export class RuledRequest {
     const secure = this.#secureLocation();
     if (secure !== undefined) return this.#redirect(secure, true);
     if (options.isInMaintenance) return maintenance(options);
-    const waitMs = limiter?.take(address, this.#context.nowMs(), this.#context.gate.buckets) ?? 0;
+    // Not by the turn's clock: another worker may have used this bucket since that was read.
+    const waitMs = limiter?.take(address, performance.now(), this.#context.gate.buckets) ?? 0;
     if (waitMs > 0) return tooMany(waitMs);
     if (options.users === undefined) return this.#judgeAfter("right");
     const verdict = this.#context.gate.passwords.check(this.#lines, options.users, address);
