@@ -5,6 +5,7 @@ import { watchRefusals } from "../../src/daemon/history/refusal-events.ts";
 import { missingRule } from "../../src/daemon/names/missing-rule.ts";
 import { namelessNotices, unenforcedNotices } from "../../src/daemon/names/nameless.ts";
 import { type MachineNames, namesWarnings } from "../../src/daemon/names/own-names.ts";
+import { lacksWayOut } from "../../src/daemon/names/way-out.ts";
 import type { EventDraft } from "../../src/events/index.ts";
 import { silentLogger as logger } from "../../src/kernel/index.ts";
 import type { Refusal } from "../../src/names/index.ts";
@@ -85,6 +86,15 @@ t.test("to the doctor a lesser way is a hint, and a firewall in the way a proble
   t.equal(found({ names: namesOn }), "");
   t.equal(found({ names: namesOff }), "warning On n1: apt-get install iproute2");
   t.equal(found({ names: namesOn, blocked: { rule: "ufw allow" } }), "problem On n1: ufw allow");
+});
+
+t.test("the way out is missed only where the rules can be read, and none gives it", async (t) => {
+  const lacks = (outputs: Record<string, string>) =>
+    lacksWayOut(async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")));
+  t.ok(await lacks({ iptables: "-P POSTROUTING ACCEPT", nft: "snat to ip saddr map @fixed" }));
+  t.notOk(await lacks({ iptables: "-A POSTROUTING ! -o docker0 -j MASQUERADE" }));
+  t.notOk(await lacks({ iptables: "", nft: "oifname eth0 snat ip to 192.0.2.1" }));
+  t.notOk(await lacks({ nft: "" }));
 });
 
 t.test("the missing rule is one of the firewall that the machine has", async (t) => {

@@ -8,10 +8,21 @@ export function namesOfNode({ names, untried }: Sight): DoctorNode["names"] {
 }
 
 /** A lesser way is no failure: a laptop without root runs all but calls between services. */
-export function namesFindings(node: string, { names, blocked }: Sight): readonly Finding[] {
+export function namesFindings(
+  node: string,
+  { names, blocked, lacksWayOut }: Sight,
+): readonly Finding[] {
   const problems = names.problems.map((text) => ({ message: `${node}: ${text}`, remedy: "" }));
   if (blocked !== undefined) problems.push(blockedWords(node, blocked));
   const findings = problems.map((words): Finding => ({ severity: "problem", ...words }));
+  // Only a warning: a network may have routes to the containers themselves.
+  if (lacksWayOut) {
+    findings.push({
+      severity: "warning",
+      message: `${node} has no rule that lets its containers reach hosts outside the cluster, as after a flush of its firewall.`,
+      remedy: `Docker makes it at its start. On ${node}: sudo systemctl restart docker`,
+    });
+  }
   if (names.way === "nftables") return findings;
   const { message, remedy } = wayWords(node, names);
   const lost = hasFirewall(names)

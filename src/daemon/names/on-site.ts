@@ -14,6 +14,7 @@ import { runTool } from "../../names/io/run-tool.ts";
 import { missingRule } from "./missing-rule.ts";
 import { type MachineNames, machineNamesSchema } from "./own-names.ts";
 import { type Probe, probedSchema, probeFrom } from "./probe.ts";
+import { lacksWayOut } from "./way-out.ts";
 
 const text = z.string().max(2_000);
 
@@ -25,6 +26,7 @@ export const sightSchema = z.object({
   untried: text.optional(),
   /** The resolver does not answer there. With a `rule`, a firewall is why, and that mends it. */
   blocked: z.object({ rule: text.optional() }).optional(),
+  lacksWayOut: z.boolean().optional(),
 });
 
 /** What a machine has seen from the place of one of its tasks. */
@@ -55,7 +57,13 @@ export class OnSite {
       .statuses()
       .filter(({ phase, network }) => phase === "running" && network?.address !== undefined)
       .sort((a, b) => a.sinceMs - b.sinceMs);
-    return await this.#from(oldest?.network, (place) => this.#knock(place, signal));
+    return await this.#from(oldest?.network, async (place) => {
+      const [knocked, lacks] = await Promise.all([
+        this.#knock(place, signal),
+        lacksWayOut(runTool),
+      ]);
+      return { ...knocked, ...(lacks && { lacksWayOut: true }) };
+    });
   }
 
   async call(

@@ -175,6 +175,13 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
         const web = await cluster.inside("shop/web", 3);
         await cluster.untilAnswers(web, db);
         within(t, (await cluster.untilAnswers(web, "db:5432")) - since, 5_000, "back after");
+        const { stdout } = await machines.skein(3, "doctor");
+        t.equal(
+          /m3 has no rule that lets/.test(stdout),
+          what === "nft flush ruleset",
+          "the doctor knows of the way out",
+          { stdout },
+        );
       },
     );
   }
