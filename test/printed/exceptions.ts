@@ -65,7 +65,6 @@ export const exceptions: readonly Exception[] = [
     "systemctl restart skein",
     "systemctl start skein",
     "systemctl start docker",
-    "systemctl restart docker",
     "systemctl enable --now docker",
   ]),
   runBy(/^npm pack$/, "test/e2e/install.test.ts", /^npm pack /),

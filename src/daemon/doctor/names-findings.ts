@@ -20,7 +20,7 @@ export function namesFindings(
     findings.push({
       severity: "warning",
       message: `${node} has no rule that lets its containers reach hosts outside the cluster, as after a flush of its firewall.`,
-      remedy: `Docker makes it at its start. On ${node}: sudo systemctl restart docker`,
+      remedy: `Restart Docker on ${node}: it makes that rule at its start.`,
     });
   }
   if (names.way === "nftables") return findings;
