@@ -2,6 +2,7 @@ import t from "tap";
 import {
   decodeReport,
   emptyClusterState,
+  type MachineUsage,
   type PortProblem,
   type TaskStatus,
 } from "../../src/cluster/index.ts";
@@ -24,7 +25,7 @@ const status: TaskStatus = {
 };
 
 /** A daemon that has not seen its containers yet, and what it has published. */
-function startDaemon() {
+function startDaemon(usage = new Cell<MachineUsage | undefined>(undefined)) {
   const clock = new VirtualClock();
   const state = new Cell({ ...emptyClusterState, index: 7 });
   const statuses = new Cell<readonly TaskStatus[]>([]);
@@ -50,7 +51,7 @@ function startDaemon() {
     routesIndex: new Cell(0),
     awaited: new Cell([]),
     log: new Cell({ appliedIndex: 7 }),
-    usage: new Cell(undefined),
+    usage,
     images: new Cell([]),
     isDialOutOnly: new Cell(false),
     portProblems,
@@ -158,3 +159,39 @@ t.test("a replica for which requests are held is told of without a pause", async
     t.equal(published.length, 1, "and once only");
   }
 });
+
+for (const [tasks, reports] of [
+  [10, 24],
+  [120, 4],
+  [1_000, 2],
+] as const) {
+  t.test(
+    `beside ${tasks} tasks, changing use alone is told ${reports} times in 2 minutes`,
+    async (t) => {
+      const usage = new Cell<MachineUsage | undefined>(undefined);
+      const { clock, statuses, hasLooked, alarms, published, last, loop } = startDaemon(usage);
+      using _ = loop;
+      const use = async (cpuMillis: number) => {
+        usage.set({ cpuMillis, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 2 });
+        await clock.advance(5_000);
+      };
+      statuses.set(
+        Array.from({ length: tasks }, (_, i) => ({ ...status, taskId: taskId(`t${i}`) })),
+      );
+      hasLooked.set(true);
+      await clock.advance(100);
+      await use(99);
+      t.equal(last()?.usage?.cpuMillis, 99, "the first figure does not wait");
+      published.length = 0;
+      for (let round = 0; round < 24; round += 1) await use(round);
+      t.equal(published.length, reports);
+      alarms.warnings.push("The disk is full.");
+      await use(77);
+      t.match(
+        last(),
+        { warnings: alarms.warnings, usage: { cpuMillis: 77 } },
+        "nor does other news",
+      );
+    },
+  );
+}

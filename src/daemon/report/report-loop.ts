@@ -2,7 +2,6 @@ import {
   type ClusterState,
   encodeReport,
   type ImageAhead,
-  isServing,
   maxImagesAhead,
   maxPendingReasons,
   maxPendingServices,
@@ -13,12 +12,11 @@ import {
   onsetsOf,
   type PendingService,
   type PortProblem,
-  sameValue,
   type TaskStatus,
 } from "../../cluster/index.ts";
 import type { Clock, NodeId, ReadableCell, ServiceKey, TaskId } from "../../kernel/index.ts";
 import { onChange } from "../coalesce.ts";
-import { isAwaitedHere } from "../traffic/awaited-tasks.ts";
+import { hasProgressed, hasWoken, isDue, isUrgent } from "./urgency.ts";
 
 /** Changes within this time travel as one report. */
 const coalesceMs = 20;
@@ -59,7 +57,7 @@ type ReportOptions = {
     readonly appliedIndex: number;
     readonly feeder?: NodeId | undefined;
   }>;
-  /** Travels with the next report that is due anyway. */
+  /** Only shown: nobody decides by it. */
   readonly usage: ReadableCell<NodeReport["usage"]>;
   readonly isDialOutOnly: ReadableCell<boolean>;
   /** Whether the container engine has not answered for long. */
@@ -112,6 +110,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
   let last: NodeReport | undefined;
   /** Whether it was sent or not. */
   let seen: NodeReport | undefined;
+  let sentAtMs = 0;
   let isProgressDue = false;
   const stopping = new AbortController();
 
@@ -154,28 +153,14 @@ export function startReportLoop(options: ReportOptions): Disposable {
 
   function send(report: NodeReport): void {
     last = report;
+    sentAtMs = clock.monotonic();
     publish(encodeReport(report));
   }
 
   function look(): void {
     if (!hasLooked.get() && !isEngineSilent.get()) return;
     const report = current();
-    if (
-      last === undefined ||
-      isDecisive(report.tasks, last.tasks) ||
-      !sameValue(report.pending, last.pending) ||
-      !sameValue(report.awaited, last.awaited) ||
-      !sameValue(report.images, last.images) ||
-      !sameValue(report.volumes, last.volumes) ||
-      report.isDialOutOnly !== last.isDialOutOnly ||
-      report.isUpgrading !== last.isUpgrading ||
-      report.proxyPid !== last.proxyPid ||
-      report.isEngineSilent !== last.isEngineSilent ||
-      !sameValue(report.portProblems, last.portProblems) ||
-      !sameValue(report.portAddresses, last.portAddresses) ||
-      isAwaited(state.get(), last) ||
-      isAwaitedHere(state.get(), last.routesIndex)
-    ) {
+    if (last === undefined || isUrgent(state.get(), report, last)) {
       send(report);
     } else if (hasProgressed(report, last) && !isProgressDue) {
       isProgressDue = true;
@@ -214,7 +199,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
   const sendNowAndThen = () => {
     if (hasLooked.get()) {
       const report = current();
-      if (!sameValue(report, last)) send(report);
+      if (last === undefined || isDue(report, last, clock.monotonic() - sentAtMs)) send(report);
     }
     // Rejects only by the end of the loop.
     clock
@@ -253,51 +238,4 @@ function shortened(pending: ReadonlyMap<ServiceKey, readonly string[]>): readonl
     service,
     reasons: reasons.slice(0, maxPendingReasons).map(shortText),
   }));
-}
-
-/**
- * Whether tasks are placed, or requests sent, by what has changed. How far a start has come is not
- * decisive; that a task is gone is, however far it had come.
- */
-function isDecisive(tasks: readonly TaskStatus[], last: readonly TaskStatus[]): boolean {
-  const ids = new Set(tasks.map(({ taskId }) => taskId));
-  return last.some(({ taskId }) => !ids.has(taskId)) || !sameValue(begun(tasks), begun(last));
-}
-
-/** The first container of a pod asks for names, and gets no answer until its address is known. */
-function begun(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
-  return tasks.filter(
-    ({ phase, network }) =>
-      network !== undefined || (phase !== "preparing" && phase !== "starting"),
-  );
-}
-
-/** Whether the one replica of a service that slept has begun to serve: requests are held for it. */
-function hasWoken(
-  state: ClusterState,
-  tasks: readonly TaskStatus[],
-  last: readonly TaskStatus[],
-): boolean {
-  return tasks.filter(isServing).some(({ taskId }) => {
-    const task = state.tasks.get(taskId);
-    const service = task && state.services.get(task.service);
-    if (service?.spec.autoscale?.min !== 0 || service.scaling?.replicas !== 1) return false;
-    return !last.some((each) => each.taskId === taskId && isServing(each));
-  });
-}
-
-function hasProgressed(report: NodeReport, last: NodeReport): boolean {
-  return (
-    report.eventsHead !== last.eventsHead ||
-    !sameValue(report.tasks, last.tasks) ||
-    !sameValue(report.onsets, last.onsets)
-  );
-}
-
-/** Whether a task is waiting to be stopped until this node's proxy has confirmed its absence. */
-function isAwaited(state: ClusterState, last: NodeReport): boolean {
-  for (const { stoppedAtIndex } of state.tasks.values()) {
-    if (stoppedAtIndex !== undefined && stoppedAtIndex > last.routesIndex) return true;
-  }
-  return false;
 }
