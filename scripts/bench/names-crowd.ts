@@ -19,7 +19,7 @@ const noisePercent = 0.2;
 const roundFactor = 10;
 
 /** In which Node still compiles what runs often, and young tasks are looked at more often. */
-const settleMs = 60_000;
+const settleMs = 180_000;
 
 /**
  * Three machines that run 300 services and have nothing to do. Two run 90 containers each: one with

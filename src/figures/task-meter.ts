@@ -24,8 +24,16 @@ export type TaskTotals = Totals & {
   readonly sinceMs: number;
 };
 
-type Life = { readonly consumer: Consumer; last?: Totals };
+type Life = {
+  readonly consumer: Consumer;
+  last?: Totals;
+  /** How often its network need not be read, as long as it does not run. */
+  rests?: number;
+};
 type Counted = { readonly totals: TaskTotals; readonly lives: ReadonlyMap<string, Life> };
+
+/** The kernel may also pass packets for a container that never runs, as for a router. */
+const maxRests = 5;
 
 const counterNames = ["cpuMs", "throttledMs", "receivedBytes", "sentBytes"] as const;
 
@@ -77,7 +85,9 @@ export class TaskMeter {
       const key = `${id} ${pid}`;
       const life = before?.lives.get(key) ?? { consumer: this.#consumerOf(id, pid) };
       lives.set(key, life);
-      const now = this.#totalsOf(life, network?.address === undefined ? undefined : pid);
+      const networkOf = network?.address === undefined ? undefined : pid;
+      // The others of a pod use its network too.
+      const now = this.#totalsOf(life, networkOf, containers.length === 1);
       if (now === undefined) continue;
       for (const name of counterNames) {
         const [was = 0, is] = [life.last?.[name], now[name]];
@@ -96,11 +106,18 @@ export class TaskMeter {
     return this.#counters.groupOf({ id, pid }) ?? this.#counters.familyOf(pid);
   }
 
-  #totalsOf({ consumer, last }: Life, networkOf: number | undefined): Totals | undefined {
+  #totalsOf(life: Life, networkOf: number | undefined, isAlone: boolean): Totals | undefined {
+    const { consumer, last, rests = 0 } = life;
     const own = consumer.consumption();
     if (own === undefined) return undefined;
+    if (rests > 0 && own.cpuMs === last?.cpuMs) {
+      life.rests = rests - 1;
+      return { ...last, ...own };
+    }
     const { receivedBytes, sentBytes } =
       (networkOf === undefined ? undefined : this.#counters.transferredBy(networkOf)) ?? last ?? {};
+    // What it receives tells nothing: broadcasts reach all on a bridge.
+    life.rests = isAlone && sentBytes === last?.sentBytes ? maxRests : 0;
     return { ...own, receivedBytes, sentBytes };
   }
 }

@@ -59,16 +59,20 @@ t.test(
       import { addressTables } from "${source}";
       const after = (input) => (execSync("ip -batch -", { input }), addressTables() ?? null);
       const routes = Array.from({ length: 2000 }, (_, i) => "route add 10.9." + (i >> 8) + "." + (i & 255) + " dev lo\\n");
-      const steps = ["link set lo up", "", "addr add 10.0.0.1/24 dev lo", "addr add 10.0.0.2/24 dev lo", "addr del 10.0.0.2/24 dev lo"];
+      const steps = ["link set lo up", "", "addr add 10.0.0.1/24 dev lo", "addr add 10.0.0.2/24 dev lo", "addr del 10.0.0.2/24 dev lo", "addr add fd00::1/64 dev lo", "addr del fd00::1/64 dev lo\\naddr add fd00::2/64 dev lo"];
       console.log(JSON.stringify([...steps.map((step) => step + "\\n"), routes.join("")].map(after)));`;
     const argv = ["--net", process.execPath, "--input-type=module", "-e", script];
     const { stdout, stderr } = spawnSync("unshare", argv, { encoding: "utf8" });
     t.equal(stderr, "");
-    const [none, same, one, two, oneAgain, many] = JSON.parse(stdout) as (string | null)[];
+    const [none, same, one, two, oneAgain, six, otherSix, many] = JSON.parse(stdout) as (
+      | string
+      | null
+    )[];
     t.type(none, "string");
     t.equal(same, none);
     t.equal(new Set([none, one, two]).size, 3);
     t.not(oneAgain, two);
+    t.equal(new Set([oneAgain, six, otherSix]).size, 3);
     t.equal(many, null);
   },
 );

@@ -115,3 +115,26 @@ t.test("of a machine's interfaces only its cards count", async (t) => {
     { receivedBytes: 30, sentBytes: 60 },
   );
 });
+
+t.test(
+  "the network of a container that neither runs nor sends is read each sixth time",
+  async (t) => {
+    const kernel = { ms: 1, bytes: 1 };
+    const containers = [container("aaa", 7, { network: { address: "10.1.0.2", declared } })];
+    const meter = meterOf(containers, () => ({
+      ...versions["v2"]?.("aaa", 7, kernel.ms),
+      "/proc/7/net/dev": devices({ eth0: kernel.bytes }),
+    }));
+    const seen = (...counts: number[]) =>
+      counts.map((bytes) => {
+        kernel.bytes = bytes;
+        return meter.read().get(task)?.receivedBytes;
+      });
+    t.strictSame(seen(1, 1, 2, 2, 2, 2, 2, 2), [1, 1, 1, 1, 1, 1, 1, 2]);
+    t.strictSame(seen(3, 4, 4), [3, 4, 4], "each time while it sends");
+    kernel.ms += 1;
+    t.strictSame(seen(5), [5], "at once when it has run");
+    containers.push(container("bbb", 8));
+    t.strictSame(seen(5, 5, 6), [5, 5, 6], "and always where it is shared");
+  },
+);

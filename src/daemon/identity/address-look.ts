@@ -36,13 +36,14 @@ export function addressLook(options: {
   };
 }
 
-/** The kernel's routes of IPv4, which have each own address, and its addresses of IPv6. */
+/** The kernel's routes of IPv4, and how many of IPv6 it has and had: each own address has one. */
 export function addressTables(): string | undefined {
   try {
     const four = readTable("/proc/net/fib_trie");
     if (four === undefined) return undefined;
-    // A kernel without IPv6 has no file for it. Link-local addresses come and go with containers.
-    return four + (readTable("/proc/net/if_inet6") ?? "").replaceAll(/^fe80.*\n/gm, "");
+    // A kernel without IPv6 has no file for it. Its list of addresses has one for each container.
+    const [, , , present, , , gone] = (readTable("/proc/net/rt6_stats") ?? "").split(" ");
+    return `${four}${present} ${gone}`;
   } catch {
     return undefined;
   }
