@@ -108,6 +108,7 @@ const calls: readonly (readonly [string, Case, string | null, RegExp])[] = [
   ["db:80", { db: { status: null } }, "no_replica", /skein why shop\/db/],
   ["db:80", { db: { status: { health: "unhealthy" } } }, "not_healthy", /No replica .* healthy/],
   ["db:53", {}, "not_listening", /it listens on 80\/tcp, 53\/udp/],
+  ["db:80/udp", {}, "not_listening", /it listens on 53\/udp, 80\/tcp/],
   ["db:80", { web: withoutNames }, "before_names", /skein restart shop\/web/],
   ["db:80", { web: withoutNames, sight: { names: namesOff } }, "names_off", /On n1: apt-get/],
   ["db:80", { n2: { names: namesOff } }, null, /should reach/],

@@ -238,7 +238,9 @@ function toTasks(question: Question, entry: Entry, port: number | undefined): Ex
     };
   }
   if (able.length > 0) {
-    const ports = new Set(able.flatMap(portTexts));
+    const all = able.flatMap(portTexts);
+    // Only some are named: first those of the kind that was asked for.
+    const ports = new Set([...all.filter((text) => text.endsWith(protocol)), ...all]);
     const asked = port === undefined ? `any ${protocol.toUpperCase()} port` : `${port}/${protocol}`;
     return {
       tasks: able,
