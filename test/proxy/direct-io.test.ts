@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import t from "tap";
-import { readLent } from "../../src/proxy/io/direct-io.ts";
+import { afterSilence, readLent } from "../../src/proxy/io/direct-io.ts";
 import { startEcho } from "./fixtures/carriers.ts";
 import { until } from "./fixtures/rig.ts";
 
@@ -40,7 +40,8 @@ t.test(
     readLent(socket, () => byStream.push(`${new Error("here").stack}`.includes("onStreamRead")));
     socket.write("one");
     await until(() => byStream.length === 1, "the first word is back");
-    await once(socket.setTimeout(60_000).end("two"), "close");
+    afterSilence(socket, 60_000, () => t.fail("it is not silent"));
+    await once(socket.end("two"), "close");
     t.strictSame(byStream, [false, true]);
   },
 );

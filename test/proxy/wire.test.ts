@@ -161,3 +161,20 @@ t.test("what comes between two answers does not wait for the next request", asyn
   socket.emit("data", Buffer.from("HTTP/1.1 200 OK\r\n\r\n"));
   t.ok(socket.destroyed);
 });
+
+t.test("nothing overtakes what the kernel did not take, and direct writes follow it", async (t) => {
+  const { wire, socket, far } = await (await listen(t))();
+  const long = Buffer.alloc(2 ** 25, "l");
+  t.equal(wire.writeLent("", long, ""), false);
+  t.ok(wire.needsDrain);
+  const before = socket.writableLength;
+  wire.write("a");
+  t.equal(socket.writableLength, before + 1, "it queues behind the rest");
+  const all = text(far);
+  await once(socket, "drain");
+  const streamed = socket.bytesWritten;
+  wire.write("b");
+  wire.end();
+  t.equal(socket.bytesWritten, streamed, "the stream has not seen it");
+  t.equal((await all).slice(long.length - 1), "lab");
+});

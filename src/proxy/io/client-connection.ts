@@ -113,7 +113,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     this.#exchange = undefined;
     this.#wire.answerEnded();
     if (!keepsAlive) this.#close();
-    else if (this.#socket.writableNeedDrain) this.#enter("queued");
+    else if (this.#wire.needsDrain) this.#enter("queued");
     else if (this.#wire.isHolding) {
       this.#enter("queued");
       // Requests that were sent ahead take turns with those of other clients.
@@ -170,7 +170,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   #awaitRequest(): void {
     // Who was not told of the end may be sending the next request by now: that one is told.
     this.#enter(this.#isDraining ? "last" : "idle");
-    if (!this.#socket.destroyed) this.#readOn();
+    if (!this.#wire.isDestroyed) this.#readOn();
   }
 
   /** Turns to the input that had to wait, and to its end. */

@@ -21,9 +21,14 @@ type Innards = Socket & {
 type Handle = {
   readonly fd?: number;
   onread?: (this: Handle) => unknown;
+  /** Ours. */
+  receiver?: Receiver | undefined;
   readStop?(): void;
   useUserBuffer?(buffer: Uint8Array): void;
 };
+
+/** Hears how many octets a read has left at the start of its room. */
+type Receiver = { onLength(length: number): void };
 
 type StreamBinding = { readonly streamBaseState?: Int32Array; readonly kReadBytesOrError?: number };
 
@@ -54,41 +59,50 @@ function streamBinding(): StreamBinding {
 /** Starts reading. The octets are lent: the next read of any socket overwrites them. */
 export function readLent(socket: Socket, onRead: (bytes: Uint8Array) => void): void {
   const onLength = (length: number) => void onRead(shared.first(length));
-  if (!readInto(socket, shared.bytes, onLength)) socket.on("data", onRead);
+  if (!readInto(socket, shared.bytes, { onLength })) socket.on("data", onRead);
   socket.resume();
 }
 
 /** Has all further reads go to the start of `room`. False where that cannot be done. */
-export function readInto(
-  socket: Socket,
-  room: Uint8Array,
-  onRead: (length: number) => void,
-): boolean {
+export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): boolean {
   const innards = socket as Innards;
   if (!buffer || !callback || !innards._handle?.useUserBuffer) return false;
   // What the stream holds already would be overtaken.
   if (socket.readableLength > 0) return false;
   if (innards[buffer] !== room) innards._handle.useUserBuffer(room);
   innards[buffer] = room;
-  innards[callback] = onRead;
-  bypassStream(socket, innards._handle, onRead);
+  // By way of a name: V8 makes a function in the old generation if it is assigned to a field at once.
+  const onLength = (length: number) => receiver.onLength(length);
+  innards[callback] = onLength;
+  readAsStream ??= innards._handle.onread;
+  if (outcomes !== undefined && lengthAt !== undefined && readAsStream && !socket.timeout) {
+    innards._handle.receiver = receiver;
+    innards._handle.onread = readDirectly;
+  }
   return true;
 }
 
 /**
  * Node's reader sees every kind of socket of the process, so V8 looks up each of its fields anew. It
- * is left with ends, errors, and the sockets whose time-out a read has to put off.
+ * is left with ends and errors. After a system call each object that is touched is a cache miss:
+ * this touches neither the socket nor a closure of its own.
  */
-function bypassStream(socket: Socket, handle: Handle, onRead: (length: number) => void): void {
-  readAsStream ??= handle.onread;
-  if (outcomes === undefined || lengthAt === undefined || readAsStream === undefined) return;
-  const read = (): void => {
-    const length = outcomes[lengthAt] ?? 0;
-    if (length > 0 && !socket.timeout) onRead(length);
-    else readAsStream?.call(handle);
-  };
-  // By way of a name: V8 makes a function in the old generation if it is assigned to a field at once.
-  handle.onread = read;
+function readDirectly(this: Handle): void {
+  const length = outcomes?.[lengthAt ?? 0] ?? 0;
+  if (length > 0 && this.receiver !== undefined) this.receiver.onLength(length);
+  else readAsStream?.call(this);
+}
+
+/** In the place of `setTimeout`, which is put off only by reads that pass through the stream. */
+export function afterSilence(socket: Socket, ms: number, onSilence: () => void): void {
+  const handle = (socket as Innards)._handle;
+  if (handle) handle.receiver = undefined;
+  socket.setTimeout(ms, onSilence);
+}
+
+/** Whether its descriptor is still its own, and no time-out has to hear of each write. */
+export function mayWriteDirectly(socket: Socket): boolean {
+  return Boolean((socket as Innards)._handle) && !socket.timeout;
 }
 
 /** The same for the connection beneath TLS, which gets no more of it. They still close together. */
@@ -98,7 +112,7 @@ export function readBeneath(
   onRead: (length: number) => void,
 ): Socket | undefined {
   const plain = (secure as Innards)._parent;
-  return plain && readInto(plain, room, onRead) ? plain.resume() : undefined;
+  return plain && readInto(plain, room, { onLength: onRead }) ? plain.resume() : undefined;
 }
 
 /** Writes lent octets to a plain socket that is connected, and that nobody else writes to. */
@@ -117,8 +131,7 @@ export class LentWriter {
   write(bytes: Uint8Array, onWritten: () => void): boolean {
     const socket = this.#socket;
     this.#mayBeBehind &&= socket.writableLength > 0;
-    // A time-out is put off only by what passes through the stream.
-    const isClear = !this.#mayBeBehind && socket._handle && !socket.timeout;
+    const isClear = !this.#mayBeBehind && mayWriteDirectly(socket);
     const taken = isClear ? writeNow(this.#descriptor, bytes, 0, bytes.length) : 0;
     if (taken === bytes.length) return true;
     this.#mayBeBehind = true;

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { afterSilence } from "./direct-io.ts";
 import { relayLingerTimeoutMs, slowReaderTimeoutMs } from "./limits.ts";
 
 /**
@@ -7,7 +8,7 @@ import { relayLingerTimeoutMs, slowReaderTimeoutMs } from "./limits.ts";
  * read yet. The moment is short, for what comes now is lost, and the client has to learn that.
  */
 export function linger(socket: Socket): void {
-  socket.setTimeout(slowReaderTimeoutMs, () => socket.destroy());
+  afterSilence(socket, slowReaderTimeoutMs, () => socket.destroy());
   socket.end(() => {
     const timer = setTimeout(() => socket.destroy(), relayLingerTimeoutMs);
     socket.once("close", () => clearTimeout(timer));

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { afterSilence } from "./direct-io.ts";
 import { slowReaderTimeoutMs } from "./limits.ts";
 import { linger } from "./linger.ts";
 
@@ -39,6 +40,6 @@ function whenClosed(socket: Socket, act: () => void): void {
 
 /** Closes it when all has been sent, or when the other side does not read any more. */
 function closeWhenSent(socket: Socket): void {
-  socket.setTimeout(slowReaderTimeoutMs, () => socket.destroy());
+  afterSilence(socket, slowReaderTimeoutMs, () => socket.destroy());
   socket.destroySoon();
 }

@@ -71,7 +71,7 @@ export class UpstreamConnection {
     this.#endpoint.beginUse(exchange);
     this.#wire.write(text);
     // Destroyed between being chosen and being used: its close event has been and gone.
-    if (this.#socket.destroyed) queueMicrotask(() => this.#onClose());
+    if (this.#wire.isDestroyed) queueMicrotask(() => this.#onClose());
   }
 
   /** Sends more of the request. `false`: wait for `upstreamDrained`. */

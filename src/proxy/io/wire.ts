@@ -1,5 +1,12 @@
 import type { Socket } from "node:net";
-import { descriptorOf, readInto, reset, writeAllNow, writeNow } from "./direct-io.ts";
+import {
+  descriptorOf,
+  mayWriteDirectly,
+  readInto,
+  reset,
+  writeAllNow,
+  writeNow,
+} from "./direct-io.ts";
 import { readMaxBytes, singleWriteMaxBytes } from "./limits.ts";
 import { Room } from "./room.ts";
 import { turn } from "./turn.ts";
@@ -18,7 +25,9 @@ export type Reader = {
 
 /** False where the socket has to be read as a stream. */
 export function lendReads(socket: Socket, reader: Reader): boolean {
-  return readInto(socket, incoming.bytes, (length) => reader.onData(incoming.first(length)));
+  return readInto(socket, incoming.bytes, {
+    onLength: (length) => reader.onData(incoming.first(length)),
+  });
 }
 
 /** What a read has from `start` on. The read itself may not be looked at again. */
@@ -41,6 +50,8 @@ export class Wire {
   /** Its write that waits. */
   #waitingAt = 0;
   #waitingBytes = 0;
+  /** Until the stream is seen to hold nothing. While it is not used, it need not be asked. */
+  #mayBeBehind = true;
 
   constructor(socket: Socket) {
     this.#socket = socket;
@@ -50,16 +61,20 @@ export class Wire {
   read(reader: Reader): void {
     const socket = this.#socket;
     this.#reader = reader;
-    if (lendReads(socket, this)) this.#isPaused = socket.isPaused();
+    if (readInto(socket, incoming.bytes, this)) this.#isPaused = socket.isPaused();
     else socket.on("data", (chunk: Buffer) => this.onData(chunk));
     this.resume();
+  }
+
+  onLength(length: number): void {
+    this.onData(incoming.first(length));
   }
 
   /** A short read may wait for the end of the turn, unless another one follows it. */
   onData(lent: Buffer): void {
     if (!this.#reader?.isUnused && this.#waitingRead.keep(lent)) return;
     this.deliver();
-    if (!this.#socket.destroyed) this.#reader?.onData(lent);
+    if (!this.isDestroyed) this.#reader?.onData(lent);
   }
 
   /** Hands on the read that waits: to be called before the socket's end is acted on. */
@@ -87,11 +102,19 @@ export class Wire {
     return this.#waitingBytes === 0 && this.#socket.writableLength === 0;
   }
 
+  get isDestroyed(): boolean {
+    return !mayWriteDirectly(this.#socket) && this.#socket.destroyed;
+  }
+
+  get needsDrain(): boolean {
+    return this.#mayBeBehind && this.#socket.writableNeedDrain;
+  }
+
   /** Text has a character for each octet; a buffer is given away. `false`: wait for `drain`. */
   write(data: string | Buffer): boolean {
     if (typeof data === "string") return this.writeLent(data, noBytes, "");
     this.flush();
-    return this.#socket.write(data);
+    return this.#toStream(data);
   }
 
   /** The three in one write. */
@@ -99,11 +122,11 @@ export class Wire {
     this.flush();
     const socket = this.#socket;
     const length = before.length + lent.length + after.length;
-    // A time-out is put off only by what passes through the stream.
-    const isClear = socket.writable && socket.writableLength === 0 && !socket.timeout;
+    this.#mayBeBehind &&= !socket.writable || socket.writableLength > 0;
+    const isClear = !this.#mayBeBehind && mayWriteDirectly(socket);
     const isLong = length > singleWriteMaxBytes;
     if (!isClear || (isLong && this.#descriptor < 0)) {
-      return socket.write(joined(before, lent, after), "latin1");
+      return this.#toStream(joined(before, lent, after));
     }
     if (isLong) return this.#writeLong(before, lent, after);
     const { writes } = turn;
@@ -124,16 +147,18 @@ export class Wire {
     const length = this.#waitingBytes;
     if (length === 0) return;
     this.#waitingBytes = 0;
-    if (!this.#socket.writable) return;
     const { bytes } = turn.writes;
     const at = this.#waitingAt;
-    const taken = writeNow(this.#descriptor, bytes, at, length);
-    if (taken < length)
-      this.#socket.write(bytes.toString("latin1", at + taken, at + length), "latin1");
+    const taken = mayWriteDirectly(this.#socket)
+      ? writeNow(this.#descriptor, bytes, at, length)
+      : 0;
+    if (taken < length && this.#socket.writable)
+      this.#toStream(bytes.toString("latin1", at + taken, at + length));
   }
 
   end(onEnded?: () => void): void {
     this.flush();
+    this.#mayBeBehind = true;
     this.#socket.end(onEnded);
   }
 
@@ -147,11 +172,16 @@ export class Wire {
     reset(this.#socket);
   }
 
+  #toStream(data: string | Buffer): boolean {
+    this.#mayBeBehind = true;
+    return this.#socket.write(data, "latin1");
+  }
+
   #writeLong(before: string, lent: Buffer, after: string): boolean {
     const pieces = piecesOf(before, lent, after);
     const taken = writeAllNow(this.#descriptor, pieces);
     if (taken === before.length + lent.length + after.length) return true;
-    return this.#socket.write(Buffer.concat(pieces).subarray(taken));
+    return this.#toStream(Buffer.concat(pieces).subarray(taken));
   }
 }
 

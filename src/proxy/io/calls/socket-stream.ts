@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { decodeCredit, encodeCredit, type Frame, frameKinds } from "../../call-frames.ts";
 import { costOf, firstWindowBytes, ReceiveWindow, type WindowBudget } from "../../call-window.ts";
-import { LentWriter, readLent } from "../direct-io.ts";
+import { afterSilence, LentWriter, readLent } from "../direct-io.ts";
 import { slowReaderTimeoutMs } from "../limits.ts";
 import type { Link, Stream } from "./link.ts";
 import { reset, watchEndings } from "./program-socket.ts";
@@ -64,7 +64,7 @@ export class SocketStream implements Stream {
     const socket = this.#socket;
     // Both have said all, and the program needs no link to read the rest.
     if (this.#hasPeerEnded && socket.readableEnded) {
-      socket.setTimeout(slowReaderTimeoutMs, () => reset(socket));
+      afterSilence(socket, slowReaderTimeoutMs, () => reset(socket));
     } else reset(socket);
   }
 
