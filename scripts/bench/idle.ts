@@ -10,12 +10,12 @@ import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
 import { cpuSeconds, residentMib, timesWoken } from "./processes.ts";
 import {
+  against,
   type Bench,
   type BenchOptions,
   type Case,
   describeLoad,
   median,
-  toCase,
 } from "./report.ts";
 
 type Load = {
@@ -33,8 +33,9 @@ const loads: readonly Load[] = [
   { name: "10-0", nodes: 10, tasksPerNode: 0, hasBar: false },
 ];
 
-/** Of a core, for a daemon. */
+/** For a daemon, and as much for its proxy. */
 const limitPercent = 1;
+const limitMib = 120;
 const startMs = 240_000;
 const pollMs = 500;
 /** After the last start, until what Node compiles when it is found to run often is compiled. */
@@ -56,7 +57,8 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const cases: Case[] = [];
   const directory = await mkdtemp(join(tmpdir(), "skein-idle-"));
   try {
-    const program = [await buildPackage(directory)];
+    // With that variable Node reads all root certificates at its start, and keeps them.
+    const program = ["/usr/bin/env", "-u", "NODE_EXTRA_CA_CERTS", await buildPackage(directory)];
     for (const load of loads.filter(({ name }) => options.loads.includes(name))) {
       cases.push(...(await runLoad(load, { program, directory, options })));
     }
@@ -85,8 +87,7 @@ async function runLoad(
   await startNodes(nodes, started);
   if (load.tasksPerNode > 0) await runTasks(nodes, load, { directory, signal, started });
   await sleep(settleMs, undefined, { signal });
-  const daemons: number[] = [];
-  const proxies: number[] = [];
+  const rounds: Round[] = [];
   for (let round = 0; round < options.rounds; round += 1) {
     say(describeLoad());
     const before = nodes.map(usageOf);
@@ -100,29 +101,31 @@ async function runLoad(
     );
     say(`${load.name}: daemons ${shown(own)} %, proxies ${shown(proxy)} %; ${describeLoad()}`);
     say(`${load.name}: daemons woken ${shown(woken)} times a second`);
-    say(`${load.name}: daemons hold ${shown(used.map(({ memoryMib }) => memoryMib))} MiB`);
-    daemons.push(mean(own));
-    proxies.push(mean(proxy));
+    say(`${load.name}: daemons hold ${shown(used.map(({ daemonMib }) => daemonMib))} MiB`);
+    rounds.push({
+      daemon: mean(own),
+      proxy: mean(proxy),
+      daemonMib: Math.max(...used.map(({ daemonMib }) => daemonMib)),
+      proxyMib: Math.max(...used.map(({ proxyMib }) => proxyMib)),
+    });
   }
-  return casesOf(load, { daemons, proxies });
+  return casesOf(load, rounds);
 }
 
-function casesOf(
-  { nodes, tasksPerNode, hasBar }: Load,
-  {
-    daemons,
-    proxies,
-  }: { readonly daemons: readonly number[]; readonly proxies: readonly number[] },
-): readonly Case[] {
+/** Over the nodes: the mean share of a core, and the most memory. */
+type Round = Record<"daemon" | "proxy" | "daemonMib" | "proxyMib", number>;
+
+function casesOf({ nodes, tasksPerNode, hasBar }: Load, rounds: readonly Round[]): readonly Case[] {
   const what = `${nodes === 1 ? "one node" : `${nodes} nodes`}, ${tasksPerNode} tasks each`;
-  const both = daemons.map((own, round) => own + (proxies[round] ?? 0));
-  const common = { unit: "% of a core", better: "less", peerName: "the limit" } as const;
-  const peer = both.map(() => limitPercent);
-  const info = { ...common, peer, bar: null };
+  const [percent, mib] = hasBar ? [limitPercent, limitMib] : [];
+  const all = (figure: keyof Round) => rounds.map((round) => round[figure]);
+  const both = rounds.map(({ daemon, proxy }) => daemon + proxy);
   return [
-    toCase({ ...common, name: `${what}: a daemon`, ours: daemons, peer, bar: hasBar ? 1 : null }),
-    toCase({ ...info, name: `${what}: its proxy`, ours: proxies }),
-    toCase({ ...info, name: `${what}: both`, ours: both }),
+    against(`${what}: a daemon`, "% of a core", all("daemon"), percent),
+    against(`${what}: its proxy`, "% of a core", all("proxy"), percent),
+    against(`${what}: both`, "% of a core", both),
+    against(`${what}: the largest daemon`, "MiB", all("daemonMib"), mib),
+    against(`${what}: the largest proxy`, "MiB", all("proxyMib"), mib),
   ];
 }
 
@@ -214,8 +217,8 @@ type Usage = {
   readonly proxy: number;
   /** How often the daemon's main thread was woken: what an idle one costs, whatever the machine. */
   readonly wakeUps: number;
-  /** Of the daemon. */
-  readonly memoryMib: number;
+  readonly daemonMib: number;
+  readonly proxyMib: number;
 };
 
 function usageOf(node: DemoNode): Usage {
@@ -224,8 +227,8 @@ function usageOf(node: DemoNode): Usage {
     throw new UnableToRun(`The daemon ${node.name} has ended, or its proxy.`);
   }
   const wakeUps = timesWoken(node.pid);
-  const memoryMib = residentMib(node.pid);
-  return { daemon: cpuSeconds(node.pid), proxy: cpuSeconds(proxy), wakeUps, memoryMib };
+  const [daemonMib, proxyMib] = [residentMib(node.pid), residentMib(proxy)];
+  return { daemon: cpuSeconds(node.pid), proxy: cpuSeconds(proxy), wakeUps, daemonMib, proxyMib };
 }
 
 /** The process that serves a daemon's proxy socket: no child of the daemon's, which it outlives. */
