@@ -35,7 +35,7 @@ export class ContainerWatch implements AsyncDisposable {
       clock,
       onChange: onDetail,
     });
-    const beforeServing = (containerId: string) => this.networks.refresh(containerId);
+    const beforeServing = this.networks.refresh.bind(this.networks);
     this.#health = new HealthMonitor({ runtime, probes, clock, beforeServing, onChange: onHealth });
     this.lastOutput = new LastOutput({ runtime, clock });
     const { notes = { hooks: new Map(), kills: new Map() }, onIncident = () => undefined } =

@@ -74,9 +74,10 @@ export class NetworkWatch implements AsyncDisposable {
     if (isAnyRead) this.#wakeup.wake();
   }
 
-  /** Reads the ports of a container's task anew. */
-  async refresh(containerId: string): Promise<void> {
-    await this.#byContainer.get(containerId)?.read(this.#look());
+  /** Reads the ports of a container's task anew, unless it was just seen with those that were `tried`. */
+  async refresh(containerId: string, tried: readonly number[] = []): Promise<void> {
+    const watched = this.#byContainer.get(containerId);
+    if (tried.length === 0 || !watched?.hasJustShown(tried)) await watched?.read(this.#look());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -33,7 +33,7 @@ export type PortWatchOptions = {
   readonly probes: Pick<Probes, "tcp">;
   readonly clock: Clock;
   /** Is awaited before a container counts as serving: who hears of that may call it at once. */
-  readonly beforeServing?: (containerId: string) => Promise<void>;
+  readonly beforeServing?: (containerId: string, tried?: readonly number[]) => Promise<void>;
   readonly onChange: () => void;
 };
 
@@ -110,7 +110,10 @@ export class PortWatch implements AsyncDisposable {
       if (!isKnown) onChange();
       await clock.sleep(Math.min(pauseMs, longestPauseMs(target, "tcp", clock.now())), { signal });
     }
-    await beforeServing?.(containerId);
+    await beforeServing?.(
+      containerId,
+      ports.map((each) => each.target),
+    );
     watch.health = { ...startingHealth, health: "none", healthySinceMs: clock.now() };
     onChange();
   }

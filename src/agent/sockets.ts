@@ -23,6 +23,6 @@ export interface SocketLook {
    * connections too, and misses a socket that takes the place of another.
    */
   sign(owner: SocketOwner): Promise<string | undefined>;
-  /** Costs a millisecond or two: the kernel walks its table of all connections. */
+  /** Costs up to some ten milliseconds: the kernel walks its table of all connections. */
   listeners(owner: SocketOwner): Promise<readonly Listener[] | undefined>;
 }

@@ -14,6 +14,8 @@ import {
   ownerOf,
 } from "./task-network.ts";
 
+/** A read itself takes about as long on a machine with much memory, whose tables are large. */
+const freshMs = 20;
 const minPauseMs = 100;
 export const maxPauseMs = 3_000;
 /** After so many changes a port that nobody declared counts only when it is found twice. */
@@ -80,6 +82,11 @@ export class WatchedNetwork {
   get staleness(): number {
     const now = this.#clock.monotonic();
     return (now - this.readAtMs) / (now - this.#startedAtMs + 1);
+  }
+
+  hasJustShown(tcpPorts: readonly number[]): boolean {
+    const isFresh = this.#clock.monotonic() - this.readAtMs < freshMs;
+    return isFresh && tcpPorts.every((port) => this.network?.tcp.includes(port));
   }
 
   isOf({ id, state, network }: Holder): boolean {

@@ -116,7 +116,25 @@ for (const [name, options] of Object.entries(checks)) {
   });
 }
 
-t.test("nor is one that the check of its image finds healthy", async (t) => {
+for (const [port, reads] of [
+  [80, 1],
+  [81, 2],
+] as const) {
+  t.test(
+    `a task that serves port 80 at once, seen with ${port}, is read ${reads} times`,
+    async (t) => {
+      const kernel = new Kernel();
+      kernel.open = [tcp(port)];
+      await using rig = new Rig(checks["its served port"]);
+      rig.hasProcesses = true;
+      const { statuses } = await rig.start({ lookAtSockets: () => kernel });
+      await rig.clock.advance(0);
+      t.strictSame([only(statuses.get()).health, kernel.reads], ["none", reads]);
+    },
+  );
+}
+
+t.test("a task that the check of its image finds healthy is reported with its port", async (t) => {
   const { rig, kernel, after } = await start(t);
   kernel.open = [tcp(80)];
   rig.machine.setImageHealth("memory-000001", { status: "healthy", message: "" });
