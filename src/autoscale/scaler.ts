@@ -59,17 +59,18 @@ export class Scaler {
 
     const seen = `Over ${durationText(policy.windowMs)}: ${loadText(policy, mean)}.`;
     const stay = (why?: string) => ({ replicas, reason: why ? `${seen} ${why}` : seen });
-    const wanted =
-      atMs < this.#risesUntilMs ? enoughFor(policy, mean) : replicasFor(policy, mean, replicas);
+    const isRising = atMs < this.#risesUntilMs;
+    const wanted = isRising ? enoughFor(policy, mean) : replicasFor(policy, mean, replicas);
     const lasting = this.#lastingLoad(reading);
-    const isSurge = needOf(policy, lasting) >= surge.times * replicas && atMs >= this.#growsFromMs;
-    if (isSurge && enoughFor(policy, lasting) > Math.max(wanted, replicas)) {
+    const isSurge = isRising || needOf(policy, lasting) >= surge.times * replicas;
+    const mayGrow = atMs >= this.#growsFromMs;
+    if (isSurge && mayGrow && enoughFor(policy, lasting) > Math.max(wanted, replicas)) {
       const time = secondsText(policy.windowMs * surge.ofWindow);
       const reason = `For about ${time} at least ${loadText(policy, lasting)}.`;
       return { replicas: enoughFor(policy, lasting), reason };
     }
     if (wanted > replicas) {
-      if (atMs >= this.#growsFromMs) return { replicas: wanted, reason: seen };
+      if (mayGrow) return { replicas: wanted, reason: seen };
       return stay(`It may grow in ${secondsText(this.#growsFromMs - atMs)}.`);
     }
     const hindrance = reading.missing ?? reading.whyNotFewer;

@@ -35,6 +35,7 @@ const bugs = [
   ["only the last window counts", "scaler", "higher[0]?.load ?? mean", "mean"],
   ["a peak counts for ever", "scaler", "peak.fromMs >= atMs - policy.cooldownMs", "true"],
   ["a surge waits for the mean", "scaler", "times: 2", "times: 99"],
+  ["the rest of a surge waits for the mean", "scaler", "isRising || ", ""],
   ["a spike is taken for a surge", "scaler", "ofWindow: 1 / 3", "ofWindow: 1 / 30"],
   ["there is no tolerance", "need", "tolerance = 1.1", "tolerance = 1"],
   ["an update is overlooked", "reading", "return isOver", "return true"],

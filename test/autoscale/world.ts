@@ -198,6 +198,15 @@ export class World {
       !isFree || calmMs < tickMs || this.#replicas >= Math.min(max, (this.#level * 0.96) / 2),
       "a surge is followed within half a window",
     );
+    const isRising = this.#since(this.#at.up) < Math.min(windowMs, this.#since(this.#at.anew));
+    assert(
+      !isFree ||
+        calmMs < tickMs ||
+        !isRising ||
+        this.#replicas >= least ||
+        this.#since(this.#at.up) === 0,
+      "a rise that has begun does not wait for the mean",
+    );
     assert(calmMs < 2 * cooldownMs || this.#replicas <= most, "it shrinks within two cooldowns");
     assert(
       calmMs < 2 * idleMs || this.#level > 0 || this.#replicas === this.#min,
