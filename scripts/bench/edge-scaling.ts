@@ -12,10 +12,13 @@ const cooldownMs = 10_000;
 const wakeMarginMs = 200;
 const crowd = 500;
 
-/** `most` is the least that 200 clients may be left with. */
+/**
+ * `most` is the least that 200 clients may be left with. They share their cores with the engines:
+ * only requests that last are still 200 at a time while containers start.
+ */
 const targets = [
-  { name: "concurrency", rule: { min: 1, max: 12, concurrency: 20 }, most: 9 },
-  { name: "cpu", rule: { min: 2, max: 5, cpu: "50%" }, most: 5 },
+  { name: "concurrency", path: "wait", rule: { min: 1, max: 12, concurrency: 20 }, most: 9 },
+  { name: "cpu", path: "work", rule: { min: 2, max: 5, cpu: "50%" }, most: 5 },
 ] as const;
 
 const app = (autoscale: object) => ({
@@ -33,10 +36,10 @@ export async function measureFollowing(rig: NamesRig): Promise<readonly Case[]> 
   return cases;
 }
 
-async function follow(rig: NamesRig, { name, rule, most }: (typeof targets)[number]) {
+async function follow(rig: NamesRig, { name, path, rule, most }: (typeof targets)[number]) {
   const { machines, signal } = rig;
   await up(rig, name, app({ ...rule, window: `${windowMs}ms`, cooldown: `${cooldownMs}ms` }));
-  const { input, tally } = startClients(machines, 0, "8001/work", numbers);
+  const { input, tally } = startClients(machines, 0, `8001/${path}`, numbers);
   input.write("2\n");
   await sleep(windowMs, undefined, { signal });
   const roseAtMs = Date.now();

@@ -1,5 +1,5 @@
 // A web server on port 80 that says since when it listens, in ms of the wall clock.
-// `/work` costs a millisecond of CPU and half a second of waiting.
+// `/work` costs a millisecond of CPU and half a second of waiting; `/wait` two seconds of waiting.
 #include <netinet/in.h>
 #include <pthread.h>
 #include <signal.h>
@@ -25,6 +25,7 @@ static void *serve(void *argument) {
       while (ms_of(CLOCK_THREAD_CPUTIME_ID) < until) continue;
       usleep(500000);
     }
+    if (strncmp(head, "GET /wait", 9) == 0) sleep(2);
     int length = sprintf(head, "HTTP/1.1 200 OK\r\nContent-Length: 13\r\n\r\n%13.0f", listening_since);
     send(client, head, length, MSG_NOSIGNAL);
   }
