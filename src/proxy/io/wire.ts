@@ -102,6 +102,7 @@ export class Wire {
     return this.#waitingBytes === 0 && this.#socket.writableLength === 0;
   }
 
+  /** A socket with a handle is not, and its stream's state would be one more cache miss. */
   get isDestroyed(): boolean {
     return !mayWriteDirectly(this.#socket) && this.#socket.destroyed;
   }
