@@ -50,8 +50,6 @@ export async function startOurCluster({
     const environment = {
       // The daemon keeps compiled code between its starts, too.
       NODE_COMPILE_CACHE: join(directory, "compiled"),
-      // As bin/skein sets it.
-      GLIBC_TUNABLES: "glibc.malloc.hugetlb=1",
     };
     const launch = () => startProcess({ command, logPath, environment, hasChannel: true, signal });
     const member = starting.use(new LogMember(`http://127.0.0.1:${httpPort}`, launch));

@@ -1,6 +1,8 @@
 import { flushCompileCache } from "node:module";
 import { CodedError, codeOf, messageOf } from "../kernel/index.ts";
+import { returnFreedMemory } from "../kernel/io/freed-memory.ts";
 import { outliveHabitualSignals } from "../kernel/io/signals.ts";
+import { systemClock } from "../kernel/io/system.ts";
 import { become } from "../upgrade/io/launch.ts";
 import { programIn } from "../upgrade/io/package.ts";
 import type { DaemonOptions } from "./base.ts";
@@ -70,6 +72,9 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
     hasStarted = true;
     // Else compiled code is kept only by a process that ends in good order.
     flushCompileCache();
+    using running = new DisposableStack();
+    const { signal } = running.adopt(new AbortController(), (each) => each.abort());
+    void returnFreedMemory(systemClock, signal);
     await Promise.race([aborted(stopping.signal), fatal.promise]);
     logger.info({ signal: signalled }, "stopping");
     await daemon.stop({ keepProxy: signalled !== "SIGINT" });
