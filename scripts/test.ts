@@ -32,9 +32,12 @@ const together = [
  * Nothing may run beside them: they hold the product to what it may use and to short times, or
  * drive Chromium, which drops its requests whenever a container changes the host's addresses.
  */
-const timed = ["hostile", "main-job", "page", ...(isLong ? ["idle", "names-load"] : [])].map(
-  (name) => `test/e2e/${name}.test.ts`,
-);
+const timed = [
+  "hostile",
+  "main-job",
+  "page",
+  ...(isLong ? ["idle", "names-load", "edge", "autoscale-machines"] : []),
+].map((name) => `test/e2e/${name}.test.ts`);
 
 /** They take more than a minute and begin first, so that none is left alone at the end. */
 const lengthy = [
