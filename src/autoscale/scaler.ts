@@ -22,6 +22,9 @@ export type Verdict = { readonly replicas: number; readonly reason: string };
 
 type Stretch = { readonly fromMs: number; readonly toMs: number; readonly load: Load };
 
+/** A load that keeps its replicas for a cooldown from then on. */
+type Peak = { readonly atMs: number; readonly load: Load };
+
 /** So many times what the replicas should take, for this share of a window, is not left to a mean. */
 const surge = { times: 2, ofWindow: 1 / 3 };
 
@@ -34,8 +37,8 @@ export class Scaler {
   #last: Reading;
   /** Those that reach into the last window. */
   #stretches: readonly Stretch[] = [];
-  /** The windows within the last cooldown that no later one has matched: the busiest first. */
-  #peaks: readonly Stretch[] = [];
+  /** Those within the last cooldown that no later one has matched: the busiest first. */
+  #peaks: readonly Peak[] = [];
   /** A mean takes a window to rise: the tolerance must not end that short of the target. */
   #risesUntilMs = Number.NEGATIVE_INFINITY;
   #growsFromMs: number;
@@ -99,11 +102,17 @@ export class Scaler {
     const newest = { fromMs: this.#last.atMs, toMs: atMs, load };
     this.#stretches = [...this.#stretches.filter(({ toMs }) => toMs > fromMs), newest];
     const mean = meanSince(fromMs, this.#stretches);
-    const higher = this.#peaks
-      .filter((peak) => peak.fromMs >= atMs - policy.cooldownMs)
-      .filter((peak) => needOf(policy, peak.load) > needOf(policy, mean));
-    this.#peaks = [...higher, { fromMs, toMs: atMs, load: mean }];
-    return { mean, peak: higher[0]?.load ?? mean };
+    this.#peaks = this.#peaks.filter((peak) => peak.atMs >= atMs - policy.cooldownMs);
+    this.#notePeak({ atMs: fromMs, load: mean });
+    // A mean lags behind a fall. What is still there of it is needed now, and not a window ago.
+    this.#notePeak({ atMs, load: needOf(policy, load) < needOf(policy, mean) ? load : mean });
+    return { mean, peak: this.#peaks[0]?.load ?? mean };
+  }
+
+  #notePeak(next: Peak): void {
+    const need = ({ load }: Peak) => needOf(this.#policy, load);
+    const others = this.#peaks.filter((peak) => peak.atMs > next.atMs || need(peak) > need(next));
+    this.#peaks = [...others, next].sort((a, b) => need(b) - need(a));
   }
 
   /** The least load of the last part of a window. */

@@ -180,9 +180,10 @@ export class World {
     assert(this.#since(this.#at.blind) >= cooldownMs, "missing figures are not taken for none");
     assert(!this.#isUpdating, "an update keeps its replicas");
     assert(this.#replicas > 0 || this.#since(this.#at.use) >= idleMs, "what is used stays awake");
-    const recent = this.#needs.slice(-cooldownMs / tickMs);
+    const wasSeen = this.#since(this.#at.blind) > cooldownMs + windowMs;
+    const recent = this.#needs.slice(-(cooldownMs + (wasSeen ? windowMs - tickMs : 0)) / tickMs);
     const lasting = recent.slice(5).map((_, i) => Math.min(...recent.slice(i, i + 6)));
-    assert(this.#replicas >= Math.max(...lasting), "what a window of the cooldown needed stays");
+    assert(this.#replicas >= Math.max(...lasting), "what a window needed stays for a cooldown");
     this.#at.down = this.#nowMs;
   }
 
