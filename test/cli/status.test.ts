@@ -1,6 +1,6 @@
 import t from "tap";
 import { ApiClient, type Attention } from "../../src/api/index.ts";
-import { status } from "../../src/cli/commands/see.ts";
+import { status } from "../../src/cli/commands/status.ts";
 import { quietSession, statusWith } from "./views.ts";
 
 async function shown(overrides: object): Promise<string> {

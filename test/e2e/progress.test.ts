@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { capture, skein } from "../../scripts/demo/cluster.ts";
 import { inspect } from "../../src/cli/commands/inspect.ts";
-import { status } from "../../src/cli/commands/see.ts";
+import { status } from "../../src/cli/commands/status.ts";
 import { up } from "../../src/cli/commands/up.ts";
 import { connect } from "../../src/cli/connection.ts";
 import type { Session } from "../../src/cli/session.ts";

@@ -7,6 +7,7 @@ const load = {
   events: () => import("../commands/events.ts"),
   inspect: () => import("../commands/inspect.ts"),
   logs: () => import("../commands/logs.ts"),
+  status: () => import("../commands/status.ts"),
   see: () => import("../commands/see.ts"),
 };
 
@@ -15,7 +16,7 @@ const quiet = ["-q, --quiet", "only their names, as other commands take them"] a
 
 export function addSeeing(program: Command): void {
   client(program.command("status").description("how the cluster is"), async (session) =>
-    (await load.see()).status(session),
+    (await load.status()).status(session),
   );
   client(
     program.command("doctor").description("test the machines and the links between them"),
