@@ -1,15 +1,18 @@
 import t from "tap";
+import { figuresSchema } from "../../src/api/figure-views.ts";
 import { ApiClient, type Attention } from "../../src/api/index.ts";
 import { status } from "../../src/cli/commands/status.ts";
 import { quietSession, statusWith } from "./views.ts";
 
-async function shown(overrides: object): Promise<string> {
+async function shown(overrides: object, rows: readonly object[] = []): Promise<string> {
   const view = { ...statusWith({ hasQuorum: true }), ...overrides };
+  const figures = { time: new Date(0).toISOString(), rows, unreachable: [] };
+  const answers: Record<string, object> = { "/v1/status": view, "/v1/figures": figures };
   const client = new ApiClient({
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {
-        yield JSON.stringify(path === "/v1/status" ? view : []);
+        yield JSON.stringify(answers[path.split("?")[0] ?? ""] ?? []);
       })(),
     }),
   });
@@ -58,6 +61,21 @@ t.test("what needs a person is told once, in the daemon's words", async (t) => {
   const tasks = { ...statusWith({ hasQuorum: true }).tasks, running: 0, desired: 10 };
   for (const open of [{ quorum }, { tasks }])
     t.match(await shown({ attention: [], ...open }), /\n\nSomething is still missing\..*\n$/);
+});
+
+t.test("replicas that have no task count, as on the page", async (t) => {
+  t.match(await shown({ ...older, tasks: { running: 3, desired: 3 } }), /^tasks +3 of 5 running$/m);
+});
+
+t.test("requests that fail are told in the words of the page", async (t) => {
+  const unknown = Object.fromEntries(Object.keys(figuresSchema.shape).map((key) => [key, null]));
+  const rows = Object.entries({ api: 0.5, web: 9 }).map(([name, failuresPerSecond]) => ({
+    ...unknown,
+    ...{ object: `service/shop/${name}`, namespace: "shop" },
+    ...{ requestsPerSecond: 100, failuresPerSecond },
+  }));
+  const text = await shown({ services: 2, attention: [] }, rows);
+  t.strictSame(text.match(/^failing.*/gm), ["failing     shop/web: 9% of requests fail"]);
 });
 
 t.test("an older daemon's warnings are shown, and nothing is promised for it", async (t) => {

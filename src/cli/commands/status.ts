@@ -1,27 +1,47 @@
-import type { ImageTransfer, StatusView } from "../../api/index.ts";
+import type { StatusView } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
+import { timeoutSignal } from "../../kernel/io/system.ts";
 import { attentionText } from "../attention-text.ts";
 import { transfersNow, transferText } from "../images/transfer-watch.ts";
 import { type Session, show, withoutQuorum } from "../session.ts";
 import { type Facts, factsText } from "../table.ts";
 
+/** They come from all machines, and a silent one must not hold up the news of it. */
+const figuresMs = 1_000;
+
 /** `skein status` */
 export async function status(session: Session): Promise<void> {
   const view = await session.client.call("status", { signal: session.signal });
   const mayWait = view.unsettled.length > 0 || view.tasks.running < view.tasks.desired;
-  const transfers = mayWait && session.output === "table" ? await transfersNow(session) : [];
-  show(session, view, (shown) => statusText(shown, transfers, session.now()));
+  const isText = session.output === "table";
+  const [transfers, failing] = await Promise.all([
+    isText && mayWait ? transfersNow(session) : [],
+    isText && view.services > 0 ? failingRows(session) : [],
+  ]);
+  const fetching = transfers.map((transfer) => ["fetching", transferText(transfer)] as const);
+  show(session, view, (shown) => statusText(shown, [...fetching, ...failing], session.now()));
 }
 
-function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs: number): string {
+async function failingRows(session: Session): Promise<Facts> {
+  const signal = AbortSignal.any([session.signal, timeoutSignal(figuresMs)]);
+  const figures = await session.client
+    .call("listFigures", { query: { of: "services" }, signal })
+    .catch(() => undefined);
+  if (!figures?.rows.some(({ failuresPerSecond }) => failuresPerSecond)) return [];
+  const { FigureIndex } = await import("../../views/index.ts");
+  const { failing } = new FigureIndex(figures);
+  return [...failing].map(([service, share]) => ["failing", `${service}: ${share}`]);
+}
+
+function statusText(view: StatusView, gathered: Facts, nowMs: number): string {
   const { attention } = view;
   const told = new Set(attention?.map(({ object }) => object));
   // What is left is on its way. An older daemon has only these, and warnings.
   const unsettled = view.unsettled.filter(({ service }) => !told.has(`service/${service}`));
   const below = view.unsettled.length - unsettled.length;
   const warnings = attention === undefined ? view.warnings : [];
-  const isShort = attention?.some(({ reason }) => reason === "no_place");
-  const placeless = isShort ? ", not counting those that have no place" : "";
+  // A replica without a place, or between two attempts, has no task.
+  const desired = Math.max(view.tasks.desired, view.tasks.running + missingReplicas(view));
   const unsure = view.nodes.suspect > 0 ? " when last heard of" : "";
   const rows: Facts = [
     ["cluster", view.clusterName ? `${view.clusterName} (${view.clusterId})` : view.clusterId],
@@ -33,8 +53,8 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
     ["services", servicesText(view)],
     ...unsettled.flatMap(unsettledRows),
     ...(unsettled.length > 0 && below > 0 ? [["", `and ${below} more, told below`] as const] : []),
-    ...transfers.map((transfer) => ["fetching", transferText(transfer)] as const),
-    ["tasks", `${view.tasks.running} of ${view.tasks.desired} running${unsure}${placeless}`],
+    ...gathered,
+    ["tasks", `${view.tasks.running} of ${desired} running${unsure}`],
     ...certificateRows(view, nowMs),
     ...warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],
@@ -42,10 +62,14 @@ function statusText(view: StatusView, transfers: readonly ImageTransfer[], nowMs
   const facts = factsText(rows, 12);
   if (attention === undefined) return facts;
   // A lost quorum or a slow start is told only once it has lasted.
-  const isOpen = !view.quorum.hasQuorum || view.tasks.running < view.tasks.desired;
+  const isOpen = !view.quorum.hasQuorum || view.tasks.running < desired;
   if (attention.length === 0 && isOpen)
     return `${facts}\nSomething is still missing. If that lasts, the cause is told here.\n`;
   return `${facts}\n${attentionText(attention, nowMs)}`;
+}
+
+function missingReplicas({ unsettled }: StatusView): number {
+  return unsettled.reduce((sum, { desired, running }) => sum + Math.max(0, desired - running), 0);
 }
 
 function healthText({ quorum }: StatusView): string {
