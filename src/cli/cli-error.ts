@@ -4,6 +4,7 @@ import { CodedError } from "../kernel/index.ts";
 export class CliError extends CodedError<
   | "usage"
   | "no_quorum"
+  | "forbidden"
   | "not_found"
   | "conflict"
   | "not_placeable"

@@ -323,6 +323,10 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
           `${name} at ${task?.name}`,
         );
       }
+      if (role === "viewer") {
+        const forward = await holder.type("port-forward", `${mine?.namespace}/web`, ":80");
+        t.match(forward, { status: 8, stdout: /^$/, stderr: /role deploy or admin/ });
+      }
       for (const path of Object.values(metricsPaths)) {
         const { status, text } = await statusOf(holder, "GET", path);
         t.equal(status, isKept ? 403 : 200, `${name} at ${path}`);

@@ -24,6 +24,7 @@ export async function portForward(
   const { signal } = session;
   const pairs = ports.map(portPairOf);
   const addresses = addressesOf(address);
+  await refuseViewer(session);
   const task = await findTask(session, name);
   if (task.status !== "running") {
     const key = `${task.namespace}/${task.service}`;
@@ -59,6 +60,17 @@ export async function portForward(
   if (!signal.aborted) await once(signal, "abort");
   for (const socket of open) socket.destroy();
   session.setExitCode(exitCode.interrupted);
+}
+
+/** The daemon would say so only when somebody connects. */
+async function refuseViewer({ client, signal }: Session): Promise<void> {
+  // Whatever else is wrong, the next call tells.
+  const who = await client.call("whoami", { signal }).catch(() => undefined);
+  if (who?.role !== "viewer") return;
+  throw new CliError(
+    "forbidden",
+    "Forwarding a port takes a token of the role deploy or admin; this one's is viewer.",
+  );
 }
 
 /** Until both directions have ended. */
