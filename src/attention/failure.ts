@@ -104,7 +104,7 @@ function exited({ isRepeated, template }: Said, { name, code, output }: Groups):
       `${isRepeated ? byCount(count, "keeps ending", "keep ending") : "ended"} with exit code ${code}${within(name)}${printed}`,
     remedy: runsOnce
       ? 'What ends is started again: if it is meant to run once, write restart: "no" and deploy again.'
-      : "Mend what the program's output tells of, and deploy again.",
+      : `Mend what ${output === undefined ? "makes the program end" : "the program's output tells of"}, and deploy again.`,
   };
 }
 

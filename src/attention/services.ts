@@ -158,6 +158,7 @@ function rolledBack(scene: Scene, found: Case): Finding[] {
   if (scene.nowMs - atMs > rolledBackMs) return [];
   const revision = service.revision - 1;
   const failure = recalled(scene, found, revision);
+  const isRestart = service.revisions?.at(-2)?.cause === "restart";
   const before = source === undefined ? "What ran before" : `What revision ${source} ran`;
   return [
     {
@@ -165,12 +166,14 @@ function rolledBack(scene: Scene, found: Case): Finding[] {
       severity: "warning",
       tasks: 0,
       sinceMs: atMs,
-      cause: `The update to revision ${revision} was rolled back: ${pastFailure(failure)}.`,
-      remedy: `${before} is in force again: mend the change or take it out, and deploy anew.`,
+      cause: `The ${isRestart ? "restart" : `update to revision ${revision}`} was rolled back: ${pastFailure(failure)}.`,
+      remedy: isRestart
+        ? "Mend what keeps a new task from running, and restart or deploy again."
+        : `${before} is in force again: mend the change or take it out, and deploy anew.`,
       actions: [
         why(key),
         ...(failure?.actions ?? []),
-        typed("What changed", `skein history ${key}`, key),
+        ...(isRestart ? [] : [typed("What changed", `skein history ${key}`, key)]),
       ],
     },
   ];

@@ -5,6 +5,7 @@ import { clockWarnings } from "../../src/daemon/doctor/clock-warning.ts";
 import { nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
 import type { ServiceSpec } from "../../src/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
+import { matchWhole } from "../match-whole.ts";
 import { World, type WorldOptions, web } from "../scheduler/world.ts";
 import { Looking, leading } from "./looking.ts";
 
@@ -272,6 +273,19 @@ t.test("an update that is rolled back like the one before has its own time", asy
     const concern = looking.concerns().find(({ reason }) => reason === "update_rolled_back");
     t.ok((concern?.sinceMs ?? 0) >= fromMs, image);
   }
+});
+
+t.test("a restart that is rolled back blames no change", async (t) => {
+  const update = { ...serviceSpec().update, failureAction: "rollback" } as const;
+  const { world, looking } = running(
+    { ...replicas(1), update },
+    { behaviourOf: (_, { revision }) => (revision === 2 ? "fails" : "serves") },
+  );
+  world.submit({ kind: "steer_service", service: web, action: "restart", nowMs: world.now });
+  world.run(30_000);
+  matchWhole(t, looking.concerns(), [
+    { cause: /^The restart was rolled back/, remedy: /^Mend what keeps/ },
+  ]);
 });
 
 t.test("without a quorum nobody is told to give up what runs on the silent ones", async (t) => {
