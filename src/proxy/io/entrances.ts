@@ -79,7 +79,8 @@ export class Entrances {
       ofHosts,
       ...(httpsPort === undefined ? [] : [secure(httpsPort, "the HTTPS routes")]),
       ...apart.map((port): WantedListener => {
-        const use = `service ${port.backend.service} (${port.readsHttp2 ? "h2c" : port.appProtocol})`;
+        const protocol = port.readsHttp2 ? "h2c" : port.appProtocol;
+        const use = `service ${port.backend.service}${protocol === "auto" ? "" : ` (${protocol})`}`;
         if (port.port === configuration.httpsPort && !port.address) return secure(port.port, use);
         return { ...bindingOf(configuration, port), use, serve: this.#serverOf(port) };
       }),
