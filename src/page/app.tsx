@@ -134,7 +134,7 @@ function Top({ place }: { readonly place: Place }) {
     <header class="top">
       <Link to={{ kind: "overview" }} class="cluster">
         <Icon name="skein" />
-        {clusterName(mirror)}
+        <span>{clusterName(mirror)}</span>
       </Link>
       <nav aria-label="Views">
         {tabs.map(([label, to, ...below]) => (
