@@ -49,7 +49,8 @@ export const idleBench: Bench = {
   name: "idle",
   summary: "real daemons that hold running tasks and have nothing else to do",
   loads: loads.map(({ name }) => name),
-  defaults: { rounds: 1, seconds: 60 },
+  // Single minutes differ by a quarter, and the first is the dearest.
+  defaults: { rounds: 5, seconds: 60 },
   run,
 };
 
