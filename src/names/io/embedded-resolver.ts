@@ -9,14 +9,16 @@ import { runTool } from "./run-tool.ts";
 const embedded = "127.0.0.11";
 /** The same as /proc shows it, in either order of bytes. */
 const embeddedSocket = /^ *\d+: (?:0B00007F|7F00000B):/m;
+const protocols = ["udp", "tcp"];
+const table = "ip skein";
 const retryMs = 60_000;
 
 type Guest = Party & { readonly address: string; readonly pid: number };
 type Outcome = { readonly problem?: string; readonly retryAtMs: number };
 
 /**
- * Leads the questions that containers put to 127.0.0.11 to the cluster's resolver, by a route and a
- * rule in their own networks. These last as long as the container, whatever becomes of the proxy.
+ * Leads the questions that containers put to 127.0.0.11 to the cluster's resolver, by a route and
+ * rules in their own networks. These last as long as the container, whatever becomes of the proxy.
  */
 export class EmbeddedResolver implements Disposable {
   readonly #rules: string | undefined;
@@ -87,8 +89,7 @@ async function lead({ address, pid, task, service }: Guest, rules: string): Prom
 }
 
 /** It may be repeated. Undefined where the machine has no firewall to do it with. */
-function rulesCommand(way: NameWay, resolver: string): string | undefined {
-  const protocols = ["udp", "tcp"];
+export function rulesCommand(way: NameWay, resolver: string): string | undefined {
   if (way === "iptables") {
     return protocols
       .map((protocol) => `OUTPUT -d ${embedded} -p ${protocol} --dport 53 -j DNAT --to ${resolver}`)
@@ -96,15 +97,41 @@ function rulesCommand(way: NameWay, resolver: string): string | undefined {
       .join(" && ");
   }
   if (way !== "nftables") return undefined;
-  const chain = "ip skein embedded";
-  const script = [
-    "add table ip skein",
-    `add chain ${chain} { type nat hook output priority -110; }`,
-    `flush chain ${chain}`,
+  const nft = (lines: readonly string[]) =>
+    `nft '${[`add table ${table}`, `flush table ${table}`, ...lines].join("; ")}'`;
+  // Before Linux 5.4 no rule can delete from a set.
+  return `{ ${nft(rewriting(resolver))} 2>/dev/null || ${nft(translating(resolver))}; }`;
+}
+
+/**
+ * One rule of NAT has the kernel follow all connections of the container, which makes each a tenth
+ * dearer. These only note the ports that have asked there, whose answers have to come from there.
+ * A firewall of the container's own stands between the two chains, and sees the resolver both ways.
+ */
+function rewriting(resolver: string): readonly string[] {
+  return [
+    `add chain ${table} asking { type route hook output priority -310; }`,
+    `add chain ${table} answered { type filter hook input priority 310; }`,
+    ...protocols.flatMap((protocol) => {
+      const set = `${protocol}_askers`;
+      const asking = (server: string, verb: string) =>
+        `add rule ${table} asking ip daddr ${server} ${protocol} dport 53 ${verb} @${set} { ${protocol} sport }`;
+      return [
+        `add set ${table} ${set} { type inet_service; flags dynamic, timeout; timeout 2m; gc-interval 30s; }`,
+        asking(resolver, "delete"),
+        `${asking(embedded, "update")} ip daddr set ${resolver}`,
+        `add rule ${table} answered ip saddr ${resolver} ${protocol} sport 53 ${protocol} dport @${set} ip saddr set ${embedded}`,
+      ];
+    }),
+  ];
+}
+
+function translating(resolver: string): readonly string[] {
+  return [
+    `add chain ${table} embedded { type nat hook output priority -110; }`,
     ...protocols.map(
       (protocol) =>
-        `add rule ${chain} ip daddr ${embedded} ${protocol} dport 53 dnat to ${resolver}`,
+        `add rule ${table} embedded ip daddr ${embedded} ${protocol} dport 53 dnat to ${resolver}`,
     ),
   ];
-  return `exec nft '${script.join("; ")}'`;
 }
