@@ -97,10 +97,10 @@ export function rulesCommand(way: NameWay, resolver: string): string | undefined
       .join(" && ");
   }
   if (way !== "nftables") return undefined;
-  const nft = (lines: readonly string[]) =>
-    `nft '${[`add table ${table}`, `flush table ${table}`, ...lines].join("; ")}'`;
+  const script = (lines: readonly string[]) =>
+    [`add table ${table}`, `flush table ${table}`, ...lines].join("; ");
   // Before Linux 5.4 no rule can delete from a set.
-  return `{ ${nft(rewriting(resolver))} 2>/dev/null || ${nft(translating(resolver))}; }`;
+  return `{ nft '${script(rewriting(resolver))}' 2>/dev/null || nft '${script(translating(resolver))}'; }`;
 }
 
 /**
