@@ -1,6 +1,6 @@
+import { quoted } from "../kernel/index.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
-import { quoted } from "./typed-here.ts";
 
 /** Docker's `logs -n 100` and kubectl's `logs -p web` name a namespace here. Where there is none, they were meant. */
 export async function refuseMixUp(

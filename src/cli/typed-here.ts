@@ -1,3 +1,5 @@
+import { quoted } from "../kernel/index.ts";
+
 /** By which options a command was told whom to ask, and about which files. */
 export type Asked = {
   readonly host?: string;
@@ -80,9 +82,4 @@ function isCited(text: string, offset: number): boolean {
   return line
     .matchAll(/"(?:[^"\\]|\\.)*"/g)
     .some(({ 0: cited, index }) => from + index < offset && offset < from + index + cited.length);
-}
-
-/** As a shell takes it for one word. */
-export function quoted(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

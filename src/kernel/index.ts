@@ -18,4 +18,5 @@ export {
 export { type Logger, type LogLevel, logLevels, silentLogger } from "./logger.ts";
 export { type Random, randomBelow, randomName, seededRandom } from "./random.ts";
 export { type ReconcileLoopOptions, runReconcileLoop } from "./reconcile-loop.ts";
+export { quoted, shellWord } from "./shell-word.ts";
 export { Wakeup } from "./wakeup.ts";

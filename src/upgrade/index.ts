@@ -26,4 +26,3 @@ export {
   watchMaxMs,
 } from "./questions.ts";
 export { refuseOlderRules } from "./rules.ts";
-export { shellWord } from "./shell-word.ts";

@@ -10,9 +10,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { codeOf, messageOf } from "../../kernel/index.ts";
+import { codeOf, messageOf, quoted } from "../../kernel/index.ts";
 import { CliError } from "../cli-error.ts";
-import { quoted } from "../typed-here.ts";
 
 /** A cluster as this user reaches it. */
 export type Context = {

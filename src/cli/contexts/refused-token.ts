@@ -1,6 +1,5 @@
 import { adminRemedy } from "../../cluster/index.ts";
-import { CodedError, messageOf } from "../../kernel/index.ts";
-import { quoted } from "../typed-here.ts";
+import { CodedError, messageOf, quoted } from "../../kernel/index.ts";
 import type { ChosenContext } from "./chosen-context.ts";
 
 /** A daemon sends people to SKEIN_TOKEN, by which a context does not go. */

@@ -1,4 +1,4 @@
-import { quoted } from "../typed-here.ts";
+import { quoted } from "../../kernel/index.ts";
 
 /** What the names of a pattern stood for. */
 export type Captured = Readonly<Record<string, readonly string[]>>;

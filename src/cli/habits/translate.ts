@@ -1,6 +1,7 @@
 import type { Command } from "commander";
+import { quoted } from "../../kernel/index.ts";
 import { commandAt, optionOf, pathOf } from "../command-tree.ts";
-import { notedHere, quoted } from "../typed-here.ts";
+import { notedHere } from "../typed-here.ts";
 import { type Fit, fitOf, ownHabit } from "./fit.ts";
 import { type OurFlag, ourFlag, readWords } from "./given-flags.ts";
 import type { Habit } from "./habit.ts";

@@ -1,7 +1,8 @@
 import { execFile } from "node:child_process";
 import type { NodeView } from "../../api/index.ts";
 import type { LoadedPiece } from "../../deliveries/io/parcel.ts";
-import { type Question, type Standing, shellWord, standingSchema } from "../../upgrade/index.ts";
+import { shellWord } from "../../kernel/index.ts";
+import { type Question, type Standing, standingSchema } from "../../upgrade/index.ts";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 

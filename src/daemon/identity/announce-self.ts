@@ -7,10 +7,10 @@ import {
   type Logger,
   messageOf,
   type NodeId,
+  quoted,
   type ReadableCell,
   whenCell,
 } from "../../kernel/index.ts";
-import { shellWord } from "../../upgrade/index.ts";
 import { pathsOf } from "../paths.ts";
 import { defaultDataDirectory, type Settings } from "../settings.ts";
 import type { Entered } from "./enter-cluster.ts";
@@ -165,7 +165,7 @@ class RefusedError extends Error {}
 function tokenCommand({ dataDirectory }: Settings): string {
   if (dataDirectory === defaultDataDirectory(process.env)) return "skein token create";
   const path = resolve(pathsOf(dataDirectory).apiSocket);
-  const ownSocket = /^[\w./-]+$/.test(path) ? path : shellWord(path);
+  const ownSocket = quoted(path);
   return `skein token create --host ${ownSocket}`;
 }
 

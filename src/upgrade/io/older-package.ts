@@ -1,6 +1,6 @@
 import { existsSync, linkSync } from "node:fs";
 import { join } from "node:path";
-import { shellWord } from "../index.ts";
+import { shellWord } from "../../kernel/index.ts";
 import { replaceFile } from "./durable.ts";
 import { manifestIn, programIn } from "./package.ts";
 

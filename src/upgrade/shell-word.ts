@@ -1,4 +1,0 @@
-/** Any text as one word of `sh`. */
-export function shellWord(text: string): string {
-  return `'${text.replaceAll("'", "'\\''")}'`;
-}
