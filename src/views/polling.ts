@@ -1,16 +1,26 @@
 import type { Figures, FiguresView, LiveTask } from "../api/index.ts";
 import { messageOf } from "../kernel/index.ts";
-import { percentText } from "./formats.ts";
+import { msOf, percentText } from "./formats.ts";
 import { objectName } from "./objects.ts";
 import type { Lasting } from "./retry.ts";
 
 /** Machines measure so often. */
 export const figuresEveryMs = 10_000;
+/** They do it when their clocks show a full ten seconds, and so much later all are done. */
+const measuredMs = 800;
+/** A timer that is a little early would else ask twice. */
+const spareMs = 200;
 
 /** An answer, or why there is none. */
 export type Polled<T> =
   | { readonly value: T; readonly error?: undefined }
   | { readonly value?: undefined; readonly error: string };
+
+type Pace<T> = Lasting & {
+  readonly everyMs: number;
+  /** In place of `everyMs`, where an answer tells when there will be news. */
+  readonly pauseAfter?: (answer: T) => number;
+};
 
 /**
  * Asks at once and then `everyMs` after each answer, more seldom while that fails, until `signal`
@@ -19,7 +29,7 @@ export type Polled<T> =
 export async function poll<T>(
   ask: (signal: AbortSignal) => Promise<T>,
   tell: (polled: Polled<T>) => void,
-  { clock, signal, everyMs }: Lasting & { readonly everyMs: number },
+  { clock, signal, everyMs, pauseAfter = () => everyMs }: Pace<T>,
 ): Promise<void> {
   let failures = 0;
   while (!signal.aborted) {
@@ -30,7 +40,9 @@ export async function poll<T>(
     if (signal.aborted) return;
     tell(polled);
     failures = polled.error === undefined ? 0 : Math.min(failures + 1, 3);
-    await clock.sleep(everyMs * 2 ** Math.max(0, failures - 1), { signal }).catch(() => undefined);
+    const pauseMs =
+      polled.error === undefined ? pauseAfter(polled.value) : everyMs * 2 ** (failures - 1);
+    await clock.sleep(pauseMs, { signal }).catch(() => undefined);
   }
 }
 
@@ -74,7 +86,7 @@ export class FigureIndex {
   }
 }
 
-/** Tells the newest figures every ten seconds. Old ones are never shown as the present. */
+/** Tells figures as soon as they are measured. Old ones are never shown as the present. */
 export function pollFigures(
   ask: (signal: AbortSignal) => Promise<FiguresView>,
   tell: (figures: FigureIndex) => void,
@@ -83,5 +95,7 @@ export function pollFigures(
   return poll(ask, ({ value }) => tell(new FigureIndex(value)), {
     ...lasting,
     everyMs: figuresEveryMs,
+    pauseAfter: ({ time }) =>
+      figuresEveryMs - ((msOf(time) - measuredMs) % figuresEveryMs) + spareMs,
   });
 }

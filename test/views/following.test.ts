@@ -88,15 +88,28 @@ t.test("ages go by the cluster's clock", async (t) => {
 
 t.test("figures that cannot be had are unknown, not the last ones", async (t) => {
   const { clock, signal } = lasting(t);
-  const view: unknown = { rows: [{ object: "node/n1", cpuMillis: 5 }], unreachable: [] };
+  const view: unknown = { time: now, rows: [{ object: "node/n1", cpuMillis: 5 }], unreachable: [] };
   const told: unknown[] = [];
   void pollFigures(
     async () => (told.length === 1 ? Promise.reject(new Error("no")) : (view as FiguresView)),
     (figures) => told.push(figures.of("node/n1")?.cpuMillis),
     { clock, signal },
   );
-  await clock.advance(20_000);
+  await clock.advance(11_000);
   t.strictSame(told, [5, undefined, 5]);
+});
+
+t.test("figures are asked for a second after the cluster has measured them", async (t) => {
+  const { clock, signal } = lasting(t);
+  const asked: string[] = [];
+  const ask = async () => {
+    const time = new Date(clock.now() + 63_500).toISOString();
+    asked.push(time.slice(17, 21));
+    return { time, rows: [], unreachable: [] };
+  };
+  void pollFigures(ask, () => undefined, { clock, signal });
+  await clock.advance(30_000);
+  t.strictSame(asked, ["03.5", "11.0", "21.0", "31.0"], "by its clock, not by that of the reader");
 });
 
 t.test("logs go on after a break, with no line twice", async (t) => {

@@ -1,6 +1,6 @@
 import { raceAbort, Slots } from "../../agent/index.ts";
 import type { Clock, NodeId } from "../../kernel/index.ts";
-import type { Present } from "./recorder.ts";
+import { type Present, sampledStep } from "./recorder.ts";
 import { type Past, packQuestion, type Question, readPast, readPresent } from "./shares.ts";
 
 /** For all machines together. Who has not answered by then is told of as unreachable. */
@@ -62,7 +62,9 @@ export class Gatherer {
     inquiry: Inquiry<Share>,
     { signal }: Cancellable,
   ): Promise<Gathered<Share>> {
-    const key = JSON.stringify([inquiry.question, inquiry.nodes]);
+    // What was gathered before the machines measured anew serves nobody after it.
+    const step = sampledStep(this.#options.clock.now());
+    const key = JSON.stringify([inquiry.question, inquiry.nodes, step]);
     let gathering = kept.get(key);
     if (gathering === undefined) {
       const own = this.#gather(inquiry);

@@ -25,6 +25,12 @@ import type { TrafficLedger } from "./traffic-ledger.ts";
 /** The first sample comes soon, so that the second has something to compare with. */
 const firstMs = 1_000;
 const slackMs = 500;
+const samplingMs = 300;
+
+/** The number of the last step of which all machines have their sample by this time of day. */
+export function sampledStep(nowMs: number): number {
+  return Math.floor((nowMs - slackMs - samplingMs) / stepMs);
+}
 
 const nothingYet: Totals = {
   cpuMs: 0,
