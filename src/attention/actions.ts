@@ -1,4 +1,4 @@
-import type { ServiceKey } from "../kernel/index.ts";
+import { quoted, type ServiceKey } from "../kernel/index.ts";
 
 /** Something that would help, or tell more. Its command names all, so it works in any folder. */
 export type Action = {
@@ -57,6 +57,10 @@ export function resumeNode(name: string): Action {
 
 export function removeNode(name: string): Action {
   return { kind: "remove_node", label: "Remove", command: `skein node rm ${name}`, target: name };
+}
+
+export function labelNode(name: string, label: string): Action {
+  return typed(`Label ${name}`, `skein node label ${name} ${quoted(label)}`, name);
 }
 
 export function doctor(target = ""): Action {

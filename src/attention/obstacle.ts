@@ -2,7 +2,7 @@ import { type ClusterNode, unmetConstraint } from "../cluster/index.ts";
 import { counted } from "../kernel/index.ts";
 import { cpus, leastShort, memory, type Refusal, type RefusalCode } from "../scheduler/index.ts";
 import { reservationOf } from "../spec/index.ts";
-import { type Action, doctor, resumeNode } from "./actions.ts";
+import { type Action, doctor, labelNode, resumeNode } from "./actions.ts";
 import { type Case, type Scene, silentSinceMs } from "./scene.ts";
 import { byCount, listed } from "./words.ts";
 
@@ -152,11 +152,11 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
 function unmet(scene: Scene, { service }: Case, refusals: Refusals): Obstacle {
   const { first, nearest, volume } = refusals;
   const { spec } = service;
-  const isMet = (constraint: (typeof spec.placement.constraints)[number]) =>
-    nearest.some(({ node }) => {
-      const one = { ...spec, placement: { ...spec.placement, constraints: [constraint] } };
-      return !unmetConstraint(one, { node, report: scene.observations.reports.get(node.id) });
-    });
+  const { constraints } = spec.placement;
+  const meets = (node: ClusterNode, some: typeof constraints) => {
+    const asked = { ...spec, placement: { ...spec.placement, constraints: some } };
+    return !unmetConstraint(asked, { node, report: scene.observations.reports.get(node.id) });
+  };
   const address = /the address (\S+) of a host port/.exec(first.message)?.[1];
   if (address !== undefined) {
     return {
@@ -165,15 +165,25 @@ function unmet(scene: Scene, { service }: Case, refusals: Refusals): Obstacle {
       isPassing: true,
     };
   }
-  const { constraints } = spec.placement;
-  const hopeless = constraints.find((each) => !isMet(each));
+  const hopeless = constraints.find((each) => !nearest.some(({ node }) => meets(node, [each])));
   const texts = (hopeless ? [hopeless] : constraints).map(
     ({ key, operator, value }) => `${key} ${operator} ${value}`,
   );
   const what = hopeless ? `the constraint ${texts[0]}` : `all of ${listed(texts)}`;
   const isLabel = hopeless?.key.startsWith("node.labels.") === true && hopeless.operator === "==";
-  const label = isLabel ? `${hopeless.key.slice("node.labels.".length)}=${hopeless.value}` : "";
+  const name = hopeless?.key.slice("node.labels.".length) ?? "";
+  const label = isLabel ? `${name}=${hopeless.value}` : "";
+  const others = constraints.filter((each) => each !== hopeless);
+  // Not one with another value of that label: other services may be there for it.
+  const fitting = nearest.find(
+    ({ node }) =>
+      node.eligibility === "active" &&
+      silentSinceMs(scene, node) === undefined &&
+      !Object.hasOwn(node.labels, name) &&
+      meets(node, others),
+  );
   return {
+    ...(isLabel && fitting && { actions: [labelNode(fitting.nodeName, label)] }),
     cause:
       volume === undefined
         ? `no machine meets ${what}`

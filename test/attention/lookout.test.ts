@@ -79,6 +79,24 @@ t.test("tasks without a place are one thing, with the one cause that counts", as
   for (const [spec, ...words] of cases) t.strictSame(running(spec).looking.words(), [words]);
 });
 
+t.test("a missing label is offered for a machine that would then take the task", async (t) => {
+  const constraints = [
+    { key: "node.labels.disk", operator: "==", value: "fast ssd" },
+    { key: "node.labels.zone", operator: "==", value: "b" },
+  ] as const;
+  const { world, looking } = running({ placement: { constraints: [...constraints] } });
+  const offered = () => {
+    looking.run(30_000);
+    return looking.concerns().flatMap(({ actions }) => actions.map(({ command }) => command));
+  };
+  world.join("n4", { zone: "b", disk: "slow" });
+  world.join("n5", { zone: "b" });
+  world.drain("n5");
+  t.strictSame(offered(), ["skein why shop/web"]);
+  world.join("n6", { zone: "b" });
+  t.strictSame(offered(), ["skein why shop/web", "skein node label n6 'disk=fast ssd'"]);
+});
+
 t.test("a lost machine is told first, and then what it alone could run", async (t) => {
   const { world, looking } = running({ ...replicas(1), ...only("n3") });
   world.setMember("n3", "suspect");

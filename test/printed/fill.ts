@@ -50,6 +50,7 @@ const holes: readonly Filling[] = [
   [/^number$/, "3"],
   [/^maxVoters$/, "1"],
   [/^quoted\(path\)$/, "key.pem", /^chmod /],
+  [/^quoted\(label\)$/, "disk=ssd"],
   [/^directory$/, "data"],
   [/^ownId/, "0"],
   [/^chain$/, "inet filter input"],

@@ -64,7 +64,7 @@ export const serviceFaults: readonly Fault[] = [
         cause: /no machine meets the constraint node\.labels\.disk == ssd\.$/,
         remedy: /the label disk=ssd/,
       });
-      await scene.type("skein node label n2 disk=ssd");
+      await scene.act(item, /^Label n\d$/);
       await scene.isOver(t, item);
     },
   },
