@@ -2,7 +2,7 @@ import type { Attention, DoctorView, LiveService, LiveTask } from "../api/index.
 import type { Mirror } from "./mirror.ts";
 import { isUnheard } from "./objects.ts";
 
-/** What needs a person about a service, and about the silent machines of these of its tasks. */
+/** What needs a person about a service, its ports, and the silent machines of these of its tasks. */
 export function needsOf(
   service: string,
   mirror: Mirror,
@@ -14,7 +14,10 @@ export function needsOf(
     // Voters that are missing for a quorum are told of there.
     return own.length > 0 ? own : [toldAs("no_quorum", "cluster", mirror) ?? []].flat();
   });
-  return [...mirror.attentionOf(`service/${service}`), ...new Set(causes)];
+  const ports = mirror.attention.all.filter(
+    ({ id, reason }) => reason === "port_closed" && id.endsWith(`:${service}`),
+  );
+  return [...mirror.attentionOf(`service/${service}`), ...ports, ...new Set(causes)];
 }
 
 /** Those that end again and again, also in the moments in which they run. */

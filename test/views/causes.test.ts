@@ -21,6 +21,13 @@ t.test(
   },
 );
 
+t.test("a port that a machine cannot open is told with its service", async (t) => {
+  const closed = (node: string, service: string) =>
+    attention(node, { reason: "port_closed", id: `${node}:port_closed:port:80/tcp:${service}` });
+  const all = [closed("node/n1", "shop/web"), closed("node/n2", "workshop/web")];
+  t.strictSame(needsOf("shop/web", mirrorOf({ attention: put(...all) })), all.slice(0, 1));
+});
+
 t.test("findings that differ only by their machine are told once", async (t) => {
   const findings = [
     ...["n1", "n2", "n10"].map((name) => `Names are off on ${name}.`),
