@@ -113,10 +113,19 @@ async function firstOfCrowd({ relay }: Watched, { rounds }: BenchOptions) {
   return [against("first view of 5,000 tasks", "ms", (await coldViews(relay, rounds))("ms"))];
 }
 
-/** All CPU time of the page's thread: reading, script, style, layout and paint. */
-async function busyMs(inside: CDPSession): Promise<number> {
+/** By the browser's own account. The whole includes reading, paint and the handing over of frames. */
+const work = {
+  whole: ["TaskDuration"],
+  untilLayout: ["ScriptDuration", "RecalcStyleDuration", "LayoutDuration"],
+};
+
+/** CPU time of the page's thread. */
+async function busyMs(inside: CDPSession): Promise<Record<keyof typeof work, number>> {
   const { metrics } = await inside.send("Performance.getMetrics");
-  return 1_000 * (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN);
+  const msOf = (wanted: string) =>
+    1_000 * (metrics.find(({ name }) => name === wanted)?.value ?? Number.NaN);
+  const sumOf = (names: readonly string[]) => names.reduce((sum, name) => sum + msOf(name), 0);
+  return { whole: sumOf(work.whole), untilLayout: sumOf(work.untilLayout) };
 }
 
 /** A container starts again, with its events; less what ages and figures cost in as long a time. */
@@ -131,20 +140,22 @@ async function costOfChanges(
     for (let done = 0; done < count; done += 1) {
       await Promise.all([each(), sleep(apartMs, 0, { signal })]);
     }
-    return (await busyMs(inside)) - before;
+    const { whole, untilLayout } = await busyMs(inside);
+    return { whole: whole - before.whole, untilLayout: untilLayout - before.untilLayout };
   };
   const restart = () => crowd.ask("restartOne");
   await visit(page, address);
   await spentOn(restart);
-  const [changes, rests] = [[], []] as [number[], number[]];
+  const [changes, layouts, rests] = [[], [], []] as [number[], number[], number[]];
   for (let round = 0; round < rounds; round += 1) {
     const [busy, resting] = [await spentOn(restart), await spentOn(() => undefined)];
-    changes.push(Math.max(0.01, busy - resting) / count);
-    rests.push((100 * resting) / (count * apartMs));
+    changes.push(Math.max(0.01, busy.whole - resting.whole) / count);
+    layouts.push(Math.max(0.01, busy.untilLayout - resting.untilLayout) / count);
+    rests.push((100 * resting.whole) / (count * apartMs));
   }
   if (!(await page.getByText(/^live from/).isVisible())) throw new Error("The page is not live.");
   say(`a change at ${address}: ${changes.map((ms) => ms.toFixed(1)).join(", ")} ms`);
-  return { changes, rests };
+  return { changes, layouts, rests };
 }
 
 async function change(watched: Watched, options: BenchOptions) {
@@ -162,8 +173,14 @@ async function change(watched: Watched, options: BenchOptions) {
 
 /** So far apart that no two events share a frame. */
 async function alone(watched: Watched, options: BenchOptions) {
-  const { changes } = await costOfChanges(watched, options, { address: "#/", apartMs: 1_200 });
-  return [against("a change that has a frame of the overview to itself", "ms", changes)];
+  const { changes, layouts } = await costOfChanges(watched, options, {
+    address: "#/",
+    apartMs: 1_200,
+  });
+  return [
+    against("a change that has a frame of the overview to itself", "ms", changes),
+    against("of that, script, style and layout", "ms", layouts),
+  ];
 }
 
 /** An hour's changes as fast as the page takes them; each ten minutes another view, and back. */
