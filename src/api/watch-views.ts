@@ -68,6 +68,7 @@ export const liveTaskSchema = taskViewSchema.pick({
   health: true,
   run: true,
   isStandby: true,
+  isPaused: true,
   restarts: true,
   node: true,
   exitCode: true,

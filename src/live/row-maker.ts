@@ -104,6 +104,7 @@ function taskRow(view: TaskView): LiveTask {
     ...pick(view, ["desired", "status", "health", "isStandby", "restarts", "exitCode"]),
     ...pick(view, ["message", "createdAt"]),
     ...(view.hasStopped && { hasStopped: true }),
+    ...(view.isPaused && { isPaused: true }),
   };
 }
 

@@ -111,6 +111,7 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
   if (desired === "stopped") return rests(status === "running" ? "draining" : status);
   if (status === "failed" || status === "unknown") return fails(status);
   if (status === "stopping") return rests(status);
+  if (task.isPaused) return fails("paused");
   if (health === "unhealthy") return fails(health);
   if (status !== "running" && task.restarts > 0) return fails("restarting");
   if (status !== "running" || health === "starting") {

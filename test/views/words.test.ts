@@ -44,6 +44,7 @@ t.test("a task has a mark and a word", async (t) => {
     [{ health: "unhealthy" }, "fails unhealthy"],
     [{ status: "starting", restarts: 3 }, "fails restarting"],
     [{ status: "unknown" }, "fails unknown"],
+    [{ health: "starting", isPaused: true }, "fails paused"],
     [{ desired: "stopped" }, "rests draining"],
     [{ desired: "stopped", status: "unknown" }, "rests given up"],
     [{ status: "completed", run: 4 }, "rests succeeded"],
