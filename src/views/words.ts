@@ -26,7 +26,7 @@ export function titleOf({ condition, mirror, link }: Live, figures?: FigureIndex
   if (condition === "no_quorum") return { text: "No quorum", tone: "warning" };
   if (condition === "empty") return { text: "Nothing runs yet", tone: "plain" };
   // Attention is made without figures.
-  if (figures?.failing.size) return { text: "Nothing needs you", tone: "warning" };
+  if (figures?.failing.size) return { text: "Requests fail", tone: "warning" };
   return { text: "All is well", tone: "good" };
 }
 

@@ -76,6 +76,7 @@ t.test("requests that fail are told in the words of the page", async (t) => {
   }));
   const text = await shown({ services: 2, attention: [] }, rows);
   t.strictSame(text.match(/^failing.*/gm), ["failing     shop/web: 9% of requests fail"]);
+  t.match(text, /\n\nRequests fail, .*: skein logs shop\/web\n$/);
 });
 
 t.test("an older daemon's warnings are shown, and nothing is promised for it", async (t) => {

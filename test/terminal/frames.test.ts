@@ -154,7 +154,7 @@ t.test("all is not well while requests fail, and only trouble keeps that service
   }));
   viewer.daemon.answers["listFigures"] = { rows, unreachable: [] };
   const frame = await viewer.tell("snapshot", { services: put(service("api"), service("web")) });
-  t.match(frame, /^prod {2}Nothing needs you {3}shop\/web: 9% of requests fail/);
+  t.match(frame, /^prod {2}Requests fail {3}shop\/web: 9% of requests fail/);
   const troubled = await viewer.type("\x1a");
   t.match(troubled, /shop\/web .* 9% of requests fail/);
   t.notMatch(troubled, "shop/api");

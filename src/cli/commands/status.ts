@@ -16,24 +16,30 @@ export async function status(session: Session): Promise<void> {
   const isText = session.output === "table";
   const [transfers, failing] = await Promise.all([
     isText && mayWait ? transfersNow(session) : [],
-    isText && view.services > 0 ? failingRows(session) : [],
+    isText && view.services > 0 ? failingServices(session) : [],
   ]);
   const fetching = transfers.map((transfer) => ["fetching", transferText(transfer)] as const);
-  show(session, view, (shown) => statusText(shown, [...fetching, ...failing], session.now()));
+  show(session, view, (shown) => statusText(shown, { fetching, failing }, session.now()));
 }
 
-async function failingRows(session: Session): Promise<Facts> {
+/** The worst first. */
+type Failing = readonly (readonly [key: string, share: string])[];
+
+async function failingServices(session: Session): Promise<Failing> {
   const signal = AbortSignal.any([session.signal, timeoutSignal(figuresMs)]);
   const figures = await session.client
     .call("listFigures", { query: { of: "services" }, signal })
     .catch(() => undefined);
   if (!figures?.rows.some(({ failuresPerSecond }) => failuresPerSecond)) return [];
   const { FigureIndex } = await import("../../views/index.ts");
-  const { failing } = new FigureIndex(figures);
-  return [...failing].map(([service, share]) => ["failing", `${service}: ${share}`]);
+  return [...new FigureIndex(figures).failing];
 }
 
-function statusText(view: StatusView, gathered: Facts, nowMs: number): string {
+function statusText(
+  view: StatusView,
+  { fetching, failing }: { readonly fetching: Facts; readonly failing: Failing },
+  nowMs: number,
+): string {
   const { attention } = view;
   const told = new Set(attention?.map(({ object }) => object));
   // What is left is on its way. An older daemon has only these, and warnings.
@@ -53,7 +59,8 @@ function statusText(view: StatusView, gathered: Facts, nowMs: number): string {
     ["services", servicesText(view)],
     ...unsettled.flatMap(unsettledRows),
     ...(unsettled.length > 0 && below > 0 ? [["", `and ${below} more, told below`] as const] : []),
-    ...gathered,
+    ...fetching,
+    ...failing.map((each) => ["failing", each.join(": ")] as const),
     ["tasks", `${view.tasks.running} of ${desired} running${unsure}`],
     ...certificateRows(view, nowMs),
     ...warnings.map((warning) => ["warning", warning] as const),
@@ -65,6 +72,9 @@ function statusText(view: StatusView, gathered: Facts, nowMs: number): string {
   const isOpen = !view.quorum.hasQuorum || view.tasks.running < desired;
   if (attention.length === 0 && isOpen)
     return `${facts}\nSomething is still missing. If that lasts, the cause is told here.\n`;
+  const key = failing[0]?.[0];
+  if (attention.length === 0 && key !== undefined)
+    return `${facts}\nRequests fail, though all tasks run. Read what they say: skein logs ${key}\n`;
   return `${facts}\n${attentionText(attention, nowMs)}`;
 }
 
