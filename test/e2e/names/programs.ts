@@ -6,7 +6,8 @@ import { type Cluster, numbers } from "./cluster.ts";
 import { type Probe, probing } from "./probe.ts";
 
 const programs = "skein-test/programs:1";
-const image = "skein-test/probed-programs:1";
+/** Test files that run side by side share this host's engine, and each removes its own image. */
+const image = `skein-test/probed-programs:${process.pid}`;
 
 /** Gives the machines the image of Debian's programs, with the probes added. */
 export async function loadPrograms(cluster: Cluster): Promise<void> {
