@@ -185,6 +185,12 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     },
   );
 
+  await t.test("a task's charts mark where its predecessor's end", { timeout }, async (t) => {
+    await visit(page, "#/task/shop/web?name=web.2");
+    const chart = page.getByRole("img", { name: /^Memory since/ });
+    t.match(await chart.getAttribute("aria-label"), /; created$/);
+  });
+
   await t.test("values are hidden until they are asked for", { timeout }, async (t) => {
     await visit(page, "#/history/shop/web");
     await page.getByText("command changed").waitFor();

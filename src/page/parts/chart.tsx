@@ -70,11 +70,11 @@ export function Chart(props: ChartProps) {
           {level && level.value > 0 && <path class="level" d={`M0 ${yOf(level.value)}H100`} />}
           {pointed !== undefined && <path class="cursor" d={`M${xOf(pointed)} 0V100`} />}
         </svg>
-        <span class="scale">{known.length > 0 ? format(top) : "Nothing is known"}</span>
+        <span class="scale">{known.length > 0 ? format(top) : "No history"}</span>
         {marked.map(({ x, label }, at) => (
           <span
             key={label}
-            class={x > 60 ? "moment late" : "moment"}
+            class={`moment ${x > 60 ? "late" : ""} ${x < 25 ? "early" : ""}`}
             style={{ left: `${Math.min(x, 100)}%` }}
           >
             {marked.slice(0, at).every((newer) => newer.x - x > 30) && <span>{label}</span>}

@@ -60,7 +60,7 @@ export function Charts({ object, taskId, moments = [], isAlone, charts }: Charts
         }}
       </Answered>
     ),
-    [answer, now, moments[0]?.label],
+    [answer, now, taskId, moments[0]?.label],
   );
 }
 

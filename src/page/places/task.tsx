@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import type { LiveTask, TaskView } from "../../api/index.ts";
 import {
   logObject,
+  msOf,
   needsOf,
   type Place,
   shortImage,
@@ -36,6 +37,8 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
   const state = taskState(task, ofService);
   const whole = why?.value?.tasks.find(({ id }) => id === task.id);
   const objects = [logObject(task)];
+  // The curves are those of its name, and begin with the tasks that it has replaced.
+  const moments = [{ atMs: msOf(task.createdAt), label: "created" }];
   const silent = task.status === "unknown" ? task.node : undefined;
   return (
     <>
@@ -71,7 +74,9 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
         <Needs all={needsOf(service, mirror, [task])} />
       )}
       {/* Its figures are kept on its machine. */}
-      {!silent && <Charts object={taskObject(task)} taskId={task.id} charts={workCharts} />}
+      {!silent && (
+        <Charts object={taskObject(task)} taskId={task.id} moments={moments} charts={workCharts} />
+      )}
       <div class="columns">
         <div class="column">
           <Section title="Why it is here">
