@@ -11,6 +11,8 @@ const windowMs = 5_000;
 const cooldownMs = 10_000;
 const wakeMarginMs = 200;
 const crowd = 500;
+/** One person, and a few who ask all machines at once. */
+const callers = [1, 8] as const;
 
 /**
  * `most` is the least that 200 clients may be left with. They share their cores with the engines:
@@ -73,24 +75,35 @@ export async function measureWaking(rig: NamesRig): Promise<readonly Case[]> {
   const name = "sleeper";
   await up(rig, name, app({ min: 0, max: 1, idle: "1s", window: "1s" }));
   const untilAsleep = () => untilService(rig, name, (each) => each.isAsleep && each.stopping === 0);
-  const [woken, bare]: [number[], number[]] = [[], []];
+  const woken = callers.map((count) => ({ count, times: [] as number[] }));
+  const bare: number[] = [];
   for (const on of Array.from({ length: rig.rounds }, () => numbers).flat()) {
     await untilAsleep();
     bare.push(await bareStartMs(rig, on));
-    const { first, failures } = await startClients(rig.machines, 1, "8001/", [on]).tally;
-    if (first === undefined) throw new UnableToRun(`It does not wake: ${failures}`);
-    woken.push(first.answeredAtMs - first.askedAtMs);
-    rig.say(
-      `m${on}: listens after ${first.listensAtMs - first.askedAtMs} ms, answers after ${woken.at(-1)} ms; by the engine alone it listens after ${bare.at(-1)} ms`,
-    );
+    rig.say(`m${on}: by the engine alone it listens after ${bare.at(-1)} ms`);
+    for (const { count, times } of woken) {
+      await untilAsleep();
+      times.push(await firstAnswerMs(rig, count, count === 1 ? [on] : numbers));
+    }
   }
   await untilAsleep();
   const { answered } = await startClients(rig.machines, crowd, "8001/", [2]).tally;
   await down(rig, name);
+  const bound = { unit: "ms", limit: median(bare) + wakeMarginMs };
   return [
-    limitCase("wake: first answer", woken, { unit: "ms", limit: median(bare) + wakeMarginMs }),
+    ...woken.map(({ count, times }) => limitCase(`wake: first answer to ${count}`, times, bound)),
     neverCase(`wake: unanswered of ${crowd}`, crowd - answered),
   ];
+}
+
+async function firstAnswerMs(rig: NamesRig, count: number, on: readonly number[]): Promise<number> {
+  const { first, failures } = await startClients(rig.machines, count, "8001/", on).tally;
+  if (first === undefined) throw new UnableToRun(`It does not wake: ${failures}`);
+  const { askedAtMs, listensAtMs, answeredAtMs } = first;
+  rig.say(
+    `asked by ${count}: listens after ${listensAtMs - askedAtMs} ms, answers after ${answeredAtMs - askedAtMs} ms`,
+  );
+  return answeredAtMs - askedAtMs;
 }
 
 /** From the first word to the engine until the program listens. */
