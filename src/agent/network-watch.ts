@@ -3,12 +3,11 @@ import { type Clock, type TaskId, Wakeup } from "../kernel/index.ts";
 import type { Container } from "../runtime/index.ts";
 import type { Expectation } from "./expectation.ts";
 import type { ContainerHealth } from "./health.ts";
+import { NetworkTurns } from "./network-turns.ts";
 import type { SocketLook } from "./sockets.ts";
 import { holderOf } from "./task-network.ts";
 import { maxPauseMs, type NumberedLook, WatchedNetwork } from "./watched-network.ts";
 
-/** Of networks that are no longer young, in one round: an idle machine pays the same for any number. */
-const maxSigns = 12;
 /** Between two reads that no sign has asked for, each of which walks a table of the whole kernel. */
 const blindReadMs = 30_000;
 
@@ -30,6 +29,7 @@ export class NetworkWatch implements AsyncDisposable {
   readonly #running: Promise<void>;
   #watched: ReadonlyMap<TaskId, WatchedNetwork> = new Map();
   #byContainer: ReadonlyMap<string, WatchedNetwork> = new Map();
+  readonly #turns = new NetworkTurns();
   #looks = 0;
   #sweptAtMs = 0;
   #blindAtMs = 0;
@@ -66,18 +66,20 @@ export class NetworkWatch implements AsyncDisposable {
       watched.set(taskId, network);
       for (const { id } of own) byContainer.set(id, network);
       if (!network.update(own)) continue;
-      await network.read(look);
+      await this.#read(network, look);
       isAnyRead = true;
     }
     this.#watched = watched;
     this.#byContainer = byContainer;
+    this.#turns.keep([...watched.values()]);
     if (isAnyRead) this.#wakeup.wake();
   }
 
   /** Reads the ports of a container's task anew, unless it was just seen with those that were `tried`. */
   async refresh(containerId: string, tried: readonly number[] = []): Promise<void> {
     const watched = this.#byContainer.get(containerId);
-    if (tried.length === 0 || !watched?.hasJustShown(tried)) await watched?.read(this.#look());
+    if (watched === undefined || (tried.length > 0 && watched.hasJustShown(tried))) return;
+    await this.#read(watched, this.#look());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -90,7 +92,7 @@ export class NetworkWatch implements AsyncDisposable {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      const atMostMs = Math.min(...this.#visible().map(({ pauseMs }) => pauseMs));
+      const atMostMs = this.#turns.pauseMs;
       if (atMostMs === Number.POSITIVE_INFINITY) await this.#wakeup.next();
       else await this.#wakeup.wait(clock, { atMostMs, slackMs: atMostMs / 5, signal });
       this.#wakeup.reset();
@@ -103,11 +105,10 @@ export class NetworkWatch implements AsyncDisposable {
     const look = this.#look();
     const isSweep = clock.monotonic() - this.#sweptAtMs >= 0.75 * maxPauseMs;
     if (isSweep) this.#sweptAtMs = clock.monotonic();
-    const { young = [], old = [] } = Object.groupBy(this.#visible(), ({ pauseMs }) =>
-      pauseMs < maxPauseMs ? "young" : "old",
-    );
+    const young = this.#turns.young();
+    const old = isSweep ? this.#turns.takeOld() : [];
     const changed = new Set<WatchedNetwork>();
-    for (const each of [...young.filter(({ isDue }) => isDue), ...(isSweep ? inTurn(old) : [])]) {
+    for (const each of [...young.filter(({ isDue }) => isDue), ...old]) {
       if (await each.mayHaveChanged(look)) changed.add(each);
     }
     const isBlind =
@@ -116,7 +117,7 @@ export class NetworkWatch implements AsyncDisposable {
     const stalest = isBlind ? this.#stalest() : undefined;
     if (stalest !== undefined) changed.add(stalest);
     let hasNews = false;
-    for (const each of changed) if (await each.read(look)) hasNews = true;
+    for (const each of changed) if (await this.#read(each, look)) hasNews = true;
     if (hasNews) onChange();
   }
 
@@ -130,24 +131,14 @@ export class NetworkWatch implements AsyncDisposable {
     return stalest;
   }
 
-  #visible(): readonly WatchedNetwork[] {
-    return [...this.#watched.values()].filter(({ owner }) => owner !== undefined);
+  async #read(network: WatchedNetwork, look: NumberedLook): Promise<boolean> {
+    const hasNews = await network.read(look);
+    this.#turns.review(network);
+    return hasNews;
   }
 
   #look(): NumberedLook {
     this.#looks += 1;
     return { number: this.#looks, sockets: this.#options.lookAtSockets?.() };
   }
-}
-
-/** Those that have waited longest, and all that share the one sign of the machine. */
-function inTurn(all: readonly WatchedNetwork[]): readonly WatchedNetwork[] {
-  const { network = [], processes = [] } = Object.groupBy(
-    all,
-    ({ owner }) => owner?.kind ?? "network",
-  );
-  return [
-    ...network.sort((a, b) => a.checkedAtMs - b.checkedAtMs).slice(0, maxSigns),
-    ...processes,
-  ];
 }

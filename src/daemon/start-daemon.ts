@@ -19,7 +19,7 @@ import { type Base, type DaemonOptions, enter } from "./base.ts";
 import { startFigures } from "./figures/start-figures.ts";
 import { startFirewall } from "./firewall/start-firewall.ts";
 import { startEvents } from "./history/start-events.ts";
-import { addressLook, addressTables } from "./identity/address-look.ts";
+import { addressLook, addressTables, linkStates } from "./identity/address-look.ts";
 import { announceSelf } from "./identity/announce-self.ts";
 import { machineAddresses } from "./identity/own-address.ts";
 import { markRemoved, onOwnRemoval, removeContainers, removedError } from "./identity/removal.ts";
@@ -294,7 +294,12 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     state: base.store.state,
     submit,
     createToken,
-    addresses: addressLook({ list: machineAddresses, sign: addressTables, clock }),
+    addresses: addressLook({
+      list: machineAddresses,
+      sign: addressTables,
+      links: linkStates,
+      clock,
+    }),
     refuseTwinAt: (address) =>
       refuseTwinAt(address, {
         dataDirectory: base.paths.data,

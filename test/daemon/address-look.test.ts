@@ -3,7 +3,12 @@ import t from "tap";
 import { addressLook } from "../../src/daemon/identity/address-look.ts";
 
 function machine() {
-  const kernel = { addresses: ["10.0.0.1"], sign: "a" as string | undefined, lists: 0 };
+  const kernel = {
+    addresses: ["10.0.0.1"],
+    sign: "a" as string | undefined,
+    links: "up" as string | undefined,
+    lists: 0,
+  };
   let nowMs = 0;
   const look = addressLook({
     list: () => {
@@ -11,6 +16,7 @@ function machine() {
       return kernel.addresses;
     },
     sign: () => kernel.sign,
+    links: () => kernel.links,
     clock: { monotonic: () => nowMs },
   });
   /** Looks every second, as a daemon does. */
@@ -24,12 +30,20 @@ function machine() {
   return { kernel, after };
 }
 
-t.test("addresses are listed four times a minute while the sign stays", async (t) => {
+t.test("addresses are listed every five minutes while the signs stay", async (t) => {
   const { kernel, after } = machine();
-  t.strictSame(after(60), ["10.0.0.1"]);
-  t.equal(kernel.lists, 4);
+  t.strictSame(after(600), ["10.0.0.1"]);
+  t.equal(kernel.lists, 2);
   kernel.addresses = [];
-  t.strictSame(after(15), [], "which finds what the sign has missed");
+  t.strictSame(after(300), [], "which finds what they have missed");
+});
+
+t.test("a cable is missed within 15 s, also where links cannot be seen", async (t) => {
+  const { kernel, after } = machine();
+  for (const [i, links] of ["down", undefined, undefined].entries()) {
+    Object.assign(kernel, { addresses: [`10.0.1.${i}`], links });
+    t.strictSame(after(15), kernel.addresses);
+  }
 });
 
 t.test("a change is seen at the next look, also one that comes after its sign", async (t) => {
@@ -49,11 +63,29 @@ t.test("without a sign they are listed each time", async (t) => {
 });
 
 const mayUnshare = spawnSync("unshare", ["--net", "ip", "link"]).status === 0;
+const source = new URL("../../src/daemon/identity/address-look.ts", import.meta.url);
+const skip = !mayUnshare && "needs root and ip, for a network of its own";
+
+t.test(
+  "the states of links change with a carrier, and not with containers",
+  { skip },
+  async (t) => {
+    const script = `
+    import { execSync } from "node:child_process";
+    import { linkStates } from "${source}";
+    const steps = ["mount -t sysfs none /sys; ip link add eth0 up type veth peer name veth0", "ip link add veth1 type veth peer name veth2", "ip link set veth0 up"];
+    console.log(JSON.stringify(steps.map((step) => (execSync(step), linkStates().match(/\\d+/g).join()))));`;
+    const argv = ["--net", "--mount", process.execPath, "--input-type=module", "-e", script];
+    const [pulled, crowded, plugged] = JSON.parse(`${spawnSync("unshare", argv).stdout}`);
+    t.equal(crowded, pulled);
+    t.not(plugged, pulled);
+  },
+);
+
 t.test(
   "the kernel's tables change with each address, and are no sign where routes are many",
-  { skip: !mayUnshare && "needs root and ip, for a network of its own" },
+  { skip },
   async (t) => {
-    const source = new URL("../../src/daemon/identity/address-look.ts", import.meta.url);
     const script = `
       import { execSync } from "node:child_process";
       import { addressTables } from "${source}";

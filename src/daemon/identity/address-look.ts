@@ -1,34 +1,46 @@
-import { closeSync, openSync, readSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { type Clock, codeOf } from "../../kernel/index.ts";
+import { isOfEngine } from "./own-address.ts";
 
 /** A link that is set up has its carrier a little later, and only then its addresses count. */
 const settleMs = 5_000;
 /** That a cable is pulled or plugged need not show in any table. */
-const maxAgeMs = 15_000;
+const linksEveryMs = 15_000;
+/** /sys may show the links of another network than this process is in. */
+const maxAgeMs = 300_000;
 /** Some hundreds of addresses and routes. A router may have a million. */
 const maxTableBytes = 2 ** 16;
 
 /**
  * The addresses of this machine, for whoever asks every second. To list them the kernel describes
- * each interface in full, and every container has one: milliseconds, which are spent only when the
+ * each interface in full, and every container has one: milliseconds, which are spent only when a
  * sign has changed, and now and then.
  */
 export function addressLook(options: {
   readonly list: () => readonly string[];
   /** Changes when an address comes or goes; undefined where that cannot be told. */
   readonly sign: () => string | undefined;
+  /** The same for cables. */
+  readonly links: () => string | undefined;
   readonly clock: Pick<Clock, "monotonic">;
 }): () => readonly string[] {
-  const { list, sign, clock } = options;
+  const { list, sign, links, clock } = options;
   let addresses: readonly string[] = [];
   let known: string | undefined;
   let changedAtMs = 0;
   let listedAtMs = 0;
+  let linked = { states: links(), atMs: clock.monotonic() };
+  const mayLinksDiffer = (nowMs: number) => {
+    if (nowMs - linked.atMs < linksEveryMs) return false;
+    const before = linked.states;
+    linked = { states: links(), atMs: nowMs };
+    return linked.states === undefined || linked.states !== before;
+  };
   return () => {
     const [present, nowMs] = [sign(), clock.monotonic()];
     if (present === undefined || present !== known) changedAtMs = nowMs;
     known = present;
-    if (nowMs - changedAtMs < settleMs || nowMs - listedAtMs >= maxAgeMs) {
+    if (mayLinksDiffer(nowMs) || nowMs - changedAtMs < settleMs || nowMs - listedAtMs >= maxAgeMs) {
       addresses = list();
       listedAtMs = nowMs;
     }
@@ -44,6 +56,20 @@ export function addressTables(): string | undefined {
     // A kernel without IPv6 has no file for it. Its list of addresses has one for each container.
     const [, , , present, , , gone] = (readTable("/proc/net/rt6_stats") ?? "").split(" ");
     return `${four}${present} ${gone}`;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether each of the machine's own interfaces has a carrier, and how often that has changed. */
+export function linkStates(): string | undefined {
+  const folder = "/sys/class/net";
+  try {
+    return readdirSync(folder, { withFileTypes: true })
+      .filter((entry) => !(entry.isFile() || isOfEngine(entry.name)))
+      .flatMap(({ name }) => ["operstate", "carrier_changes"].map((file) => `${name}/${file}`))
+      .map((path) => readTable(`${folder}/${path}`))
+      .join();
   } catch {
     return undefined;
   }

@@ -12,11 +12,15 @@ export function settledAddress({ advertise, listen }: Settings): string | undefi
   return advertise ?? (wildcards.has(listen.host) ? undefined : formatAddress(listen));
 }
 
+/** An engine's bridge is no way to this machine. */
+export function isOfEngine(interfaceName: string): boolean {
+  return /^(docker|br-|veth|virbr)/.test(interfaceName);
+}
+
 /** The addresses at which other machines may reach this one, IPv4 first. */
 export function machineAddresses(interfaces = networkInterfaces()): readonly string[] {
   const all = Object.entries(interfaces)
-    // An engine's bridge is no way to this machine.
-    .filter(([name]) => !/^(docker|br-|veth|virbr)/.test(name))
+    .filter(([name]) => !isOfEngine(name))
     .flatMap(([, list]) => list ?? [])
     .filter(({ internal, scopeid }) => !internal && !scopeid)
     .map(({ address }) => address);
