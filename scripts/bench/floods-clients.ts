@@ -1,5 +1,7 @@
+import { fork } from "node:child_process";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { flags, frame, head, preface, setting, uint32 } from "../../test/proxy/fixtures/frames.ts";
 import { UnableToRun } from "./errors.ts";
@@ -49,6 +51,20 @@ export const floods: Readonly<Record<string, Flood>> = {
     socket.write(request);
     return once(socket, "data");
   }),
+};
+
+/** The clients of `idle` in a process of their own. Disposing kills it: all leave at one moment. */
+export const idleApart: Flood = async (port) => {
+  const holder = fork(join(import.meta.dirname, "floods-holder.ts"), [`${port}`]);
+  const ended = once(holder, "exit");
+  await Promise.race([once(holder, "message"), ended]);
+  if (holder.exitCode !== null) throw new UnableToRun("The idle clients do not stay.");
+  return {
+    [Symbol.asyncDispose]: async () => {
+      holder.kill("SIGKILL");
+      await ended;
+    },
+  };
 };
 
 function open(port: number): Socket {

@@ -7,6 +7,7 @@ import { DemoNode } from "../demo/cluster.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
 import { floods, host, request } from "./floods-clients.ts";
+import { measureLeaving } from "./floods-leaving.ts";
 import { limitCase } from "./limit-case.ts";
 import { untilWorks } from "./orchestrate-sides.ts";
 import { findPrograms, freePorts } from "./processes.ts";
@@ -21,7 +22,7 @@ const app = `http.createServer((q, a) => q.resume().on("end", () => a.end("${ans
 export const floodsBench: Bench = {
   name: "floods",
   summary: "what other clients, and the daemon's loop, notice of clients that misbehave",
-  loads: ["none", ...Object.keys(floods)],
+  loads: ["none", ...Object.keys(floods), "leaving"],
   defaults: { rounds: 3, seconds: 2 },
   run,
 };
@@ -34,20 +35,25 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   await using started = new AsyncDisposableStack();
   const pace = buildPace(temporary.path);
   const { node, port } = await startNode(temporary.path, started);
-  const othersP99 = async () => {
-    const args = [port, request, answer.length, perSecond, seconds].map(String);
+  const othersP99 = async (at = port) => {
+    const args = [at, request, answer.length, perSecond, seconds].map(String);
     return Number((await promisify(execFile)(pace, args, { signal })).stdout.split(" ")[1]);
+  };
+  const ofOthers = async (name: string) => {
+    if (name === "leaving")
+      return await measureLeaving({ ...options, directory: temporary.path, port, app, othersP99 });
+    const others: number[] = [];
+    while (others.length < options.rounds) others.push(await othersP99());
+    options.say(`${name}: ${others.map((ms) => ms.toFixed(1)).join(", ")} ms`);
+    return limitCase(`${name}: p99 of others`, others, bound);
   };
   await othersP99();
   const cases: Case[] = [];
   for (const name of options.loads) {
     await using _flood = await floods[name]?.(port);
     await takeLoopDelay(node, signal);
-    const others: number[] = [];
-    while (others.length < options.rounds) others.push(await othersP99());
-    options.say(`${name}: ${others.map((ms) => ms.toFixed(1)).join(", ")} ms`);
     cases.push(
-      limitCase(`${name}: p99 of others`, others, bound),
+      await ofOthers(name),
       limitCase(`${name}: p99 of the daemon's loop`, [await takeLoopDelay(node, signal)], bound),
     );
   }

@@ -1,9 +1,11 @@
 import { once } from "node:events";
-import { connect } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
-import { afterSilence, readLent } from "../../src/proxy/io/direct-io.ts";
+import { afterSilence, letEndWait, readLent } from "../../src/proxy/io/direct-io.ts";
+import { endsAtOnce } from "../../src/proxy/io/limits.ts";
 import { startEcho } from "./fixtures/carriers.ts";
-import { until } from "./fixtures/rig.ts";
+import { listen, until } from "./fixtures/rig.ts";
 
 t.test("this Node lets all reads of a connected socket go into one buffer", async (t) => {
   const socket = connect(await startEcho(t), "127.0.0.1");
@@ -45,3 +47,33 @@ t.test(
     t.strictSame(byStream, [false, true]);
   },
 );
+
+for (const [leave, told] of [
+  ["destroy", "end"],
+  ["resetAndDestroy", "error"],
+] as const) {
+  t.test(`of a crowd that leaves, a few in each turn tell their ${told}`, async (t) => {
+    const count = 20 * endsAtOnce;
+    const greeted: Socket[] = [];
+    let heard = 0;
+    const server = createServer((socket) => {
+      letEndWait(socket);
+      socket.on("data", (word) => `${word}` === "hello" && greeted.push(socket));
+      socket.on(told, () => heard++);
+    });
+    t.teardown(() => void server.close());
+    const port = await listen(server);
+    const clients = Array.from({ length: count }, () => connect(port, "127.0.0.1"));
+    for (const client of clients) client.write("hello");
+    await until(() => greeted.length === count, "all have greeted");
+    for (const client of clients) client[leave]();
+    let most = 0;
+    while (heard < count) {
+      const before = heard;
+      await nextTurn();
+      most = Math.max(most, heard - before);
+    }
+    t.ok(most <= 2 * endsAtOnce, `at most ${most} in a turn`);
+    await until(() => greeted.every(({ closed }) => closed), "all are closed");
+  });
+}

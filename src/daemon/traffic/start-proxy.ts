@@ -30,6 +30,8 @@ export function proxyCommand(mainPath: string, socketPath: string): readonly str
     "--no-parallel-scavenge",
     // For the same reason V8 would keep the young generation tiny, and pause all the more often.
     "--min-semi-space-size=4",
+    // A crowd of connections does survive, and would grow it until one collection takes 80 ms.
+    "--max-semi-space-size=8",
     // Nothing here has an AsyncLocalStorage, whose context each read would save and restore.
     "--no-async-context-frame",
     mainPath,

@@ -1,6 +1,7 @@
 import { writeSync, writevSync } from "node:fs";
 import { Socket } from "node:net";
 import { headerBytes, payloadMaxBytes } from "../call-frames.ts";
+import { Departures } from "./departures.ts";
 import { Room } from "./room.ts";
 
 /**
@@ -20,9 +21,10 @@ type Innards = Socket & {
 
 type Handle = {
   readonly fd?: number;
-  onread?: (this: Handle) => unknown;
+  onread?: (this: Handle, chunk?: ArrayBuffer) => unknown;
   /** Ours. */
   receiver?: Receiver | undefined;
+  mayEndWait?: boolean;
   readStop?(): void;
   useUserBuffer?(buffer: Uint8Array): void;
 };
@@ -46,6 +48,7 @@ export const canReadInto = buffer !== undefined && callback !== undefined && "_p
 const { streamBaseState: outcomes, kReadBytesOrError: lengthAt } = streamBinding();
 /** Node's own, the same for all handles. */
 let readAsStream: Handle["onread"];
+const departures = new Departures();
 
 function streamBinding(): StreamBinding {
   try {
@@ -74,11 +77,28 @@ export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): 
   // By way of a name: V8 makes a function in the old generation if it is assigned to a field at once.
   const onLength = (length: number) => receiver.onLength(length);
   innards[callback] = onLength;
-  readAsStream ??= innards._handle.onread;
-  if (outcomes !== undefined && lengthAt !== undefined && readAsStream && !socket.timeout) {
-    innards._handle.receiver = receiver;
-    innards._handle.onread = readDirectly;
-  }
+  if (!socket.timeout && takeOver(innards._handle)) innards._handle.receiver = receiver;
+  return true;
+}
+
+/**
+ * To close a socket costs Node many times as much as to hear of its end. When thousands of clients
+ * leave at once, their ends are passed on a few at a time, as if the network had spread them out.
+ */
+export function letEndWait(socket: Socket): void {
+  const handle = (socket as Innards)._handle;
+  if (handle && takeOver(handle)) handle.mayEndWait = true;
+  departures.onArrival();
+}
+
+function takeOver(handle: Handle): boolean {
+  if (handle.mayEndWait !== undefined) return true;
+  readAsStream ??= handle.onread;
+  if (outcomes === undefined || lengthAt === undefined || !readAsStream) return false;
+  // In one order, so that all handles keep one shape.
+  handle.receiver = undefined;
+  handle.mayEndWait = false;
+  handle.onread = readDirectly;
   return true;
 }
 
@@ -87,10 +107,20 @@ export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): 
  * is left with ends and errors. After a system call each object that is touched is a cache miss:
  * this touches neither the socket nor a closure of its own.
  */
-function readDirectly(this: Handle): void {
+function readDirectly(this: Handle, chunk?: ArrayBuffer): void {
   const length = outcomes?.[lengthAt ?? 0] ?? 0;
   if (length > 0 && this.receiver !== undefined) this.receiver.onLength(length);
-  else readAsStream?.call(this);
+  else if (length < 0 && this.mayEndWait && !departures.admits()) endLater(this, length);
+  else readAsStream?.call(this, chunk);
+}
+
+function endLater(handle: Handle, outcome: number): void {
+  departures.putOff(() => {
+    // Node takes the reader from a socket that is destroyed.
+    if (handle.onread !== readDirectly || outcomes === undefined) return;
+    outcomes[lengthAt ?? 0] = outcome;
+    readAsStream?.call(handle);
+  });
 }
 
 /** In the place of `setTimeout`, which is put off only by reads that pass through the stream. */

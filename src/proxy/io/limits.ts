@@ -127,6 +127,10 @@ export const refusalMs = 1_000;
 export const sweepIntervalMs = 1_000;
 /** Connections that are checked in one turn of the loop. */
 export const sweptAtOnce = 256;
+/** Clients whose leaving is acted on at once in one turn of the loop. */
+export const endsAtOnce = 16;
+/** Of those beyond that. Each takes some 50 µs. */
+export const endsPerMs = 4;
 
 /** Calls at a time on one link, the connection that a node's calls to another share. */
 export const streamsPerLinkMax = 10_000;

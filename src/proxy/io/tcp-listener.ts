@@ -4,7 +4,7 @@ import { Roster } from "../roster.ts";
 import { bind, hostOf, type Sharing, takeOver } from "./bind.ts";
 import { absorbErrors } from "./connect-tcp.ts";
 import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
-import { letGo } from "./direct-io.ts";
+import { letEndWait, letGo } from "./direct-io.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { drainTimeoutMs, retiredIdleMs, sweptAtOnce } from "./limits.ts";
 
@@ -59,6 +59,7 @@ export class TcpListener {
         socket.destroy();
         return;
       }
+      letEndWait(socket);
       const connection = serve(socket);
       const place = this.#connections.add(connection);
       const placeOfAll = limit.enter(connection);

@@ -4,6 +4,7 @@ import type { Hello } from "../server-name.ts";
 import { answerText } from "./answers.ts";
 import { absorbErrors } from "./connect-tcp.ts";
 import type { ProxyContext } from "./context.ts";
+import { letEndWait } from "./direct-io.ts";
 import { clientHandshakesMax, clientHandshakeTimeoutMs } from "./limits.ts";
 import { linger } from "./linger.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
@@ -89,6 +90,7 @@ class SecureConnection implements ServedConnection {
     bounds.handshakes.add(this);
     const destroy = () => this.destroy();
     absorbErrors(socket);
+    letEndWait(socket);
     // Two things that a `tls.Server` does for its sockets, which cannot be given a context each:
     // to hear of damaged records, and to mark the handshake's end, which `node:http2` waits for.
     socket.on("_tlsError", destroy).on("end", destroy).on("close", destroy);

@@ -1,0 +1,71 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { idleApart } from "./floods-clients.ts";
+import { findPrograms, freePorts, startProcess } from "./processes.ts";
+import { type BenchOptions, type Case, toCase } from "./report.ts";
+
+type LeavingRig = BenchOptions & {
+  readonly directory: string;
+  /** Of our proxy. */
+  readonly port: number;
+  /** The replica's script. */
+  readonly app: string;
+  readonly othersP99: (port: number) => Promise<number>;
+};
+
+/**
+ * 15,000 clients leave in the middle of each round. Their own end keeps a core of this machine in
+ * the kernel for a while, whoever serves them: so haproxy takes turns with ours.
+ */
+export async function measureLeaving(rig: LeavingRig): Promise<Case> {
+  await using started = new AsyncDisposableStack();
+  const peerPort = await startHaproxy(rig, started);
+  const round = async (port: number) => {
+    await using idle = await idleApart(port);
+    const leaving = sleep(rig.seconds * 250).then(() => idle[Symbol.asyncDispose]());
+    return (await Promise.all([rig.othersP99(port), leaving]))[0];
+  };
+  const [ours, peer]: [number[], number[]] = [[], []];
+  while (ours.length < rig.rounds) {
+    peer.push(await round(peerPort));
+    ours.push(await round(rig.port));
+    rig.say(`leaving: ${ours.at(-1)?.toFixed(1)} ms, haproxy ${peer.at(-1)?.toFixed(1)} ms`);
+  }
+  const name = "leaving: p99 of others";
+  return toCase({ name, unit: "ms", better: "less", ours, peer, peerName: "haproxy", bar: 0.95 });
+}
+
+async function startHaproxy(
+  { directory, app, signal }: LeavingRig,
+  started: AsyncDisposableStack,
+): Promise<number> {
+  const [haproxy = ""] = findPrograms([{ program: "haproxy", package: "haproxy" }]).values();
+  const [port = 0, appPort = 0] = await freePorts(2);
+  const file = join(directory, "haproxy.cfg");
+  await writeFile(
+    file,
+    `global
+  nbthread 1
+  maxconn 16000
+  no strict-limits
+listen edge
+  mode http
+  timeout connect 5s
+  timeout client 60s
+  timeout server 60s
+  http-reuse always
+  bind 127.0.0.1:${port}
+  server app 127.0.0.1:${appPort}
+`,
+  );
+  for (const each of [
+    { command: [process.execPath, "-e", app], port: appPort, environment: { PORT: `${appPort}` } },
+    { command: [haproxy, "-db", "-f", file], port },
+  ]) {
+    started.use(
+      await startProcess({ ...each, logPath: join(directory, `${each.port}.log`), signal }),
+    );
+  }
+  return port;
+}

@@ -1,0 +1,21 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import t from "tap";
+import { Departures } from "../../src/proxy/io/departures.ts";
+import { endsAtOnce } from "../../src/proxy/io/limits.ts";
+import { until } from "./fixtures/rig.ts";
+
+t.test("a crowd goes in order, and holds up neither a lone client nor the next few", async (t) => {
+  const departures = new Departures();
+  const crowd = Array.from({ length: 200 }, (_, i) => i);
+  const admitted = () => crowd.filter(() => departures.admits()).length;
+  const gone: number[] = [];
+  t.equal(admitted(), endsAtOnce);
+  for (const each of crowd) departures.putOff(() => gone.push(each));
+  departures.onArrival();
+  t.strictSame(gone, [0], "one goes for one that comes");
+  await nextTurn();
+  t.equal(admitted(), 1);
+  await until(() => gone.length === crowd.length, "all have gone");
+  t.strictSame(gone, crowd);
+  t.equal(admitted(), endsAtOnce);
+});
