@@ -52,6 +52,7 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
     else rig.say(`crowd, round ${round} does not count: ${leader ?? "nobody"} leads, not m1`);
   }
   if (rounds.length === 0) throw new UnableToRun("This host is too busy to keep m1 the leader.");
+  rig.say(`crowd: with names ${meanText(rounds.map(({ on, off }) => on - off))} % of a core more`);
   const common = { better: "less", bar: 1 } as const;
   return [
     toCase({
@@ -71,6 +72,15 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
       peerName: `names off + ${noisePercent} =`,
     }),
   ];
+}
+
+/** With its standard error. */
+function meanText(values: readonly number[]): string {
+  const meanOf = (all: readonly number[]) => all.reduce((sum, each) => sum + each) / all.length;
+  const mean = meanOf(values);
+  if (values.length < 2) return mean.toFixed(2);
+  const variance = meanOf(values.map((each) => (each - mean) ** 2)) / (values.length - 1);
+  return `${mean.toFixed(2)} ± ${Math.sqrt(variance).toFixed(2)}`;
 }
 
 function apiOf({ machines }: NamesRig): ApiClient {

@@ -1,4 +1,7 @@
+import { once } from "node:events";
 import { mkdtempDisposable } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -62,9 +65,8 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
 /** Whoever looks earlier takes the browser's cores. */
 const undisturbedMs = 4_000;
 
-/** From the start of a browser with an empty profile to its largest paint, which is of the cluster. */
-async function coldView(relay: Relay) {
-  const address = await relay.address();
+/** From the start of a browser with an empty profile to its largest paint. */
+async function coldView(address: string, within = "main:has(tr[data-row])") {
   await using profile = await mkdtempDisposable(join(tmpdir(), "skein-profile-"));
   const launchMs = Date.now();
   await using started = openInBrowser(address, profile.path);
@@ -75,18 +77,21 @@ async function coldView(relay: Relay) {
   const paint = await page.evaluate<{ ms: number; originMs: number; isOfView: boolean }>(`
     new Promise((resolve) => new PerformanceObserver((list) => {
       const { startTime, element } = list.getEntries().at(-1);
-      const isOfView = Boolean(element?.closest("main:has(tr[data-row])"));
+      const isOfView = Boolean(element?.closest("${within}"));
       resolve({ ms: startTime, originMs: performance.timeOrigin, isOfView });
     }).observe({ type: "largest-contentful-paint", buffered: true }))`);
-  if (!paint.isOfView) throw new Error("The largest paint is not of the overview.");
+  if (!paint.isOfView) throw new Error(`The largest paint is not within ${within}.`);
   const bytes = await page.evaluate<number>(`performance.getEntries()
     .filter(({ name }) => /\\/assets\\/|#/.test(name)).reduce((sum, it) => sum + it.encodedBodySize, 0)`);
   return { ms: paint.ms, withLaunchMs: paint.originMs + paint.ms - launchMs, kB: bytes / 1_000 };
 }
 
-async function coldViews(relay: Relay, rounds: number) {
+async function coldViews(relay: Relay, rounds: number, between?: () => Promise<unknown>) {
   const views: Awaited<ReturnType<typeof coldView>>[] = [];
-  for (let round = 0; round < rounds; round += 1) views.push(await coldView(relay));
+  for (let round = 0; round < rounds; round += 1) {
+    views.push(await coldView(await relay.address()));
+    await between?.();
+  }
   return (figure: keyof (typeof views)[number]) => views.map((view) => view[figure]);
 }
 
@@ -100,11 +105,18 @@ async function first({ rounds }: BenchOptions): Promise<readonly Case[]> {
   });
   await using relay = startRelay(crowd.socketPath);
   // In a checkout, the first request has the page bundled.
-  await coldView(relay);
-  const all = await coldViews(relay, rounds);
+  await coldView(await relay.address());
+  await using oneWord = createServer((_, answer) => answer.end("<!doctype html><h1>Word</h1>"));
+  await once(oneWord.listen(0, "127.0.0.1"), "listening");
+  const { port } = oneWord.address() as AddressInfo;
+  const least: number[] = [];
+  const all = await coldViews(relay, rounds, async () => {
+    least.push((await coldView(`http://127.0.0.1:${port}/`, "h1")).withLaunchMs);
+  });
   return [
     against("first view of 100 tasks, from the address on", "ms", all("ms")),
     against("the same from the start of the browser's process", "ms", all("withLaunchMs"), 1_000),
+    against("a page of one word, from the same start", "ms", least),
     against("its files, compressed", "kB", all("kB"), 60),
   ];
 }
