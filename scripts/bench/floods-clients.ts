@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect as connectTls, createSecureContext } from "node:tls";
 import { flags, frame, head, preface, setting, uint32 } from "../../test/proxy/fixtures/frames.ts";
 import { UnableToRun } from "./errors.ts";
 
@@ -47,15 +48,23 @@ export const floods: Readonly<Record<string, Flood>> = {
       "connect",
     );
   }),
-  idle: staying(15_000, (socket) => {
-    socket.write(request);
-    return once(socket, "data");
-  }),
+  idle: idle("plain"),
 };
 
-/** The clients of `idle` in a process of their own. Disposing kills it: all leave at one moment. */
-export const idleApart: Flood = async (port) => {
-  const holder = fork(join(import.meta.dirname, "floods-holder.ts"), [`${port}`]);
+export function idle(kind: string): Flood {
+  const secureContext = createSecureContext({ ecdhCurve: "X25519" });
+  const terms = { secureContext, servername: host, rejectUnauthorized: false };
+  const ask = (socket: Socket) => {
+    socket.write(request);
+    return once(socket, "data");
+  };
+  const openTls = (port: number) => heedless(connectTls(port, "127.0.0.1", terms));
+  return staying(15_000, ask, kind === "tls" ? openTls : open);
+}
+
+/** The same in a process of their own. Disposing kills it: all leave at one moment. */
+export async function idleApart(kind: string, port: number): Promise<AsyncDisposable> {
+  const holder = fork(join(import.meta.dirname, "floods-holder.ts"), [kind, `${port}`]);
   const ended = once(holder, "exit");
   await Promise.race([once(holder, "message"), ended]);
   if (holder.exitCode !== null) throw new UnableToRun("The idle clients do not stay.");
@@ -65,12 +74,14 @@ export const idleApart: Flood = async (port) => {
       await ended;
     },
   };
-};
+}
 
 function open(port: number): Socket {
-  return connect(port, "127.0.0.1")
-    .on("error", () => undefined)
-    .resume();
+  return heedless(connect(port, "127.0.0.1"));
+}
+
+function heedless(socket: Socket): Socket {
+  return socket.on("error", () => undefined).resume();
 }
 
 /** So many clients send it on ten new connections a second each; every other time after a greeting. */
@@ -99,12 +110,12 @@ function returning(count: number, make: () => readonly Buffer[]): Flood {
   };
 }
 
-function staying(count: number, begin: (socket: Socket) => Promise<unknown>): Flood {
+function staying(count: number, begin: (socket: Socket) => Promise<unknown>, dial = open): Flood {
   return async (port) => {
     const sockets: Socket[] = [];
     const openSome = async () => {
       while (sockets.length < count) {
-        const socket = open(port);
+        const socket = dial(port);
         sockets.push(socket);
         await begin(socket);
       }

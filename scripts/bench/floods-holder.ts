@@ -1,7 +1,8 @@
-import { floods } from "./floods-clients.ts";
+import { idle } from "./floods-clients.ts";
 
-/** `floods-holder.ts PORT`: holds the idle clients until it is killed, or its parent has gone. */
+/** `floods-holder.ts plain|tls PORT`: holds the idle clients until it is killed, or its parent has gone. */
 
 process.once("disconnect", () => process.exit());
-await floods["idle"]?.(Number(process.argv[2]));
+const [kind = "", port] = process.argv.slice(2);
+await idle(kind)(Number(port));
 process.send?.("held");

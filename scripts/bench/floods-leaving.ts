@@ -3,12 +3,20 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { idleApart } from "./floods-clients.ts";
 import { findPrograms, freePorts, startProcess } from "./processes.ts";
+import { makeCertificate } from "./proxy-rig.ts";
 import { type BenchOptions, type Case, toCase } from "./report.ts";
+
+type Ports = { readonly plain: number; readonly tls: number };
+
+export const leavings: Readonly<Record<string, keyof Ports>> = {
+  leaving: "plain",
+  "leaving-tls": "tls",
+};
 
 type LeavingRig = BenchOptions & {
   readonly directory: string;
   /** Of our proxy. */
-  readonly port: number;
+  readonly ports: Ports;
   /** The replica's script. */
   readonly app: string;
   readonly othersP99: (port: number) => Promise<number>;
@@ -18,30 +26,31 @@ type LeavingRig = BenchOptions & {
  * 15,000 clients leave in the middle of each round. Their own end keeps a core of this machine in
  * the kernel for a while, whoever serves them: so haproxy takes turns with ours.
  */
-export async function measureLeaving(rig: LeavingRig): Promise<Case> {
+export async function measureLeaving(load: string, rig: LeavingRig): Promise<Case> {
+  const kind = leavings[load] ?? "plain";
   await using started = new AsyncDisposableStack();
-  const peerPort = await startHaproxy(rig, started);
-  const round = async (port: number) => {
-    await using idle = await idleApart(port);
+  const peerPorts = await startHaproxy(rig, started);
+  const round = async (ports: Ports) => {
+    await using idle = await idleApart(kind, ports[kind]);
     const leaving = sleep(rig.seconds * 250).then(() => idle[Symbol.asyncDispose]());
-    return (await Promise.all([rig.othersP99(port), leaving]))[0];
+    return (await Promise.all([rig.othersP99(ports.plain), leaving]))[0];
   };
   const [ours, peer]: [number[], number[]] = [[], []];
   while (ours.length < rig.rounds) {
-    peer.push(await round(peerPort));
-    ours.push(await round(rig.port));
-    rig.say(`leaving: ${ours.at(-1)?.toFixed(1)} ms, haproxy ${peer.at(-1)?.toFixed(1)} ms`);
+    peer.push(await round(peerPorts));
+    ours.push(await round(rig.ports));
+    rig.say(`${load}: ${ours.at(-1)?.toFixed(1)} ms, haproxy ${peer.at(-1)?.toFixed(1)} ms`);
   }
-  const name = "leaving: p99 of others";
+  const name = `${load}: p99 of others`;
   return toCase({ name, unit: "ms", better: "less", ours, peer, peerName: "haproxy", bar: 0.95 });
 }
 
 async function startHaproxy(
   { directory, app, signal }: LeavingRig,
   started: AsyncDisposableStack,
-): Promise<number> {
+): Promise<Ports> {
   const [haproxy = ""] = findPrograms([{ program: "haproxy", package: "haproxy" }]).values();
-  const [port = 0, appPort = 0] = await freePorts(2);
+  const [port = 0, tls = 0, appPort = 0] = await freePorts(3);
   const file = join(directory, "haproxy.cfg");
   await writeFile(
     file,
@@ -52,10 +61,11 @@ async function startHaproxy(
 listen edge
   mode http
   timeout connect 5s
-  timeout client 60s
+  timeout client 300s
   timeout server 60s
   http-reuse always
   bind 127.0.0.1:${port}
+  bind 127.0.0.1:${tls} ssl crt ${makeCertificate(directory)}
   server app 127.0.0.1:${appPort}
 `,
   );
@@ -67,5 +77,5 @@ listen edge
       await startProcess({ ...each, logPath: join(directory, `${each.port}.log`), signal }),
     );
   }
-  return port;
+  return { plain: port, tls };
 }

@@ -7,7 +7,7 @@ import { DemoNode } from "../demo/cluster.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
 import { floods, host, request } from "./floods-clients.ts";
-import { measureLeaving } from "./floods-leaving.ts";
+import { leavings, measureLeaving } from "./floods-leaving.ts";
 import { limitCase } from "./limit-case.ts";
 import { untilWorks } from "./orchestrate-sides.ts";
 import { findPrograms, freePorts } from "./processes.ts";
@@ -22,7 +22,7 @@ const app = `http.createServer((q, a) => q.resume().on("end", () => a.end("${ans
 export const floodsBench: Bench = {
   name: "floods",
   summary: "what other clients, and the daemon's loop, notice of clients that misbehave",
-  loads: ["none", ...Object.keys(floods), "leaving"],
+  loads: ["none", ...Object.keys(floods), ...Object.keys(leavings)],
   defaults: { rounds: 3, seconds: 2 },
   run,
 };
@@ -33,15 +33,16 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   options.say(describeLoad());
   await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
   await using started = new AsyncDisposableStack();
-  const pace = buildPace(temporary.path);
-  const { node, port } = await startNode(temporary.path, started);
-  const othersP99 = async (at = port) => {
-    const args = [at, request, answer.length, perSecond, seconds].map(String);
+  const directory = temporary.path;
+  const pace = buildPace(directory);
+  const { node, ports } = await startNode(directory, started);
+  const othersP99 = async (port = ports.plain) => {
+    const args = [port, request, answer.length, perSecond, seconds].map(String);
     return Number((await promisify(execFile)(pace, args, { signal })).stdout.split(" ")[1]);
   };
   const ofOthers = async (name: string) => {
-    if (name === "leaving")
-      return await measureLeaving({ ...options, directory: temporary.path, port, app, othersP99 });
+    if (name in leavings)
+      return await measureLeaving(name, { ...options, directory, ports, app, othersP99 });
     const others: number[] = [];
     while (others.length < options.rounds) others.push(await othersP99());
     options.say(`${name}: ${others.map((ms) => ms.toFixed(1)).join(", ")} ms`);
@@ -50,7 +51,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   await othersP99();
   const cases: Case[] = [];
   for (const name of options.loads) {
-    await using _flood = await floods[name]?.(port);
+    await using _flood = await floods[name]?.(ports.plain);
     await takeLoopDelay(node, signal);
     cases.push(
       await ofOthers(name),
@@ -61,7 +62,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
 }
 
 async function startNode(directory: string, started: AsyncDisposableStack) {
-  const [port = 0, httpsPort, edgePort] = await freePorts(3);
+  const [port = 0, httpsPort = 0, edgePort] = await freePorts(3);
   const probe = join(import.meta.dirname, "floods-probe.mjs");
   const node = new DemoNode({
     name: "n1",
@@ -90,7 +91,7 @@ async function startNode(directory: string, started: AsyncDisposableStack) {
   started.defer(async () => void (await node.skein("down", "-f", file)));
   const { status, stderr } = await node.skein("up", "-f", file);
   if (status !== 0) throw new UnableToRun(`The service does not start: ${stderr.trim()}`);
-  return { node, port };
+  return { node, ports: { plain: port, tls: httpsPort } };
 }
 
 /** Since it was last taken. */

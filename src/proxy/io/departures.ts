@@ -7,6 +7,7 @@ import { endsAtOnce, endsPerMs } from "./limits.ts";
 export class Departures {
   readonly #waiting = new Set<() => void>();
   #inThisTurn = 0;
+  #isGrowing = false;
   #pace: NodeJS.Timeout | undefined;
 
   /** Whether one more may go at once. The first of each turn of the loop may, however many wait. */
@@ -18,7 +19,8 @@ export class Departures {
 
   putOff(leave: () => void): void {
     this.#waiting.add(leave);
-    this.#pace ??= setInterval(() => this.#release(endsPerMs), 1);
+    this.#isGrowing = true;
+    this.#pace ??= setInterval(this.#tick, 1);
   }
 
   /** One goes for each that comes: so the queue shrinks at any rate of connections. */
@@ -35,6 +37,12 @@ export class Departures {
     clearInterval(this.#pace);
     this.#pace = undefined;
   }
+
+  /** While ends pour in, requests queue behind them in the kernel: to hear them all comes first. */
+  readonly #tick = (): void => {
+    if (!this.#isGrowing) this.#release(endsPerMs);
+    this.#isGrowing = false;
+  };
 
   readonly #endTurn = (): void => {
     this.#inThisTurn = 0;
