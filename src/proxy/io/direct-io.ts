@@ -77,7 +77,7 @@ export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): 
   // By way of a name: V8 makes a function in the old generation if it is assigned to a field at once.
   const onLength = (length: number) => receiver.onLength(length);
   innards[callback] = onLength;
-  if (!socket.timeout && takeOver(innards._handle)) innards._handle.receiver = receiver;
+  if (!socket.timeout && replaceReader(innards._handle)) innards._handle.receiver = receiver;
   return true;
 }
 
@@ -87,11 +87,11 @@ export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): 
  */
 export function letEndWait(socket: Socket): void {
   const handle = (socket as Innards)._handle;
-  if (handle && takeOver(handle)) handle.mayEndWait = true;
+  if (handle && replaceReader(handle)) handle.mayEndWait = true;
   departures.onArrival();
 }
 
-function takeOver(handle: Handle): boolean {
+function replaceReader(handle: Handle): boolean {
   if (handle.mayEndWait !== undefined) return true;
   readAsStream ??= handle.onread;
   if (outcomes === undefined || lengthAt === undefined || !readAsStream) return false;
