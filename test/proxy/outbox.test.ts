@@ -42,10 +42,21 @@ t.test(
     const reader = new FrameReader(({ kind }) => kinds.push(kind) > 0);
     line.on("data", (chunk) => reader.read(chunk));
     await until(() => outbox.isEmpty, "all has left");
-    t.strictSame(kinds, [data, opened, ...Array(taken).fill(data), end]);
+    t.strictSame(kinds, [data, data, opened, ...Array(taken - 1).fill(data), end]);
     t.equal(wakes, 1);
   },
 );
+
+t.test("the longest frames leave in pairs, and the odd one at the end of the turn", async (t) => {
+  const writes: number[] = [];
+  const write = ({ length }: Uint8Array) =>
+    writes.push(length / (headerBytes + payloadMaxBytes)) > 0;
+  const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
+  for (let i = 0; i < 5; i++) outbox.add(data, 1, new Uint8Array(payloadMaxBytes));
+  t.strictSame(writes, [2, 2]);
+  await endOfTurn();
+  t.strictSame(writes, [2, 2, 1]);
+});
 
 t.test("short frames of one turn leave together, and those of a quiet link at once", async (t) => {
   const writes: number[] = [];

@@ -1,5 +1,5 @@
 import { type FrameKind, frameKinds, headerBytes, writeFrame } from "../../call-frames.ts";
-import { linkBacklogBytes, linkBacklogFramesMax, singleWriteMaxBytes } from "../limits.ts";
+import { linkBacklogBytes, linkBacklogFramesMax } from "../limits.ts";
 import { Room } from "../room.ts";
 import { turn } from "../turn.ts";
 import { textMaxBytes } from "./cipher.ts";
@@ -69,9 +69,9 @@ export class Outbox {
     if (this.#leaving === undefined) this.#sendAll();
   }
 
-  /** The short frames of one turn leave together. */
+  /** The frames of one turn leave together while the longest would still fit: each record is dear. */
   #awaitsCompany(): boolean {
-    if (this.#bytes > singleWriteMaxBytes || !turn.admits()) return false;
+    if (this.#bytes > textMaxBytes / 2 || !turn.admits()) return false;
     if (!this.#awaitsFlush) turn.writes.add(this, 0);
     this.#awaitsFlush = true;
     return true;
