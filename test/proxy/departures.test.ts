@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
 import { Departures } from "../../src/proxy/io/departures.ts";
-import { endsAtOnce } from "../../src/proxy/io/limits.ts";
+import { endsAtOnce, endsPerMs } from "../../src/proxy/io/limits.ts";
 import { until } from "./fixtures/rig.ts";
 
 t.test("a crowd goes in order, and holds up neither a lone client nor the next few", async (t) => {
@@ -18,4 +18,18 @@ t.test("a crowd goes in order, and holds up neither a lone client nor the next f
   await until(() => gone.length === crowd.length, "all have gone");
   t.strictSame(gone, crowd);
   t.equal(admitted(), endsAtOnce);
+});
+
+t.test("nobody goes while ends still pour in", async (t) => {
+  const timers = t.capture(globalThis, "setInterval", () => 0);
+  const departures = new Departures();
+  const tick = () => timers.calls[0].args[0]();
+  let gone = 0;
+  for (let i = 0; i < 100; i++) {
+    departures.putOff(() => gone++);
+    tick();
+  }
+  t.equal(gone, 0);
+  tick();
+  t.equal(gone, endsPerMs);
 });
