@@ -44,7 +44,7 @@ export class Stays {
     // One that is warm by now was favoured over those that have only just come.
     const beganMs = Math.min(nowMs, replica.health.sinceMs + pool.slowStartMs);
     const added = { replica, beganMs, chosenMs: nowMs, reviewedMs: nowMs, requests: 0 };
-    this.#all = this.#all.slice(1 - staysMax).concat(added);
+    this.#all = this.#all.length === 0 ? [added] : this.#all.slice(1 - staysMax).concat(added);
   }
 }
 

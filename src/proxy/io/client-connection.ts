@@ -264,12 +264,12 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     const isAllRead =
       this.#wire.take().length === 0 && this.#isLastHead && this.#phase === "answer";
     this.#enter("closing");
-    this.#wire.flush();
-    if (isAllRead && !this.#arrival.origin.isTls && this.#wire.isFlushed) {
-      this.destroy();
-      return;
-    }
     this.#gotOn();
+    if (!isAllRead || this.#arrival.origin.isTls) this.#linger();
+    else this.#wire.afterFlush(() => (this.#wire.isFlushed ? this.destroy() : this.#linger()));
+  }
+
+  #linger(): void {
     this.#wire.end(() => this.#gotOn());
     this.#wire.resume();
   }

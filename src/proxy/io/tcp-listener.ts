@@ -7,6 +7,7 @@ import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
 import { letEndWait, letGo } from "./direct-io.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { drainTimeoutMs, retiredIdleMs, sweptAtOnce } from "./limits.ts";
+import { turn } from "./turn.ts";
 
 /** A connection that a listener has accepted, as long as it is open. */
 export interface ServedConnection extends CountedConnection {
@@ -59,6 +60,7 @@ export class TcpListener {
         socket.destroy();
         return;
       }
+      turn.onAccepted();
       letEndWait(socket);
       const connection = serve(socket);
       const place = this.#connections.add(connection);

@@ -4,6 +4,8 @@ import { Room } from "./room.ts";
 /** So many reads and writes do not wait after some in a row have waited alone. */
 const unhurriedCount = 32;
 const lonelyTurns = 4;
+/** For so long the end of a turn waits for further connections. */
+const acceptingMs = 1;
 
 /** Octets of several waiters, one after the other. Each may deal with its own ahead of time. */
 class Batch<Waiter> extends Room {
@@ -63,6 +65,8 @@ class Turn {
   #lonely = 0;
   #goAhead = 0;
   #endMs = -1;
+  #hasAccepted = false;
+  #acceptsUntilMs = 0;
 
   /** The reads that have waited share one look at the clock. */
   readonly nowMs = (): number => (this.#endMs < 0 ? performance.now() : this.#endMs);
@@ -78,7 +82,28 @@ class Turn {
     return true;
   }
 
+  /**
+   * Node accepts one connection in each turn of the loop, however many queue at the port. So the end
+   * waits while they keep coming: else each would be served alone, or queue for many long turns.
+   */
+  onAccepted(): void {
+    this.#hasAccepted = true;
+  }
+
   readonly #end = (): void => {
+    if (this.#hasAccepted && this.#acceptsMore()) setImmediate(this.#end);
+    else this.#settle();
+  };
+
+  #acceptsMore(): boolean {
+    const nowMs = performance.now();
+    this.#hasAccepted = false;
+    this.#acceptsUntilMs ||= nowMs + acceptingMs;
+    return nowMs < this.#acceptsUntilMs;
+  }
+
+  #settle(): void {
+    this.#acceptsUntilMs = 0;
     this.#lonely = this.#waiting === 1 ? this.#lonely + 1 : 0;
     if (this.#lonely >= lonelyTurns) this.#goAhead = unhurriedCount;
     if (this.reads.end > 0) this.#endMs = performance.now();
@@ -87,7 +112,7 @@ class Turn {
     this.#waiting = 0;
     this.writes.settle();
     this.lateReads.settle();
-  };
+  }
 }
 
 export const turn = new Turn();

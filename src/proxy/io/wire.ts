@@ -157,6 +157,12 @@ export class Wire {
       this.#toStream(bytes.toString("latin1", at + taken, at + length));
   }
 
+  /** For what may not overtake the write that waits, and need not hurry it. */
+  afterFlush(flush: () => void): void {
+    if (this.#waitingBytes === 0) flush();
+    else turn.writes.add({ flush }, 0);
+  }
+
   end(onEnded?: () => void): void {
     this.flush();
     this.#mayBeBehind = true;

@@ -1,0 +1,21 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import t from "tap";
+import { turn } from "../../src/proxy/io/turn.ts";
+
+t.test("a write waits while connections keep coming, for a millisecond at most", async (t) => {
+  let nowMs = 1;
+  t.capture(performance, "now", () => nowMs);
+  const turnsWith = async (connections: number) => {
+    let [turns, isSent] = [0, false];
+    while (!turn.admits());
+    turn.writes.add({ flush: () => (isSent = true) }, 0);
+    for (; !isSent; turns++, nowMs += 0.125) {
+      if (turns < connections) turn.onAccepted();
+      await nextTurn();
+    }
+    return turns;
+  };
+  t.equal(await turnsWith(0), 1);
+  t.equal(await turnsWith(1_000), 9);
+  t.equal(await turnsWith(3), 4);
+});
