@@ -47,8 +47,22 @@ export class Cipher {
   /** The record is lent, until any cipher is used again. */
   seal(text: Uint8Array): Uint8Array {
     this.#count();
+    return short !== undefined && text.length <= shortMaxBytes
+      ? short.seal(text, this.#keyAndNonce)
+      : this.#sealLong(text);
+  }
+
+  /** The text is lent, until any cipher opens again. Undefined for a record that is not genuine. */
+  open(record: Uint8Array): Uint8Array | undefined {
+    this.#count();
+    return short !== undefined && record.length <= shortMaxBytes + addedBytes
+      ? short.open(record, this.#keyAndNonce)
+      : this.#openLong(record);
+  }
+
+  /** Apart, for V8 is slow to optimise a function of which little is run. */
+  #sealLong(text: Uint8Array): Uint8Array {
     const { length } = text;
-    if (short !== undefined && length <= shortMaxBytes) return short.seal(text, this.#keyAndNonce);
     const record = long.record.first(length + addedBytes);
     const cipher = createCipheriv(algorithm, this.#key, this.#nonce);
     writeNumber(record, 0, length);
@@ -58,12 +72,8 @@ export class Cipher {
     return record;
   }
 
-  /** The text is lent, until any cipher opens again. Undefined for a record that is not genuine. */
-  open(record: Uint8Array): Uint8Array | undefined {
-    this.#count();
+  #openLong(record: Uint8Array): Uint8Array | undefined {
     const length = record.length - addedBytes;
-    if (short !== undefined && length <= shortMaxBytes)
-      return short.open(record, this.#keyAndNonce);
     const cipher = createDecipheriv(algorithm, this.#key, this.#nonce);
     const tagAt = lengthBytes + length;
     move(cipher.update(record.subarray(lengthBytes, tagAt)), long.text.bytes, 0);
