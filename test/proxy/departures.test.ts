@@ -23,7 +23,7 @@ t.test("a crowd goes in order, and holds up neither a lone client nor the next f
 t.test("nobody goes while ends still pour in", async (t) => {
   const timers = t.capture(globalThis, "setInterval", () => 0);
   const departures = new Departures();
-  const tick = () => timers.calls[0].args[0]();
+  const tick = () => timers.calls[0]?.args[0]();
   let gone = 0;
   for (let i = 0; i < 100; i++) {
     departures.putOff(() => gone++);
