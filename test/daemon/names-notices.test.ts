@@ -7,7 +7,7 @@ import { namelessNotices, unenforcedNotices } from "../../src/daemon/names/namel
 import { type MachineNames, namesWarnings } from "../../src/daemon/names/own-names.ts";
 import { lacksWayOut } from "../../src/daemon/names/way-out.ts";
 import type { EventDraft } from "../../src/events/index.ts";
-import { silentLogger as logger } from "../../src/kernel/index.ts";
+import { silentLogger as logger, taskId } from "../../src/kernel/index.ts";
 import type { Refusal } from "../../src/names/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { serviceSpec } from "../builders.ts";
@@ -28,6 +28,17 @@ t.test("containers without names are told of where they would miss them", async 
   );
   t.equal(await told(both, { ...namesOff, isChosen: true }), "");
   t.equal(await told({ web: withoutNames }, namesOn), "");
+});
+
+t.test("replicas that have only each other are told of where a restart gives names", async (t) => {
+  const cluster = namedCluster({ web: withoutNames });
+  const { tasks } = cluster.state;
+  const id = taskId("second");
+  for (const first of [...tasks.values()]) tasks.set(id, { ...first, id, slot: 2 });
+  const told = (names: MachineNames, namespace = "shop") =>
+    namelessNotices({ ...cluster, visit: async () => ({ names }), signal }, namespace);
+  t.match((await told(namesOn)).join(), /skein restart shop\/web$/);
+  t.strictSame([await told(namesOff), await told(namesOn, "blog")], [[], []]);
 });
 
 t.test("who deploys hears of a machine that does not keep these services apart", async (t) => {

@@ -14,14 +14,20 @@ import type { Inquiry } from "./reach-view.ts";
 /** Which containers of a namespace would call others by name in vain, why, and what mends it. */
 export async function namelessNotices(inquiry: Inquiry, namespace: string): Promise<string[]> {
   const { state, observations, visit, signal } = inquiry;
-  const byNode = Map.groupBy(namelessTasks(inquiry, namespace), ({ nodeId }) => nodeId);
-  const machines = await Promise.all(
-    [...byNode].map(async ([node, tasks]) => {
-      const answer = await visit(node, { kind: "names" }, signal);
+  const callers = callersIn(state, namespace);
+  const concerned = callers.union(replicatedIn(state, namespace));
+  const byNode = Map.groupBy(namelessTasks(inquiry, concerned), ({ nodeId }) => nodeId);
+  const visited = await Promise.all(
+    [...byNode].map(async ([node, all]) => {
+      const names = (await visit(node, { kind: "names" }, signal))?.names;
       const isProcess = observations.reports.get(node)?.runtime === "process";
-      return { node: nodeName(state, node), tasks, isProcess, names: answer?.names };
+      // Few replicas call each other: they are told of only where a restart is all that it takes.
+      const isEasy = names?.way !== "off" && !isProcess;
+      const tasks = all.filter(({ service }) => isEasy || callers.has(service));
+      return { node: nodeName(state, node), tasks, isProcess, names };
     }),
   );
+  const machines = visited.filter(({ tasks }) => tasks.length > 0);
   const off = machines.filter(({ names }) => names?.way === "off" && !names.isChosen);
   const alike = Map.groupBy(off, ({ names }) => `${names?.reason} ${names?.remedy}`);
   const notices = [...alike.values()].flatMap((group) => {
@@ -71,10 +77,10 @@ function servicesOf(
   return [...new Set(services)].sort(compareText);
 }
 
-/** Not those that a roll-out replaces anyway, nor those that have nobody to call. */
-function namelessTasks({ state, observations }: Inquiry, namespace: string): readonly Task[] {
+/** Those that have another service to call, or a name of `x-external`. */
+function callersIn(state: Inquiry["state"], namespace: string): ReadonlySet<ServiceKey> {
   const all = describeServices(state).filter(({ isRemoved }) => !isRemoved);
-  const callers = new Set(
+  return new Set(
     all
       .filter(({ key }) => splitServiceKey(key).namespace === namespace)
       .filter(
@@ -82,6 +88,22 @@ function namelessTasks({ state, observations }: Inquiry, namespace: string): rea
       )
       .map(({ key }) => key),
   );
+}
+
+function replicatedIn(state: Inquiry["state"], namespace: string): ReadonlySet<ServiceKey> {
+  const wanted = state.tasks
+    .values()
+    .filter(({ desired, run }) => desired === "running" && run === undefined)
+    .filter(({ service }) => splitServiceKey(service).namespace === namespace);
+  const byService = Map.groupBy(wanted, ({ service }) => service);
+  return new Set([...byService].filter(([, tasks]) => tasks.length > 1).map(([key]) => key));
+}
+
+/** Not those that a roll-out replaces anyway. */
+function namelessTasks(
+  { state, observations }: Inquiry,
+  callers: ReadonlySet<ServiceKey>,
+): readonly Task[] {
   return [...state.tasks.values()].filter((task) => {
     const service = state.services.get(task.service);
     if (service === undefined || !callers.has(task.service) || task.run !== undefined) return false;
