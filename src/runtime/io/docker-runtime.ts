@@ -1,5 +1,4 @@
 import { join } from "node:path";
-import type { ContainerInfo } from "dockerode";
 import type { Clock, Logger, NodeId, TaskId } from "../../kernel/index.ts";
 import type { RegistryLogin } from "../../spec/registry-login.ts";
 import { AttachDesk } from "../attach-desk.ts";
@@ -21,7 +20,6 @@ import { RuntimeError } from "../errors.ts";
 import { settleIn, showLife } from "./data-home.ts";
 import { attachToDocker } from "./docker-attach.ts";
 import { openDockerExec } from "./docker-console.ts";
-import { createdContainerOf } from "./docker-container.ts";
 import { DockerEngine, engineSocketPath } from "./docker-engine.ts";
 import { equipmentOf } from "./docker-equipment.ts";
 import { followEvents } from "./docker-events.ts";
@@ -32,27 +30,14 @@ import { DockerImages } from "./docker-images.ts";
 import { InspectionCache } from "./docker-inspections.ts";
 import { DockerLeftovers, nameOf } from "./docker-leftovers.ts";
 import { OwnDockerContainers } from "./docker-lifecycle.ts";
+import { DockerListings } from "./docker-listings.ts";
 import { checkDockerLogin } from "./docker-login.ts";
 import { openLogStream, readFrames, readLogLines } from "./docker-logs.ts";
 import { isMadeOfImage, pinDockerImage } from "./docker-pins.ts";
-import { withProcess } from "./docker-process.ts";
 import { DockerStarts } from "./docker-start.ts";
 import { DockerVolumeStore } from "./docker-volume-store.ts";
 import { LeftVolumes } from "./docker-volumes.ts";
 import { EngineLife } from "./engine-life.ts";
-
-/** Inspections under way at a time while listing. */
-const maxParallelInspections = 8;
-/** A list holds so long while no event says otherwise; the agent looks anew less often. */
-const maxListAgeMs = 20_000;
-
-type Listing = {
-  /** What had been heard and done when it was asked for. */
-  readonly heard: number;
-  readonly deeds: number;
-  readonly askedAtMs: number;
-  readonly containers: readonly Container[];
-};
 
 export type DockerRuntimeOptions = {
   readonly nodeId: NodeId;
@@ -103,14 +88,10 @@ class DockerRuntime implements ContainerRuntime {
   readonly #leftovers: DockerLeftovers;
   readonly #starts: DockerStarts;
   readonly #sign: Disposable;
-  readonly #clock: Clock;
-  readonly #ownLabels: readonly string[];
+  readonly #listings: DockerListings;
   readonly #listeners = new Set<(alarm?: MemoryAlarm) => void>();
   readonly #closing = new AbortController();
   readonly #following: Promise<void>;
-  #lastListing: Listing | undefined;
-  /** Counts what this object has begun and ended to do to containers: events tell of it later. */
-  #deeds = 0;
 
   constructor(engine: DockerEngine, options: DockerRuntimeOptions & Settled) {
     const { nodeId, clusterId, network = "bridge", hostAddress = "" } = options;
@@ -121,7 +102,6 @@ class DockerRuntime implements ContainerRuntime {
       file: dataDir === undefined ? undefined : join(dataDir, "engine.json"),
       logger,
     });
-    this.#clock = options.clock;
     this.#images = new DockerImages(engine, options.clock);
     this.images = new DockerImageStore(engine, (name) => this.#images.forget(name));
     this.#containers = new OwnDockerContainers(engine, { nodeId, clusterId });
@@ -140,12 +120,20 @@ class DockerRuntime implements ContainerRuntime {
       placement: { nodeId, clusterId, network, hostAddress, home },
       logger: options.logger,
     });
-    this.#ownLabels = [
+    const labels = [
       `${containerLabels.nodeId}=${nodeId}`,
       `${containerLabels.clusterId}=${clusterId}`,
     ];
+    this.#listings = new DockerListings({
+      engine,
+      labels,
+      containers: this.#containers,
+      inspections: this.#inspections,
+      life: this.#life,
+      clock,
+    });
     this.#following = followEvents(engine, {
-      labels: this.#ownLabels,
+      labels,
       listener: {
         onConnect: () => {
           this.#inspections.setHearing(true);
@@ -185,39 +173,8 @@ class DockerRuntime implements ContainerRuntime {
     };
   }
 
-  async list({ signal }: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
-    const { heard, isHearing } = this.#inspections;
-    const now = { heard, deeds: this.#deeds, askedAtMs: this.#clock.monotonic() };
-    const last = this.#lastListing;
-    const isLatest = isHearing && last?.heard === now.heard && last.deeds === now.deeds;
-    if (isLatest && now.askedAtMs - last.askedAtMs < maxListAgeMs) return last.containers;
-    const containers = await this.#life.judge(await this.#listAnew({ signal }), { signal });
-    this.#lastListing = { ...now, containers };
-    return containers;
-  }
-
-  async #listAnew({ signal }: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
-    const found = await this.#engine.call(
-      "The containers cannot be listed",
-      (abortSignal) =>
-        this.#engine.docker.listContainers({
-          all: true,
-          filters: { label: [...this.#ownLabels] },
-          abortSignal,
-        }),
-      { signal },
-    );
-    this.#inspections.keepOnly(new Set(found.map(({ Id }) => Id)));
-    const waiting = [...found];
-    const containers: Container[] = [];
-    const worker = async () => {
-      for (let summary = waiting.pop(); summary !== undefined; summary = waiting.pop()) {
-        const container = await this.#look(summary, { signal });
-        if (container !== undefined) containers.push(container);
-      }
-    };
-    await Promise.all(Array.from({ length: maxParallelInspections }, worker));
-    return containers.toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  async list(options: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
+    return await this.#listings.list(options);
   }
 
   async pinImage(
@@ -250,7 +207,7 @@ class DockerRuntime implements ContainerRuntime {
     request: ContainerRequest,
     { signal }: { readonly signal: AbortSignal },
   ): Promise<string> {
-    using _deed = this.#deed();
+    using _deed = this.#listings.deed();
     return await this.#answered(this.#starts.run(request, { signal }), signal);
   }
 
@@ -266,12 +223,12 @@ class DockerRuntime implements ContainerRuntime {
       readonly signal: AbortSignal;
     },
   ): Promise<void> {
-    using _deed = this.#deed();
+    using _deed = this.#listings.deed();
     await this.#containers.stop(containerId, options);
   }
 
   async remove(containerId: string, options: RemoveOptions): Promise<void> {
-    using _deed = this.#deed();
+    using _deed = this.#listings.deed();
     const inspected = await this.#containers.inspect(containerId, options);
     if (inspected === undefined) return;
     const { volumeOwner } = options;
@@ -346,30 +303,6 @@ class DockerRuntime implements ContainerRuntime {
     this.#engine[Symbol.dispose]();
     this.#sign[Symbol.dispose]();
     await this.#following;
-  }
-
-  async #look(
-    summary: ContainerInfo,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<Container | undefined> {
-    const known = this.#inspections.find(summary) ?? createdContainerOf(summary);
-    if (known !== undefined) return known;
-    const heardBefore = this.#inspections.heard;
-    const inspected = await this.#containers.inspect(summary.Id, { signal });
-    if (inspected === undefined) return undefined; // Removed in between.
-    const container = await withProcess(inspected);
-    this.#inspections.remember(summary, container, { heardBefore });
-    return container;
-  }
-
-  /** Around whatever changes containers: a list from before it began, or ended, holds no longer. */
-  #deed(): Disposable {
-    this.#deeds += 1;
-    return {
-      [Symbol.dispose]: () => {
-        this.#deeds += 1;
-      },
-    };
   }
 
   /** Only what the engine says while it works is an answer. */
