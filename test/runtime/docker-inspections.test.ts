@@ -47,6 +47,30 @@ t.test("events of other containers during an inspection do not spoil it", async 
   t.match(cache.find(summaryOf("a")), { id: "a" });
 });
 
+t.test("a list holds through the events of what it has inspected after them", async (t) => {
+  const holdsAfter = (later: (cache: InspectionCache) => void) => {
+    const cache = hearing();
+    cache.hear("long gone");
+    const heardBefore = cache.heard;
+    cache.hear("a");
+    inspect(cache, "a");
+    const listed = [cache.find(summaryOf("a")) ?? []].flat();
+    later(cache);
+    return cache.areUpToDate(listed, { heardBefore });
+  };
+  t.ok(holdsAfter(() => undefined));
+  const spoilers: Readonly<Record<string, (cache: InspectionCache) => void>> = {
+    "it is named again": (cache) => cache.hear("a"),
+    "one is named that is not listed": (cache) => cache.hear("b"),
+    "the events came back": (cache) => cache.setHearing(true),
+    "only another list has seen the latest": (cache) => {
+      cache.hear("a");
+      inspect(cache, "a");
+    },
+  };
+  for (const [name, later] of Object.entries(spoilers)) t.notOk(holdsAfter(later), name);
+});
+
 t.test("an inspection is not remembered when meanwhile", async (t) => {
   const cases: Readonly<Record<string, (cache: InspectionCache) => void>> = {
     "an event named the container": (cache) => cache.hear("a"),

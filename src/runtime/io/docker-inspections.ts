@@ -49,6 +49,19 @@ export class InspectionCache {
     this.#entries.set(summary.Id, { fingerprint: fingerprintOf(summary), container });
   }
 
+  /** Whether these show all that was heard since: each that was named has been inspected after. */
+  areUpToDate(
+    containers: readonly Container[],
+    { heardBefore }: { readonly heardBefore: number },
+  ): boolean {
+    if (heardBefore === this.#heard) return true;
+    if (heardBefore < this.#forgottenAt) return false;
+    const shown = new Set<Container | undefined>(containers);
+    return this.#namedAt
+      .entries()
+      .every(([id, at]) => at <= heardBefore || shown.has(this.#entries.get(id)?.container));
+  }
+
   /** Forgets what no longer exists. */
   keepOnly(containerIds: ReadonlySet<string>): void {
     for (const id of this.#entries.keys()) if (!containerIds.has(id)) this.#entries.delete(id);

@@ -14,7 +14,7 @@ const maxParallelInspections = 8;
 const maxListAgeMs = 20_000;
 
 type Listing = {
-  /** What had been heard and done when it was asked for. */
+  /** How much of what was heard and done it shows. */
   readonly heard: number;
   readonly deeds: number;
   readonly askedAtMs: number;
@@ -49,7 +49,10 @@ export class DockerListings {
     const last = this.#lastListing;
     const isLatest = isHearing && last?.heard === now.heard && last.deeds === now.deeds;
     if (isLatest && now.askedAtMs - last.askedAtMs < maxListAgeMs) return last.containers;
-    const containers = await life.judge(await this.#listAnew({ signal }), { signal });
+    const listed = await this.#listAnew({ signal });
+    // The event of a start comes a moment after its answer, so during the list that follows.
+    if (inspections.areUpToDate(listed, { heardBefore: heard })) now.heard = inspections.heard;
+    const containers = await life.judge(listed, { signal });
     this.#lastListing = { ...now, containers };
     return containers;
   }
