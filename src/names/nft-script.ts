@@ -57,10 +57,11 @@ function onlyIn<T>(one: ReadonlyMap<string, T>, other: ReadonlyMap<string, T>) {
   return [...one].filter(([name]) => !other.has(name));
 }
 
+/** To remove a rule takes three times as long as to add one: `nft` waits until no packet is in it. */
 function ruleChanges(chain: string, before: readonly string[], after: readonly string[]) {
-  if (before.join("\n") === after.join("\n")) return [];
   const added = after.map((rule) => `add rule ${chain} ${rule}`);
-  return before.length === 0 ? added : [`flush chain ${chain}`, ...added];
+  const isKept = before.every((rule, i) => rule === after[i]);
+  return isKept ? added.slice(before.length) : [`flush chain ${chain}`, ...added];
 }
 
 function elementChanges(set: string, before: readonly string[], after: readonly string[]) {

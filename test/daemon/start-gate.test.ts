@@ -1,6 +1,6 @@
 import t from "tap";
 import { StartGate } from "../../src/daemon/names/start-gate.ts";
-import { Cell, taskId, whenCell } from "../../src/kernel/index.ts";
+import { Cell, taskId } from "../../src/kernel/index.ts";
 import { systemClock as clock } from "../../src/kernel/io/system.ts";
 import type { NamesStatus } from "../../src/names/index.ts";
 import type { ContainerRequest } from "../../src/runtime/index.ts";
@@ -52,9 +52,7 @@ t.test(
     await new Promise(setImmediate);
     t.equal(gate.starting.get().size, 1, "what is reported is still the container before");
     observations.set(town.listen("web1", { pid: 9 }).observations);
-    await t.resolves(
-      whenCell(gate.starting, ({ size }) => size === 0, { signal: AbortSignal.timeout(4_000) }),
-    );
+    t.equal(gate.starting.get().size, 0, "before routes are planned for that report");
   },
 );
 

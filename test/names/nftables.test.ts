@@ -83,6 +83,15 @@ t.test("a change on another machine writes only its own elements", async (t) => 
   ]);
 });
 
+t.test("to expect a container removes no rule, for which its start would wait", async (t) => {
+  const town = new Town().add("web");
+  const before = tablesOf(town);
+  t.strictSame(
+    tablesOf(town, "apart").flatMap((table, i) => scriptOf(before[i], table)),
+    ["add rule ip skein between drop", "add rule bridge skein between drop"],
+  );
+});
+
 t.test("sets say who takes the kernel's way, and who has no way out", async (t) => {
   const town = new Town()
     .add("web", ["n1", "n2"])

@@ -66,7 +66,7 @@ export class StartGate {
     const before = placeOf(observations.get());
     const id = await runtime.run({ ...request, names }, { signal });
     if (request.networkOf === undefined && request.template.networkMode === undefined) {
-      void this.#leaveWhen((seen) => (placeOf(seen) ?? before) !== before, leaving.move());
+      this.#leaveWhen((seen) => (placeOf(seen) ?? before) !== before, leaving.move());
     }
     return id;
   }
@@ -76,19 +76,17 @@ export class StartGate {
     this.starting.set(new Set(this.#requests.values().map(({ taskId }) => taskId)));
   }
 
-  async #leaveWhen(
-    isReported: (seen: Observations) => boolean,
-    leaving: Disposable,
-  ): Promise<void> {
-    using _leaving = leaving;
+  /** In the very turn of the report: then one change of the rules tells of both. */
+  #leaveWhen(isReported: (seen: Observations) => boolean, leaving: DisposableStack): void {
     const { observations, clock } = this.#options;
-    const over = new AbortController();
+    const leave = () => leaving.dispose();
+    const look = () => {
+      if (isReported(observations.get())) leave();
+    };
+    const over = leaving.adopt(new AbortController(), (each) => each.abort());
     const signal = AbortSignal.any([over.signal, this.#options.signal]);
-    const waits = [
-      whenCell(observations, isReported, { signal }),
-      clock.sleep(reportedWithinMs, { signal }),
-    ];
-    await Promise.race(waits).catch(() => undefined);
-    over.abort();
+    clock.sleep(reportedWithinMs, { signal }).then(leave, leave);
+    leaving.defer(observations.subscribe(look));
+    look();
   }
 }

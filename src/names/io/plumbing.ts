@@ -123,7 +123,6 @@ export class Plumbing {
     const fatal = opened.failures.find(({ door }) => door.address === resolver);
     if (fatal !== undefined)
       throw new Error(`the resolver cannot listen on port 53: ${fatal.reason}`);
-    this.#embedded.follow(directory);
     const before = this.#devices.join();
     this.#bridges = bridgesOf(machineRoutes(), [...directory.containers.keys()]);
     const bridges = this.#devices;
@@ -141,6 +140,8 @@ export class Plumbing {
         `The rules for calls between services are not up to date: ${messageOf(error)}.`,
       ];
     }
+    // Last: the machine's rules, and requests that were held for a new container, are waited for.
+    this.#embedded.follow(directory);
   }
 
   /** Whether all is as the last table wanted it. If not, the next one makes it anew. */
