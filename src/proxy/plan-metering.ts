@@ -1,4 +1,4 @@
-import { type ClusterState, isAsleep, isMetered } from "../cluster/index.ts";
+import { type ClusterState, isAsleep, isMetered, type Service } from "../cluster/index.ts";
 import type { RoutePlan } from "./route-table.ts";
 
 export function planMetering({ services }: ClusterState): Pick<RoutePlan, "metered"> {
@@ -6,8 +6,13 @@ export function planMetering({ services }: ClusterState): Pick<RoutePlan, "meter
     .filter(([, service]) => isMetered(service))
     .map(([key, service]) => ({
       service: key,
-      ...(isAsleep(service) && { isAsleep: true }),
+      ...(isAsleep(service) && sharesRoute(service) && { isAsleep: true }),
       ...(service.spec.autoscale?.min === 0 && { holdMs: service.spec.autoscale.holdMs }),
     }));
   return metered.length === 0 ? {} : { metered };
+}
+
+/** Of any other no proxy has to know that it sleeps: all would get a table while requests wait. */
+function sharesRoute({ spec }: Service): boolean {
+  return spec.ingress.some(({ options }) => options?.weight !== undefined);
 }

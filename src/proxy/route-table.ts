@@ -72,6 +72,7 @@ type MeteredService = {
   readonly service: ServiceKey;
   /** Of one that may sleep: how long anything waits for a replica. */
   readonly holdMs?: number | undefined;
+  /** Said only of one that shares a route by weight. */
   readonly isAsleep?: boolean | undefined;
 };
 

@@ -122,6 +122,16 @@ t.test("proxies count and hold only for those who need it", async (t) => {
   t.equal(metered(fixed), undefined);
 });
 
+t.test("proxies learn that a service sleeps only where others share its route", async (t) => {
+  const metered = (options: object) => {
+    const ingress = [{ host: "shop.test", path: "/", port: 80, options }];
+    const state = scaledTo(0, clusterWith(up({}, { ingress })));
+    return planRoutes({ state, observations: noObservations, self: nodeId("n1") }).metered;
+  };
+  t.strictSame(metered({}), [{ service: web, holdMs: 30_000 }]);
+  t.strictSame(metered({ weight: 0 }), [{ service: web, holdMs: 30_000, isAsleep: true }]);
+});
+
 t.test("what could not be woken, or would lose data, stays awake", async (t) => {
   const state = scaledTo(1);
   const read = (...how: Parameters<typeof observed>) =>
