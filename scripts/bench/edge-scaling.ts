@@ -11,6 +11,9 @@ const windowMs = 5_000;
 const cooldownMs = 10_000;
 const wakeMarginMs = 200;
 const crowd = 500;
+const otherProjects = 8;
+/** The ports of new containers are looked at more often at first. */
+const settleMs = 15_000;
 /** One person, and a few who ask all machines at once. */
 const callers = [1, 8] as const;
 
@@ -70,8 +73,19 @@ async function follow(rig: NamesRig, { name, path, rule, most }: (typeof targets
   ];
 }
 
+/** Beside other projects a start waits for the rules that keep it from them. */
+export async function measureWakingBesideOthers(rig: NamesRig): Promise<readonly Case[]> {
+  const names = Array.from({ length: otherProjects }, (_, i) => `other${i}`);
+  const deploy = { replicas: numbers.length, update_config: { monitor: "0s" } };
+  for (const name of names) await up(rig, name, { image, command: "/app", deploy });
+  await sleep(settleMs, undefined, { signal: rig.signal });
+  const cases = await measureWaking(rig, "wake-beside");
+  for (const name of names) await down(rig, name);
+  return cases;
+}
+
 /** In each round, a request to each machine, and a start by each engine alone. */
-export async function measureWaking(rig: NamesRig): Promise<readonly Case[]> {
+export async function measureWaking(rig: NamesRig, load = "wake"): Promise<readonly Case[]> {
   const name = "sleeper";
   await up(rig, name, app({ min: 0, max: 1, idle: "1s", window: "1s" }));
   const untilAsleep = () => untilService(rig, name, (each) => each.isAsleep && each.stopping === 0);
@@ -91,8 +105,10 @@ export async function measureWaking(rig: NamesRig): Promise<readonly Case[]> {
   await down(rig, name);
   const bound = { unit: "ms", limit: median(bare) + wakeMarginMs };
   return [
-    ...woken.map(({ count, times }) => limitCase(`wake: first answer to ${count}`, times, bound)),
-    neverCase(`wake: unanswered of ${crowd}`, crowd - answered),
+    ...woken.map(({ count, times }) =>
+      limitCase(`${load}: first answer to ${count}`, times, bound),
+    ),
+    neverCase(`${load}: unanswered of ${crowd}`, crowd - answered),
   ];
 }
 

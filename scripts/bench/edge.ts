@@ -5,7 +5,7 @@ import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
 import { measurePowerLoss, measureUpdates } from "./edge-faults.ts";
 import { buildApp, numbers, untilWhole } from "./edge-rig.ts";
-import { measureFollowing, measureWaking } from "./edge-scaling.ts";
+import { measureFollowing, measureWaking, measureWakingBesideOthers } from "./edge-scaling.ts";
 import { UnableToRun } from "./errors.ts";
 import { importLoad, startCluster } from "./names-rig.ts";
 import { findPrograms } from "./processes.ts";
@@ -19,6 +19,7 @@ const needed = [
 /** They share the machines: the last one leaves only two. */
 const loads = {
   wake: measureWaking,
+  "wake-beside": measureWakingBesideOthers,
   follow: measureFollowing,
   updates: measureUpdates,
   "power-loss": measurePowerLoss,
