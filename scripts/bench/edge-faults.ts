@@ -25,6 +25,7 @@ export async function measureUpdates(rig: NamesRig): Promise<readonly Case[]> {
     }
   });
   rig.say([`${seen.count} requests`, ...failureKinds(seen)].join("\n"));
+  rig.say(`The slowest answer took ${seen.longestMs} ms.`);
   rig.say(`WebSockets were closed with: ${seen.closings.join(", ")}`);
   return [
     neverCase("updates: failed requests and messages", seen.failures.length),

@@ -94,7 +94,7 @@ async function search(
         // It left the table meanwhile, and its container may be about to stop.
         socket.destroy();
       } else {
-        endpoint.health.failed(nowMs());
+        endpoint.refused(nowMs());
       }
       counters.retries += 1;
       if (nowMs() > giveUpAtMs) return undefined;

@@ -11,13 +11,14 @@ import type {
   UpstreamFailure,
 } from "./exchange.ts";
 import { describeFailure } from "./exchange.ts";
-import { findEndpoint, hasDied, type LiveBackend, whyNoEndpoint } from "./find-endpoint.ts";
+import { hasDied, type LiveBackend, whyNoEndpoint } from "./find-endpoint.ts";
 import { H2cUpstream } from "./http2/h2c-upstream.ts";
 import { resendsMax } from "./limits.ts";
 import type { Origin } from "./origin.ts";
 import { sendLent } from "./request-body.ts";
-import { UpstreamConnection } from "./upstream-connection.ts";
+import type { UpstreamConnection } from "./upstream-connection.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
+import { UpstreamSearch } from "./upstream-search.ts";
 
 /** A request in the form in which it travels on. */
 export type ForwardedRequest = {
@@ -60,7 +61,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   readonly #backend: LiveBackend;
   readonly #context: ProxyContext;
   readonly #client: ExchangeClient;
-  #tried: Set<UpstreamEndpoint> | undefined;
+  #search: UpstreamSearch | undefined;
   #isSent: boolean;
   #resends = 0;
   /** Negative before the start. */
@@ -101,11 +102,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     const nowMs = this.#context.nowMs();
     this.#startTick = tickAt(nowMs);
     const endpoint = this.#backend.balancer.first(nowMs, this.#origin, this.#token);
-    const idle = this.#isH2c
-      ? endpoint && H2cUpstream.take(endpoint, this.#context.dialer)
-      : endpoint?.takeIdle({ mustBeFresh: !this.#isRepeatable, nowMs });
-    if (endpoint !== undefined && idle !== undefined) this.#send(endpoint, idle);
-    else void this.#connect(endpoint);
+    if (!(endpoint && this.#takeFree(endpoint, nowMs))) this.#searching().queueFor(endpoint);
   }
 
   /** Sends more of the body. `false`: wait for `upstreamDrained`. */
@@ -149,6 +146,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   abort(status = clientLeft): void {
     this.#count(status);
     this.#isOver = true;
+    this.#search?.cancel();
     this.#upstream?.destroy();
     this.#upstream = undefined;
   }
@@ -245,32 +243,33 @@ export class HttpExchange implements Exchange, ClientExchange {
     }
     this.#resends += 1;
     this.#context.counters.retries += 1;
+    const search = this.#searching();
     // A kept connection may just have timed out, which ends no session; a new one that dies says more.
-    if (wasReused) return await this.#connect(endpoint.isRetired ? undefined : endpoint);
+    if (wasReused) return await search.connect(endpoint.isRetired ? undefined : endpoint);
     this.#wasDropped = true;
-    this.#tried = new Set(this.#tried).add(endpoint);
-    await this.#connect(undefined);
+    search.avoid(endpoint);
+    await search.connect(undefined);
   }
 
-  async #connect(first: UpstreamEndpoint | undefined): Promise<void> {
-    this.#tried ??= new Set();
-    const options = { first, tried: this.#tried, asker: this.#origin };
-    const found = await findEndpoint(this.#backend, this.#context, {
-      ...options,
-      hasLeft: () => this.#isOver,
+  #takeFree(endpoint: UpstreamEndpoint, nowMs: number): boolean {
+    const free = this.#isH2c
+      ? H2cUpstream.take(endpoint, this.#context.dialer)
+      : endpoint.takeIdle({ mustBeFresh: !this.#isRepeatable, nowMs });
+    if (free !== undefined) this.#send(endpoint, free);
+    return free !== undefined;
+  }
+
+  /** Most requests need none. */
+  #searching(): UpstreamSearch {
+    this.#search ??= new UpstreamSearch(this.#backend, this.#context, {
+      asker: this.#origin,
+      isH2c: this.#isH2c,
+      takeFree: (endpoint) => this.#takeFree(endpoint, this.#context.nowMs()),
+      send: (endpoint, upstream) => this.#send(endpoint, upstream),
+      giveUp: () =>
+        this.#fail({ hasAnswered: false, endsAtClose: false, ...whyNoEndpoint(this.#backend) }),
     });
-    if (found === undefined) {
-      if (this.#isOver) return;
-      this.#fail({ hasAnswered: false, endsAtClose: false, ...whyNoEndpoint(this.#backend) });
-      return;
-    }
-    if (found.endpoint !== first)
-      this.#backend.balancer.moved(this.#origin, found.endpoint, this.#context.nowMs());
-    const upstream = this.#isH2c
-      ? H2cUpstream.on(found.socket, found.endpoint, this.#context.dialer)
-      : new UpstreamConnection(found.socket, found.endpoint);
-    if (this.#isOver) upstream.release(this.#context.nowMs());
-    else this.#send(found.endpoint, upstream);
+    return this.#search;
   }
 
   #send(endpoint: UpstreamEndpoint, upstream: UpstreamConnection | H2cUpstream): void {

@@ -87,6 +87,12 @@ export const replayMaxBytes = 65_536;
 export const connectTimeoutMs = 1_000;
 /** TCP, TLS and the owner's answer together. */
 export const tunnelTimeoutMs = 3_000;
+/**
+ * Requests that connect at a time to one endpoint of another machine, and how many more may for each
+ * that is under way there: those that last, as WebSockets do, free no connection.
+ */
+export const dialsAtFirst = 4;
+export const dialsPerUse = 0.25;
 /** All attempts to find an endpoint for one request. */
 export const findEndpointTimeoutMs = 5_000;
 /** Pauses between rounds over all endpoints, while the next table may be on its way. */

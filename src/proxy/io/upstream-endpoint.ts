@@ -1,6 +1,7 @@
 import { EndpointHealth } from "../endpoint-health.ts";
 import type { Endpoint } from "../index.ts";
 import { Roster } from "../roster.ts";
+import { DialQueue } from "./dial-queue.ts";
 import type { EndpointUse } from "./exchange.ts";
 import { H2cSessions } from "./http2/h2c-sessions.ts";
 import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "./limits.ts";
@@ -37,6 +38,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   readonly #keepers: Set<UpstreamEndpoint> | undefined;
   #isKeeper = false;
   #h2c: H2cSessions | undefined;
+  #queue: DialQueue | undefined;
   #isRetired = false;
   #demand: ServiceDemand | undefined;
 
@@ -55,7 +57,17 @@ export class UpstreamEndpoint implements ConnectionOwner {
   }
 
   get load(): number {
-    return this.#uses.size + this.dials;
+    return this.#uses.size + this.dials + (this.#queue?.size ?? 0);
+  }
+
+  /** None where a connection costs little, or where there is nothing to wait for. */
+  get queue(): DialQueue | undefined {
+    if (this.isLocal || this.#isRetired) return undefined;
+    this.#queue ??= new DialQueue({
+      uses: () => this.#uses.size,
+      onWaiting: (change) => this.#demand?.count(change),
+    });
+    return this.#queue;
   }
 
   /** Its connections of HTTP/2. */
@@ -72,7 +84,8 @@ export class UpstreamEndpoint implements ConnectionOwner {
 
   /** Of a service that scales by its uses, those under way included. */
   countInto(demand: ServiceDemand | undefined): void {
-    if (demand !== this.#demand && this.isInUse) demand?.count(this.#uses.size);
+    const open = this.#uses.size + (this.#queue?.size ?? 0);
+    if (demand !== this.#demand && open > 0) demand?.count(open);
     this.#demand = demand;
   }
 
@@ -86,6 +99,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   endUse(use: EndpointUse): void {
     if (!this.#uses.remove(use, use.place)) return;
     this.#demand?.count(-1);
+    this.#queue?.review();
     if (this.endpoint.via.kind === "local") this.#usage.end(this.endpoint.taskId);
   }
 
@@ -130,6 +144,12 @@ export class UpstreamEndpoint implements ConnectionOwner {
     this.#beKeeper(this.#h2c !== undefined || this.#idle.length > 0);
   }
 
+  /** No connection could be made. */
+  refused(nowMs: number): void {
+    this.health.failed(nowMs);
+    this.#queue?.dismiss();
+  }
+
   /** It left the table: nothing new goes there, and what is idle is closed. */
   retire(): void {
     this.#isRetired = true;
@@ -137,6 +157,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
     this.#h2c?.retire();
     for (const connection of this.#idle.splice(0)) connection.destroy();
     for (const listener of [...this.#retiredListeners]) listener();
+    this.#queue?.dismiss();
   }
 
   machineIsMute(): void {
