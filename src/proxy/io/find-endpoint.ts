@@ -5,7 +5,7 @@ import { systemClock as clock } from "../../kernel/io/system.ts";
 import type { Asker, Balancer } from "../balancer.ts";
 import type { Backend } from "../route-table.ts";
 import type { ProxyContext } from "./context.ts";
-import { dyingMs, findEndpointTimeoutMs, roundPausesMs } from "./limits.ts";
+import { dyingMs, findEndpointTimeoutMs, roundPausesMs, triedEndpointsMin } from "./limits.ts";
 import { originOf } from "./origin.ts";
 import type { ServiceDemand } from "./service-demand.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
@@ -81,7 +81,9 @@ async function search(
   { first, tried, asker }: Search,
 ): Promise<FoundEndpoint | undefined> {
   const giveUpAtMs = nowMs() + findEndpointTimeoutMs;
+  const isLate = () => nowMs() > giveUpAtMs;
   let endpoint = first ?? balancer.next(nowMs(), tried, asker);
+  let refusals = 0;
   for (const pauseMs of [...roundPausesMs, 0]) {
     while (endpoint !== undefined) {
       endpoint.dials += 1;
@@ -97,11 +99,13 @@ async function search(
         endpoint.refused(nowMs());
       }
       counters.retries += 1;
-      if (nowMs() > giveUpAtMs) return undefined;
+      // One that has left says nothing of those that took its place.
+      refusals += Number(!endpoint.isRetired);
+      if (isLate() && refusals >= triedEndpointsMin) return undefined;
       tried.add(endpoint);
       endpoint = balancer.next(nowMs(), tried, asker);
     }
-    if (balancer.size === 0) return undefined;
+    if (balancer.size === 0 || isLate()) return undefined;
     tried.clear();
     await clock.sleep(pauseMs, { signal: uninterrupted });
     endpoint = balancer.next(nowMs(), tried, asker);

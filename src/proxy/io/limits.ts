@@ -93,8 +93,9 @@ export const tunnelTimeoutMs = 3_000;
  */
 export const dialsAtFirst = 4;
 export const dialsPerUse = 0.25;
-/** All attempts to find an endpoint for one request. */
+/** All attempts to find an endpoint for one request; but so many are tried, however slow each is. */
 export const findEndpointTimeoutMs = 5_000;
+export const triedEndpointsMin = 3;
 /** Pauses between rounds over all endpoints, while the next table may be on its way. */
 export const roundPausesMs: readonly number[] = [100, 300, 600];
 /** The list of removed nodes, as proxies tell it each other. */
