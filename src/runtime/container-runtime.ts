@@ -156,6 +156,12 @@ export type LogOptions = {
   readonly signal: AbortSignal;
 };
 
+export type RunOptions = {
+  /** Nothing of the container runs before it has resolved; it may be created meanwhile. */
+  readonly mayStart?: () => Promise<unknown>;
+  readonly signal: AbortSignal;
+};
+
 /**
  * What runs containers on this machine. It sees only containers that it made for this node
  * (by label), never others. Every method may be repeated after a crash: removing what is
@@ -211,7 +217,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    * Creates and starts; resolves with the engine's id. Leaves nothing behind when it fails, and a
    * container that was to be started again as it was.
    */
-  run(request: ContainerRequest, options: { readonly signal: AbortSignal }): Promise<string>;
+  run(request: ContainerRequest, options: RunOptions): Promise<string>;
   /**
    * Names of containers, or numbers of processes, that run and are nobody's any more, as this machine was set up anew since.
    * Each is stopped as soon as a task needs what it has. Absent in runtimes that cannot tell.

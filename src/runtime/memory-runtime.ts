@@ -8,6 +8,7 @@ import type {
   LogLine,
   LogOptions,
   RemoveOptions,
+  RunOptions,
   RuntimeInfo,
 } from "./container-runtime.ts";
 import { RuntimeError, stillRunning } from "./errors.ts";
@@ -49,10 +50,8 @@ export class MemoryRuntime implements ContainerRuntime {
     if (this.#machine.missingImages.has(image)) throw missingImage(image);
   }
 
-  async run(
-    request: ContainerRequest,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<string> {
+  async run(request: ContainerRequest, { mayStart, signal }: RunOptions): Promise<string> {
+    if (mayStart !== undefined) await mayStart();
     this.#enter(signal);
     const labels = mergeContainerLabels(request.template.labels, {
       ...request.labels,

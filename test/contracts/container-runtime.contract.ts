@@ -302,6 +302,28 @@ export async function containerRuntimeContract(
     },
   );
 
+  await t.test("runs nothing that may not start, neither anew nor again", async (t) => {
+    const request = shell("remembering");
+    const states = async () =>
+      (await runtime.list({ signal }))
+        .filter(({ taskId }) => taskId === request.taskId)
+        .map(({ state }) => state.kind);
+    const mayStart = async () => {
+      t.notOk((await states()).includes("running"));
+      throw new Error("given up");
+    };
+    await t.rejects(runtime.run(request, { mayStart, signal }), /given up/);
+    t.strictSame(await states(), []);
+    const id = await runtime.run(request, { mayStart: async () => undefined, signal });
+    t.equal(await exitCodeOf(id), 7);
+    await t.rejects(runtime.run(again(request, id, 1), { mayStart, signal }), /given up/);
+    const lines = await collect(runtime.logs(id, { follow: false, signal: soon() }));
+    t.strictSame(
+      lines.map(({ text }) => text),
+      ["run 1"],
+    );
+  });
+
   await t.test("one that cannot be started again stays as it was", async (t) => {
     const published = 20_000 + Math.floor(systemRandom.next() * 10_000);
     const port = { target: 80, published, protocol: "tcp", mode: "host", appProtocol: "auto" };

@@ -3,7 +3,7 @@ import { StartGate } from "../../src/daemon/names/start-gate.ts";
 import { Cell, taskId } from "../../src/kernel/index.ts";
 import { systemClock as clock } from "../../src/kernel/io/system.ts";
 import type { NamesStatus } from "../../src/names/index.ts";
-import type { ContainerRequest } from "../../src/runtime/index.ts";
+import type { ContainerRequest, ContainerRuntime } from "../../src/runtime/index.ts";
 import { template } from "../builders.ts";
 import { Town } from "../names/town.ts";
 
@@ -22,12 +22,19 @@ function starting(status: NamesStatus) {
     signal,
   });
   const asked: ContainerRequest[] = [];
-  const started = gate.run({ run: async (each) => `c${asked.push(each)}` }, request, { signal });
+  const created: ContainerRequest[] = [];
+  const run: ContainerRuntime["run"] = async (each, { mayStart }) => {
+    created.push(each);
+    await mayStart?.();
+    return `c${asked.push(each)}`;
+  };
+  const started = gate.run({ run }, request, { signal });
   return {
     town,
     observations,
     ending,
     gate,
+    created,
     asked,
     started,
     confirm: () => gate.confirmed.set(gate.starting.get()),
@@ -55,6 +62,19 @@ t.test(
     t.equal(gate.starting.get().size, 0, "before routes are planned for that report");
   },
 );
+
+t.test("it is created meanwhile, unless its resolver is still to be heard of", async (t) => {
+  const both = [starting(working), starting({ way: "off", problems: [] })];
+  await new Promise(setImmediate);
+  t.strictSame(
+    both.map(({ created }) => created.length),
+    [1, 0],
+  );
+  for (const { ending, started } of both) {
+    ending.abort();
+    await t.rejects(started);
+  }
+});
 
 t.test("where names are off it keeps the resolvers of its engine", async (t) => {
   const { gate, asked, started, confirm } = starting({ way: "off", problems: [] });

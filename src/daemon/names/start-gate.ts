@@ -50,7 +50,9 @@ export class StartGate {
     using leaving = new DisposableStack();
     this.#change(() => this.#requests.add(request));
     leaving.defer(() => this.#change(() => this.#requests.delete(request)));
-    await whenCell(this.confirmed, (tasks) => tasks.has(task.id), { signal });
+    const mayStart = () => whenCell(this.confirmed, (tasks) => tasks.has(task.id), { signal });
+    // Where the resolver is known already, the engine creates the container while the rules change.
+    if (status.get()?.resolver === undefined) await mayStart();
 
     const resolver = status.get()?.resolver;
     if (resolver === undefined) return await runtime.run(request, { signal });
@@ -64,7 +66,7 @@ export class StartGate {
       return network && `${network.address} ${network.pid}`;
     };
     const before = placeOf(observations.get());
-    const id = await runtime.run({ ...request, names }, { signal });
+    const id = await runtime.run({ ...request, names }, { mayStart, signal });
     if (request.networkOf === undefined && request.template.networkMode === undefined) {
       this.#leaveWhen((seen) => (placeOf(seen) ?? before) !== before, leaving.move());
     }

@@ -14,6 +14,7 @@ import type {
   MemoryAlarm,
   PullOptions,
   RemoveOptions,
+  RunOptions,
   RuntimeInfo,
 } from "../container-runtime.ts";
 import { RuntimeError } from "../errors.ts";
@@ -203,12 +204,9 @@ class DockerRuntime implements ContainerRuntime {
     await this.#answered(this.#images.ensure(image, options), options.signal);
   }
 
-  async run(
-    request: ContainerRequest,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<string> {
+  async run(request: ContainerRequest, options: RunOptions): Promise<string> {
     using _deed = this.#listings.deed();
-    return await this.#answered(this.#starts.run(request, { signal }), signal);
+    return await this.#answered(this.#starts.run(request, options), options.signal);
   }
 
   async leftovers(options: { readonly signal: AbortSignal }): Promise<readonly string[]> {

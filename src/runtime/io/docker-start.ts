@@ -1,7 +1,7 @@
 import type { Container as DockerContainer } from "dockerode";
 import { type Logger, messageOf } from "../../kernel/index.ts";
 import type { AttachDesk } from "../attach-desk.ts";
-import type { ContainerRequest } from "../container-runtime.ts";
+import type { ContainerRequest, RunOptions } from "../container-runtime.ts";
 import { RuntimeError } from "../errors.ts";
 import { startWithClient } from "./docker-attach.ts";
 import { createOptionsOf, type DockerPlacement } from "./docker-create.ts";
@@ -58,16 +58,21 @@ export class DockerStarts {
   }
 
   /** As {@link ContainerRuntime.run}. */
-  async run(request: ContainerRequest, { signal }: Signal): Promise<string> {
+  async run(request: ContainerRequest, options: RunOptions): Promise<string> {
+    const { signal } = options;
     await refuseTooNewMounts(this.#engine, request.template.mounts, { signal });
     await this.#leftovers.makeRoom(request, { signal });
-    const again = await this.#startAgain(request, { signal });
-    return again ?? (await this.#startNew(request, { signal }));
+    const again = await this.#startAgain(request, options);
+    return again ?? (await this.#startNew(request, options));
   }
 
   /** Undefined where there is nothing to be started again, or it does not start any more. */
-  async #startAgain(request: ContainerRequest, { signal }: Signal): Promise<string | undefined> {
+  async #startAgain(
+    request: ContainerRequest,
+    { mayStart, signal }: RunOptions,
+  ): Promise<string | undefined> {
     if (request.again === undefined || request.template.startsAttached !== undefined) return;
+    await mayStart?.();
     const ended = await this.#containers.inspect(request.again, { signal });
     // A new name is written among the files that the engine deletes, and the removal fails of it.
     if (ended === undefined || ended.isDoomed) return;
@@ -98,7 +103,7 @@ export class DockerStarts {
     }
   }
 
-  async #startNew(request: ContainerRequest, { signal }: Signal): Promise<string> {
+  async #startNew(request: ContainerRequest, { mayStart, signal }: RunOptions): Promise<string> {
     const what = `The container ${request.name} cannot be started`;
     let isNameTaken = false;
     try {
@@ -106,6 +111,7 @@ export class DockerStarts {
         isNameTaken = engineStatusOf(error) === 409;
         throw error;
       });
+      await mayStart?.();
       const start = () =>
         this.#engine.call(what, (abortSignal) => created.start({ abortSignal }), { signal });
       if (request.template.startsAttached === undefined) await start();

@@ -12,6 +12,7 @@ import type {
   LogLine,
   LogOptions,
   RemoveOptions,
+  RunOptions,
   RuntimeInfo,
 } from "../container-runtime.ts";
 import { RuntimeError, stillRunning } from "../errors.ts";
@@ -172,10 +173,8 @@ class ProcessRuntime implements ContainerRuntime {
     await resolveImage(image);
   }
 
-  async run(
-    request: ContainerRequest,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<string> {
+  async run(request: ContainerRequest, { mayStart, signal }: RunOptions): Promise<string> {
+    await mayStart?.();
     signal.throwIfAborted();
     await this.#leftovers.makeRoom(request, { signal });
     const ended = request.again === undefined ? undefined : this.#containers.find(request.again);
