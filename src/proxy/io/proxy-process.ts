@@ -38,7 +38,7 @@ export async function runProxyProcess({ socketPath, logger }: ProxyProcessOption
   await using proxy = await startProxyServer({ socketPath, logger: log, levels, inherited });
   process.on("SIGTERM", proxy.requestStop);
   process.on("SIGINT", proxy.requestStop);
-  log.info({ socketPath, pid: process.pid }, "proxy started");
+  log.info({ socketPath }, "proxy started");
   await proxy.stopped;
   process.off("SIGTERM", proxy.requestStop);
   process.off("SIGINT", proxy.requestStop);
