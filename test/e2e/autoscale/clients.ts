@@ -1,4 +1,6 @@
-import { Agent, get } from "node:http";
+import { once } from "node:events";
+import { Agent, createServer, get } from "node:http";
+import type { AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 
@@ -45,6 +47,14 @@ async function client(number: number): Promise<void> {
   } while (number < wanted);
 }
 
+/** The first request of a process loads and compiles its client, which is no time of the server's. */
+async function warmUp(): Promise<void> {
+  await using own = createServer((_, answer) => answer.end("0")).listen(0, "127.0.0.1");
+  await once(own, "listening");
+  await ask(`http://127.0.0.1:${(own.address() as AddressInfo).port}/`);
+}
+
+await warmUp();
 const clients = Array.from({ length: Number(count) }, (_, number) => client(number));
 for await (const line of clients.length > 0 ? [] : createInterface({ input: process.stdin })) {
   for (let number = wanted; number < Number(line); number += 1) clients.push(client(number));
