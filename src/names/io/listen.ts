@@ -3,6 +3,12 @@ import { once } from "node:events";
 import { createServer, isIPv6, type Server } from "node:net";
 import { takeSocket } from "../../kernel/io/listening.ts";
 
+/**
+ * Room for datagrams while the proxy is busy, as far as `net.core.rmem_max` allows. The usual holds
+ * 256 questions, and who has lost one asks again only after seconds.
+ */
+const waitingBytes = 1 << 20;
+
 /** Errors that follow are of one connection or datagram, or of a moment without descriptors. */
 export function ignore(): void {
   // The next one may succeed.
@@ -17,7 +23,10 @@ export async function listenTcp(host: string, port: number): Promise<Server> {
 }
 
 export async function listenUdp(address: string, port: number): Promise<DatagramSocket> {
-  const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
+  const socket = createSocket({
+    type: isIPv6(address) ? "udp6" : "udp4",
+    recvBufferSize: waitingBytes,
+  });
   try {
     const bound = once(socket, "listening");
     socket.bind(takeSocket({ protocol: "udp", host: address, port }) ?? { address, port });
