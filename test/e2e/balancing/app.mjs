@@ -1,4 +1,5 @@
 // A replica: answers "HOSTNAME VERSION", and the same to each message of Socket.IO.
+import { once } from "node:events";
 import { createServer } from "node:http";
 import { hostname } from "node:os";
 import { Server } from "socket.io";
@@ -9,4 +10,10 @@ const server = createServer((request, response) => {
 });
 const sockets = new Server(server.listen(80));
 sockets.on("connection", (socket) => socket.on("say", (answer) => answer(name)));
-process.on("SIGTERM", () => sockets.close(() => process.exit()));
+// To close at once would lose a message that crosses the close: the clients are asked to leave.
+process.on("SIGTERM", async () => {
+  const left = [...sockets.sockets.sockets.values()].map((socket) => once(socket, "disconnect"));
+  sockets.emit("leave");
+  await Promise.all(left);
+  await sockets.close(() => process.exit());
+});

@@ -14,10 +14,16 @@ const agent = new Agent({
 const socket = io(`http://${host}`, { withCredentials: true, agent });
 const answers = [];
 socket.on("connect_error", (error) => answers.push(String(error)));
+let asking;
+socket.on("leave", async () => {
+  await asking;
+  socket.disconnect().connect();
+});
 for (let i = 0; i < 100; i += 1) {
   if (i === 1) process.stdout.write("\n");
   if (i === 95) await released;
-  answers.push(await socket.timeout(20_000).emitWithAck("say").catch(String));
+  asking = socket.timeout(20_000).emitWithAck("say").catch(String);
+  answers.push(await asking);
   if (answers.some((answer) => answer.startsWith("Error"))) break;
   await Promise.race([sleep(400), released]);
 }
