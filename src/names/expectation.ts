@@ -10,6 +10,8 @@ export function expectationOf(
   const coming = services.filter(({ tasks }) => tasks.some(({ id }) => starting.has(id)));
   if (coming.some(({ isInternal }) => isInternal)) return "internal";
   const here = services.filter(({ tasks }) => tasks.some(({ nodeId }) => nodeId === self));
-  const isApart = coming.some((from) => here.some((to) => barrierBetween(from, to) !== undefined));
+  const isApart = coming.some((one) =>
+    here.some((other) => barrierBetween(one, other) ?? barrierBetween(other, one)),
+  );
   return isApart ? "apart" : undefined;
 }

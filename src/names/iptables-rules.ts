@@ -104,7 +104,8 @@ function refusing({ range, bridges, doors, containers, expects }: Wiring, chain:
 }
 
 /** What passes through the machine. Not in `filter`, where Docker puts itself first at each start. */
-function separating({ bridges, containers, circles, expects }: Wiring, chain: Namer): Parts {
+function separating(wiring: Wiring, chain: Namer): Parts {
+  const { bridges, subnets, containers, circles, expects } = wiring;
   const internal = new Set(
     containers.flatMap(({ address, isInternal }) => (isInternal ? address : [])),
   );
@@ -131,6 +132,7 @@ function separating({ bridges, containers, circles, expects }: Wiring, chain: Na
       // A port that Docker publishes is open to all.
       "-m conntrack --ctstate DNAT -j RETURN",
       ...containers.map(({ address }) => `-d ${address} -j DROP`),
+      ...(expects === undefined ? [] : subnets.map((subnet) => `-d ${subnet} ${isNew} -j DROP`)),
     ],
     LAST: [],
   };

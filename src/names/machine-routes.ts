@@ -35,6 +35,19 @@ export function bridgesOf(
   );
 }
 
+/** Where this node's next container will be: beside its others, and without any on whichever bridge. */
+export function subnetsOf(
+  bridges: readonly MachineRoute[],
+  containers: readonly string[],
+): readonly string[] {
+  const used = bridges.filter((bridge) => containers.some((address) => isInRange(bridge, address)));
+  return (used.length > 0 ? used : bridges).map(textOf);
+}
+
+function textOf({ first, size }: AddressRange): string {
+  return `${addressText(first)}/${32 - Math.log2(size)}`;
+}
+
 /** A wider route is a way to everywhere, as the two halves that a VPN takes. */
 const widestNetwork = 2 ** 24;
 
@@ -47,5 +60,5 @@ export function clashWith(
     ({ first, size }) =>
       size <= widestNetwork && first < range.first + range.size && range.first < first + size,
   );
-  return clash && `${addressText(clash.first)}/${32 - Math.log2(clash.size)} on ${clash.device}`;
+  return clash && `${textOf(clash)} on ${clash.device}`;
 }

@@ -96,7 +96,7 @@ export const nameTableSchema = z.object({
   nodes: z.array(nodeSchema).readonly(),
   /**
    * A container is about to start, at an address that nobody knows yet. Meanwhile containers that
-   * are not known reach none that is (`apart`), or nothing at all (`internal`).
+   * are not known are reached by no other, and reach none (`apart`) or nothing at all (`internal`).
    */
   expects: z.enum(["apart", "internal"]).optional(),
 });

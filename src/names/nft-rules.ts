@@ -39,7 +39,11 @@ export function ipTable(wiring: Wiring): NftTable {
 /** Frames between containers of one bridge need not pass the rules for IP. */
 export function bridgeTable(wiring: Wiring): NftTable {
   // Connections are not followed here: of TCP only the first packet is judged, so that answers pass.
-  const rules = ["tcp flags & (syn | ack) != syn accept", "ip daddr @containers goto between"];
+  const rules = [
+    "tcp flags & (syn | ack) != syn accept",
+    "ip daddr @containers goto between",
+    ...toExpected(wiring, "drop"),
+  ];
   return tableOf(`bridge ${tableNameOf(wiring.resolver)}`, [
     ...neighbours(wiring, "drop"),
     { chains: { forwarding: { hook: "filter hook forward priority 10", rules } } },
@@ -224,13 +228,21 @@ function neighbours({ containers, circles, expects }: Wiring, refusal: string): 
   return [all, ...circles.map(ofCircle)];
 }
 
-function forwarding({ containers, expects }: Wiring): Part {
+/** Behind the rule for those that are known: any other address there may be the new container's. */
+function toExpected({ expects, subnets }: Wiring, rest: string): readonly string[] {
+  return expects ? subnets.map((subnet) => `ip daddr ${subnet} ${rest}`) : [];
+}
+
+function forwarding(wiring: Wiring): Part {
+  const { containers, expects } = wiring;
   const internal = containers.filter(({ isInternal }) => isInternal).map(({ address }) => address);
   const rules = [
     "ct state established,related accept",
     "iifname != @bridges accept",
     "ip daddr @containers goto between",
     "ip saddr @internal goto refuse",
+    // A port that the engine publishes is open to all.
+    ...toExpected(wiring, "ct status & dnat == 0 drop"),
     ...(expects === "internal" ? ["ip saddr != @containers drop"] : []),
   ];
   return {

@@ -23,7 +23,7 @@ function doorsOf(entry: Entry): readonly Door[] {
 
 export function planWiring(
   directory: Directory,
-  machine: Pick<Wiring, "resolver" | "bridges" | "doors">,
+  machine: Pick<Wiring, "resolver" | "bridges" | "subnets" | "doors">,
 ): Wiring {
   return {
     ...machine,

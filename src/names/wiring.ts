@@ -28,6 +28,8 @@ export type Wiring = {
   readonly resolver: string;
   /** Interfaces behind which containers are. Besides them only `lo` may use the range. */
   readonly bridges: readonly string[];
+  /** Networks on these in which a container that is expected may turn up. */
+  readonly subnets: readonly string[];
   /** With the port at which the proxy listens for each. All TCP doors of one port have the same. */
   readonly doors: readonly (Door & { readonly listener: number })[];
   /** This node's containers: the address on the bridge, and the fixed ones of place and service. */

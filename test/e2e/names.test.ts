@@ -4,7 +4,7 @@ import { examples } from "./names/examples.checks.ts";
 import { fallbacks } from "./names/fallbacks.checks.ts";
 import { faults } from "./names/faults.checks.ts";
 import { resolving } from "./names/resolving.checks.ts";
-import { separation } from "./names/separation.checks.ts";
+import { firstMoments, separation } from "./names/separation.checks.ts";
 import { blog, shop } from "./names/shop.ts";
 import { traffic } from "./names/traffic.checks.ts";
 
@@ -16,7 +16,15 @@ const timeout = 600_000;
 t.test("services find each other on three machines", { skip, timeout }, async (t) => {
   const cluster = await Cluster.start(t);
   await Promise.all([cluster.up("shop", shop(3)), cluster.up("blog", blog)]);
-  for (const checks of [resolving, traffic, separation, examples, faults, fallbacks]) {
+  for (const checks of [
+    resolving,
+    traffic,
+    separation,
+    firstMoments,
+    examples,
+    faults,
+    fallbacks,
+  ]) {
     await t.test(checks.name, { timeout }, (t) => checks(t, cluster));
   }
 });

@@ -263,6 +263,7 @@ t.test(
     );
     t.strictSame(doors, [door]);
     const { shortcuts, soleTargets = [] } = planWiring(awake, {
+      subnets: [],
       resolver: "198.18.0.1",
       bridges: [],
       doors: doors.map((each) => ({ ...each, listener: 1 })),

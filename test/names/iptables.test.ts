@@ -22,6 +22,7 @@ const wiring: Wiring = {
   range: "198.18.0.0/15",
   resolver,
   bridges: ["br0"],
+  subnets: ["10.1.0.0/24"],
   doors: [
     { protocol: "udp", address: resolver, port: 53, listener: 61_053 },
     { protocol: "tcp", address: web, port: 80, listener: 61_000 },
@@ -175,6 +176,12 @@ t.test("with iptables", { skip }, async (t) => {
       await machine("sh", "iptables -D FORWARD -j ACCEPT");
     },
   );
+
+  await t.test("a container that is expected is not reached before it is known", async (t) => {
+    await expect(t, [friend, `${unknown}:22`, `${unknown}:22`]);
+    await machine("apply", { ...wiring, expects: "apart" });
+    await expect(t, [friend, `${unknown}:22`, "dropped"], [app, `${friend}:22`, `${friend}:22`]);
+  });
 
   await t.test("a container that is expected is kept in before it is known", async (t) => {
     await machine("apply", { ...wiring, expects: "apart" });

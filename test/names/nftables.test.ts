@@ -18,7 +18,8 @@ function tablesOf(town: Town, expects?: Wiring["expects"]): readonly NftTable[] 
     ...door,
     listener: 61_000 + door.port + (door.protocol === "udp" ? 1 : 0),
   }));
-  const wiring = { ...planWiring(directory, { resolver, bridges: ["docker0"], doors }), expects };
+  const machine = { resolver, bridges: ["docker0"], subnets: ["172.17.0.0/16"], doors };
+  const wiring = { ...planWiring(directory, machine), expects };
   return [ipTable(wiring), bridgeTable(wiring)];
 }
 
@@ -88,7 +89,12 @@ t.test("to expect a container removes no rule, for which its start would wait", 
   const before = tablesOf(town);
   t.strictSame(
     tablesOf(town, "apart").flatMap((table, i) => scriptOf(before[i], table)),
-    ["add rule ip skein between drop", "add rule bridge skein between drop"],
+    [
+      "add rule ip skein between drop",
+      "add rule ip skein forwarding ip daddr 172.17.0.0/16 ct status & dnat == 0 drop",
+      "add rule bridge skein between drop",
+      "add rule bridge skein forwarding ip daddr 172.17.0.0/16 drop",
+    ],
   );
 });
 
@@ -106,12 +112,15 @@ t.test("sets say who takes the kernel's way, and who has no way out", async (t) 
   ]);
   t.strictSame(new Set(elements("listeners")), new Set(["61053", "61080"]));
   const dropping = (expects?: Wiring["expects"]) =>
-    ["between", "forwarding"].filter((name) =>
-      tablesOf(town, expects)[0]?.chains.get(name)?.rules.at(-1)?.endsWith("drop"),
+    ["between", "forwarding"].flatMap((name) =>
+      tablesOf(town, expects)[0]
+        ?.chains.get(name)
+        ?.rules.filter((rule) => rule.endsWith("drop")),
     );
+  const apart = ["drop", "ip daddr 172.17.0.0/16 ct status & dnat == 0 drop"];
   t.strictSame(
     [dropping(), dropping("apart"), dropping("internal")],
-    [[], ["between"], ["between", "forwarding"]],
+    [[], apart, [...apart, "ip saddr != @containers drop"]],
   );
 });
 

@@ -8,7 +8,7 @@ import {
   takers,
   withoutTasks,
 } from "../../src/names/index.ts";
-import { bridgesOf, clashWith, readRoutes } from "../../src/names/machine-routes.ts";
+import { bridgesOf, clashWith, readRoutes, subnetsOf } from "../../src/names/machine-routes.ts";
 import { keepsApart, mayTakeShortcut, planDoors, planWiring } from "../../src/names/plan-wiring.ts";
 import { Turns } from "../../src/names/turns.ts";
 import { known, on, Town } from "./town.ts";
@@ -21,7 +21,7 @@ const internal = { network: { attachments: [{ key: "default", isInternal: true a
 
 function wiringOf(town: Town) {
   const doors = planDoors(town.directory(), resolver).map((door) => ({ ...door, listener: 1 }));
-  return planWiring(town.directory(), { resolver, bridges: [], doors });
+  return planWiring(town.directory(), { resolver, bridges: [], subnets: [], doors });
 }
 
 t.test("calls go to the best tasks that there are", async (t) => {
@@ -176,6 +176,8 @@ t.test(
       true,
     ]);
     t.strictSame(verdicts(new Town().add("web", ["n1"], internal).add("db")), ["internal", true]);
+    const guarded = new Town().add("web", ["n1"], { network: { allow: ["api"] } }).add("db");
+    t.strictSame(verdicts(guarded), ["apart", true], "also where it may call all, but not all it");
   },
 );
 
@@ -237,6 +239,9 @@ t.test("the machine's routes tell its bridges, and a range that is in use", asyn
     bridgesOf(routes, ["10.7.0.2", "192.0.2.9"]).map(({ device }) => device),
     ["docker0", "br-0123456789ab", "mine"],
   );
+  const bridges = bridgesOf(routes, []);
+  t.strictSame(subnetsOf(bridges, ["172.17.0.2"]), ["172.17.0.0/16"], "others' are not held up");
+  t.strictSame(subnetsOf(bridges, []), ["172.17.0.0/16", "172.18.0.0/16"]);
   for (const free of ["198.18.0.0/15", "10.9.0.0/22", "10.9.8.0/22"])
     t.equal(clashWith(routes, rangeOf(free)), undefined);
   t.equal(clashWith(routes, rangeOf("10.9.0.0/16")), "10.9.4.0/22 on br-lan");

@@ -28,6 +28,7 @@ function sampleWiring(resolver: string): Wiring {
     range: `${resolver}/32`,
     resolver,
     bridges: [],
+    subnets: one,
     doors: [],
     containers: [],
     circles: [{ members: one, addresses: one, neighbours: one }],

@@ -1,7 +1,7 @@
 import { isInRange, rangeOf } from "../../cluster/index.ts";
 import { messageOf } from "../../kernel/index.ts";
 import type { Directory } from "../directory.ts";
-import { bridgesOf, clashWith, type MachineRoute } from "../machine-routes.ts";
+import { bridgesOf, clashWith, type MachineRoute, subnetsOf } from "../machine-routes.ts";
 import type { NamesStatus, NameWay } from "../names-status.ts";
 import { keepsApart, planDoors, planWiring } from "../plan-wiring.ts";
 import type { Door } from "../wiring.ts";
@@ -124,10 +124,12 @@ export class Plumbing {
     if (fatal !== undefined)
       throw new Error(`the resolver cannot listen on port 53: ${fatal.reason}`);
     const before = this.#devices.join();
-    this.#bridges = bridgesOf(machineRoutes(), [...directory.containers.keys()]);
+    const containers = [...directory.containers.keys()];
+    this.#bridges = bridgesOf(machineRoutes(), containers);
+    const subnets = subnetsOf(this.#bridges, containers);
     const bridges = this.#devices;
     if (bridges.join() !== before) await this.permit();
-    const wiring = planWiring(directory, { resolver, bridges, doors: opened.doors });
+    const wiring = planWiring(directory, { resolver, bridges, subnets, doors: opened.doors });
     this.#refusesAny = wiring.circles.some(
       ({ addresses }) => addresses.length < directory.entries.size,
     );

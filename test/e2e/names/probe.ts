@@ -115,9 +115,13 @@ export class Probe {
     };
   }
 
-  /** A look-up and a new connection every 50 ms, from before something happens to its end. */
-  async callsDuring(target: string, what: () => Promise<unknown>): Promise<readonly Exchange[]> {
-    const child = this.#open(this.#probe("repeat", ...target.split(":"), "50", "-"));
+  /** A look-up and a new connection at an interval, from before something happens to its end. */
+  async callsDuring(
+    target: string,
+    what: () => Promise<unknown>,
+    intervalMs = 50,
+  ): Promise<readonly Exchange[]> {
+    const child = this.#open(this.#probe("repeat", ...target.split(":"), `${intervalMs}`, "-"));
     const result = collect(child);
     await Promise.race([once(child.stdout, "data"), result]);
     await what().finally(() => child.stdin.end());

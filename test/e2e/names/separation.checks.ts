@@ -2,7 +2,7 @@ import type { Test } from "tap";
 import { neighbour } from "../machines.ts";
 import type { Cluster } from "./cluster.ts";
 import { outsidePort } from "./outside.ts";
-import type { Probe } from "./probe.ts";
+import { failures, type Probe } from "./probe.ts";
 
 /** Each target answers one caller and not the other, by TCP and by UDP. */
 async function checkOnly(
@@ -130,5 +130,25 @@ export async function separation(t: Test, cluster: Cluster): Promise<void> {
     const hermit = await cluster.inside("blog/hermit");
     await checkOnly(t, [blog, hermit], [`${await blog.address("web")}:80`, outside], /unreachable/);
     t.has(await blog.call("hermit:80"), { error: "no such name" });
+  });
+}
+
+/** A container listens some tens of milliseconds before the rules know its address. */
+export async function firstMoments(t: Test, cluster: Cluster): Promise<void> {
+  const client = await cluster.inside("shop/client");
+  const web = await cluster.inside("shop/web", 1);
+  await t.test("[F14] a container that starts is not reached at its own address", async (t) => {
+    const { container, slot } = await cluster.task("shop/ledger", 1);
+    const own = async () => `${await cluster.ownAddress("shop/ledger", 1)}:7100`;
+    const restart = async () => {
+      await cluster.run(1, "docker", "kill", container);
+      await cluster.untilAnswers(web, `ledger.${slot}:7100`);
+    };
+    // From then on it has the lowest address that is free.
+    await restart();
+    const target = await own();
+    const calls = await client.callsDuring(target, restart, 10);
+    t.equal(await own(), target, "it has come back at the address that was called");
+    t.equal(calls.length - failures(calls).length, 0, "none is answered");
   });
 }
