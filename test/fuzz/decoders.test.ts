@@ -38,7 +38,7 @@ import {
 } from "../../src/network/io/join-messages.ts";
 import { seal, unseal } from "../../src/network/io/seal.ts";
 import { decodeToken, encodeToken } from "../../src/network/token.ts";
-import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-protocol.ts";
+import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-frames.ts";
 import { parseRequestHead, parseResponseHead } from "../../src/proxy/http-head.ts";
 import { decodePreamble, encodePreamble } from "../../src/proxy/preamble.ts";
 import { decodeConfiguration, encodeConfiguration } from "../../src/raft/configuration.ts";

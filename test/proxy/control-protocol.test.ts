@@ -1,10 +1,6 @@
 import t from "tap";
-import {
-  ControlFrameReader,
-  controlAnswerSchema,
-  controlRequestSchema,
-  encodeControlFrame,
-} from "../../src/proxy/control-protocol.ts";
+import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-frames.ts";
+import { controlAnswerSchema, controlRequestSchema } from "../../src/proxy/control-protocol.ts";
 
 const peer = { nodeId: "n2", host: "n2.example", port: 7946 };
 const backend = {

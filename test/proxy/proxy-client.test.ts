@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import t from "tap";
 import { silentLogger, taskId } from "../../src/kernel/index.ts";
 import { systemClock } from "../../src/kernel/io/system.ts";
-import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-protocol.ts";
+import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-frames.ts";
 import { startProxy } from "../../src/proxy/io/proxy-client.ts";
 import { startProxyServer } from "../../src/proxy/io/proxy-process.ts";
 import type { FeederOrders } from "./fixtures/feeder-main.ts";

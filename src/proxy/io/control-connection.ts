@@ -1,10 +1,9 @@
 import { connect, type Socket } from "node:net";
+import { ControlFrameReader, encodeControlFrame } from "../control-frames.ts";
 import {
   type ControlAnswer,
-  ControlFrameReader,
   type ControlRequest,
   controlAnswerSchema,
-  encodeControlFrame,
 } from "../control-protocol.ts";
 import { ProxyError } from "../errors.ts";
 import { absorbErrors } from "./connect-tcp.ts";

@@ -2,12 +2,11 @@ import { statSync, unlinkSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { messageOf } from "../../kernel/index.ts";
 import { listenPrivately } from "../../kernel/io/private-socket.ts";
+import { ControlFrameReader, encodeControlFrame } from "../control-frames.ts";
 import {
   type ControlAnswer,
-  ControlFrameReader,
   type ControlRequest,
   controlRequestSchema,
-  encodeControlFrame,
 } from "../control-protocol.ts";
 import { ProxyError } from "../errors.ts";
 import { absorbErrors } from "./connect-tcp.ts";

@@ -1,12 +1,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type Listening, listeningSockets, offerSockets } from "../../kernel/io/listening.ts";
-import {
-  ControlFrameReader,
-  type ControlRequest,
-  controlRequestSchema,
-  encodeControlFrame,
-} from "../control-protocol.ts";
+import { ControlFrameReader, encodeControlFrame } from "../control-frames.ts";
+import { type ControlRequest, controlRequestSchema } from "../control-protocol.ts";
 
 /**
  * How a proxy hands over to one of another version: it starts that with its own listening sockets
