@@ -1,4 +1,4 @@
-import type { Wiring } from "./wiring.ts";
+import { sealedSubnets, type Wiring } from "./wiring.ts";
 
 /** In the order in which they are written: a new container has its doors before it is refused any. */
 export const tables = ["mangle", "nat", "filter"] as const;
@@ -68,7 +68,8 @@ function translating({ range, resolver, bridges, doors, circles }: Wiring, chain
 }
 
 /** What comes to the machine itself. */
-function refusing({ range, bridges, doors, containers, expects }: Wiring, chain: Namer): Parts {
+function refusing(wiring: Wiring, chain: Namer): Parts {
+  const { range, bridges, doors, containers } = wiring;
   const refuse = `-j ${chain("REFUSE")}`;
   const listeners = new Set(
     doors.flatMap(({ protocol, listener }) => (protocol === "tcp" ? listener : [])),
@@ -85,7 +86,7 @@ function refusing({ range, bridges, doors, containers, expects }: Wiring, chain:
       ...containers.map(
         ({ address, isInternal }) => `-s ${address} -g ${chain(isInternal ? "REFUSE" : "RANGE")}`,
       ),
-      ...(expects === "internal" ? [`! -d ${range} -j DROP`] : []),
+      ...sealedSubnets(wiring).map((subnet) => `-s ${subnet} ! -d ${range} -j DROP`),
     ],
     RANGE: [`-d ${range} ${refuse}`],
     REFUSE: [
@@ -117,7 +118,6 @@ function separating(wiring: Wiring, chain: Namer): Parts {
     ];
     return [`C${index}`, rules] as const;
   });
-  const ofUnknown = expects === "internal" ? "DROP" : chain("APART");
   return {
     FIRST: [
       "-m conntrack --ctdir REPLY -j RETURN",
@@ -125,7 +125,8 @@ function separating(wiring: Wiring, chain: Namer): Parts {
     ],
     BRIDGE: [
       ...byCircle(circles, chain),
-      ...(expects === undefined ? [] : [`${isNew} -j ${ofUnknown}`]),
+      ...sealedSubnets(wiring).map((subnet) => `-s ${subnet} ${isNew} -j DROP`),
+      ...(expects === undefined ? [] : [`${isNew} -j ${chain("APART")}`]),
     ],
     ...Object.fromEntries(ofCircles),
     APART: [

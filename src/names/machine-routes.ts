@@ -18,6 +18,7 @@ export function readRoutes(text: string): readonly MachineRoute[] {
 }
 
 const engineBridge = /^(?:docker0|br-[0-9a-f]{12}|(?:cni-)?podman\d+)$/;
+const defaultBridge = /^(?:docker|(?:cni-)?podman)0$/;
 
 /** Networks of containers: those that engines name, and any other in which one of these is. */
 export function bridgesOf(
@@ -35,13 +36,19 @@ export function bridgesOf(
   );
 }
 
-/** Where this node's next container will be: beside its others, and without any on whichever bridge. */
+/**
+ * Where this node's next container may be. Which bridge a network chosen by name has, only the
+ * containers tell that are there already.
+ */
 export function subnetsOf(
   bridges: readonly MachineRoute[],
   containers: readonly string[],
+  { hasChosenNetwork = false }: { readonly hasChosenNetwork?: boolean | undefined } = {},
 ): readonly string[] {
   const used = bridges.filter((bridge) => containers.some((address) => isInRange(bridge, address)));
-  return (used.length > 0 ? used : bridges).map(textOf);
+  const fits = ({ device }: MachineRoute) => defaultBridge.test(device) !== hasChosenNetwork;
+  const possible = used.some(fits) ? used : [...used, ...bridges.filter(fits)];
+  return (possible.length > 0 ? possible : bridges).map(textOf);
 }
 
 function textOf({ first, size }: AddressRange): string {

@@ -1,6 +1,6 @@
 import { addressText, defaultAddressRange, rangeOf } from "../cluster/index.ts";
 import type { NftChain, NftSet, NftTable } from "./nft-script.ts";
-import type { Circle, Shortcut, Wiring } from "./wiring.ts";
+import { type Circle, type Shortcut, sealedSubnets, type Wiring } from "./wiring.ts";
 
 const usualResolver = addressText(rangeOf(defaultAddressRange).first + 1);
 
@@ -175,7 +175,8 @@ function shortcuts({ range, containers, shortcuts: all, soleTargets = [] }: Wiri
   };
 }
 
-function guard({ range, bridges, doors: all }: Wiring): Part {
+function guard(wiring: Wiring): Part {
+  const { range, bridges, doors: all } = wiring;
   const listeners = all.flatMap(({ protocol, listener }) =>
     protocol === "tcp" ? `${listener}` : [],
   );
@@ -198,6 +199,7 @@ function guard({ range, bridges, doors: all }: Wiring): Part {
           ...unjudged,
           "tcp dport @listeners goto refuse",
           "ip saddr @internal goto refuse",
+          ...fromExpected(wiring),
           `ip daddr ${range} ip saddr @containers goto refuse`,
           `ip daddr ${range} iif lo goto refuse`,
         ],
@@ -233,8 +235,15 @@ function toExpected({ expects, subnets }: Wiring, rest: string): readonly string
   return expects ? subnets.map((subnet) => `ip daddr ${subnet} ${rest}`) : [];
 }
 
+/** One that is to have no way out has none before it is known either. */
+function fromExpected(wiring: Wiring): readonly string[] {
+  return sealedSubnets(wiring).map(
+    (subnet) => `iifname @bridges ip saddr ${subnet} ip saddr != @containers drop`,
+  );
+}
+
 function forwarding(wiring: Wiring): Part {
-  const { containers, expects } = wiring;
+  const { containers } = wiring;
   const internal = containers.filter(({ isInternal }) => isInternal).map(({ address }) => address);
   const rules = [
     "ct state established,related accept",
@@ -243,7 +252,7 @@ function forwarding(wiring: Wiring): Part {
     "ip saddr @internal goto refuse",
     // A port that the engine publishes is open to all.
     ...toExpected(wiring, "ct status & dnat == 0 drop"),
-    ...(expects === "internal" ? ["ip saddr != @containers drop"] : []),
+    ...fromExpected(wiring),
   ];
   return {
     sets: { internal: addresses(internal) },

@@ -46,3 +46,8 @@ export type Wiring = {
   readonly soleTargets?: readonly { readonly address: string; readonly target: string }[];
   readonly expects: NameTable["expects"];
 };
+
+/** Those from which containers that are not known may reach nothing. */
+export function sealedSubnets({ expects, subnets }: Wiring): readonly string[] {
+  return expects === "internal" ? subnets : [];
+}

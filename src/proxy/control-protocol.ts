@@ -61,7 +61,9 @@ const configurationSchema = z.object({
   /** How long a machine that requests wait for may be without a sign of life. */
   machinePatienceMs: z.number().positive().optional(),
   /** The best way to names that may be tried, and the file that keeps the resolver's address. */
-  names: z.object({ way: z.enum(nameWays), seatPath: text }).optional(),
+  names: z
+    .object({ way: z.enum(nameWays), seatPath: text, hasChosenNetwork: z.boolean().optional() })
+    .optional(),
 });
 
 /** What the proxy must know besides routes. */

@@ -195,6 +195,15 @@ t.test("with iptables", { skip }, async (t) => {
     );
   });
 
+  await t.test("containers of another network are not held up for it", async (t) => {
+    await machine("apply", { ...wiring, subnets: ["10.3.0.0/24"], expects: "internal" });
+    await expect(
+      t,
+      [unknown, `${lan}:22`, `${lan}:22`],
+      [unknown, `${gateway}:22`, `${gateway}:22`],
+    );
+  });
+
   await t.test("a change leaves the same rules as a new proxy does", async (t) => {
     const next = { ...wiring, circles: [{ members: [app], addresses: [db], neighbours: [] }] };
     await machine("apply", next);

@@ -112,15 +112,16 @@ t.test("sets say who takes the kernel's way, and who has no way out", async (t) 
   ]);
   t.strictSame(new Set(elements("listeners")), new Set(["61053", "61080"]));
   const dropping = (expects?: Wiring["expects"]) =>
-    ["between", "forwarding"].flatMap((name) =>
+    ["between", "forwarding", "guard"].flatMap((name) =>
       tablesOf(town, expects)[0]
         ?.chains.get(name)
         ?.rules.filter((rule) => rule.endsWith("drop")),
     );
   const apart = ["drop", "ip daddr 172.17.0.0/16 ct status & dnat == 0 drop"];
+  const sealed = "iifname @bridges ip saddr 172.17.0.0/16 ip saddr != @containers drop";
   t.strictSame(
     [dropping(), dropping("apart"), dropping("internal")],
-    [[], apart, [...apart, "ip saddr != @containers drop"]],
+    [[], apart, [...apart, sealed, sealed]],
   );
 });
 

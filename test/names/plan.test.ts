@@ -241,7 +241,14 @@ t.test("the machine's routes tell its bridges, and a range that is in use", asyn
   );
   const bridges = bridgesOf(routes, []);
   t.strictSame(subnetsOf(bridges, ["172.17.0.2"]), ["172.17.0.0/16"], "others' are not held up");
-  t.strictSame(subnetsOf(bridges, []), ["172.17.0.0/16", "172.18.0.0/16"]);
+  t.strictSame(subnetsOf(bridges, []), ["172.17.0.0/16"], "nor by the first container");
+  const chosen = { hasChosenNetwork: true };
+  t.strictSame(subnetsOf(bridges, [], chosen), ["172.18.0.0/16"]);
+  t.strictSame(
+    subnetsOf(bridges, ["172.17.0.2"], chosen),
+    ["172.17.0.0/16", "172.18.0.0/16"],
+    "those from before the choice do not tell where the next will be",
+  );
   for (const free of ["198.18.0.0/15", "10.9.0.0/22", "10.9.8.0/22"])
     t.equal(clashWith(routes, rangeOf(free)), undefined);
   t.equal(clashWith(routes, rangeOf("10.9.0.0/16")), "10.9.4.0/22 on br-lan");

@@ -65,7 +65,11 @@ export function proxyConfiguration(
     clientsSocketPath: paths.clientsSocket,
     detourSocketPath: paths.detourSocket,
     machinePatienceMs: gossipTimings[settings.timing].pingTimeoutMs,
-    names: { way: settings.names, seatPath: paths.resolver },
+    names: {
+      way: settings.names,
+      seatPath: paths.resolver,
+      hasChosenNetwork: (settings.dockerNetwork ?? "bridge") !== "bridge",
+    },
   };
 }
 

@@ -23,6 +23,13 @@ type PlumbingOptions = {
   readonly keeper: DoorKeeper;
 };
 
+export type Surroundings = {
+  /** TCP ports on which the proxy listens at every address anyway, and hands over what is a call. */
+  readonly ownPorts: ReadonlySet<number>;
+  /** Containers are not on the engine's default bridge. */
+  readonly hasChosenNetwork?: boolean | undefined;
+};
+
 /**
  * What brings calls to this proxy: the route, the rules of a firewall, and listeners. It is asked
  * one thing at a time.
@@ -110,11 +117,8 @@ export class Plumbing {
     return now.way !== way && now.firewall !== undefined;
   }
 
-  /**
-   * `ownPorts`: the proxy listens on these at every address anyway, and hands over what is a call.
-   * Rejects when not even the resolver can be had.
-   */
-  async apply(directory: Directory, ownPorts: ReadonlySet<number>): Promise<void> {
+  /** Rejects when not even the resolver can be had. */
+  async apply(directory: Directory, { ownPorts, hasChosenNetwork }: Surroundings): Promise<void> {
     const { firewall } = this.#choice;
     const { resolver } = this;
     const isNeeded = ({ protocol, port }: Door) =>
@@ -126,7 +130,7 @@ export class Plumbing {
     const before = this.#devices.join();
     const containers = [...directory.containers.keys()];
     this.#bridges = bridgesOf(machineRoutes(), containers);
-    const subnets = subnetsOf(this.#bridges, containers);
+    const subnets = subnetsOf(this.#bridges, containers, { hasChosenNetwork });
     const bridges = this.#devices;
     if (bridges.join() !== before) await this.permit();
     const wiring = planWiring(directory, { resolver, bridges, subnets, doors: opened.doors });

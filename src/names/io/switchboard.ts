@@ -12,7 +12,7 @@ import { Calls, type CallsOptions } from "./calls.ts";
 import type { Admit } from "./carrier.ts";
 import { asSet, explainNoRoute, removeOtherWays } from "./choose-way.ts";
 import { hasEnded } from "./known-names.ts";
-import { Plumbing } from "./plumbing.ts";
+import { Plumbing, type Surroundings } from "./plumbing.ts";
 import { PublishedDoors } from "./published-doors.ts";
 import { Reception } from "./reception.ts";
 import { notedResolver } from "./seat.ts";
@@ -25,14 +25,12 @@ const retryMs = 15_000;
 /** For the calls that are under way when the proxy is told to end. */
 const lastCallsMs = 1_000;
 
-export type SwitchboardSettings = {
+export type SwitchboardSettings = Surroundings & {
   /** The best way that may be tried. */
   readonly way: NameWay;
   readonly seatPath: string;
   /** Where published ports answer; undefined: everywhere. */
   readonly host: string | undefined;
-  /** TCP ports on which the proxy listens at every address. */
-  readonly ownPorts: ReadonlySet<number>;
 };
 
 type SwitchboardOptions = CallsOptions & { readonly logger: Logger };
@@ -170,7 +168,7 @@ export class Switchboard {
       if (this.#off === undefined) this.#plumbing ??= await this.#plumb(range, settings);
       // The rules of the proxy that hands over stand, and calls come as soon as a door is taken.
       if (areSocketsOffered()) this.#wired.set(directory);
-      await this.#plumbing?.apply(directory, settings.ownPorts);
+      await this.#plumbing?.apply(directory, settings);
     } catch (error) {
       this.#unplumb();
       this.#off = { way: "off", ...explainNoRoute(error, range), problems: [] };
