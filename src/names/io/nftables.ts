@@ -1,4 +1,3 @@
-import { messageOf } from "../../kernel/index.ts";
 import { bridgeTable, ipTable, refusedSet, resolverOfTable, tableNameOf } from "../nft-rules.ts";
 import { type NftTable, removalOf, scriptOf } from "../nft-script.ts";
 import type { Wiring } from "../wiring.ts";
@@ -43,12 +42,8 @@ async function letsContainersMeet(): Promise<boolean> {
   return !/^-A \S+ -i (docker0|br-\S+) -o \1 -j DROP$/m.test(rules);
 }
 
-/** Through a real pipe: Node gives a child a socket for input, which `/dev/stdin` does not open. */
 export function nft(lines: readonly string[], flags: readonly string[] = []): Promise<string> {
-  const args = ["-c", 'cat | nft "$@" --file -', "nft", ...flags];
-  return runTool("sh", args, `${lines.join("\n")}\n`).catch((error: unknown) => {
-    throw new Error(messageOf(error).replace(/^sh /, "nft "));
-  });
+  return runTool("nft", [...flags, "--file", "-"], `${lines.join("\n")}\n`);
 }
 
 class Nftables implements Firewall {

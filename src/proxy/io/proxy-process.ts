@@ -5,6 +5,7 @@ import { logDestination } from "../../kernel/io/log-destination.ts";
 import { LevelSwitch } from "../../kernel/io/log-level.ts";
 import { outliveHabitualSignals } from "../../kernel/io/signals.ts";
 import { systemRandom } from "../../kernel/io/system.ts";
+import { keepToolShells } from "../../names/io/run-tool.ts";
 import {
   type ControlAnswer,
   type ControlRequest,
@@ -34,6 +35,7 @@ export async function runProxyProcess({ socketPath, logger }: ProxyProcessOption
   const levels = new LevelSwitch("info");
   const log = levels.gate(logger ?? pino({ name: "proxy", level: "debug" }, logDestination(1)));
   outliveHabitualSignals(log);
+  using _shells = keepToolShells();
   const inherited = isSuccessor() ? new Map() : await inheritPorts();
   await using proxy = await startProxyServer({ socketPath, logger: log, levels, inherited });
   process.on("SIGTERM", proxy.requestStop);

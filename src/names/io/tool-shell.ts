@@ -1,0 +1,70 @@
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { addAbortListener } from "node:events";
+import { Socket } from "node:net";
+import type { Readable } from "node:stream";
+
+const outputMaxLength = 16 << 20;
+
+type Outcome = { readonly status: number; readonly stdout: string; readonly stderr: string };
+
+/** A shell that runs one command after the other. It ends with this process, and never keeps it. */
+export class ToolShell implements Disposable {
+  readonly #child;
+  readonly #ended = new AbortController();
+
+  constructor(env: NodeJS.ProcessEnv) {
+    // In a group of its own, so that what it has started can be ended with it.
+    const child = spawn("/bin/sh", { env, detached: true });
+    this.#child = child;
+    child.on("error", (error) => this.#ended.abort(error));
+    child.on("exit", () => this.#ended.abort(new Error("its shell has ended")));
+    child.unref();
+    for (const stream of child.stdio ?? []) {
+      if (stream instanceof Socket) stream.on("error", () => undefined).unref();
+    }
+    // A service is stopped by a signal to all its processes, and has its rules to take back then.
+    child.stdin?.write("trap : HUP INT TERM\n");
+  }
+
+  get isAlive(): boolean {
+    return !this.#ended.signal.aborted;
+  }
+
+  /** The command must not read the shell's input. Rejects when the shell has ended, or had to. */
+  async run(command: string, timeoutMs: number): Promise<Outcome> {
+    const { stdin, stdout, stderr } = this.#child;
+    using _deadline = setTimeout(() => this.#kill(`it took more than ${timeoutMs} ms`), timeoutMs);
+    const mark = randomUUID();
+    stdin?.write(`${command}; printf %03d${mark} $?; printf ${mark} >&2\n`);
+    const [out, said] = await Promise.all([this.#until(stdout, mark), this.#until(stderr, mark)]);
+    return { status: Number(out.slice(-3)), stdout: out.slice(0, -3), stderr: said };
+  }
+
+  [Symbol.dispose](): void {
+    this.#child.stdin?.end();
+  }
+
+  /** There is no stream where the process had no descriptors left; the reason follows. */
+  async #until(stream: Readable | undefined, mark: string): Promise<string> {
+    const { signal } = this.#ended;
+    signal.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<string>();
+    using _ending = addAbortListener(signal, () => reject(signal.reason));
+    let [text, tail] = ["", ""];
+    const onData = (chunk: string) => {
+      text += chunk;
+      tail = (tail + chunk).slice(-mark.length);
+      if (tail === mark) resolve(text.slice(0, -mark.length));
+      else if (text.length > outputMaxLength) this.#kill("it printed too much");
+    };
+    stream?.setEncoding("utf8").on("data", onData);
+    return await promise.finally(() => stream?.off("data", onData));
+  }
+
+  #kill(why: string): void {
+    const { pid } = this.#child;
+    if (this.isAlive && pid !== undefined) process.kill(-pid, "SIGKILL");
+    this.#ended.abort(new Error(why));
+  }
+}

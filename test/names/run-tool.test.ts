@@ -1,0 +1,59 @@
+import { execFileSync } from "node:child_process";
+import t from "tap";
+import { keepToolShells, runTool, toolEnvironment } from "../../src/names/io/run-tool.ts";
+import { ToolShell } from "../../src/names/io/tool-shell.ts";
+
+const starter = async () => Number(await runTool("sh", ["-c", "echo $PPID"]));
+
+t.test("a kept shell starts one tool after the other, also after a failure", async (t) => {
+  t.not(await starter(), await starter(), "none is kept unasked");
+  using _shells = keepToolShells();
+  const first = await starter();
+  t.not(first, process.pid);
+  await t.rejects(runTool("sh", ["-c", "echo half; echo why >&2; echo more >&2; exit 127"]), {
+    message: /^sh failed: why$/,
+  });
+  await t.rejects(runTool("sh", ["-c", "exit 3"], "unread\n".repeat(30_000)), {
+    message: /^sh failed: /,
+  });
+  await t.rejects(runTool("no-such-tool", []), { message: "no-such-tool is not installed" });
+  t.equal(await runTool("cat", []), "", "a tool does not read the next command");
+  process.kill(first, "SIGTERM");
+  t.equal(await starter(), first, "it outlives the signal that stops a service");
+});
+
+t.test("arguments and input stay text", async (t) => {
+  using _shells = keepToolShells();
+  const odd = `it's "$(id)" \`id\` \\n %s; *\n\tü€ '`;
+  t.equal(await runTool("printf", ["%s|", odd, ""]), `${odd}||`);
+  const inputs = [1, 2, 3, 10_000].map((count) => odd.repeat(count));
+  const read = await Promise.all(inputs.map((input) => runTool("cat", ["/dev/stdin"], input)));
+  t.strictSame(read, inputs, "also of tools that run at once");
+});
+
+t.test("a shell that was killed is replaced", async (t) => {
+  using _shells = keepToolShells();
+  const first = await starter();
+  await t.rejects(runTool("sh", ["-c", "kill -KILL $PPID"]), { message: /its shell has ended/ });
+  t.not(await starter(), first);
+});
+
+t.test("a command that does not end is ended", async (t) => {
+  for (const [command, timeoutMs, message] of [
+    ["sleep 600", 50, "it took more than 50 ms"],
+    ["yes", 60_000, "it printed too much"],
+  ] as const) {
+    using shell = new ToolShell(toolEnvironment());
+    await t.rejects(shell.run(command, timeoutMs), { message });
+    t.notOk(shell.isAlive);
+  }
+});
+
+t.test("a process waits for its tool, and not for a shell that it keeps", async (t) => {
+  const script = `
+    import { keepToolShells, runTool } from "${import.meta.resolve("../../src/names/io/run-tool.ts")}";
+    keepToolShells();
+    console.log(await runTool("cat", [], "done"));`;
+  const options = { encoding: "utf8", timeout: 60_000 } as const;
+  t.equal(execFileSync(process.execPath, ["-e", script], options), "done\n");
+});
