@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
@@ -8,7 +8,7 @@ import { isLong } from "../long.ts";
 import { matchWhole } from "../match-whole.ts";
 import { shortDirectory } from "./directory.ts";
 import { denyAllBut, firewallUnavailable } from "./firewall.ts";
-import { Machines, machinesUnavailable } from "./machines.ts";
+import { Machines, machinesUnavailable, type Sample } from "./machines.ts";
 import { allowedMs, Watch } from "./watch.ts";
 
 /**
@@ -23,6 +23,17 @@ const port = 8080;
 /** Of a service that runs on one machine only. */
 const portOfOne = 8081;
 const socketPath = "/var/lib/skein/data/skein.sock";
+
+function summaryOf(failed: readonly Sample[]): string {
+  const kinds = Map.groupBy(
+    failed,
+    ({ target, status, error }) => `${error ?? status} at ${target}`,
+  );
+  const lines = [...kinds].map(
+    ([kind, some]) => `${some.length} ${kind} from ${some[0]?.atMs} to ${some.at(-1)?.atMs} ms`,
+  );
+  return lines.join(", ") || "none failed";
+}
 
 t.test("machines come, go and are looked after", { skip, timeout: 900_000 }, async (t) => {
   await using machines = await Machines.start(4);
@@ -178,7 +189,10 @@ services:
     await sleep(500);
     const samples = await load.stop();
     const failed = samples.filter((sample) => sample.status !== 200);
-    t.strictSame(failed, [], `of ${samples.length} requests`);
+    t.equal(failed.length, 0, `of ${samples.length} requests: ${summaryOf(failed)}`, {
+      proxy: readFileSync(join(machines.dataPath(2), "data/proxy.log"), "utf8").slice(-1_500),
+      daemon: machines.daemonLog(2).slice(-3_000),
+    });
     t.ok(samples.length > 50);
     t.ok(Math.min(...counts) >= 4, `${counts}: never fewer than asked for`);
     t.strictSame(watch.containers([2]).get(2), [], "the global one has gone too");
