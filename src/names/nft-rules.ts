@@ -23,17 +23,25 @@ type Part = {
   readonly chains?: Readonly<Record<string, NftChain>>;
 };
 
+/**
+ * The kernel would lead a call to a container that has gone for two minutes, and with it each later
+ * one from the same port. Forgotten after a second, it is placed anew when the caller repeats its SYN.
+ */
+const timeouts = { unanswered: "protocol tcp; l3proto ip; policy = { syn_sent: 1 }" };
+
 /** Leads calls to the proxy or straight to a container, and refuses all others. */
-export function ipTable(wiring: Wiring): NftTable {
-  return tableOf(`ip ${tableNameOf(wiring.resolver)}`, [
+export function ipTable(wiring: Wiring, { hasTimeouts = true } = {}): NftTable {
+  const table = tableOf(`ip ${tableNameOf(wiring.resolver)}`, [
     doors(wiring),
     callers(wiring),
     ...wiring.circles.map(callsOfCircle),
     shortcuts(wiring),
+    sources(wiring, hasTimeouts),
     guard(wiring),
     ...neighbours(wiring, "goto refuse"),
     forwarding(wiring),
   ]);
+  return hasTimeouts ? { ...table, timeouts } : table;
 }
 
 /** Frames between containers of one bridge need not pass the rules for IP. */
@@ -115,7 +123,7 @@ function callsOfCircle(circle: Circle): Part {
   return { sets: { [name]: addresses(circle.addresses) }, chains: { [name]: { rules } } };
 }
 
-function shortcuts({ range, containers, shortcuts: all, soleTargets = [] }: Wiring): Part {
+function shortcuts({ containers, shortcuts: all, soleTargets = [] }: Wiring): Part {
   const { single = [], shared = [] } = Object.groupBy(all, ({ of }) =>
     of === 1 ? "single" : "shared",
   );
@@ -150,10 +158,6 @@ function shortcuts({ range, containers, shortcuts: all, soleTargets = [] }: Wiri
         type: "ipv4_addr . inet_service : verdict",
         elements: shared.map((each) => `${each.address} . ${each.port} : jump ${chainOf(each)}`),
       },
-      fixed: {
-        type: "ipv4_addr : ipv4_addr",
-        elements: containers.map(({ address, fixed }) => `${address} : ${fixed}`),
-      },
     },
     chains: {
       ...Object.fromEntries(shared.map((each) => [chainOf(each), turnsOf(each)])),
@@ -166,12 +170,18 @@ function shortcuts({ range, containers, shortcuts: all, soleTargets = [] }: Wiri
           "goto doors",
         ],
       },
-      // The server sees who calls, and its answer comes back this way and not over the bridge.
-      as_fixed: {
-        hook: "nat hook postrouting priority 90",
-        rules: [`ct original ip daddr ${range} snat to ip saddr map @fixed`],
-      },
     },
+  };
+}
+
+/** The server sees who calls, and its answer comes back this way and not over the bridge. */
+function sources({ range, containers }: Wiring, hasTimeouts: boolean): Part {
+  const elements = containers.map(({ address, fixed }) => `${address} : ${fixed}`);
+  const timeout = hasTimeouts ? 'ct timeout set "unanswered" ' : "";
+  const rules = [`ct original ip daddr ${range} ${timeout}snat to ip saddr map @fixed`];
+  return {
+    sets: { fixed: { type: "ipv4_addr : ipv4_addr", elements } },
+    chains: { as_fixed: { hook: "nat hook postrouting priority 90", rules } },
   };
 }
 

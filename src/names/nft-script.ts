@@ -4,6 +4,8 @@ export type NftTable = {
   readonly name: string;
   readonly sets: ReadonlyMap<string, NftSet>;
   readonly chains: ReadonlyMap<string, NftChain>;
+  /** How long connections are remembered, by name. They are made with the table, and never changed. */
+  readonly timeouts?: Readonly<Record<string, string>>;
 };
 
 /** A map, where its type and each of its elements have a value after ` : `. */
@@ -25,7 +27,10 @@ export function scriptOf(before: NftTable | undefined, after: NftTable): readonl
   const table = after.name;
   if (before === undefined) {
     const empty = { name: table, sets: new Map(), chains: new Map() };
-    return [...removalOf(table), `add table ${table}`, ...scriptOf(empty, after)];
+    const timeouts = Object.entries(after.timeouts ?? {}).map(
+      ([name, body]) => `add ct timeout ${table} ${name} { ${body}; }`,
+    );
+    return [...removalOf(table), `add table ${table}`, ...timeouts, ...scriptOf(empty, after)];
   }
   const goneChains = onlyIn(before.chains, after.chains);
   return [

@@ -4,20 +4,25 @@ import type { Wiring } from "../wiring.ts";
 import type { Firewall, RefusedPackets } from "./firewall.ts";
 import { runTool } from "./run-tool.ts";
 
+type Abilities = Readonly<Record<"hasTimeouts" | "hasBridges" | "hasShortcuts", boolean>>;
+
 /** Rejects where `nft` or the kernel cannot do what the rules need. */
 export async function openNftables(resolver: string): Promise<Firewall> {
   await runTool("nft", ["list", "tables"]);
   const sample = sampleWiring(resolver);
   const check = (table: NftTable) => nft(scriptOf(undefined, table), ["--check"]);
-  const [, hasBridges, hasShortcuts] = await Promise.all([
-    check(ipTable(sample)),
-    check(bridgeTable(sample)).then(
+  const passes = (table: NftTable) =>
+    check(table).then(
       () => true,
       () => false,
-    ),
+    );
+  const [hasTimeouts, hasBridges, hasShortcuts] = await Promise.all([
+    passes(ipTable(sample)),
+    passes(bridgeTable(sample)),
     letsContainersMeet(),
   ]);
-  return new Nftables(resolver, { hasBridges, hasShortcuts });
+  if (!hasTimeouts) await check(ipTable(sample, { hasTimeouts }));
+  return new Nftables(resolver, { hasTimeouts, hasBridges, hasShortcuts });
 }
 
 /** One with a rule of each kind. */
@@ -50,15 +55,12 @@ class Nftables implements Firewall {
   readonly hasShortcuts: boolean;
   readonly problems: readonly string[];
   readonly #table: string;
-  readonly #hasBridges: boolean;
+  readonly #can: Abilities;
   #written: readonly NftTable[] = [];
 
-  constructor(
-    resolver: string,
-    can: { readonly hasBridges: boolean; readonly hasShortcuts: boolean },
-  ) {
+  constructor(resolver: string, can: Abilities) {
     this.#table = tableNameOf(resolver);
-    this.#hasBridges = can.hasBridges;
+    this.#can = can;
     this.hasShortcuts = can.hasShortcuts;
     this.problems = can.hasBridges
       ? []
@@ -69,7 +71,10 @@ class Nftables implements Firewall {
 
   async apply(all: Wiring): Promise<void> {
     const wiring = this.hasShortcuts ? all : { ...all, shortcuts: [], soleTargets: [] };
-    const tables = [ipTable(wiring), ...(this.#hasBridges ? [bridgeTable(wiring)] : [])];
+    const tables = [
+      ipTable(wiring, this.#can),
+      ...(this.#can.hasBridges ? [bridgeTable(wiring)] : []),
+    ];
     const before = this.#written;
     const lines = tables.flatMap((table, i) => scriptOf(before[i], table));
     if (lines.length === 0) return;
@@ -109,7 +114,7 @@ class Nftables implements Firewall {
   }
 
   async remove(resolver: string): Promise<void> {
-    const families = this.#hasBridges ? ["ip", "bridge"] : ["ip"];
+    const families = this.#can.hasBridges ? ["ip", "bridge"] : ["ip"];
     await nft(families.flatMap((family) => removalOf(`${family} ${tableNameOf(resolver)}`)));
   }
 }

@@ -74,6 +74,22 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
     );
   }
 
+  await t.test(
+    "a call that a replica on the same machine leaves unanswered goes to another",
+    async (t) => {
+      const { container } = await cluster.task("shop/web", 1);
+      const pid = await cluster.run(1, "docker", "inspect", "-f", "{{.State.Pid}}", container);
+      const nft = (script: string) => cluster.run(1, "nsenter", "-n", "-t", pid, "nft", script);
+      const input = "type filter hook input priority 0; tcp dport 80 counter drop;";
+      await nft(`table ip deaf { chain input { ${input} }; }`);
+      t.teardown(() => nft("delete table ip deaf"));
+      for (const turn of [1, 2, 3]) {
+        t.equal((await client.call("web:80")).error, undefined, `turn ${turn}`);
+      }
+      t.match(await nft("list table ip deaf"), /packets [1-9]/, "one of them was led there");
+    },
+  );
+
   async function freeze(signal: "STOP" | "CONT"): Promise<void> {
     await cluster.signalProxy(3, signal);
     machines.freezeDaemon(3, `SIG${signal}`);
