@@ -1,7 +1,7 @@
 import { chmod } from "node:fs/promises";
 import { dirname } from "node:path";
 import { type Logger, messageOf } from "../kernel/index.ts";
-import { runTool } from "../names/io/run-tool.ts";
+import { runTool } from "../kernel/io/run-tool.ts";
 import type { Settings } from "./settings.ts";
 
 /**

@@ -1,7 +1,7 @@
 import type { FirewallView } from "../../api/index.ts";
 import type { FirewallHandlers } from "../../api/server.ts";
 import type { Clock } from "../../kernel/index.ts";
-import { runTool } from "../../names/io/run-tool.ts";
+import { runTool } from "../../kernel/io/run-tool.ts";
 import { readExceptions } from "./exceptions.ts";
 import type { MachineFirewall } from "./machine-firewall.ts";
 import type { MachineNeeds } from "./machine-needs.ts";

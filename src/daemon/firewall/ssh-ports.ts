@@ -1,4 +1,4 @@
-import { runTool } from "../../names/io/run-tool.ts";
+import { runTool } from "../../kernel/io/run-tool.ts";
 import { isLoopback } from "../../spec/index.ts";
 
 /** Where SSH listens, or will once it has started. */

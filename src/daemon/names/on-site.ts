@@ -9,8 +9,8 @@ import {
   type TaskStatus,
 } from "../../cluster/index.ts";
 import { messageOf } from "../../kernel/index.ts";
+import { runTool } from "../../kernel/io/run-tool.ts";
 import { askerDomain, serviceZone } from "../../names/index.ts";
-import { runTool } from "../../names/io/run-tool.ts";
 import { missingRule } from "./missing-rule.ts";
 import { type MachineNames, machineNamesSchema } from "./own-names.ts";
 import { type Probe, probedSchema, probeFrom } from "./probe.ts";

@@ -1,4 +1,4 @@
-import type { runTool } from "../../names/io/run-tool.ts";
+import type { runTool } from "../../kernel/io/run-tool.ts";
 
 /**
  * Whether no rule gives containers the machine's address on their way out. That rule is the

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { messageOf } from "../../kernel/index.ts";
 import type { Listening } from "../../kernel/io/listening.ts";
-import { runTool, toolEnvironment } from "../../names/io/run-tool.ts";
+import { runTool, toolEnvironment } from "../../kernel/io/run-tool.ts";
 import type { Base } from "../base.ts";
 
 const table = "inet skein_upgrade";

@@ -1,9 +1,9 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../../kernel/index.ts";
+import { runTool } from "../../kernel/io/run-tool.ts";
 import type { Directory, Party } from "../directory.ts";
 import type { NameWay } from "../names-status.ts";
 import { hasEnded } from "./known-names.ts";
-import { runTool } from "./run-tool.ts";
 
 /** Where Docker has a name server on the networks of Compose; settings of nginx and HAProxy name it. */
 const embedded = "127.0.0.11";

@@ -1,4 +1,4 @@
-import { runTool } from "./run-tool.ts";
+import { runTool } from "../../kernel/io/run-tool.ts";
 
 /**
  * A firewall that denies by default, as ufw does, would keep containers from every name, those of

@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
+import { runTool } from "../../kernel/io/run-tool.ts";
 import { longestTimerMs } from "../../kernel/io/system.ts";
 import { iptablesRules, type Ruleset } from "../iptables-rules.ts";
 import {
@@ -12,7 +13,6 @@ import {
 } from "../iptables-script.ts";
 import type { Wiring } from "../wiring.ts";
 import type { Firewall, RefusedPackets } from "./firewall.ts";
-import { runTool } from "./run-tool.ts";
 
 const retryPausesMs = [20, 80, 200];
 

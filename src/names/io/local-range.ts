@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { addressText, rangeOf } from "../../cluster/index.ts";
+import { runTool } from "../../kernel/io/run-tool.ts";
 import { type MachineRoute, readRoutes } from "../machine-routes.ts";
 import { dnsPort } from "../plan-wiring.ts";
-import { runTool } from "./run-tool.ts";
 
 const knockTimeoutMs = 1_000;
 

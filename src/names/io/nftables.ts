@@ -1,8 +1,8 @@
+import { runTool } from "../../kernel/io/run-tool.ts";
 import { bridgeTable, ipTable, refusedSet, resolverOfTable, tableNameOf } from "../nft-rules.ts";
 import { type NftTable, removalOf, scriptOf } from "../nft-script.ts";
 import type { Wiring } from "../wiring.ts";
 import type { Firewall, RefusedPackets } from "./firewall.ts";
-import { runTool } from "./run-tool.ts";
 
 type Abilities = Readonly<Record<"hasTimeouts" | "hasBridges" | "hasShortcuts", boolean>>;
 

@@ -3,9 +3,9 @@ import { pino } from "pino";
 import { type Logger, messageOf } from "../../kernel/index.ts";
 import { logDestination } from "../../kernel/io/log-destination.ts";
 import { LevelSwitch } from "../../kernel/io/log-level.ts";
+import { keepToolShells } from "../../kernel/io/run-tool.ts";
 import { outliveHabitualSignals } from "../../kernel/io/signals.ts";
 import { systemRandom } from "../../kernel/io/system.ts";
-import { keepToolShells } from "../../names/io/run-tool.ts";
 import {
   type ControlAnswer,
   type ControlRequest,

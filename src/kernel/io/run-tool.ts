@@ -1,4 +1,4 @@
-import { messageOf, shellWord } from "../../kernel/index.ts";
+import { messageOf, shellWord } from "../index.ts";
 import { ToolShell } from "./tool-shell.ts";
 
 const timeoutMs = 10_000;
