@@ -11,6 +11,8 @@ const secureContext = createSecureContext({ ca });
 const timeoutMs = 30_000;
 const closings = [];
 const certificates = new Set();
+/** `reusedSocket` is false for a request that had to queue, and to read a certificate is dear. */
+const examined = new WeakSet();
 
 function overHttp1(host, agent) {
   return async (method, body) => {
@@ -18,7 +20,9 @@ function overHttp1(host, agent) {
       body,
     );
     const [answer] = await once(sent, "response");
-    if (!sent.reusedSocket) certificates.add(answer.socket.getPeerCertificate().serialNumber);
+    const { socket } = answer;
+    if (!examined.has(socket)) certificates.add(socket.getPeerCertificate().serialNumber);
+    examined.add(socket);
     return await text(answer);
   };
 }
