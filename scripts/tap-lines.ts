@@ -1,7 +1,7 @@
 /** What a TAP stream tells, while it is read line by line. */
 export interface TapTotals {
   readonly passed: number;
-  readonly failed: number;
+  readonly failures: readonly string[];
   readonly skips: readonly string[];
 }
 
@@ -22,7 +22,7 @@ export class TapLines {
   #diagnostics: { readonly end: string; lines: number } | undefined;
   #hasFailed = false;
   #passed = 0;
-  #failed = 0;
+  readonly #failures: string[] = [];
   readonly #skips: string[] = [];
 
   constructor(say: (line: string) => void) {
@@ -30,7 +30,7 @@ export class TapLines {
   }
 
   get totals(): TapTotals {
-    return { passed: this.#passed, failed: this.#failed, skips: this.#skips };
+    return { passed: this.#passed, failures: this.#failures, skips: this.#skips };
   }
 
   push(line: string): void {
@@ -66,8 +66,9 @@ export class TapLines {
     if (sumsUp || isSkip) return;
     if (isOk) this.#passed += 1;
     else {
-      this.#failed += 1;
-      this.#say(`not ok: ${[...this.#path.map((each) => each.name), name].join(" > ")}`);
+      const path = [...this.#path.map((each) => each.name), name].join(" > ");
+      this.#failures.push(path);
+      this.#say(`not ok: ${path}`);
     }
   }
 

@@ -1,4 +1,5 @@
 import { createWriteStream, existsSync, globSync, mkdirSync, rmSync, statSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { buildPackage } from "./package.ts";
 import { compileCache, root } from "./run.ts";
@@ -9,7 +10,7 @@ import { ensureTestTools } from "./test-tools.ts";
 /**
  * `npm test`: installs what is missing, then every test. What cannot run here is skipped
  * with its reason, listed at the end and counted, after the files that took longest.
- * Every file gets a line, every failure its diagnostics; the whole TAP is in `.tap/`.
+ * Every file gets a line, every failure its diagnostics and a line at the end; all TAP is in `.tap/`.
  * `npm test -- test/raft` runs only the files below a path; `--long` adds what takes minutes, as
  * before a release.
  */
@@ -96,7 +97,7 @@ mkdirSync(reports, { recursive: true });
 
 let failedJobs = 0;
 let passed = 0;
-let failed = 0;
+const failures: string[] = [];
 const skips: string[] = [];
 const times: FileTime[] = [];
 
@@ -123,7 +124,7 @@ async function runRound(name: string, jobs: readonly TestJob[], atOnce: number):
   failedJobs += result.failed;
   times.push(...result.times);
   passed += lines.totals.passed;
-  failed += lines.totals.failed;
+  failures.push(...lines.totals.failures);
   skips.push(...lines.totals.skips);
 }
 
@@ -137,8 +138,8 @@ if (files.some(isEndToEnd)) {
   rmSync(directory, { recursive: true, force: true });
   process.env["SKEIN_BUNDLED"] = await buildPackage(directory);
 }
-// These wait for half of their time.
-await runRound("e2e", jobsOf(others, isLong ? 1_800 : 600), 3);
+// One plays up to five machines. With less than a core for it, daemons miss each other's heartbeats.
+await runRound("e2e", jobsOf(others, isLong ? 1_800 : 600), Math.min(3, availableParallelism()));
 await simulating;
 await runRound("e2e-timed", jobsOf(alone, 900), 1);
 await stopTools();
@@ -147,5 +148,6 @@ for (const [file, ms] of times.toSorted(([, a], [, b]) => b - a).slice(0, slowes
   console.log(`${(ms / 1_000).toFixed(1).padStart(7)} s  ${file}`);
 }
 for (const skip of skips) console.log(`skipped: ${skip}`);
-console.log(`${passed} passed, ${failed} failed, ${skips.length} skipped`);
-process.exit(failedJobs > 0 || failed > 0 ? 1 : 0);
+for (const failure of failures) console.log(`failed: ${failure}`);
+console.log(`${passed} passed, ${failures.length} failed, ${skips.length} skipped`);
+process.exit(failedJobs > 0 || failures.length > 0 ? 1 : 0);
