@@ -29,6 +29,12 @@ export const tlsSettings = {
   ciphers: "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256",
 } as const;
 
+/**
+ * A key is made for the first only, which nodes agree on. Left to itself Node makes one of P-384 as
+ * well, for each connection, which takes longer than all the rest of a resumed handshake.
+ */
+const offeredGroups = "X25519MLKEM768:X25519";
+
 /** What this node shows to others, and what it measures them by. */
 export type TlsIdentity = {
   readonly context: SecureContext;
@@ -44,7 +50,8 @@ export function tlsIdentity(pem: {
   readonly cert: string;
   readonly ca: string;
 }): TlsIdentity {
-  return { context: createSecureContext({ ...pem, ...tlsSettings }), sessions: new Map() };
+  const context = createSecureContext({ ...pem, ...tlsSettings, ecdhCurve: offeredGroups });
+  return { context, sessions: new Map() };
 }
 
 export function isDataProtocol(name: TLSSocket["alpnProtocol"]): boolean {

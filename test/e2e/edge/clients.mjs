@@ -7,7 +7,8 @@ import { createSecureContext } from "node:tls";
 import { WebSocket } from "ws";
 
 const { addresses, ca, perSecond, socketLifeMs } = JSON.parse(process.argv[2]);
-const secureContext = createSecureContext({ ca });
+// The keys that a browser offers. Node's own choice costs it 3 ms more for each connection.
+const secureContext = createSecureContext({ ca, ecdhCurve: "*X25519MLKEM768:*X25519:P-256" });
 const timeoutMs = 30_000;
 const closings = [];
 const certificates = new Set();
