@@ -24,15 +24,15 @@ const port = 8080;
 const portOfOne = 8081;
 const socketPath = "/var/lib/skein/data/skein.sock";
 
-function summaryOf(failed: readonly Sample[]): string {
+function summaryOf(samples: readonly Sample[]): string {
   const kinds = Map.groupBy(
-    failed,
+    samples,
     ({ target, status, error }) => `${error ?? status} at ${target}`,
   );
   const lines = [...kinds].map(
     ([kind, some]) => `${some.length} ${kind} from ${some[0]?.atMs} to ${some.at(-1)?.atMs} ms`,
   );
-  return lines.join(", ") || "none failed";
+  return lines.join(", ") || "none";
 }
 
 t.test("machines come, go and are looked after", { skip, timeout: 900_000 }, async (t) => {
@@ -82,6 +82,13 @@ services:
   };
   const problemsOf = ({ findings }: DoctorView) =>
     findings.filter(({ severity }) => severity === "problem").map(({ message }) => message);
+
+  const startLoad = () =>
+    machines.startLoad({
+      targets: numbers.map((number) => ({ host: machines.address(number), port })),
+      intervalMs: 20,
+      timeoutMs: Math.ceil(allowedMs(5_000)),
+    });
 
   let limitMs = 10_000;
 
@@ -167,10 +174,7 @@ services:
   });
 
   await t.test("a drain moves everything, start-first, without a failed request", async (t) => {
-    const load = machines.startLoad({
-      targets: numbers.map((number) => ({ host: machines.address(number), port })),
-      intervalMs: 20,
-    });
+    const load = startLoad();
     await load.started;
     const counts: number[] = [];
     const looking = new AbortController();
@@ -190,8 +194,11 @@ services:
     const samples = await load.stop();
     const failed = samples.filter((sample) => sample.status !== 200);
     t.equal(failed.length, 0, `of ${samples.length} requests: ${summaryOf(failed)}`, {
-      proxy: readFileSync(join(machines.dataPath(2), "data/proxy.log"), "utf8").slice(-1_500),
-      daemon: machines.daemonLog(2).slice(-3_000),
+      proxies: numbers.map((number) =>
+        readFileSync(join(machines.dataPath(number), "data/proxy.log"), "utf8").slice(-500),
+      ),
+      slow: summaryOf(samples.filter(({ tookMs }) => tookMs > 1_000)),
+      all: summaryOf(samples),
     });
     t.ok(samples.length > 50);
     t.ok(Math.min(...counts) >= 4, `${counts}: never fewer than asked for`);
@@ -310,10 +317,7 @@ services:
   await t.test("[A4] a machine is drained and removed without a failed request", async (t) => {
     // Clients come from outside the walls.
     if (unavailable === false) for (const number of numbers) denyAllBut(machines, number, [port]);
-    const load = machines.startLoad({
-      targets: numbers.map((number) => ({ host: machines.address(number), port })),
-      intervalMs: 20,
-    });
+    const load = startLoad();
     await load.started;
     const drained = await skein(1, "node", "drain", "m4");
     t.equal(drained.status, 0, drained.stderr);
