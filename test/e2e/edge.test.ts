@@ -32,7 +32,7 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
 
   async function during(through: readonly number[], what: () => Promise<unknown>) {
     const seen = await loadDuring(machines, { through, ca }, what);
-    t.comment(`${seen.count} requests, ${seen.failures.length} failed`);
+    t.comment(`${seen.count} requests, ${seen.failures.length} failed, up to ${seen.longestMs} ms`);
     for (const kind of failureKinds(seen)) t.comment(kind);
     return seen;
   }

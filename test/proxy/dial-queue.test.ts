@@ -1,8 +1,11 @@
 import type { RequestListener, ServerResponse } from "node:http";
 import { connect, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import type { Endpoint } from "../../src/proxy/index.ts";
-import { dialsAtFirst } from "../../src/proxy/io/limits.ts";
+import { DialQueue } from "../../src/proxy/io/dial-queue.ts";
+import { crowdedDialMs, dialsAtFirst, dialsPerUse } from "../../src/proxy/io/limits.ts";
+import { askOver, h2cRoute, openSession, startH2cServer } from "./fixtures/http2.ts";
 import {
   ask,
   freePort,
@@ -95,4 +98,56 @@ t.test("a request whose client has left meanwhile is not sent", async (t) => {
   await open();
   await ask(port);
   t.equal(replica.seen.requests, crowd + 1);
+});
+
+t.test("a crowd makes one connection to a replica that speaks HTTP/2", async (t) => {
+  const rig = await startRig(t);
+  const replica = await startH2cServer(t, (stream) => stream.end("shared"));
+  let connections = 0;
+  const door = await startTcpServer(t, (socket) => {
+    connections += 1;
+    socket.pipe(connect(replica, "127.0.0.1").on("error", () => undefined)).pipe(socket);
+  });
+  await rig.route({ hostRoutes: [h2cRoute(local("near", door))] });
+  const session = await openSession(t, rig.configuration.httpPort, "http");
+  // However long this host takes, the replica does not seem silent.
+  const nowMs = performance.now();
+  t.capture(performance, "now", () => nowMs);
+  const answers = await Promise.all(Array.from({ length: crowd }, () => askOver(session)));
+  t.strictSame(new Set(answers.map(({ body }) => body)), new Set(["shared"]));
+  t.equal(connections, 1);
+});
+
+/** How many connect at a time to a busy replica, after connections that took so long. */
+async function dialsAfter(...timesMs: readonly number[]): Promise<number> {
+  let nowMs = 0;
+  const queue = new DialQueue({
+    uses: () => crowd,
+    nowMs: () => nowMs,
+    onWaiting: () => undefined,
+  });
+  const ends: (() => void)[] = [];
+  const enter = () =>
+    queue.enter({
+      canShare: false,
+      takeFree: () => false,
+      connect: () => new Promise((resolve) => ends.push(resolve)),
+      goElsewhere: () => undefined,
+    });
+  for (const tookMs of timesMs) {
+    enter();
+    nowMs += tookMs;
+    ends.pop()?.();
+    await nextTurn();
+  }
+  Array.from({ length: crowd }, enter);
+  return ends.length;
+}
+
+t.test("fewer connect at a time while connecting is slow", async (t) => {
+  const [slowMs, many] = [crowdedDialMs + 1, dialsAtFirst + crowd * dialsPerUse];
+  t.equal(await dialsAfter(5, crowdedDialMs), many);
+  t.equal(await dialsAfter(5, slowMs), dialsAtFirst);
+  t.equal(await dialsAfter(5, slowMs, 5), many, "until it is quick again");
+  t.equal(await dialsAfter(slowMs, slowMs), many, "not where the machine is only far away");
 });

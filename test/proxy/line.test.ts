@@ -36,6 +36,13 @@ t.test("calls travel in records, with a key for each link and direction", async 
   t.equal(new Set(chunks.map((chunk) => chunk.toString("hex"))).size, 4);
 });
 
+t.test("nodes agree on a hybrid key exchange", async (t) => {
+  const { dialer, node } = await startCarriers(t);
+  const link = await dialer.dialCalls(node);
+  t.match(link.getEphemeralKeyInfo(), { name: "X25519MLKEM768" });
+  link.destroy();
+});
+
 t.test("a resumed session has keys of its own", async (t) => {
   const { call, cable, links } = await startCarriers(t);
   const port = await startEcho(t);

@@ -93,6 +93,8 @@ export const tunnelTimeoutMs = 3_000;
  */
 export const dialsAtFirst = 4;
 export const dialsPerUse = 0.25;
+/** No more may after one that took so long, and twice as long as the quickest: they queue there. */
+export const crowdedDialMs = 500;
 /** All attempts to find an endpoint for one request; but so many are tried, however slow each is. */
 export const findEndpointTimeoutMs = 5_000;
 export const triedEndpointsMin = 3;

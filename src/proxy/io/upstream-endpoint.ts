@@ -60,11 +60,12 @@ export class UpstreamEndpoint implements ConnectionOwner {
     return this.#uses.size + this.dials + (this.#queue?.size ?? 0);
   }
 
-  /** None where a connection costs little, or where there is nothing to wait for. */
+  /** None where there is nothing to wait for. */
   get queue(): DialQueue | undefined {
-    if (this.isLocal || this.#isRetired) return undefined;
+    if (this.#isRetired) return undefined;
     this.#queue ??= new DialQueue({
       uses: () => this.#uses.size,
+      nowMs: () => performance.now(),
       onWaiting: (change) => this.#demand?.count(change),
     });
     return this.#queue;

@@ -31,12 +31,15 @@ export class UpstreamSearch {
 
   /** Takes a new connection, or one that comes free while the request waits for its turn. */
   queueFor(endpoint: UpstreamEndpoint | undefined): void {
-    if (endpoint?.queue === undefined) {
+    const { isH2c } = this.#seeker;
+    const costsLittle = endpoint?.isLocal && !isH2c;
+    if (costsLittle || endpoint?.queue === undefined) {
       void this.connect(endpoint);
       return;
     }
     const { queue } = endpoint;
     const request = {
+      canShare: isH2c,
       takeFree: () => this.#seeker.takeFree(endpoint),
       connect: () => this.connect(endpoint),
       goElsewhere: () => this.#passOver(endpoint),
