@@ -46,7 +46,7 @@ export function writeFrame(to: Uint8Array, at: number, { kind, stream, payload }
   to.set(payload, at + headerBytes);
 }
 
-/** Cuts what arrives into frames. It keeps nothing of what it is given. */
+/** Cuts what arrives into frames. It keeps no octet of what it is given. */
 export class FrameReader {
   readonly #onFrame: (frame: Frame) => boolean;
   readonly #header = new Uint8Array(headerBytes);
@@ -73,7 +73,7 @@ export class FrameReader {
       if (!isKindOfLength(kind, length)) return false;
       const had = this.#seen - headerBytes;
       const taken = Math.min(length - had, chunk.length - at);
-      const piece = taken === chunk.length ? chunk : chunk.subarray(at, at + taken);
+      const piece = pieceOf(chunk, at, at + taken);
       at += taken;
       this.#seen += taken;
       if (taken < length) this.#roomFor(length).set(piece, had);
@@ -90,6 +90,21 @@ export class FrameReader {
       this.#room = new Uint8Array(Math.min(2 * length, payloadMaxBytes));
     return this.#room;
   }
+}
+
+/** Short chunks come as the same views again and again, most with one frame; and a new view is dear. */
+const payloadViews = new WeakMap<Uint8Array, Uint8Array>();
+const shortChunkBytes = 2_048;
+
+function pieceOf(chunk: Uint8Array, start: number, end: number): Uint8Array {
+  if (start !== headerBytes || end !== chunk.length || end >= shortChunkBytes) {
+    return end - start === chunk.length ? chunk : chunk.subarray(start, end);
+  }
+  const known = payloadViews.get(chunk);
+  if (known !== undefined) return known;
+  const view = chunk.subarray(start);
+  payloadViews.set(chunk, view);
+  return view;
 }
 
 function isKindOfLength(kind: number, length: number): kind is FrameKind {

@@ -82,3 +82,18 @@ t.test("a call is read without what a later version adds, and nothing else is on
     t.equal(parseCall(JSON.stringify({ ...call, ...change })), undefined, JSON.stringify(change));
   }
 });
+
+t.test("a chunk that comes again gives what it holds by then", async (t) => {
+  const got: string[] = [];
+  const reader = new FrameReader(({ payload }) => got.push(`${Buffer.from(payload)}`) > 0);
+  const chunk = Buffer.alloc(headerBytes + 10);
+  const rounds = [["0123456789"], ["a", "b"], ["9876543210"]];
+  for (const texts of rounds) {
+    const frames = texts.map((text) =>
+      bytesOf({ kind: frameKinds.data, stream: 1, payload: Buffer.from(text) }),
+    );
+    chunk.set(Buffer.concat(frames));
+    reader.read(chunk);
+  }
+  t.strictSame(got, rounds.flat());
+});

@@ -19,3 +19,21 @@ t.test("a write waits while connections keep coming, for a millisecond at most",
   t.equal(await turnsWith(1_000), 9);
   t.equal(await turnsWith(3), 4);
 });
+
+t.test("the longer it is quiet the fewer wait, and all do again under load", async (t) => {
+  const untilOneWaits = () => {
+    let count = 0;
+    while (!turn.admits()) count += 1;
+    return count;
+  };
+  const counts: number[] = [];
+  for (let i = 0; i < 30; i++) {
+    counts.push(untilOneWaits());
+    await nextTurn();
+  }
+  t.strictSame(counts.slice(-2), [512, 512]);
+  untilOneWaits();
+  t.ok(turn.admits(), "a second one in that turn");
+  await nextTurn();
+  t.equal(untilOneWaits(), 0);
+});

@@ -109,7 +109,8 @@ function replaceReader(handle: Handle): boolean {
  */
 function readDirectly(this: Handle, chunk?: ArrayBuffer): void {
   const length = outcomes?.[lengthAt ?? 0] ?? 0;
-  if (length > 0 && this.receiver !== undefined) this.receiver.onLength(length);
+  const { receiver } = this;
+  if (length > 0 && receiver !== undefined) receiver.onLength(length);
   else if (length < 0 && this.mayEndWait && !departures.admits()) endLater(this, length);
   else readAsStream?.call(this, chunk);
 }

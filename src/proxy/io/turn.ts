@@ -1,8 +1,9 @@
 import { singleWriteMaxBytes } from "./limits.ts";
 import { Room } from "./room.ts";
 
-/** So many reads and writes do not wait after some in a row have waited alone. */
+/** So many reads and writes do not wait after some in a row have waited alone; more with each further. */
 const unhurriedCount = 32;
+const unhurriedMax = 512;
 const lonelyTurns = 4;
 /** For so long the end of a turn waits for further connections. */
 const acceptingMs = 1;
@@ -105,7 +106,8 @@ class Turn {
   #settle(): void {
     this.#acceptsUntilMs = 0;
     this.#lonely = this.#waiting === 1 ? this.#lonely + 1 : 0;
-    if (this.#lonely >= lonelyTurns) this.#goAhead = unhurriedCount;
+    const times = this.#lonely - lonelyTurns + 1;
+    if (times > 0) this.#goAhead = Math.min(times * unhurriedCount, unhurriedMax);
     if (this.reads.end > 0) this.#endMs = performance.now();
     this.reads.settle();
     this.#endMs = -1;
