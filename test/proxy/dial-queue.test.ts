@@ -1,10 +1,16 @@
 import type { RequestListener, ServerResponse } from "node:http";
+import type { ServerHttp2Stream } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import type { Endpoint } from "../../src/proxy/index.ts";
 import { DialQueue } from "../../src/proxy/io/dial-queue.ts";
-import { crowdedDialMs, dialsAtFirst, dialsPerUse } from "../../src/proxy/io/limits.ts";
+import {
+  crowdedDialMs,
+  dialsAtFirst,
+  dialsPerUse,
+  slowAnswerMs,
+} from "../../src/proxy/io/limits.ts";
 import { askOver, h2cRoute, openSession, startH2cServer } from "./fixtures/http2.ts";
 import {
   ask,
@@ -110,13 +116,36 @@ t.test("a crowd makes one connection to a replica that speaks HTTP/2", async (t)
   });
   await rig.route({ hostRoutes: [h2cRoute(local("near", door))] });
   const session = await openSession(t, rig.configuration.httpPort, "http");
-  // However long this host takes, the replica does not seem silent.
-  const nowMs = performance.now();
-  t.capture(performance, "now", () => nowMs);
+  const fromMs = performance.now();
   const answers = await Promise.all(Array.from({ length: crowd }, () => askOver(session)));
   t.strictSame(new Set(answers.map(({ body }) => body)), new Set(["shared"]));
-  t.equal(connections, 1);
+  // One more for each pause of this host, in which the replica seems silent.
+  t.ok(connections <= 1 + (performance.now() - fromMs) / slowAnswerMs, `${connections} made`);
 });
+
+for (const where of ["this", "another"]) {
+  t.test(
+    `a replica on ${where} machine that takes two streams a connection gets all`,
+    { timeout: 60_000 },
+    async (t) => {
+      const [here, there] = [await startRig(t, "n1"), await startRig(t, "n2")];
+      const begun: ServerHttp2Stream[] = [];
+      const serve = (stream: ServerHttp2Stream) => {
+        if (begun.push(stream.resume()) === crowd) for (const each of begun) each.end("together");
+      };
+      const port = await startH2cServer(t, serve, { maxConcurrentStreams: 2 });
+      await there.route({ local: [lend("one", port)] });
+      const endpoint =
+        where === "this" ? local("one", port) : remote("one", "n2", there.configuration.edgePort);
+      await here.route({ hostRoutes: [h2cRoute(endpoint)] });
+      const session = await openSession(t, here.configuration.httpPort, "http");
+      const answers = await Promise.all(
+        Array.from({ length: crowd }, () => askOver(session, {}, "x")),
+      );
+      t.strictSame(new Set(answers.map(({ body }) => body)), new Set(["together"]));
+    },
+  );
+}
 
 /** How many connect at a time to a busy replica, after connections that took so long. */
 async function dialsAfter(...timesMs: readonly number[]): Promise<number> {

@@ -65,6 +65,8 @@ export class UpstreamSearch {
       : new UpstreamConnection(socket, endpoint);
     if (this.#isCancelled) upstream.release(nowMs());
     else send(endpoint, upstream);
+    // Those in the queue behind it learn first whether there is room for them too.
+    if (upstream instanceof H2cUpstream) await upstream.untilProven();
   }
 
   /** All others are tried before it. */

@@ -20,13 +20,14 @@ export class H2cSession {
   /** What the replica takes at a time; undefined until it has said anything. */
   #capacity: number | undefined;
   readonly #open = new Set<ClientHttp2Stream>();
+  readonly #greeting = Promise.withResolvers<unknown>();
   #begun = 0;
   /** When it was first asked since it had last said anything, and how much that was in all. */
   #asked: { readonly atMs: number; readonly bytesRead: number } | undefined;
   #idleSinceMs: number | undefined;
   #isRetired = false;
 
-  constructor(socket: Socket) {
+  constructor(socket: Socket, onCapacity: (streams: number) => void) {
     this.#socket = socket;
     this.session = http2().connect("http://replica", {
       ...sessionOptions,
@@ -40,8 +41,11 @@ export class H2cSession {
     };
     socket.once("end", handOver);
     setUp(this.session, socket);
+    for (const event of ["remoteSettings", "close"])
+      this.session.once(event, this.#greeting.resolve);
     this.session.on("remoteSettings", ({ maxConcurrentStreams = streamsPerSessionMax }) => {
       this.#capacity = Math.min(maxConcurrentStreams, streamsPerSessionMax);
+      onCapacity(this.#capacity);
     });
   }
 
@@ -55,8 +59,16 @@ export class H2cSession {
     return closed || destroyed || this.#socket.destroyed || this.#begun >= streamsInLifeMax;
   }
 
-  get hasRoom(): boolean {
-    return !this.isSpent && this.#open.size < (this.#capacity ?? streamsPerSessionMax);
+  /** `likely` stands for its capacity until it has told that. */
+  hasRoom(likely: number): boolean {
+    return !this.isSpent && this.#open.size < (this.#capacity ?? likely);
+  }
+
+  /** Resolves when it has told its capacity, has closed, or is slow to do either. */
+  async untilProven(): Promise<void> {
+    if (this.isProven || this.isSpent) return;
+    using _deadline = setTimeout(this.#greeting.resolve, slowAnswerMs);
+    await this.#greeting.promise;
   }
 
   /** Is the replica slow, or its machine gone? A ping would tell, but servers of gRPC resent those. */
@@ -101,11 +113,13 @@ export class H2cSession {
 /** The connections to one endpoint, which its requests share. Another is opened when all are full. */
 export class H2cSessions {
   readonly #all = new Set<H2cSession>();
+  /** As last told on any. Streams beyond it would be refused, or wait unseen for others to end. */
+  #capacity = 1;
   #isRetired = false;
 
   /** Who gets none connects, and finds another replica if that fails, with nothing sent yet. */
   take(): H2cSession | undefined {
-    for (const each of this.#all) if (each.hasRoom && !each.isDoubtful) return each;
+    for (const each of this.#all) if (each.hasRoom(this.#capacity) && !each.isDoubtful) return each;
     return undefined;
   }
 
@@ -117,7 +131,9 @@ export class H2cSessions {
       socket.destroy();
       return known;
     }
-    const opened = new H2cSession(socket);
+    const opened = new H2cSession(socket, (streams) => {
+      this.#capacity = streams;
+    });
     // Once the request for which it was opened has entered.
     if (this.#isRetired) setImmediate(() => opened.retire());
     else this.#all.add(opened);

@@ -58,6 +58,10 @@ export class H2cUpstream {
     return this.#framing === "until-close";
   }
 
+  untilProven(): Promise<void> {
+    return this.#session.untilProven();
+  }
+
   begin(exchange: Exchange, text: string): void {
     this.#exchange = exchange;
     this.#endpoint.beginUse(exchange);
