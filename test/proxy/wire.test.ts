@@ -3,11 +3,15 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { connect as connectTls, TLSSocket } from "node:tls";
 import t, { type Test } from "tap";
 import type { Exchange } from "../../src/proxy/io/exchange.ts";
 import { singleWriteMaxBytes } from "../../src/proxy/io/limits.ts";
+import { turn } from "../../src/proxy/io/turn.ts";
 import { UpstreamConnection } from "../../src/proxy/io/upstream-connection.ts";
 import { Wire } from "../../src/proxy/io/wire.ts";
+import { makeAuthority } from "./fixtures/certificates.ts";
+import { until } from "./fixtures/rig.ts";
 
 async function listen(t: Test) {
   const server = createServer().listen(0, "127.0.0.1");
@@ -177,4 +181,36 @@ t.test("nothing overtakes what the kernel did not take, and direct writes follow
   wire.end();
   t.equal(socket.bytesWritten, streamed, "the stream has not seen it");
   t.equal((await all).slice(long.length - 1), "lab");
+});
+
+t.test("a TLS client that reads late gets none of what others were sent meanwhile", async (t) => {
+  const open = await listen(t);
+  const [plain, other] = [await open(), await open()];
+  const authority = await makeAuthority();
+  const { keyPem: key, chainPem: cert } = await authority.issueFor("a.test");
+  const socket = new TLSSocket(plain.far, { isServer: true, key, cert });
+  const client = connectTls({ socket: plain.socket, servername: "a.test", ca: authority.pem });
+  await once(socket, "secure");
+  const wire = new Wire(socket);
+  other.far.resume();
+  let sent = 0;
+  const send = async (ahead?: string) => {
+    makeBusy(other.wire);
+    wire.write("a".repeat(singleWriteMaxBytes));
+    if (ahead !== undefined) socket.write(ahead);
+    sent += singleWriteMaxBytes + (ahead?.length ?? 0);
+    turn.writes.settle();
+    turn.writes.bytes.fill("?");
+    await nextTurn();
+  };
+  for (const ahead of ["a", ""]) {
+    await send(ahead);
+    await until(() => wire.isFlushed, "the stream holds nothing");
+  }
+  while (!wire.needsDrain) await send();
+  wire.end();
+  other.wire.end();
+  const received = await text(client);
+  t.equal(received.length, sent);
+  t.equal(received.search(/[^a]/), -1);
 });

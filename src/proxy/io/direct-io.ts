@@ -16,6 +16,7 @@ type Innards = Socket & {
   _handle?: Handle | null;
   _events?: Partial<Record<"data" | "drain" | "end" | "close", unknown>>;
   _parent?: Socket | null;
+  _writableState?: { readonly writing?: boolean };
   [field: symbol]: unknown;
 };
 
@@ -136,7 +137,18 @@ export function mayWriteDirectly(socket: Socket): boolean {
   return Boolean((socket as Innards)._handle) && !socket.timeout;
 }
 
-/** The same for the connection beneath TLS, which gets no more of it. They still close together. */
+/**
+ * Whether the next write may be lent. An idle stream passes it straight to Node's TLS,
+ * which encrypts or copies it before it returns, however full the connection is.
+ */
+export function encryptsAtOnce(socket: Socket): boolean {
+  if (!("encrypted" in socket) || socket.connecting) return false;
+  // Not by its length: behind an empty write the next one queues too.
+  const isIdle = (socket as Innards)._writableState?.writing === false;
+  return isIdle && socket.writable && socket.writableCorked === 0;
+}
+
+/** Reads the connection beneath TLS, which gets no more of it. They still close together. */
 export function readBeneath(
   secure: Socket,
   room: Uint8Array,

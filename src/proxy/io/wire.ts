@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import {
   descriptorOf,
+  encryptsAtOnce,
   mayWriteDirectly,
   readInto,
   reset,
@@ -150,6 +151,10 @@ export class Wire {
     this.#waitingBytes = 0;
     const { bytes } = turn.writes;
     const at = this.#waitingAt;
+    if (this.#descriptor < 0 && encryptsAtOnce(this.#socket)) {
+      this.#toStream(bytes.subarray(at, at + length));
+      return;
+    }
     const taken = mayWriteDirectly(this.#socket)
       ? writeNow(this.#descriptor, bytes, at, length)
       : 0;
