@@ -142,10 +142,10 @@ export function mayWriteDirectly(socket: Socket): boolean {
  * which encrypts or copies it before it returns, however full the connection is.
  */
 export function encryptsAtOnce(socket: Socket): boolean {
-  if (!("encrypted" in socket) || socket.connecting) return false;
   // Not by its length: behind an empty write the next one queues too.
   const isIdle = (socket as Innards)._writableState?.writing === false;
-  return isIdle && socket.writable && socket.writableCorked === 0;
+  if (!isIdle || !("encrypted" in socket) || socket.connecting) return false;
+  return socket.writable && socket.writableCorked === 0;
 }
 
 /** Reads the connection beneath TLS, which gets no more of it. They still close together. */
