@@ -26,8 +26,14 @@ type Part = {
 /**
  * The kernel would lead a call to a container that has gone for two minutes, and with it each later
  * one from the same port. Forgotten after a second, it is placed anew when the caller repeats its SYN.
+ *
+ * A call that has ended is forgotten as soon. When a container stops, the engine lists all that the
+ * kernel remembers of it, and then deletes them one by one, by their callers' ports: with thousands,
+ * some of those ports carry a new call by then, which loses its translation and hangs.
  */
-const timeouts = { unanswered: "protocol tcp; l3proto ip; policy = { syn_sent: 1 }" };
+const timeouts = {
+  brief: "protocol tcp; l3proto ip; policy = { syn_sent: 1, time_wait: 1, close: 1 }",
+};
 
 /** Leads calls to the proxy or straight to a container, and refuses all others. */
 export function ipTable(wiring: Wiring, { hasTimeouts = true } = {}): NftTable {
@@ -177,7 +183,7 @@ function shortcuts({ containers, shortcuts: all, soleTargets = [] }: Wiring): Pa
 /** The server sees who calls, and its answer comes back this way and not over the bridge. */
 function sources({ range, containers }: Wiring, hasTimeouts: boolean): Part {
   const elements = containers.map(({ address, fixed }) => `${address} : ${fixed}`);
-  const timeout = hasTimeouts ? 'ct timeout set "unanswered" ' : "";
+  const timeout = hasTimeouts ? 'ct timeout set "brief" ' : "";
   const rules = [`ct original ip daddr ${range} ${timeout}snat to ip saddr map @fixed`];
   return {
     sets: { fixed: { type: "ipv4_addr : ipv4_addr", elements } },

@@ -38,6 +38,18 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     }
   });
 
+  await t.test("the kernel soon forgets a call that it has led past the proxy", async (t) => {
+    const { slot } = await cluster.task("shop/web", 1);
+    const [own, web] = [await client.address("client.1"), await client.address(`web.${slot}`)];
+    t.has(await client.call(`${web}:80`), { from: own });
+    t.has(await client.call("db:5432"), { from: own });
+    const remembers = async (call: string) =>
+      (await cluster.run(1, "cat", "/proc/net/nf_conntrack")).match(` tcp .* ${call} `) !== null;
+    const isForgotten = async () => !(await remembers(`dst=${web} .* dst=${own}`));
+    await cluster.watch.until("the engine would find nothing to delete", 5_000, isForgotten);
+    t.ok(await remembers(`dst=${await client.address("db")}`), "unlike one to another machine");
+  });
+
   await t.test("a container reaches its own service, and itself through it", async (t) => {
     const own = await client.address("client.1");
     t.has(await client.call("client:7000"), { task: own }, "by a name on which it could listen");
