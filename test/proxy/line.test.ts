@@ -43,6 +43,16 @@ t.test("nodes agree on a hybrid key exchange", async (t) => {
   link.destroy();
 });
 
+t.test("a hello carries no key but that of the hybrid exchange", async (t) => {
+  const { cable, dialer, node } = await startCarriers(t);
+  const chunks: Buffer[] = [];
+  cable.tap = (chunk) => chunks.push(chunk);
+  (await dialer.dialCalls(node)).destroy();
+  // RFC 8446, 4.2.8: the extension 51 with a list of one key of the group 0x11ec, of 1,216 octets.
+  const keyShares = Buffer.from("0033" + "04c6" + "04c4" + "11ec" + "04c0", "hex");
+  t.ok(Buffer.concat(chunks).includes(keyShares));
+});
+
 t.test("a resumed session has keys of its own", async (t) => {
   const { call, cable, links } = await startCarriers(t);
   const port = await startEcho(t);
