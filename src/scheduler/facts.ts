@@ -62,7 +62,10 @@ export type NodeFacts = {
   readonly report: PlannedReport | undefined;
   /** When its tasks count as lost, wall clock, ms; undefined while it is well or suspect. */
   readonly lostAtMs: number | undefined;
-  /** When this leader learnt of the status, or of its engine's silence, wall clock, ms. */
+  /**
+   * When this leader learnt of the status, or of its engine's silence, wall clock, ms. Absent where
+   * it has heard nothing of the node.
+   */
   readonly sinceMs?: number;
 };
 

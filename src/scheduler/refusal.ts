@@ -104,18 +104,17 @@ export function needsOf(facts: Facts, usages: NodeUsages, request: PlacementRequ
 }
 
 /** With how long it has been so, where that is known, and when its tasks are given to others. */
-function notAliveMessage(
-  { now }: Facts,
-  { status, lostAtMs, sinceMs = Number.NEGATIVE_INFINITY }: NodeFacts,
-): string {
+function notAliveMessage({ now }: Facts, { status, lostAtMs, sinceMs }: NodeFacts): string {
+  const wait = lostAtMs === undefined ? 0 : lostAtMs - now;
+  const outlook = wait > 0 ? `, and its tasks are replaced in ${seconds(wait)} s` : "";
+  // It is planned for as a failed one, but may just be joining.
+  if (sinceMs === undefined) return `the node has not been heard from yet${outlook}`;
   const age = Number.isFinite(sinceMs) ? `${seconds(now - sinceMs)} s` : undefined;
   const [timed, untimed] =
     status === "suspect"
       ? [`has been suspect for ${age}`, "is suspect"]
       : [`${status} ${age} ago`, `has ${status}`];
-  const state = age === undefined ? untimed : timed;
-  const wait = lostAtMs === undefined ? 0 : lostAtMs - now;
-  return `the node ${state}${wait > 0 ? `, and its tasks are replaced in ${seconds(wait)} s` : ""}`;
+  return `the node ${age === undefined ? untimed : timed}${outlook}`;
 }
 
 function seconds(ms: number): number {

@@ -785,7 +785,7 @@ t.test(
         fits: true,
         message: "0 of this service, 0 tasks in all, 2 CPUs and 1 GiB unreserved",
       },
-      { node: "n2", fits: false, message: "the node has failed" },
+      { node: "n2", fits: false, message: "the node has not been heard from yet" },
     ]);
     matchWhole(t, why.pending, [
       { slot: 2, wouldHelp: "freeing 1 CPU on n1, or adding a node that fits" },

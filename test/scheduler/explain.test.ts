@@ -202,6 +202,12 @@ t.test("each node says what it would answer to one more task", async (t) => {
   t.equal(explainService(new Scene(), serviceKey("shop", "none")), undefined);
 });
 
+t.test("a node that is still joining is not said to have failed", async (t) => {
+  const scene = new Scene(everywhere, { a: {} });
+  (scene.observations.members as Map<string, unknown>).delete("n2");
+  t.equal(verdictsOf(scene)[1], "no: the node has not been heard from yet");
+});
+
 t.test("one more task would follow the volume of the next slot", async (t) => {
   for (const [home, told] of [
     ["n2", "n2"],
