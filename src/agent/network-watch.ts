@@ -6,7 +6,7 @@ import type { ContainerHealth } from "./health.ts";
 import { NetworkTurns } from "./network-turns.ts";
 import type { SocketLook } from "./sockets.ts";
 import { holderOf } from "./task-network.ts";
-import { maxPauseMs, type NumberedLook, WatchedNetwork } from "./watched-network.ts";
+import { type NumberedLook, WatchedNetwork } from "./watched-network.ts";
 
 /** Between two reads that no sign has asked for, each of which walks a table of the whole kernel. */
 const blindReadMs = 30_000;
@@ -103,7 +103,7 @@ export class NetworkWatch implements AsyncDisposable {
   async #round(): Promise<void> {
     const { clock, onChange } = this.#options;
     const look = this.#look();
-    const isSweep = clock.monotonic() - this.#sweptAtMs >= 0.75 * maxPauseMs;
+    const isSweep = clock.monotonic() - this.#sweptAtMs >= 0.75 * this.#turns.sweepMs;
     if (isSweep) this.#sweptAtMs = clock.monotonic();
     const young = this.#turns.young();
     const old = isSweep ? this.#turns.takeOld() : [];
@@ -111,14 +111,21 @@ export class NetworkWatch implements AsyncDisposable {
     for (const each of [...young.filter(({ isDue }) => isDue), ...old]) {
       if (await each.mayHaveChanged(look)) changed.add(each);
     }
-    const isBlind =
-      isSweep && (young.length > 0 || clock.monotonic() - this.#blindAtMs >= blindReadMs);
-    if (isBlind) this.#blindAtMs = clock.monotonic();
-    const stalest = isBlind ? this.#stalest() : undefined;
+    if (isSweep) this.#turns.isQuiet = changed.size === 0;
+    const stalest = isSweep && this.#takesBlindRead(young.length > 0) ? this.#stalest() : undefined;
     if (stalest !== undefined) changed.add(stalest);
     let hasNews = false;
     for (const each of changed) if (await this.#read(each, look)) hasNews = true;
     if (hasNews) onChange();
+  }
+
+  /** One that comes late, as rounds are far apart, does not put off those after it. */
+  #takesBlindRead(isHurried: boolean): boolean {
+    const nowMs = this.#options.clock.monotonic();
+    const dueAtMs = this.#blindAtMs + blindReadMs;
+    if (!isHurried && nowMs < dueAtMs) return false;
+    this.#blindAtMs = isHurried ? nowMs : Math.max(dueAtMs, nowMs - blindReadMs);
+    return true;
   }
 
   /** The one whose turn it is to be read whatever its sign says, which may miss a change. */

@@ -16,8 +16,10 @@ class Kernel implements SocketLook {
   open: readonly Listener[] | undefined = [];
   connections = 0;
   reads = 0;
+  signs = 0;
 
   async sign() {
+    this.signs += 1;
     return this.open && String(this.open.length + this.connections);
   }
 
@@ -148,23 +150,51 @@ t.test("a port that opens late is found in 3 s; in the place of another, in 30 s
   t.strictSame((await after(30_000, [tcp(80), tcp(82)])).network?.tcp, [80, 82]);
 });
 
-t.test("many tasks cost few reads, idle or busy, and each has its turn", async (t) => {
-  const tasks = Array.from({ length: 40 }, (_, i) => task({ id: taskId(`t${i}`), slot: i + 1 }));
+async function startMany(t: Test, length: number) {
+  const tasks = Array.from({ length }, (_, i) => task({ id: taskId(`t${i}`), slot: i + 1 }));
   const { rig, kernel, statuses } = await start(t, { tasks });
   kernel.open = [tcp(80)];
-  await rig.clock.advance(30_000);
-  kernel.reads = 0;
-  await rig.clock.advance(30_000);
-  t.equal(kernel.reads, 1);
-  kernel.open = [tcp(80), tcp(81)];
-  for (let round = 0; round < 4; round += 1) {
+  await rig.clock.advance(60_000);
+  const seenAt = (port: number) =>
+    statuses.get().filter(({ network }) => network?.tcp.includes(port)).length;
+  return { clock: rig.clock, kernel, seenAt };
+}
+
+t.test("many busy tasks cost few reads, and each has its turn", async (t) => {
+  const { clock, kernel, seenAt } = await startMany(t, 40);
+  const readsOfRound = async () => {
     kernel.reads = 0;
     kernel.connections += 1;
-    await rig.clock.advance(3_000);
-    t.ok(kernel.reads < 20);
-  }
-  t.equal(statuses.get().filter(({ network }) => network?.tcp.includes(81)).length, 40);
+    await clock.advance(3_000);
+    return kernel.reads;
+  };
+  for (let round = 0; round < 4; round += 1) await readsOfRound();
+  kernel.open = [tcp(80), tcp(81)];
+  for (let round = 0; round < 4; round += 1) t.ok((await readsOfRound()) < 20);
+  t.equal(seenAt(81), 40);
 });
+
+for (const [count, mostRounds] of [
+  [40, 10],
+  [90, 5],
+  [130, 8],
+] as const) {
+  t.test(`${count} idle tasks are seldom looked at, and a new port is seen as soon`, async (t) => {
+    const { clock, kernel, seenAt } = await startMany(t, count);
+    let rounds = 0;
+    kernel.reads = 0;
+    for (let second = 0; second < 120; second += 1) {
+      kernel.signs = 0;
+      await clock.advance(1_000);
+      if (kernel.signs > 0) rounds += 1;
+    }
+    t.ok(rounds <= mostRounds, `${rounds} rounds in two minutes`);
+    t.ok(kernel.reads >= 3 && kernel.reads <= 5, `${kernel.reads} reads without a sign`);
+    kernel.open = [tcp(80), tcp(81)];
+    await clock.advance(3_000 * Math.ceil(count / 12));
+    t.equal(seenAt(81), count);
+  });
+}
 
 t.test("sockets that come and go are soon not reported any more", async (t) => {
   const { kernel, statuses, after } = await start(t);
