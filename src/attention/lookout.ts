@@ -44,7 +44,7 @@ type Planned = {
 
 /**
  * Finds what needs a person. What it says follows from the facts that it is given; it remembers
- * only what spares it work, and when it first saw what the facts give no time for.
+ * only what spares it work, what it has told, and when it first saw what the facts give no time for.
  */
 export class Lookout {
   #survey = new Survey();
@@ -53,6 +53,7 @@ export class Lookout {
   /** What may have been pending at the last look. */
   #doubted: ReadonlySet<ServiceKey> = new Set();
   #sinceMs: ReadonlyMap<string, number> = new Map();
+  #told: ReadonlySet<string> = new Set();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
   /** @param options.looksAgain soon, so that a task which has just gone may be replaced first */
@@ -90,6 +91,7 @@ export class Lookout {
     );
     const concerns = this.#concerns(findings, nowMs).sort(worstFirst);
     this.#sinceMs = new Map(findings.map((each) => [each.id, this.#sinceOf(each, nowMs)]));
+    this.#told = new Set(concerns.map(({ id }) => id));
     this.#lookedAtMs = nowMs;
     const unplaced = new Map(
       unsure.map((each) => [each.key, vacancies(scene, each, pendingOf(each)).length]),
@@ -137,13 +139,14 @@ export class Lookout {
     return explanations;
   }
 
-  /** Those that have lasted for long enough, each once. */
+  /** Those that have lasted for long enough, each once. What was told stays until it is over. */
   #concerns(findings: readonly Finding[], nowMs: number): Concern[] {
     const concerns = new Map<string, Concern>();
     for (const each of findings) {
       const { patienceMs = 0, ...told } = each;
       const sinceMs = this.#sinceOf(each, nowMs);
-      if (patienceMs === 0 || nowMs - sinceMs >= patienceMs) {
+      const wasTold = this.#told.has(each.id) && sinceMs <= this.#lookedAtMs;
+      if (patienceMs === 0 || wasTold || nowMs - sinceMs >= patienceMs) {
         concerns.getOrInsert(each.id, { ...told, sinceMs });
       }
     }

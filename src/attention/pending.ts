@@ -1,4 +1,4 @@
-import { isAlike, nodeName, onsetKeys } from "../cluster/index.ts";
+import { heldOf, isAlike, nodeName, onsetKeys } from "../cluster/index.ts";
 import { counted, type ServiceKey, serviceKey } from "../kernel/index.ts";
 import type { Pending } from "../scheduler/index.ts";
 import { isJobMode } from "../spec/index.ts";
@@ -205,8 +205,8 @@ function tenantsOf(
   );
 }
 
-/** Whether a machine that is short of something has tasks that are on their way out. */
-function isRoomComing({ sightings }: Scene, place: Pending | undefined): boolean {
+/** Whether a machine that is short of something has tasks that hold room and are on their way out. */
+function isRoomComing({ state, sightings }: Scene, place: Pending | undefined): boolean {
   const short = new Set(
     place?.nodes
       .filter(
@@ -218,7 +218,9 @@ function isRoomComing({ sightings }: Scene, place: Pending | undefined): boolean
   return sightings.values().some((list) =>
     list.some(({ task, status }) => {
       const isGoing = task.desired === "stopped" && status?.phase !== "failed";
-      return isGoing && task.result === undefined && short.has(task.nodeId);
+      if (!isGoing || task.result !== undefined || !short.has(task.nodeId)) return false;
+      const { cpuMillis, memoryBytes, hostPorts, resources } = heldOf(state, task);
+      return Boolean(cpuMillis || memoryBytes || hostPorts?.length || resources);
     }),
   );
 }

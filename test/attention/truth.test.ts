@@ -200,3 +200,26 @@ t.test(
     );
   },
 );
+
+t.test("a task without a place is told all the while that others come and go", async (t) => {
+  const going = (reservations: object) => {
+    const { world, looking, deploy } = cluster();
+    const other = { name: "other", ...version("other:1", reservations) };
+    const big = { ...replicas(4), ...version("web:1", { cpuMillis: 2_500 }) };
+    deploy(other);
+    const stopOther = () => world.put({ ...other, ...replicas(0) });
+    return { looking, stopOther, placeBig: () => world.put(big) };
+  };
+  const told = "service/shop/web:no_place";
+
+  const before = going({ cpuMillis: 100 });
+  before.placeBig();
+  t.equal(before.looking.run(2_000).at(-1), told);
+  before.stopOther();
+  t.strictSame(before.looking.run(10_000), [told], "what was told stays");
+
+  const atOnce = going({});
+  atOnce.stopOther();
+  atOnce.placeBig();
+  t.strictSame(atOnce.looking.run(10_000), [told], "who holds no room frees none");
+});
