@@ -188,7 +188,7 @@ function silentEngines(facts: Facts): string[] {
     .filter(({ report }) => report.isEngineSilent === true)
     .map(
       ({ name }) =>
-        `The container engine of ${name} does not answer: nothing new is placed there, and what ran there starts elsewhere. Start it, for example: sudo systemctl start docker`,
+        `The container engine of ${name} does not answer: nothing new is placed there, and what ran there starts elsewhere. Start it, for example: sudo systemctl restart docker`,
     );
 }
 

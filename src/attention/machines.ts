@@ -74,8 +74,8 @@ function silentEngine(scene: Scene, { id, name }: ClusterNode): Finding {
     tasks: 0,
     sinceMs: onsetOf(scene, id, onsetKeys.engine)?.sinceMs,
     cause: `The container engine of ${name} does not answer: nothing new is placed there, and what ran there starts elsewhere.`,
-    remedy: `Start the engine on ${name}.`,
-    actions: [typed(`On ${name}`, "sudo systemctl start docker", name), doctor(name)],
+    remedy: `Start the engine on ${name} anew.`,
+    actions: [typed(`On ${name}`, "sudo systemctl restart docker", name), doctor(name)],
   };
 }
 

@@ -305,7 +305,7 @@ t.test("a unit, a daemon and a group that install has not made", { ...options },
 
 t.test("what pages and messages say of the service works as typed", { ...options }, async (t) => {
   const a = await cleanMachines(t)("a");
-  await a.must("systemctl stop docker.socket docker; sudo systemctl start docker");
+  await a.must("systemctl stop docker.socket docker; sudo systemctl restart docker");
   await a.must(`${npx} install`, "ann");
   await a.must("sudo skein install --label zone=a --label disk=ssd", "ann");
   t.match(await a.eventually("skein node inspect a | grep zone=a"), "disk=ssd");

@@ -64,7 +64,7 @@ export const exceptions: readonly Exception[] = [
     "systemctl edit skein",
     "systemctl restart skein",
     "systemctl start skein",
-    "systemctl start docker",
+    "systemctl restart docker",
     "systemctl enable --now docker",
   ]),
   runBy(/^npm pack$/, "test/e2e/install.test.ts", /^npm pack /),

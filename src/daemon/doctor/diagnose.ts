@@ -234,7 +234,7 @@ function findingsOf(name: string, result: Examination): Finding[] {
     findings.push(
       problem(
         `The container engine of ${name} does not answer: ${engineError}`,
-        `Start the engine on ${name}, for example: sudo systemctl start docker`,
+        `Start the engine on ${name}, for example: sudo systemctl restart docker`,
       ),
     );
   }
