@@ -1,5 +1,6 @@
 import t from "tap";
-import { nodeId, serviceKey } from "../../src/kernel/index.ts";
+import type { Member } from "../../src/cluster/index.ts";
+import { type NodeId, nodeId, serviceKey } from "../../src/kernel/index.ts";
 import {
   explainAwaitedImage,
   explainBackOff,
@@ -204,8 +205,8 @@ t.test("each node says what it would answer to one more task", async (t) => {
 
 t.test("a node that is still joining is not said to have failed", async (t) => {
   const scene = new Scene(everywhere, { a: {} });
-  (scene.observations.members as Map<string, unknown>).delete("n2");
-  t.equal(verdictsOf(scene)[1], "no: the node has not been heard from yet");
+  (scene.observations.members as Map<NodeId, Member>).delete(nodeId("n2"));
+  t.equal(verdictsOf(scene)?.[1], "no: the node has not been heard from yet");
 });
 
 t.test("one more task would follow the volume of the next slot", async (t) => {
