@@ -57,7 +57,6 @@ function Told({ event }: { readonly event: EventView }) {
       </Link>
       <span class="when">{then ? <Link to={then}>{time}</Link> : time}</span>
       <span class={event.type === "Warning" ? "reason warning" : "reason quiet"}>
-        {event.type === "Warning" && <span class="unseen">Warning: </span>}
         {event.reason}
       </span>
       <p>{event.message}</p>

@@ -118,10 +118,5 @@ function Load(props: {
 }
 
 function Bar({ used, reserved }: { readonly used: string; readonly reserved: string }) {
-  return (
-    <span class="bar">
-      <i style={{ width: reserved }} />
-      <i style={{ width: used }} />
-    </span>
-  );
+  return <span class="bar" style={{ "--used-share": used, "--reserved-share": reserved }} />;
 }
