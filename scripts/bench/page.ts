@@ -5,8 +5,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Browser, CDPSession, Page } from "playwright-core";
 import { startRelay as startOwnRelay } from "../../src/web/io/relay.ts";
+import { BareTab } from "../page/bare-tab.ts";
 import {
   launchBrowser,
   openInBrowser,
@@ -23,9 +23,8 @@ import { against, type Bench, type BenchOptions, type Case, describeLoad } from 
 type Watched = {
   readonly crowd: Crowd;
   readonly relay: Relay;
-  readonly browser: Browser;
-  readonly page: Page;
-  readonly inside: CDPSession;
+  /** Until then the ages of its services are told in seconds, and each second has a frame. */
+  readonly agedAtMs: number;
 };
 
 const viewport = { width: 1_440, height: 900 };
@@ -51,14 +50,8 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   await using directory = await mkdtempDisposable(join(tmpdir(), "skein-page-"));
   await using crowd = await Crowd.start({ directory: directory.path, address: "127.0.223.1" });
   await using relay = startRelay(crowd.socketPath);
-  await using browser = await launchBrowser();
-  const page = await browser.newPage({ viewport });
-  await page.goto(await relay.address());
-  await visit(page, "#/");
-  const inside = await page.context().newCDPSession(page);
-  await inside.send("Performance.enable", { timeDomain: "threadTicks" });
-  for (const [, load] of loads)
-    cases.push(...(await load({ crowd, relay, browser, page, inside }, options)));
+  const watched = { crowd, relay, agedAtMs: performance.now() + 120_000 };
+  for (const [, load] of loads) cases.push(...(await load(watched, options)));
   return cases;
 }
 
@@ -122,6 +115,8 @@ async function first({ rounds }: BenchOptions): Promise<readonly Case[]> {
 }
 
 async function firstOfCrowd({ relay }: Watched, { rounds }: BenchOptions) {
+  // The first has the page bundled.
+  await coldView(await relay.address());
   return [against("first view of 5,000 tasks", "ms", (await coldViews(relay, rounds))("ms"))];
 }
 
@@ -132,8 +127,9 @@ const work = {
 };
 
 /** CPU time of the page's thread. */
-async function busyMs(inside: CDPSession): Promise<Record<keyof typeof work, number>> {
-  const { metrics } = await inside.send("Performance.getMetrics");
+async function busyMs(tab: BareTab): Promise<Record<keyof typeof work, number>> {
+  type Metrics = { readonly metrics: readonly { readonly name: string; readonly value: number }[] };
+  const { metrics } = await tab.send<Metrics>("Performance.getMetrics");
   const msOf = (wanted: string) =>
     1_000 * (metrics.find(({ name }) => name === wanted)?.value ?? Number.NaN);
   const sumOf = (names: readonly string[]) => names.reduce((sum, name) => sum + msOf(name), 0);
@@ -142,21 +138,23 @@ async function busyMs(inside: CDPSession): Promise<Record<keyof typeof work, num
 
 /** A container starts again, with its events; less what ages and figures cost in as long a time. */
 async function costOfChanges(
-  { crowd, page, inside }: Watched,
+  { crowd, relay }: Watched,
   { rounds, seconds, signal, say }: BenchOptions,
   { address, apartMs }: { readonly address: string; readonly apartMs: number },
 ) {
+  await using tab = await BareTab.open(await relay.address(), viewport);
+  await tab.send("Performance.enable", { timeDomain: "threadTicks" });
   const count = Math.max(1, Math.round((1_000 * seconds) / apartMs));
   const spentOn = async (each: () => unknown) => {
-    const before = await busyMs(inside);
+    const before = await busyMs(tab);
     for (let done = 0; done < count; done += 1) {
       await Promise.all([each(), sleep(apartMs, 0, { signal })]);
     }
-    const { whole, untilLayout } = await busyMs(inside);
+    const { whole, untilLayout } = await busyMs(tab);
     return { whole: whole - before.whole, untilLayout: untilLayout - before.untilLayout };
   };
   const restart = () => crowd.ask("restartOne");
-  await visit(page, address);
+  await tab.visit(address);
   await spentOn(restart);
   const [changes, layouts, rests] = [[], [], []] as [number[], number[], number[]];
   for (let round = 0; round < rounds; round += 1) {
@@ -165,7 +163,8 @@ async function costOfChanges(
     layouts.push(Math.max(0.01, busy.untilLayout - resting.untilLayout) / count);
     rests.push((100 * resting.whole) / (count * apartMs));
   }
-  if (!(await page.getByText(/^live from/).isVisible())) throw new Error("The page is not live.");
+  const isLive = await tab.evaluate(`document.querySelector(".link.live")?.checkVisibility()`);
+  if (!isLive) throw new Error("The page is not live.");
   say(`a change at ${address}: ${changes.map((ms) => ms.toFixed(1)).join(", ")} ms`);
   return { changes, layouts, rests };
 }
@@ -185,22 +184,24 @@ async function change(watched: Watched, options: BenchOptions) {
 
 /** So far apart that no two events share a frame. */
 async function alone(watched: Watched, options: BenchOptions) {
+  await sleep(Math.max(0, watched.agedAtMs - performance.now()), 0, { signal: options.signal });
   const { changes, layouts } = await costOfChanges(watched, options, {
     address: "#/",
     apartMs: 1_200,
   });
   return [
-    against("a change that has a frame of the overview to itself", "ms", changes),
+    against("a change that has a frame of the overview to itself", "ms", changes, 5),
     against("of that, script, style and layout", "ms", layouts),
   ];
 }
 
 /** An hour's changes as fast as the page takes them; each ten minutes another view, and back. */
-async function hour({ crowd, browser }: Watched, { say, signal }: BenchOptions) {
+async function hour({ crowd }: Watched, { say, signal }: BenchOptions) {
   const played = await PlayedWatch.of(crowd.client, signal);
   const address = Promise.withResolvers<string>();
   const wanted = { transport: played, port: 0, isReadOnly: true, onAddress: address.resolve };
   await using _ = await startOwnRelay(wanted);
+  await using browser = await launchBrowser();
   const page = await browser.newPage({ viewport });
   await page.goto(await address.promise);
   const inside = await page.context().newCDPSession(page);

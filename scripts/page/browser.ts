@@ -30,14 +30,16 @@ export function openInBrowser(address: string, profile: string) {
   const child = spawn(executablePath, [...flags, address]);
   const closed = once(child, "close");
   const said = createInterface(child.stderr)[Symbol.asyncIterator]();
+  const endpoint = async (): Promise<string> => {
+    for await (const line of said) {
+      const [url] = /ws:\S+/.exec(line) ?? [];
+      if (url !== undefined) return url;
+    }
+    throw new Error("The browser has ended.");
+  };
   return {
-    connect: async (): Promise<Browser> => {
-      for await (const line of said) {
-        const [url] = /ws:\S+/.exec(line) ?? [];
-        if (url !== undefined) return await chromium.connectOverCDP(url);
-      }
-      throw new Error("The browser has ended.");
-    },
+    endpoint,
+    connect: async (): Promise<Browser> => await chromium.connectOverCDP(await endpoint()),
     [Symbol.asyncDispose]: async () => {
       child.kill("SIGTERM");
       await closed;
@@ -69,11 +71,13 @@ export function startRelay(socketPath: string, ...flags: readonly string[]): Rel
   };
 }
 
+export const settledView = "body:has(main:not(.connecting)):not(:has([aria-busy=true]))";
+
 /** Goes to `#/…` within the page, and waits until all of that view has been answered. */
 export async function visit(page: Page, address: string): Promise<void> {
   await page.evaluate(`(async () => {
     location.hash = ${JSON.stringify(address)};
     for (const _ of [1, 2]) await new Promise(requestAnimationFrame);
   })()`);
-  await page.locator("body:has(main:not(.connecting)):not(:has([aria-busy=true]))").waitFor();
+  await page.locator(settledView).waitFor();
 }
