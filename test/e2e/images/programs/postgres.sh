@@ -1,6 +1,8 @@
 # A replica of the service `db`: the first is the primary, any other streams from it.
 set -eu
-if [ "$(/musl resolve db.1)" = "$SKEIN_TASK_ADDRESS" ]; then
+# A look-up that fails must not make the first replica wait for itself.
+until first=$(/musl resolve db.1) && [ "${first#198.}" != "$first" ]; do sleep 1; done
+if [ "$first" = "$SKEIN_TASK_ADDRESS" ]; then
   initdb --no-sync --auth=reject --username=postgres
   cat >"$PGDATA/pg_hba.conf" <<END
 host all all 198.18.0.0/15 trust
