@@ -1,3 +1,4 @@
+import { useMemo } from "preact/hooks";
 import type { LiveService, PendingView, WhyView } from "../../api/index.ts";
 import { counted } from "../../kernel/index.ts";
 import {
@@ -33,7 +34,10 @@ export function useWhy(service: string, row: unknown) {
 export function Why(props: { readonly service: LiveService; readonly task: string | undefined }) {
   const { service, task } = props;
   const { mirror } = usePage().live;
-  const why = useWhy(service.id, service);
+  // A task can get its place, or lose it, while the counts of its service stay the same.
+  const rows = [service, mirror.tasksOf(service.id), mirror.attentionOf(`service/${service.id}`)];
+  const version = useMemo(() => ({}), rows);
+  const why = useWhy(service.id, version);
   return (
     <>
       <Needs all={needsOf(service.id, mirror)} />
