@@ -38,6 +38,7 @@ export { bindings, type Verb, verbOf, verbs } from "./keys.ts";
 export { type Condition, type Link, Live, type WatchPort } from "./live.ts";
 export { type LogLine, LogLines } from "./log-lines.ts";
 export { Mirror, newestFirst } from "./mirror.ts";
+export { type NamespaceRow, namespaceRows } from "./namespaces.ts";
 export { logObject, objectName, paramsOf, serviceOf, taskObject } from "./objects.ts";
 export { crumbsOf, type Place, placeOfObject, placeOfTask, taskAt } from "./places.ts";
 export {

@@ -273,6 +273,22 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     },
   );
 
+  await t.test("a namespace has the sums of its services", { timeout }, async (t) => {
+    await visit(page, "#/namespaces");
+    const row = page.getByRole("row", { name: /^shop .*\d[KM]$/ });
+    t.match(await row.innerText(), /^shop\s+1\s+2 of 2\s/);
+  });
+
+  await t.test("a screen reader hears which events are warnings", { timeout }, async (t) => {
+    await visit(page, "#/events");
+    await page.getByLabel("Only trouble").check();
+    await page.locator(".reason.warning").first().waitFor();
+    const inside = await page.context().newCDPSession(page);
+    const { nodes } = await inside.send("Accessibility.getFullAXTree");
+    await inside.detach();
+    t.ok(nodes.some(({ ignored, name }) => !ignored && /^Warning:/.test(name?.value)));
+  });
+
   await t.test("axe finds nothing in any view, by day or by night", { timeout }, async (t) => {
     await n1.skein("node", "label", "n1", `note=${markup}`);
     const at = encodeURIComponent(new Date().toISOString());

@@ -2,10 +2,10 @@ import { counted } from "../../kernel/index.ts";
 import { namespacesOf, tasksText } from "../../views/index.ts";
 import { seldomMs, useAnswer, useLive } from "../hooks.ts";
 import { usePage } from "../page.ts";
-import { Age, Icon, Link, Nothing } from "../parts/bits.tsx";
+import { Age, Icon, Nothing } from "../parts/bits.tsx";
 import { ChangeButton, Heading } from "../parts/heading.tsx";
 import { ServiceTable } from "../parts/service-table.tsx";
-import { ListTools, Table } from "../parts/table.tsx";
+import { ListTools } from "../parts/table.tsx";
 import { ChosenLogs, TaskTable, Unplaced } from "../parts/task-table.tsx";
 import { changesOf } from "../verbs.ts";
 
@@ -77,43 +77,6 @@ function NamespaceChoice({ kind, namespace }: Within & { readonly kind: "service
   );
 }
 
-export function Namespaces() {
-  const [all] = useLive(({ mirror }) => [mirror.services.all]);
-  const rows = [...Map.groupBy(all, ({ namespace }) => namespace)].map(([id, services]) => ({
-    id,
-    services,
-  }));
-  const sum = ({ services }: (typeof rows)[number], of: "running" | "desired") =>
-    services.reduce((total, service) => total + service[of], 0);
-  return (
-    <>
-      <Heading title="Namespaces" line={counted(rows.length, "namespace")} />
-      <Table
-        label="Namespaces"
-        rows={rows}
-        columns={[
-          {
-            ...{ title: "Name", class: "name" },
-            cell: ({ id }) => <Link to={{ kind: "services", namespace: id }}>{id}</Link>,
-          },
-          { title: "Services", class: "short", cell: ({ services }) => services.length },
-          {
-            title: "Tasks run",
-            cell: (row) => {
-              const [running, desired] = [sum(row, "running"), sum(row, "desired")];
-              return (
-                <span class={running < desired ? "warning" : undefined}>
-                  {running} of {desired}
-                </span>
-              );
-            },
-          },
-        ]}
-      />
-    </>
-  );
-}
-
 /** Changes that the answering machine keeps until there is a quorum. */
 export function Waiting() {
   const page = usePage();
@@ -136,7 +99,9 @@ export function Waiting() {
         line={intents.length > 0 && `Kept by ${live.mirror.cluster?.node}, in this order`}
       />
       {intents.length === 0 ? (
-        <Nothing>No change waits.</Nothing>
+        <Nothing>
+          No change waits. One that is made without a quorum stays here until there is one.
+        </Nothing>
       ) : (
         <ol class="needs">
           {intents.map(({ number, change, state, author, takenAt, message }) => (

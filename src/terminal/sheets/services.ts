@@ -7,6 +7,7 @@ import {
   imageText,
   isServiceTroubled,
   marksOf,
+  namespaceRows,
   rateText,
   searched,
   serviceState,
@@ -114,26 +115,22 @@ export function servicesSheet(namespace: string | undefined, scene: Scene): Shee
 }
 
 export function namespacesSheet({ mirror, visit, width }: Scene): Sheet {
-  const all = [...Map.groupBy(mirror.services.all, ({ namespace }) => namespace)].map(
-    ([namespace, services]) => ({
-      namespace,
-      services: services.length,
-      running: services.reduce((sum, { running, desired }) => sum + Math.min(running, desired), 0),
-      desired: services.reduce((sum, { desired }) => sum + desired, 0),
-      needs: mirror.attention.all.filter((each) => each.namespace === namespace),
-    }),
-  );
+  const all = namespaceRows(mirror);
   const shown = visit.kept(
     all,
-    ({ namespace }) => namespace,
+    ({ id }) => id,
     ({ needs }) => needs.length > 0,
   );
   const rows = table(shown, {
     width,
     widths: visit.widthsOf("namespaces"),
     columns: [
-      { heading: "NAMESPACE", cell: ({ namespace }) => [span(namespace)] },
-      { heading: "SERVICES", side: "right", cell: ({ services }) => [span(String(services))] },
+      { heading: "NAMESPACE", cell: ({ id }) => [span(id)] },
+      {
+        heading: "SERVICES",
+        side: "right",
+        cell: ({ services }) => [span(String(services.length))],
+      },
       {
         heading: "TASKS",
         side: "right",
@@ -145,7 +142,7 @@ export function namespacesSheet({ mirror, visit, width }: Scene): Sheet {
           needs[0] ? [span(counted(needs.length, "thing"), needs[0].severity)] : [],
       },
     ],
-    about: ({ namespace }) => ({
+    about: ({ id: namespace }) => ({
       key: namespace,
       offers: () => [
         leadsTo("open", { kind: "services", namespace }),
