@@ -18,6 +18,7 @@ import {
   whatWouldHelp,
   withoutLost,
 } from "../scheduler/index.ts";
+import { spanText } from "./doctor/clock-warning.ts";
 
 /** What the planner says when it is only asked: for `skein why` and `skein plan`. */
 
@@ -54,7 +55,8 @@ export function whyView(
 function delayText(untilMs: number | undefined, now: number): string {
   if (untilMs === undefined) return "";
   const seconds = Math.ceil((untilMs - now) / 1_000);
-  return `the update waits out its delay; the next task follows in ${seconds} s`;
+  const span = seconds < 120 ? `${seconds} s` : spanText(untilMs - now);
+  return `the update waits out its delay; the next task follows in ${span}`;
 }
 
 type Supposed = {

@@ -39,6 +39,7 @@ export const unchosen = {
   order: "name",
   chosen: [],
   overlay: undefined,
+  said: "",
 } as const;
 
 /** Runs a shell in an element until it ends or `signal` aborts; resolves with how it ended. */

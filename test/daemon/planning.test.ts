@@ -27,15 +27,16 @@ t.test("why says what holds a roll-out", async (t) => {
 });
 
 t.test("why says when an update that waits out its delay goes on", async (t) => {
-  const answer = (servedMs: number) => {
+  const answer = (servedMs: number, delayMs = 60_000) => {
     const { state, observations } = new Scene(
-      { replicas: 2, revision: 2, update: { delayMs: 60_000 } },
+      { replicas: 2, revision: 2, update: { delayMs } },
       { a: { revision: 2, ...upFor(servedMs) }, b: { slot: 2 } },
     );
     const facts = { state, observations, log: {}, pending: new Map() };
     return whyView(facts as unknown as Facts, web, sceneNow);
   };
   t.equal(answer(18_000).rollout, "the update waits out its delay; the next task follows in 42 s");
+  t.match(answer(46_000, 3_600_000).rollout, /follows in 59 min$/);
   t.strictSame(answer(18_000).pending, []);
   t.equal(answer(60_000).rollout, "");
 });

@@ -19,7 +19,6 @@ const screen = new Cell<Screen>({
   ...unchosen,
   place: placeOf(location.hash),
   shell: undefined,
-  said: "",
   wraps: true,
   hasTimes: true,
   hasKeys: localStorage.getItem("skein-keys") !== "off",

@@ -49,7 +49,9 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
           return (
             <div class="columns">
               <div class="column">
-                {rollout && <Section title="The last update">{rollout}.</Section>}
+                {rollout && (
+                  <Section title="The last update">{rollout.replace(/^the/, "The")}.</Section>
+                )}
                 <Pending all={pending} />
                 {scaling && (
                   <Section title={`It scales by itself: ${counted(scaling.replicas, "replica")}`}>
