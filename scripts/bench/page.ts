@@ -29,7 +29,7 @@ type Watched = {
 
 const viewport = { width: 1_440, height: 900 };
 
-const ofTheCrowd = { crowd: firstOfCrowd, change, alone, hour };
+const ofTheCrowd = { crowd: firstOfCrowd, change, alone, replaced, hour };
 
 /** The page in Debian's chromium, by way of `skein ui --web`, against limits. */
 export const pageBench: Bench = {
@@ -136,11 +136,17 @@ async function busyMs(tab: BareTab): Promise<Record<keyof typeof work, number>> 
   return { whole: sumOf(work.whole), untilLayout: sumOf(work.untilLayout) };
 }
 
-/** A container starts again, with its events; less what ages and figures cost in as long a time. */
+type Pace = {
+  readonly address: string;
+  readonly apartMs: number;
+  readonly order?: "restartOne" | "replaceOne";
+};
+
+/** A change with its events; less what ages and figures cost in as long a time. */
 async function costOfChanges(
   { crowd, relay }: Watched,
   { rounds, seconds, signal, say }: BenchOptions,
-  { address, apartMs }: { readonly address: string; readonly apartMs: number },
+  { address, apartMs, order = "restartOne" }: Pace,
 ) {
   await using tab = await BareTab.open(await relay.address(), viewport);
   await tab.send("Performance.enable", { timeDomain: "threadTicks" });
@@ -153,12 +159,12 @@ async function costOfChanges(
     const { whole, untilLayout } = await busyMs(tab);
     return { whole: whole - before.whole, untilLayout: untilLayout - before.untilLayout };
   };
-  const restart = () => crowd.ask("restartOne");
+  const changeOne = () => crowd.ask(order);
   await tab.visit(address);
-  await spentOn(restart);
+  await spentOn(changeOne);
   const [changes, layouts, rests] = [[], [], []] as [number[], number[], number[]];
   for (let round = 0; round < rounds; round += 1) {
-    const [busy, resting] = [await spentOn(restart), await spentOn(() => undefined)];
+    const [busy, resting] = [await spentOn(changeOne), await spentOn(() => undefined)];
     changes.push(Math.max(0.01, busy.whole - resting.whole) / count);
     layouts.push(Math.max(0.01, busy.untilLayout - resting.untilLayout) / count);
     rests.push((100 * resting.whole) / (count * apartMs));
@@ -183,14 +189,24 @@ async function change(watched: Watched, options: BenchOptions) {
 }
 
 /** So far apart that no two events share a frame. */
-async function alone(watched: Watched, options: BenchOptions) {
+async function costApart(watched: Watched, options: BenchOptions, pace: Pick<Pace, "order">) {
   await sleep(Math.max(0, watched.agedAtMs - performance.now()), 0, { signal: options.signal });
-  const { changes, layouts } = await costOfChanges(watched, options, {
-    address: "#/",
-    apartMs: 1_200,
-  });
+  return await costOfChanges(watched, options, { ...pace, address: "#/", apartMs: 1_200 });
+}
+
+async function alone(watched: Watched, options: BenchOptions) {
+  const { changes, layouts } = await costApart(watched, options, { order: "restartOne" });
   return [
     against("a change that has a frame of the overview to itself", "ms", changes, 5),
+    against("of that, script, style and layout", "ms", layouts),
+  ];
+}
+
+/** Several changes: one task is told to stop and ends, another is placed and starts. */
+async function replaced(watched: Watched, options: BenchOptions) {
+  const { changes, layouts } = await costApart(watched, options, { order: "replaceOne" });
+  return [
+    against("all steps of replacing a task, in the overview", "ms", changes),
     against("of that, script, style and layout", "ms", layouts),
   ];
 }
