@@ -187,7 +187,10 @@ function notStarted({ message, node }: Said): Failure {
     predicate: () => `cannot start: ${naming(node, cause)}`,
     remedy: naming(
       node,
-      sentence(remedy ?? `mend that in the service's file and deploy again, or on ${node}`),
+      sentence(
+        remedy ??
+          `mend that in the service's file and deploy again; if the machine is at fault, mend ${node}`,
+      ),
     ),
   };
 }

@@ -76,7 +76,8 @@ function restarted(was: TaskStatus, now: TaskStatus): Told {
   const hasRun = was.phase === "running" || was.phase === "stopping" || now.exitCode !== undefined;
   const pauseMs = Math.max(0, (now.retryAtMs ?? 0) - now.sinceMs);
   const after = pauseMs === 0 ? "at once" : `in ${Math.round(pauseMs / 100) / 10} s`;
-  const why = now.message || "The container ended.";
+  // An engine's or a probe's words may end without a full stop.
+  const why = (now.message || "The container ended.").replace(/(?<![.!?])$/, ".");
   return hasRun
     ? ["Restarted", `${why}${codeText(now)} Restart ${now.restarts}, ${after}.`]
     : ["StartFailed", `${why} Attempt ${now.restarts + 1}, ${after}.`];

@@ -58,7 +58,7 @@ t.test(
         "Started: Container 0123456789ab runs.",
         "Healthy: The health check passes.",
         "Unhealthy: The command ended with exit code 7. no disk",
-        `Restarted: ${unhealthy} Restart 1, at once.`,
+        `Restarted: ${unhealthy}. Restart 1, at once.`,
         "Started: Container 0123456789ab runs.",
         "Healthy: The health check passes.",
       ],
@@ -108,6 +108,10 @@ t.test("what could not be started, what is done, and what was stopped", async (t
     ),
     [`StartFailed: ${message} Attempt 2, in 1 s.`],
   );
+  const bare = status({ phase: "preparing", restarts: 1, message: "no such user" });
+  t.strictSame(told(status({ phase: "preparing" }), bare), [
+    "StartFailed: no such user. Attempt 2, at once.",
+  ]);
   const ended = { message: "The container exited (exit code 6).", exitCode: 6, retryAtMs: 3_000 };
   t.strictSame(
     told(
