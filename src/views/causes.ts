@@ -14,10 +14,15 @@ export function needsOf(
     // Voters that are missing for a quorum are told of there.
     return own.length > 0 ? own : [toldAs("no_quorum", "cluster", mirror) ?? []].flat();
   });
-  const ports = mirror.attention.all.filter(
+  const ports = closedPortsOf(service, mirror);
+  return [...mirror.attentionOf(`service/${service}`), ...ports, ...new Set(causes)];
+}
+
+/** They are told of the machines that cannot open them. */
+export function closedPortsOf(service: string, mirror: Mirror): readonly Attention[] {
+  return mirror.attention.all.filter(
     ({ id, reason }) => reason === "port_closed" && id.endsWith(`:${service}`),
   );
-  return [...mirror.attentionOf(`service/${service}`), ...ports, ...new Set(causes)];
 }
 
 /** Those that end again and again, also in the moments in which they run. */

@@ -37,9 +37,9 @@ export const searched = {
     ].join(" "),
   task: (task: LiveTask): string =>
     `${task.namespace}/${task.name} ${taskState(task, undefined).text} ${task.node} ${task.message}`,
-  machine: (node: LiveNode): string =>
+  machine: (node: LiveNode, mirror: Mirror): string =>
     [
-      `${node.name} ${machineState(node).text} ${node.role} ${node.address} ${node.version}`,
+      `${node.name} ${machineState(node, mirror).text} ${node.role} ${node.address} ${node.version}`,
       ...Object.entries(node.labels).map(([name, value]) => `${name}=${value}`),
     ].join(" "),
   event: ({ object, type, reason, message }: EventView): string =>

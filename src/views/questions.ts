@@ -124,7 +124,11 @@ async function goingBack(
   );
   if (target === undefined || target.status === "forgotten") {
     const which = wanted === undefined ? "earlier revision" : `revision ${wanted}`;
-    throw new CodedError("not_found", `${id} has no ${which} to go back to.`);
+    const why =
+      wanted === undefined && history.length > 1
+        ? ": each has failed, has never run, is no longer kept, or is what runs now"
+        : "";
+    throw new CodedError("not_found", `${id} has no ${which} to go back to${why}.`);
   }
   const { revision, hasFailed, changesBack = [] } = target;
   if (changesBack.length === 0) {

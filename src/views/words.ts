@@ -1,6 +1,6 @@
-import type { LiveNode, LiveService, LiveTask } from "../api/index.ts";
+import type { Attention, LiveNode, LiveService, LiveTask } from "../api/index.ts";
 import { counted } from "../kernel/index.ts";
-import { loopingTasks } from "./causes.ts";
+import { closedPortsOf, loopingTasks } from "./causes.ts";
 import { clockText } from "./formats.ts";
 import type { Live } from "./live.ts";
 import type { Mirror } from "./mirror.ts";
@@ -69,13 +69,13 @@ export function totalsOf(
   ];
 }
 
-/** `19 tasks, 4 given up, 2 have no place`, of tasks in the mirror's order. */
+/** `19 tasks, 4 given up, 2 without a place`, of tasks in the mirror's order. */
 export function tasksText(tasks: readonly LiveTask[], unplaced: number): string {
   const kept = tasks.findLastIndex((task) => !isGivenUp(task)) + 1;
   return [
     counted(kept, "task"),
     ...(kept < tasks.length ? [`${tasks.length - kept} given up`] : []),
-    ...(unplaced > 0 ? [unplacedText(unplaced)] : []),
+    ...(unplaced > 0 ? [`${unplaced} without a place`] : []),
   ].join(", ");
 }
 
@@ -169,6 +169,28 @@ function isDown(service: LiveService, mirror: Mirror): boolean {
   return service.running === 0 && marksOf(service, mirror).includes("fails");
 }
 
+/** By the reason of what needs a person. A newer daemon may know others. */
+const briefly: Readonly<Record<string, string>> = {
+  engine_silent: "engine silent",
+  disk_full: "disk full",
+  port_closed: "port closed",
+  clock_wrong: "clock wrong",
+  dependency: "waits for another",
+  image_unavailable: "no image",
+  start_failed: "cannot start",
+  crash_loop: "keeps ending",
+  out_of_memory: "out of memory",
+  unhealthy: "unhealthy",
+  not_listening: "does not listen",
+  task_paused: "paused",
+  task_failed: "failed",
+  job_failed: "last run failed",
+};
+
+function inBrief({ reason, severity }: Attention): Phrase {
+  return { text: briefly[reason] ?? "needs you", tone: severity };
+}
+
 function noteOf(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
   const { unplaced, rollout, pauseCause, running, updated, desired, mode, nextDueAt } = service;
   const quiet = (text: string): Phrase => ({ text, tone: "quiet" });
@@ -178,9 +200,9 @@ function noteOf(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
     return { text: pauseCause === "canary" ? "canary waits" : "update paused", tone: "warning" };
   }
   const [worst] = mirror.attentionOf(`service/${service.id}`);
-  if (worst?.severity === "broken") {
-    return { text: worst.reason === "crash_loop" ? "keeps ending" : "needs you", tone: "broken" };
-  }
+  if (worst?.severity === "broken") return inBrief(worst);
+  const [closed] = closedPortsOf(service.id, mirror);
+  if (closed !== undefined) return inBrief(closed);
   if (updated < running) return { text: `updating, ${updated} of ${desired} new`, tone: "plain" };
   if (rollout === "rolled_back") return { text: "update rolled back", tone: "warning" };
   if (service.isAsleep) return quiet("asleep");
@@ -203,10 +225,14 @@ function shortfallOf(service: LiveService, mirror: Mirror): Phrase {
   return { text: parts.join(", "), tone: isDown(service, mirror) ? "broken" : "warning" };
 }
 
-export function machineState({ status, eligibility, tasks }: LiveNode): Phrase {
+export function machineState(node: LiveNode, mirror: Mirror): Phrase {
+  const { status, eligibility, tasks } = node;
   if (status === "failed") return { text: "no answer", tone: "broken" };
   if (status !== "ready") return { text: status, tone: "warning" };
-  if (eligibility === "active") return { text: "ready", tone: "plain" };
+  if (eligibility === "active") {
+    const [worst] = mirror.attentionOf(`node/${node.name}`);
+    return worst === undefined ? { text: "ready", tone: "plain" } : inBrief(worst);
+  }
   const text = tasks === 0 ? "drained" : `draining, ${counted(tasks, "task")} left`;
   return { text, tone: "warning" };
 }
@@ -220,6 +246,7 @@ export function isServiceTroubled(
   return (
     service.running < service.desired ||
     figures.failing.has(service.id) ||
+    closedPortsOf(service.id, mirror).length > 0 ||
     mirror.attentionOf(`service/${service.id}`).length > 0
   );
 }
@@ -236,5 +263,5 @@ export function troubleFirst(a: LiveTask, b: LiveTask): number {
 }
 
 export function isMachineTroubled(node: LiveNode, mirror: Mirror): boolean {
-  return machineState(node).tone !== "plain" || mirror.attentionOf(`node/${node.name}`).length > 0;
+  return machineState(node, mirror).tone !== "plain";
 }

@@ -7,6 +7,7 @@ import {
   destinations,
   filterOf,
   imageText,
+  machineState,
   marksOf,
   namesText,
   placeOfObject,
@@ -130,7 +131,7 @@ t.test(
     });
     const ids = (tasks: readonly LiveTask[]) => tasks.map(({ id }) => id).join(" ");
     t.equal(ids(mirror.tasks.all), "id-api.1 id-web.2 id-web.3 id-web.1 lost");
-    t.equal(tasksText(mirror.tasks.all, 2), "4 tasks, 1 given up, 2 have no place");
+    t.equal(tasksText(mirror.tasks.all, 2), "4 tasks, 1 given up, 2 without a place");
     t.equal(tasksText(mirror.tasksOf("shop/web"), 0), "3 tasks");
     t.equal(taskAt({ name: "api.1" }, mirror.tasksOf("shop/api"))?.id, "id-api.1");
     t.equal(ids(mirror.tasksOf("shop/web").toSorted(troubleFirst)), "id-web.3 id-web.2 id-web.1");
@@ -185,4 +186,20 @@ t.test("no key has two meanings, but for w in logs", async (t) => {
   );
   t.equal(verbOf("w", { kind: "tasks" }), "why");
   t.equal(verbOf("w", { kind: "logs", objects: [] }), "wrap");
+});
+
+t.test("what needs a person shows in the rows of its machine and its service", async (t) => {
+  const [web, db] = [service("web"), service("db")];
+  const mirror = mirrorOf({
+    services: put(web, db),
+    attention: put(
+      attention("node/n3", { id: "node/n3:port_closed:80:shop/web", reason: "port_closed" }),
+      attention("service/shop/db", { reason: "out_of_memory" }),
+    ),
+  });
+  const closed = { text: "port closed", tone: "broken" };
+  t.strictSame(machineState(node("n3"), mirror), closed);
+  t.strictSame(machineState(node("n1"), mirror), { text: "ready", tone: "plain" });
+  t.strictSame(serviceState(web, mirror, 0).note, closed);
+  t.equal(serviceState(db, mirror, 0).note.text, "out of memory");
 });

@@ -5,19 +5,20 @@ import { Link, Said } from "./bits.tsx";
 import { Table } from "./table.tsx";
 
 export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] }) {
-  const { figures } = usePage();
+  const { live, figures } = usePage();
+  const stateOf = (node: LiveNode) => machineState(node, live.mirror);
   const figuresOf = ({ name }: LiveNode) => figures.get().of(`node/${name}`);
   return (
     <div class="machines">
       <Table
         label="Machines"
         rows={nodes}
-        besideOf={(node) => [figuresOf(node)]}
+        besideOf={(node) => [figuresOf(node), live.mirror.attentionOf(`node/${node.name}`)]}
         columns={[
           { title: "Name", class: "short", order: "name", cell: (node) => <Named node={node} /> },
           {
             ...{ title: "State", class: "word roomy" },
-            cell: (node) => <Said phrase={machineState(node)} />,
+            cell: (node) => <Said phrase={stateOf(node)} />,
           },
           { title: "Role", class: "short wide quiet", cell: ({ role }) => role },
           { title: "Tasks", class: "figure few", cell: ({ tasks }) => tasks },
@@ -34,7 +35,7 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
               ) : (
                 <>
                   <span class="narrow">
-                    <Said phrase={machineState(node)} />
+                    <Said phrase={stateOf(node)} />
                   </span>
                   <span class="roomy">{unknown}</span>
                 </>
@@ -82,7 +83,7 @@ export function labelsText({ labels }: LiveNode): string {
 }
 
 function Named({ node }: { readonly node: LiveNode }) {
-  const { tone } = machineState(node);
+  const { tone } = machineState(node, usePage().live.mirror);
   const note = node.eligibility === "drain" ? "drain" : node.role === "leader" && "leads";
   return (
     <>

@@ -28,7 +28,7 @@ export function Machines() {
   const { mirror } = live;
   useLive(() => [mirror.nodes.all, mirror.attention.all]);
   const nodes = narrowed(mirror.nodes.all, screen.get(), {
-    textOf: searched.machine,
+    textOf: (node) => searched.machine(node, mirror),
     isTroubled: (node) => isMachineTroubled(node, mirror),
     figuresOf: ({ name }) => figures.get().of(`node/${name}`),
   });
@@ -90,7 +90,7 @@ export function Machine({
     10_000,
   );
   if (node === undefined) return <Gone what={`machine ${name}`} among={{ kind: "machines" }} />;
-  const state = machineState(node);
+  const state = machineState(node, mirror);
   const pending = detail?.value?.pending ?? [];
   return (
     <>

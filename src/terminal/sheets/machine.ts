@@ -33,7 +33,7 @@ export function machineSheet(node: LiveNode, whole: Scene): Sheet {
     return {
       rows: [
         {
-          ...row(bold(name), blank(2), said(machineState(node)), quiet(`  ${role}`)),
+          ...row(bold(name), blank(2), said(machineState(node, mirror)), quiet(`  ${role}`)),
           key: "machine",
         },
         ...facts(

@@ -45,13 +45,17 @@ export function loadsOf(
 }
 
 export function keptMachines({ visit, mirror }: Scene): readonly LiveNode[] {
-  return visit.kept(mirror.nodes.all, searched.machine, (node) => isMachineTroubled(node, mirror));
+  return visit.kept(
+    mirror.nodes.all,
+    (node) => searched.machine(node, mirror),
+    (node) => isMachineTroubled(node, mirror),
+  );
 }
 
 export function machineRows(
   nodes: readonly LiveNode[],
   figures: FigureIndex,
-  { visit, width }: Scene,
+  { mirror, visit, width }: Scene,
 ): readonly Row[] {
   const used = (what: "cpu" | "memory") => (node: LiveNode) => {
     const { bar, used: text } = loadsOf(node, figures)[what];
@@ -75,7 +79,7 @@ export function machineRows(
             quiet(role === "leader" ? " leads" : ""),
           ],
         },
-        { heading: "STATE", least: 10, cell: (node) => [said(machineState(node))] },
+        { heading: "STATE", least: 10, cell: (node) => [said(machineState(node, mirror))] },
         { heading: "TASKS", spare: 6, side: "right", cell: ({ tasks }) => [span(String(tasks))] },
         { heading: "CPU USED", cell: used("cpu") },
         { heading: "RESERVED", spare: 5, side: "right", cell: reserved("cpu") },

@@ -23,11 +23,14 @@ const mostTasks = 50;
 /** What waits comes first, then why each task is where it is, then where one more would go. */
 export function whySheet(service: LiveService, task: string | undefined, scene: Scene): Sheet {
   const { mirror, visit, width } = scene;
-  const { id, version, unplaced } = service;
+  const { id, version, unplaced, running, desired, stopping } = service;
   const polled = visit.feeds.polled(
     "why",
     (client, signal) => client.call("why", { params: paramsOf(id), signal }),
-    { everyMs: 3_000, stamp: `${version} ${unplaced === 0}` },
+    {
+      everyMs: 3_000,
+      stamp: `${version} ${unplaced === 0} ${running === desired} ${stopping === 0}`,
+    },
   );
   const explained = answered(polled, width, (view) => {
     const tasks = view.tasks.filter(({ name }) => name === (task ?? name)).sort(troubleFirst);
