@@ -122,7 +122,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     t.strictSame(await tab.barriers(), []);
 
     await tab.press("3");
-    await page.getByText(/^\d tasks?, \d ha(s|ve) no place$/).waitFor();
+    await page.getByText(/^\d tasks?, \d without a place$/).waitFor();
     await page.getByRole("link", { name: /shop\/web.*no place.*Why/ }).waitFor();
     t.strictSame(await tab.barriers(), []);
     await tab.press("1");
@@ -277,6 +277,15 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await visit(page, "#/namespaces");
     const row = page.getByRole("row", { name: /^shop .*\d[KM]$/ });
     t.match(await row.innerText(), /^shop\s+1\s+2 of 2\s/);
+  });
+
+  await t.test("going back, the keys go on from the row that was left", { timeout }, async (t) => {
+    await visit(page, "#/machines");
+    await tab.press("j", "j", "Enter");
+    await tab.at("n2");
+    await tab.press("Escape");
+    await tab.at("Machines");
+    t.equal(await page.locator("tr a:focus").innerText(), "n2");
   });
 
   await t.test("a screen reader hears which events are warnings", { timeout }, async (t) => {

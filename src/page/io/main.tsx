@@ -4,6 +4,7 @@ import { Cell, codeOf, messageOf } from "../../kernel/index.ts";
 import { FigureIndex, Live } from "../../views/index.ts";
 import { addressOf, placeOf } from "../address.ts";
 import { App } from "../app.tsx";
+import { noteRow, returnToRow } from "../left-rows.ts";
 import { type Page, PageContext, type Screen, unchosen, update } from "../page.ts";
 import { SignIn } from "../sign-in.tsx";
 import { browserClock as clock } from "./browser-clock.ts";
@@ -31,9 +32,10 @@ addEventListener("hashchange", () => {
   if (history.state === null) {
     history.replaceState("inner", "");
     scrollTo(0, 0);
-  }
+  } else void returnToRow();
   update({ screen }, { ...unchosen, place: placeOf(location.hash) });
 });
+addEventListener("focusin", ({ target }) => target instanceof Element && noteRow(target));
 addEventListener("click", ({ target }) => {
   for (const menu of document.querySelectorAll("details.menu[open]")) {
     if (!menu.firstElementChild?.contains(target as Node)) menu.removeAttribute("open");

@@ -39,10 +39,21 @@ export function Icon({ name }: { readonly name: keyof typeof icons }) {
 }
 
 export function Link(
-  props: Parent & { readonly to: Place; readonly class?: string; readonly isCurrent?: boolean },
+  props: Parent & {
+    readonly to: Place;
+    readonly class?: string;
+    readonly isCurrent?: boolean;
+    /** For a screen reader, where it would hear the text in pieces. */
+    readonly label?: string;
+  },
 ) {
   return (
-    <a href={addressOf(props.to)} class={props.class} aria-current={props.isCurrent && "page"}>
+    <a
+      href={addressOf(props.to)}
+      class={props.class}
+      aria-current={props.isCurrent && "page"}
+      aria-label={props.label}
+    >
       {props.children}
     </a>
   );

@@ -1,5 +1,6 @@
 import type { LiveService, LiveTask } from "../../api/index.ts";
 import {
+  filterOf,
   isTaskTroubled,
   logObject,
   placeOfTask,
@@ -27,6 +28,8 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
   useLive(({ mirror }) => [mirror.services.all]);
   const figuresOf = (task: LiveTask) => figures.get().ofTask(task);
   const stateOf = (task: LiveTask) => taskState(task, live.mirror.services.get(serviceOf(task)));
+  const nameOf = ({ namespace, name }: LiveTask) =>
+    of === "service" ? name : `${namespace}/${name}`;
   const how = { textOf: searched.task, isTroubled: isTaskTroubled, figuresOf };
   return (
     <Table
@@ -36,11 +39,11 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
       columns={[
         { title: "For logs", class: "choice roomy", cell: (task) => <Choice task={task} /> },
         {
-          ...{ title: "Name", class: of === "service" ? "word" : "name", order: "name" },
+          ...{ title: "Name", class: of === "service" ? "word" : "name long", order: "name" },
           cell: (task) => (
-            <Link to={placeOfTask(task)}>
+            <Link to={placeOfTask(task)} label={nameOf(task)}>
               <i class={`mark ${stateOf(task).mark}`} />
-              <Name of={of === "service" ? task.name : `${task.namespace}/${task.name}`} />
+              <TaskName of={nameOf(task)} />
             </Link>
           ),
         },
@@ -73,10 +76,28 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
   );
 }
 
+/** So many fit the narrowest column. */
+const mostUncut = 12;
+
+/** What is too long is cut before its number, by which alone it differs from its neighbours. */
+function TaskName({ of }: { readonly of: string }) {
+  const at = of.lastIndexOf(".");
+  if (at < 0 || of.length <= mostUncut) return <Name of={of} />;
+  return (
+    <>
+      <span class="stem" title={of} style={{ "--kept": `${of.length - at}ch` }}>
+        <Name of={of.slice(0, at)} />
+      </span>
+      {of.slice(at)}
+    </>
+  );
+}
+
 /** Tasks without a place have no row: a line for each service that has some. */
 export function Unplaced({ services }: { readonly services: readonly LiveService[] }) {
+  const matches = filterOf(usePage().screen.get().filter);
   return services
-    .filter(({ unplaced }) => unplaced > 0)
+    .filter(({ id, unplaced }) => unplaced > 0 && matches(id))
     .map(({ id, unplaced }) => (
       <p key={id} class="placeless" data-row>
         <Link to={{ kind: "why", service: id }}>
