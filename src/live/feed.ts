@@ -41,6 +41,7 @@ export class Feed {
   readonly #options: FeedOptions;
   readonly #readers = new Map<Wakeup, Reader>();
   readonly #due = new Wakeup();
+  #events: Pick<Contents, "events"> = {};
   #looking: AbortController | undefined;
   #following: { readonly stop: AbortController; readonly first: Promise<void> } | undefined;
 
@@ -101,7 +102,7 @@ export class Feed {
   }
 
   #update(contents: Contents): void {
-    if (!this.#options.tables.update(contents)) return;
+    if (!this.#options.tables.update({ ...contents, ...this.#events })) return;
     for (const news of this.#readers.keys()) news.wake();
   }
 
@@ -152,7 +153,9 @@ export class Feed {
         signal.throwIfAborted();
         const once = new Map([...newest, ...events].map((event) => [event.id, event]));
         newest = [...once.values()].sort((a, b) => compareText(a.time, b.time)).slice(-maxEvents);
-        this.#update({ events: newest });
+        // Told with the next look, so that none costs a document of its own while rows are due.
+        this.#events = { events: newest };
+        this.wake();
         resolve();
       }
     });

@@ -147,6 +147,24 @@ t.test("a snapshot comes first, then only what changed or went", async (t) => {
   await close();
 });
 
+t.test("an event comes in one document with the change that it is about", async (t) => {
+  const rig = new Rig();
+  rig.world.put();
+  await rig.pass(10_000);
+  const { documents, close } = rig.open();
+  await rig.clock.advance(10);
+  rig.happen("default", "Restarted");
+  await rig.clock.advance(10);
+  for (const { id } of rig.world.running()) rig.world.setStatus(id, { restarts: 1 });
+  await rig.pass(250);
+  const told = () => documents.map(({ tasks, events }) => [tasks?.put.length, events?.put.length]);
+  t.strictSame(told().slice(1), [[3, 1]]);
+  rig.happen(null, "TokenCreated");
+  await rig.clock.advance(250);
+  t.strictSame(told().slice(2), [[undefined, 1]], "and waits for none");
+  await close();
+});
+
 t.test("a sign of life comes each ten seconds, also while only others have news", async (t) => {
   const rig = new Rig();
   const { documents, close } = rig.open({ query: { topics: "services", namespace: "other" } });
