@@ -26,7 +26,9 @@ export function Dialog(props: DialogProps) {
       closedby="any"
       onCancel={() => update(page, { overlay: undefined })}
     >
-      <h2 id="dialog-title">{props.title}</h2>
+      <h2 id="dialog-title" class="title">
+        {props.title}
+      </h2>
       {props.children}
     </dialog>
   );

@@ -33,7 +33,7 @@ export function Icon({ name }: { readonly name: keyof typeof icons }) {
   return (
     <svg class={`icon ${name}`} viewBox="0 0 16 16" aria-hidden="true">
       <path d={icons[name][0]} />
-      <path d={icons[name][1]} />
+      <path class="strokes" d={icons[name][1]} />
     </svg>
   );
 }

@@ -18,7 +18,7 @@ export function EventList({ events }: EventsProps) {
       <ol ref={holder} style={{ paddingTop: before, paddingBottom: after }}>
         {shown.map((event, at) => (
           <li key={event.id} aria-posinset={first + at + 1} aria-setsize={events.length} data-row>
-            <Told event={event} />
+            <Told event={event} text={event.message} />
           </li>
         ))}
       </ol>
@@ -26,28 +26,35 @@ export function EventList({ events }: EventsProps) {
   );
 }
 
-/** A few, each cut to two lines. Their room is fixed, so that a new one moves nothing around them. */
+/** A few, in a narrow column. */
 export function BriefEvents({ events }: EventsProps) {
   const { live } = usePage();
   const drawn = useDrawn(
     events,
     // A time gets its date once it is long past.
     ({ time }) => [clockText(time, live.now())],
-    (event) => (
-      <li title={event.message} data-row>
-        <Told event={event} />
-      </li>
-    ),
+    (event) => {
+      const text = inShort(event.message);
+      return (
+        <li title={text === event.message ? undefined : event.message} data-row>
+          <Told event={event} text={text} />
+        </li>
+      );
+    },
   );
-  if (events.length === 0) return <Nothing>None.</Nothing>;
-  return (
-    <ol class="events brief" style={{ "--rows": events.length }}>
-      {drawn}
-    </ol>
-  );
+  return events.length === 0 ? <Nothing>None.</Nothing> : <ol class="brief">{drawn}</ol>;
 }
 
-function Told({ event }: { readonly event: EventView }) {
+/** About three lines of a narrow column. */
+const mostBrief = 150;
+
+/** Cut after a word, where there is one near the end. */
+function inShort(message: string): string {
+  if (message.length <= mostBrief) return message;
+  return `${message.slice(0, mostBrief).replace(/\s\S{0,20}$|\p{Surrogate}$/u, "")}…`;
+}
+
+function Told({ event, text }: { readonly event: EventView; readonly text: string }) {
   const then = thenOf(event);
   const time = <Time of={event.time} />;
   return (
@@ -55,11 +62,17 @@ function Told({ event }: { readonly event: EventView }) {
       <Link to={placeOfObject(event.object)} class="object">
         <Name of={objectName(event.object)} />
       </Link>
-      <span class="when">{then ? <Link to={then}>{time}</Link> : time}</span>
+      {then ? (
+        <Link to={then} class="when">
+          {time}
+        </Link>
+      ) : (
+        <span class="when">{time}</span>
+      )}{" "}
       <span class={event.type === "Warning" ? "reason warning" : "reason quiet"}>
         {event.reason}
       </span>
-      <p>{event.message}</p>
+      <p>{text}</p>
     </>
   );
 }

@@ -112,7 +112,7 @@ function Load(props: {
   return (
     <span class="gauge" title={`${texts[0](used)} ${rest}`}>
       <Bar used={share(used ?? 0)} reserved={share(reserved)} />
-      <span>{texts[0](used)}</span>
+      <span class="used">{texts[0](used)}</span>
       <span class="quiet of">{rest}</span>
     </span>
   );

@@ -41,7 +41,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             ),
           },
           {
-            title: "Tasks",
+            ...{ title: "Tasks", class: "standing" },
             cell: (service) => (
               <>
                 <ServiceMarks service={service} />

@@ -7,6 +7,7 @@ import { BriefEvents, notable } from "../parts/event-list.tsx";
 import { Charts, requestChart } from "../parts/figure-charts.tsx";
 import { Heading } from "../parts/heading.tsx";
 import { MachineTable } from "../parts/machine-table.tsx";
+import { Room } from "../parts/room.tsx";
 import { ServiceTable } from "../parts/service-table.tsx";
 import { ListTools } from "../parts/table.tsx";
 
@@ -26,7 +27,9 @@ export function Overview() {
         <div class="column">
           <Machines />
           <Section title="Lately" beside={<Link to={{ kind: "events" }}>All events</Link>}>
-            <Newest />
+            <Room>
+              <Newest />
+            </Room>
           </Section>
         </div>
       </div>
