@@ -1,17 +1,10 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
-import {
-  clusterName,
-  FigureIndex,
-  linkText,
-  type Place,
-  pollFigures,
-  titleOf,
-} from "../views/index.ts";
+import { clusterName, linkText, type Place, pollFigures, titleOf } from "../views/index.ts";
 import { addressOf } from "./address.ts";
 import { Overlays } from "./dialogs/overlays.tsx";
 import { useCell, useLive, useWhileSeen } from "./hooks.ts";
 import { onKey } from "./keyboard.ts";
-import { update, usePage } from "./page.ts";
+import { noFigures, update, usePage } from "./page.ts";
 import { Icon, Key, Link } from "./parts/bits.tsx";
 import { View } from "./places/view.tsx";
 import { ShellPanel } from "./shell-panel.tsx";
@@ -83,7 +76,7 @@ function useKeptCurrent(): void {
     async (lasting) => {
       // Those of the view before may be thousands. Not while this one is being drawn.
       await lasting.clock.sleep(0, lasting);
-      figures.set(new FigureIndex());
+      figures.set(noFigures);
       await pollFigures(
         (signal) => client.call("listFigures", { query: wanted, signal }),
         (index) => figures.set(index),

@@ -2,7 +2,7 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { ApiClient, LiveTask, Whoami } from "../api/index.ts";
 import type { Cell, Clock, ReadableCell } from "../kernel/index.ts";
-import type { Change, FigureIndex, Live, Place } from "../views/index.ts";
+import { type Change, FigureIndex, type Live, type Place } from "../views/index.ts";
 
 /** What lies over the view until it is answered or closed. */
 export type Overlay =
@@ -41,6 +41,9 @@ export const unchosen = {
   overlay: undefined,
   said: "",
 } as const;
+
+/** Always the same, so that nothing is drawn anew for it. */
+export const noFigures: FigureIndex = new FigureIndex();
 
 /** Runs a shell in an element until it ends or `signal` aborts; resolves with how it ended. */
 export type RunShell = (

@@ -1,11 +1,11 @@
-import { render } from "preact";
+import { render, type VNode } from "preact";
 import { BareClient } from "../../api/index.ts";
-import { Cell, codeOf, messageOf } from "../../kernel/index.ts";
-import { FigureIndex, Live } from "../../views/index.ts";
+import { Cell, codeOf, messageOf, whenCell } from "../../kernel/index.ts";
+import { Live } from "../../views/index.ts";
 import { addressOf, placeOf } from "../address.ts";
 import { App } from "../app.tsx";
 import { noteRow, returnToRow } from "../left-rows.ts";
-import { type Page, PageContext, type Screen, unchosen, update } from "../page.ts";
+import { noFigures, type Page, PageContext, type Screen, unchosen, update } from "../page.ts";
 import { SignIn } from "../sign-in.tsx";
 import { browserClock as clock } from "./browser-clock.ts";
 import { fetchTransport } from "./fetch-transport.ts";
@@ -54,10 +54,14 @@ async function start(): Promise<void> {
   );
   // At once: the first view waits for nothing as long as for the snapshot.
   const unfollow = followWhileSeen(live);
+  const failed = new AbortController();
   const [door, { role: granted, namespaces }] = await Promise.all([
     findDoor(),
     client.call("whoami", { signal: AbortSignal.timeout(30_000) }),
+    // A frame without the cluster would only hold up the one with it.
+    whenCell(live.changes, () => live.link.kind !== "connecting", failed),
   ]).catch((error: unknown) => {
+    failed.abort();
     unfollow();
     throw error;
   });
@@ -70,7 +74,7 @@ async function start(): Promise<void> {
   const role = door.takes === "ticket" && door.isReadOnly ? "viewer" : granted;
   const page: Page = {
     ...{ client, clock, live, isSeen, screen, role },
-    figures: new Cell(new FigureIndex()),
+    figures: new Cell(noFigures),
     seconds: new Cell(0),
     seesAll: namespaces === null,
     go: (place) => {
@@ -80,15 +84,20 @@ async function start(): Promise<void> {
     signOut: () => void signOut().then(() => location.reload()),
   };
   const draw = () =>
-    render(
+    show(
       <PageContext.Provider value={page}>
         <App />
       </PageContext.Provider>,
-      document.body,
     );
   // From the top: Preact holds the tree that it was last handed, with all rows of that moment.
   page.figures.subscribe(draw);
   draw();
+}
+
+/** In place of the document's own words, for which the browser has loaded its fonts meanwhile. */
+function show(all: VNode): void {
+  document.getElementById("before")?.remove();
+  render(all, document.body);
 }
 
 /** One watch for a tab, and none while it is hidden. Returns what ends it. */
@@ -119,11 +128,11 @@ async function askToSignIn(reason: string): Promise<void> {
     door.takes === "token"
       ? (token: string) => signInWithToken(token, door.nodeId).then(goOn)
       : undefined;
-  render(<SignIn reason={reason} signIn={signIn} />, document.body);
+  show(<SignIn reason={reason} signIn={signIn} />);
 }
 
 function showFailure(error: unknown): void {
-  render(
+  show(
     <main class="sign-in">
       <h1>No answer</h1>
       <p role="alert">{messageOf(error)}</p>
@@ -131,7 +140,6 @@ function showFailure(error: unknown): void {
         Try again
       </button>
     </main>,
-    document.body,
   );
 }
 
