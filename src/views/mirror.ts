@@ -14,15 +14,15 @@ import { byName, byText, GroupedRows, type Order, type Rows, SortedRows } from "
 /** What is to stop comes last in its service, and what is given up last of all. */
 const taskOrder: Order<LiveTask> = (a, b) =>
   Number(isGivenUp(a)) - Number(isGivenUp(b)) ||
-  byText(a.namespace, b.namespace) ||
-  byText(a.service, b.service) ||
+  byName(a.namespace, b.namespace) ||
+  byName(a.service, b.service) ||
   byText(a.desired, b.desired) ||
   a.slot - b.slot ||
   byName(a.name, b.name) ||
   byText(a.createdAt, b.createdAt);
 
 const attentionOrder: Order<Attention> = (a, b) =>
-  byText(a.severity, b.severity) || byText(a.object, b.object);
+  byText(a.severity, b.severity) || byName(a.object, b.object);
 
 /**
  * What a watch has told so far. It is changed in place, so that a document costs what it says and
@@ -36,7 +36,7 @@ export class Mirror {
 
   readonly #attention = new SortedRows(attentionOrder);
   readonly #services = new SortedRows<LiveService>(
-    (a, b) => byText(a.namespace, b.namespace) || byText(a.name, b.name),
+    (a, b) => byName(a.namespace, b.namespace) || byName(a.name, b.name),
   );
   readonly #tasks = new SortedRows(taskOrder);
   readonly #nodes = new SortedRows<LiveNode>((a, b) => byName(a.name, b.name));

@@ -111,8 +111,21 @@ export function byText(a: string, b: string): number {
   return a < b ? -1 : 1;
 }
 
-/** As {@link byText}, but `n2` before `n10`. */
+/** As {@link byText}, but `n2` before `n10`. It makes no strings: thousands of tasks go by it. */
 export function byName(a: string, b: string): number {
-  const padded = (name: string) => name.replace(/\d+/g, (digits) => digits.padStart(12, "0"));
-  return a === b ? 0 : byText(padded(a), padded(b)) || byText(a, b);
+  if (a === b) return 0;
+  let at = 0;
+  while (a[at] === b[at]) at += 1;
+  const isInNumber = isDigit(a[at - 1]) || (isDigit(a[at]) && isDigit(b[at]));
+  return (isInNumber && endOfNumber(a, at) - endOfNumber(b, at)) || byText(a, b);
+}
+
+function endOfNumber(text: string, from: number): number {
+  let end = from;
+  while (isDigit(text[end])) end += 1;
+  return end;
+}
+
+function isDigit(sign = ""): boolean {
+  return sign >= "0" && sign <= "9";
 }

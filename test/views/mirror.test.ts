@@ -86,3 +86,18 @@ t.test("a snapshot leaves nothing of what was before", async (t) => {
   t.strictSame(mirror.services.all, [service("api")]);
   t.strictSame([mirror.tasks.all, mirror.tasksOf("shop/web"), mirror.tasksOn("n1")], [[], [], []]);
 });
+
+t.test("numbers in names count, in whichever order the rows come", async (t) => {
+  const names = ["s", "s-1", "s5", "s5-b9", "s5-b10", "s5a", "s49", "s50", "s100", "sa"];
+  const random = seededRandom(5);
+  for (let round = 0; round < 20; round += 1) {
+    const mixed: string[] = [];
+    for (const name of names) mixed.splice(randomBelow(random, mixed.length + 1), 0, name);
+    const { services, tasks } = mirrorOf({
+      services: put(...mixed.map((name) => service(name))),
+      tasks: put(...mixed.map((name) => task(`${name}.1`))),
+    });
+    const shown = [services.all.map((each) => each.name), tasks.all.map((each) => each.service)];
+    t.strictSame(shown, [names, names]);
+  }
+});

@@ -1,4 +1,4 @@
-import { firstService, isMachineTroubled, titleOf, totalsOf } from "../../views/index.ts";
+import { byName, firstService, isMachineTroubled, titleOf, totalsOf } from "../../views/index.ts";
 import { useLive, usePaced } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Needs } from "../parts/attention.tsx";
@@ -118,7 +118,7 @@ function Busiest() {
     .sort((a, b) => b.rate - a.rate)
     .slice(0, mostBusiest)
     .map(({ id }) => id)
-    .sort();
+    .sort(byName);
   if (busiest.length === 0) return null;
   return (
     <Section title="Busiest services, in requests a second">
