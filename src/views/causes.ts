@@ -1,6 +1,6 @@
 import type { Attention, DoctorView, LiveService, LiveTask } from "../api/index.ts";
 import type { Mirror } from "./mirror.ts";
-import { isUnheard } from "./objects.ts";
+import { isUnheard, serviceOf } from "./objects.ts";
 
 /** What needs a person about a service, its ports, and the silent machines of these of its tasks. */
 export function needsOf(
@@ -34,6 +34,12 @@ export function loopingTasks({ id }: LiveService, mirror: Mirror): readonly Live
     .filter(({ desired, restarts }) => desired === "running" && restarts > 0)
     .sort((a, b) => b.restarts - a.restarts)
     .slice(0, loop.tasks);
+}
+
+/** Of a task that does not serve yet: whether it is one of those that are told of as not listening. */
+export function isNotListening(task: LiveTask, mirror: Mirror): boolean {
+  const isTold = toldAs("not_listening", `service/${serviceOf(task)}`, mirror) !== undefined;
+  return isTold && task.status === "running" && task.message !== "";
 }
 
 function toldAs(reason: string, object: string, mirror: Mirror): Attention | undefined {

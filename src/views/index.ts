@@ -67,6 +67,7 @@ export {
   namesText,
   type Phrase,
   serviceState,
+  shownState,
   type TaskState,
   type Tone,
   taskState,

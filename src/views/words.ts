@@ -1,10 +1,10 @@
 import type { Attention, LiveNode, LiveService, LiveTask } from "../api/index.ts";
 import { counted } from "../kernel/index.ts";
-import { closedPortsOf, loopingTasks } from "./causes.ts";
+import { closedPortsOf, isNotListening, loopingTasks } from "./causes.ts";
 import { clockText } from "./formats.ts";
 import type { Live } from "./live.ts";
 import type { Mirror } from "./mirror.ts";
-import { isGivenUp, isUnheard } from "./objects.ts";
+import { isGivenUp, isUnheard, serviceOf } from "./objects.ts";
 import type { FigureIndex } from "./polling.ts";
 import { byName } from "./sorted-rows.ts";
 
@@ -124,6 +124,13 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
   return { mark: isOlder ? "older" : "runs", text: "running", tone: "plain" };
 }
 
+/** With what is known of its service: one that waits in vain for its port does not just start. */
+export function shownState(task: LiveTask, mirror: Mirror): TaskState {
+  const state = taskState(task, mirror.services.get(serviceOf(task)));
+  if (state.mark !== "starts" || !isNotListening(task, mirror)) return state;
+  return { mark: "fails", text: "port closed", tone: "broken" };
+}
+
 /** More than so many are shown as a bar with counts. */
 export const mostMarks = 24;
 
@@ -136,7 +143,7 @@ export function marksOf(service: LiveService, mirror: Mirror): readonly Mark[] {
       const isPast = run !== null && (status === "completed" || status === "failed");
       return desired === "running" && !isPast;
     })
-    .map((task) => (looping.has(task) ? "fails" : taskState(task, service).mark));
+    .map((task) => (looping.has(task) ? "fails" : shownState(task, mirror).mark));
   const all = [...shown, ...Array<Mark>(service.unplaced).fill("unplaced")];
   return all.length === 0 ? ["rests"] : all;
 }

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { Attention } from "../../src/api/index.ts";
-import { mergedFindings, needsOf } from "../../src/views/index.ts";
+import { mergedFindings, needsOf, shownState } from "../../src/views/index.ts";
 import { attention, mirrorOf, put, task } from "./rows.ts";
 
 t.test(
@@ -42,4 +42,14 @@ t.test("findings that differ only by their machine are told once", async (t) => 
     merged.slice(1),
     findings.slice(3).map((each) => ({ ...each, alsoOn: [] })),
   );
+});
+
+t.test("a task that waits for its port starts, until that needs a person", async (t) => {
+  const waiting = task("web.1", { health: "starting", message: "Nothing listens on port 80." });
+  const all = [waiting, task("web.2"), { ...waiting, service: "db" }];
+  const marksWith = (...needs: Attention[]) =>
+    all.map((each) => shownState(each, mirrorOf({ attention: put(...needs) })).mark);
+  t.strictSame(marksWith(), ["starts", "runs", "starts"]);
+  const told = attention("service/shop/web", { reason: "not_listening" });
+  t.strictSame(marksWith(told), ["fails", "runs", "starts"]);
 });

@@ -5,8 +5,7 @@ import {
   logObject,
   placeOfTask,
   searched,
-  serviceOf,
-  taskState,
+  shownState,
   unknown,
   unplacedText,
 } from "../../views/index.ts";
@@ -24,10 +23,10 @@ type TaskTableProps = {
 
 export function TaskTable({ tasks, of }: TaskTableProps) {
   const { live, figures, screen } = usePage();
-  // The mark of a task is also by the revision of its service.
-  useLive(({ mirror }) => [mirror.services.all]);
+  // The mark of a task is also by the revision and the needs of its service.
+  useLive(({ mirror }) => [mirror.services.all, mirror.attention.all]);
   const figuresOf = (task: LiveTask) => figures.get().ofTask(task);
-  const stateOf = (task: LiveTask) => taskState(task, live.mirror.services.get(serviceOf(task)));
+  const stateOf = (task: LiveTask) => shownState(task, live.mirror);
   const nameOf = ({ namespace, name }: LiveTask) =>
     of === "service" ? name : `${namespace}/${name}`;
   const how = { textOf: searched.task, isTroubled: isTaskTroubled, figuresOf };

@@ -6,9 +6,9 @@ import {
   needsOf,
   type Place,
   shortImage,
+  shownState,
   taskAt,
   taskObject,
-  taskState,
   unknown,
 } from "../../views/index.ts";
 import { useLive } from "../hooks.ts";
@@ -25,7 +25,7 @@ import { reasonsOf, useWhy } from "./why.tsx";
 export function Task({ place }: { readonly place: Extract<Place, { readonly kind: "task" }> }) {
   const { service } = place;
   const { mirror } = usePage().live;
-  const [task, ofService] = useLive(() => [
+  const [task] = useLive(() => [
     taskAt(place, mirror.tasksOf(service)),
     mirror.services.get(service),
     mirror.attention.all,
@@ -34,7 +34,7 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
   const [container, setContainer] = useState<string>();
   if (task === undefined)
     return <Gone what={`task ${place.name}`} among={{ kind: "why", service }} />;
-  const state = taskState(task, ofService);
+  const state = shownState(task, mirror);
   const whole = why?.value?.tasks.find(({ id }) => id === task.id);
   const objects = [logObject(task)];
   // The curves are those of its name, and begin with the tasks that it has replaced.

@@ -7,7 +7,7 @@ import {
   newestFirst,
   paramsOf,
   placeOfTask,
-  taskState,
+  shownState,
   troubleFirst,
 } from "../../views/index.ts";
 import { seldomMs, useAnswer, useSettled } from "../hooks.ts";
@@ -67,7 +67,7 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
                 <Section title="Why each task is where it is">
                   <ul class="reasons">
                     {asked.slice(0, mostTasks).map((each) => (
-                      <TaskReasons key={each.id} task={each} service={service} />
+                      <TaskReasons key={each.id} task={each} />
                     ))}
                   </ul>
                   {asked.length === 0 && <Nothing>No task has a place.</Nothing>}
@@ -127,8 +127,8 @@ function Verdicts({ nodes }: { readonly nodes: WhyView["nodes"] }) {
   );
 }
 
-function TaskReasons({ task, service }: { readonly task: WhyTask; readonly service: LiveService }) {
-  const state = taskState(task, service);
+function TaskReasons({ task }: { readonly task: WhyTask }) {
+  const state = shownState(task, usePage().live.mirror);
   return (
     <li data-row>
       <div>

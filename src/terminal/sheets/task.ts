@@ -1,12 +1,5 @@
 import type { LiveTask, TaskView } from "../../api/index.ts";
-import {
-  ageText,
-  imageText,
-  logObject,
-  serviceOf,
-  taskObject,
-  taskState,
-} from "../../views/index.ts";
+import { ageText, imageText, logObject, shownState, taskObject } from "../../views/index.ts";
 import { markOf } from "../glyphs.ts";
 import { blank, bold, quiet, said, span } from "../line.ts";
 import { leadsTo, offersOfTask, shellIn } from "../offers.ts";
@@ -21,7 +14,7 @@ import { lastLines } from "./logs.ts";
 export function taskSheet(task: LiveTask, whole: Scene): Sheet {
   const { mirror, visit, nowMs } = whole;
   const { id, namespace, name, service, node, health, restarts, exitCode } = task;
-  const state = taskState(task, mirror.services.get(serviceOf(task)));
+  const state = shownState(task, mirror);
   const full = visit.feeds
     .polled(
       "task",

@@ -6,9 +6,8 @@ import {
   isTaskTroubled,
   logObject,
   searched,
-  serviceOf,
+  shownState,
   sizeText,
-  taskState,
 } from "../../views/index.ts";
 import { markOf } from "../glyphs.ts";
 import { blank, type Line, quiet, said, span } from "../line.ts";
@@ -64,7 +63,7 @@ function columnsOf(
   { mirror, nowMs, visit }: Scene,
 ): readonly Column<Entry>[] {
   const { kind } = visit.stop;
-  const stateOf = (task: LiveTask) => taskState(task, mirror.services.get(serviceOf(task)));
+  const stateOf = (task: LiveTask) => shownState(task, mirror);
   const placed = (text: (task: LiveTask) => string) => (entry: Entry) =>
     isTask(entry) ? [span(text(entry), entry.desired === "stopped" ? "quiet" : "plain")] : [];
   const name = (entry: Entry): Line => [

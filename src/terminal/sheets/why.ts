@@ -1,5 +1,5 @@
 import type { LiveService, PendingView, WhyView } from "../../api/index.ts";
-import { ageText, needsOf, paramsOf, taskState, troubleFirst } from "../../views/index.ts";
+import { ageText, needsOf, paramsOf, shownState, troubleFirst } from "../../views/index.ts";
 import { markOf } from "../glyphs.ts";
 import { blank, bold, flowed, quiet, said, span } from "../line.ts";
 import { offersOfService } from "../offers.ts";
@@ -41,7 +41,7 @@ export function whySheet(service: LiveService, task: string | undefined, scene: 
       ...section("The last update", view.rollout ? sentence(span(view.rollout), width, 2) : []),
       ...scalingRows(view, width),
       ...pendingRows(waiting, width),
-      ...tasks.slice(0, mostTasks).flatMap((each) => placedRows(each, service, scene)),
+      ...tasks.slice(0, mostTasks).flatMap((each) => placedRows(each, scene)),
       ...(tasks.length > mostTasks ? [gap, row(quiet(more))] : []),
       ...section(
         "One more task",
@@ -86,13 +86,9 @@ function verdictRows(nodes: WhyView["nodes"], width: number): readonly Row[] {
   });
 }
 
-function placedRows(
-  task: WhyView["tasks"][number],
-  service: LiveService,
-  scene: Scene,
-): readonly Row[] {
+function placedRows(task: WhyView["tasks"][number], scene: Scene): readonly Row[] {
   const { name, node, revision, restarts, throttledPercent: throttled } = task;
-  const state = taskState(task, service);
+  const state = shownState(task, scene.mirror);
   const where = ` on ${node}, ${ageText(task.createdAt, scene.nowMs)} old, revision ${revision}`;
   return [
     gap,
