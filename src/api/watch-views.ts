@@ -53,6 +53,8 @@ export const liveServiceSchema = serviceViewSchema
     unplaced: z.number(),
     /** Of a job with a schedule. */
     nextDueAt: time.nullable(),
+    /** Whether a roll-back without a revision has one to go to. Older daemons do not say. */
+    canRollBack: z.boolean().optional(),
   });
 
 export const liveTaskSchema = taskViewSchema.pick({

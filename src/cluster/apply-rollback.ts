@@ -129,7 +129,7 @@ export function keptToGoBack(service: Service): readonly number[] {
  * The revisions to go back to, the newest first: they did not fail, and are made of something
  * else than the present one and than each other.
  */
-function earlierRevisions(service: Service): readonly number[] {
+export function earlierRevisions(service: Service): readonly number[] {
   const known = earlier.get(service);
   if (known !== undefined) return known;
   const distinct = [service.spec.template];

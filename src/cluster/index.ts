@@ -15,6 +15,7 @@ export { isAlike } from "./alike.ts";
 export { apply } from "./apply.ts";
 export { servicesIn } from "./apply-namespaces.ts";
 export { refusalOf } from "./apply-nodes.ts";
+export { earlierRevisions } from "./apply-rollback.ts";
 export {
   type Asked,
   adminRemedy,

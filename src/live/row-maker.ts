@@ -9,7 +9,7 @@ import {
 } from "../api/index.ts";
 import { type Facts, nodeViews, quorumView, serviceView, taskView } from "../api/server.ts";
 import type { Concern, Outlook, Sighting } from "../attention/index.ts";
-import { nodeName, type Service } from "../cluster/index.ts";
+import { earlierRevisions, nodeName, type Service } from "../cluster/index.ts";
 import type { ServiceKey } from "../kernel/index.ts";
 import type { Contents } from "./tables.ts";
 
@@ -95,6 +95,7 @@ function serviceRow(
     ...pick(view, ["revision", "version", "rollout", "pauseCause"]),
     ...(view.isAsleep && { isAsleep: true }),
     ...{ isStopped, unplaced, nextDueAt },
+    canRollBack: earlierRevisions(service).length > 0,
   };
 }
 

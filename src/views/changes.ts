@@ -47,7 +47,7 @@ export function changesOfService(live: LiveService): readonly Change[] {
     mode === "replicated" &&
       !isStopped && { kind: "scale", service, replicas: desired + completed },
     !isStopped && { kind: "restart", service },
-    revision > 1 && { kind: "rollback", service },
+    (live.canRollBack ?? revision > 1) && { kind: "rollback", service },
     { kind: isStopped ? "start" : "stop", service },
     { kind: "remove", service },
   ];

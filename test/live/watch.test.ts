@@ -7,6 +7,7 @@ import { type NodeReport, type Observations, sameValue } from "../../src/cluster
 import { Cell, nodeId, randomBelow, seededRandom, silentLogger } from "../../src/kernel/index.ts";
 import { signOfLifeMs } from "../../src/live/feed.ts";
 import { keptMs, Live } from "../../src/live/live.ts";
+import { changesOfService } from "../../src/views/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { leading } from "../attention/looking.ts";
 import { serviceSpec, template } from "../builders.ts";
@@ -162,6 +163,24 @@ t.test("an event comes in one document with the change that it is about", async 
   rig.happen(null, "TokenCreated");
   await rig.clock.advance(250);
   t.strictSame(told().slice(2), [[undefined, 1]], "and waits for none");
+  await close();
+});
+
+t.test("a roll-back is offered only where there is a revision to go back to", async (t) => {
+  const rig = new Rig();
+  const { mirror, close } = rig.open();
+  const update = { ...serviceSpec().update, failureAction: "rollback" } as const;
+  const isOfferedAfter = async (image: string) => {
+    rig.world.put({ template: template({ image }), update });
+    await rig.pass(60_000);
+    return mirror
+      .rows("services")
+      .flatMap(changesOfService)
+      .some(({ kind }) => kind === "rollback");
+  };
+  t.notOk(await isOfferedAfter("web:1"));
+  t.notOk(await isOfferedAfter("bad"), "that was rolled back by itself");
+  t.ok(await isOfferedAfter("web:2"));
   await close();
 });
 
