@@ -126,7 +126,7 @@ export class Feeds {
           return client.stream("logs", { query, signal });
         },
         lines,
-        (broken) => tell({ lines, broken }),
+        (broken) => tell({ lines, broken: broken?.reason }),
         { clock, signal },
       );
     });

@@ -1,5 +1,5 @@
 import type { LogEntry } from "../api/index.ts";
-import { messageOf } from "../kernel/index.ts";
+import { codeOf, messageOf } from "../kernel/index.ts";
 import type { LogLines } from "./log-lines.ts";
 import { keepTrying, type Lasting } from "./retry.ts";
 
@@ -9,14 +9,20 @@ export type LogsPort = (asked: {
   readonly signal: AbortSignal;
 }) => AsyncIterable<LogEntry>;
 
+export type LogsBreak = {
+  readonly reason: string;
+  /** Asking again would get the same answer, and is not done. */
+  readonly isRefused: boolean;
+};
+
 /**
  * Fills `lines` until `signal` aborts, and goes on after a break with no line twice. `tell` is
- * called after each line, and with the reason of each break. Never rejects.
+ * called after each line, and with each break. Never rejects.
  */
 export function followLogs(
   open: LogsPort,
   lines: LogLines,
-  tell: (broken?: string) => void,
+  tell: (broken?: LogsBreak) => void,
   lasting: Lasting,
 ): Promise<void> {
   const attempt = async () => {
@@ -26,7 +32,13 @@ export function followLogs(
       tell();
     }
   };
-  return keepTrying(attempt, (error) => tell(messageOf(error)), lasting);
+  const refused = new AbortController();
+  const onEnd = (error: unknown) => {
+    if (codeOf(error) === "forbidden") refused.abort();
+    tell({ reason: messageOf(error), isRefused: refused.signal.aborted });
+  };
+  const signal = AbortSignal.any([lasting.signal, refused.signal]);
+  return keepTrying(attempt, onEnd, { ...lasting, signal });
 }
 
 function sourceOf({ namespace, task, node }: LogEntry): string {

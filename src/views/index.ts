@@ -15,7 +15,7 @@ export {
   mostReplicas,
 } from "./changes.ts";
 export { filterOf, searched } from "./filter.ts";
-export { followLogs, type LogsPort } from "./follow-logs.ts";
+export { followLogs, type LogsBreak, type LogsPort } from "./follow-logs.ts";
 export {
   ageText,
   clockText,

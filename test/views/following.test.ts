@@ -1,5 +1,10 @@
 import t, { type Test } from "tap";
-import type { FiguresView, LogEntry, WatchDocument } from "../../src/api/index.ts";
+import {
+  ApiError,
+  type FiguresView,
+  type LogEntry,
+  type WatchDocument,
+} from "../../src/api/index.ts";
 import {
   followLogs,
   Live,
@@ -125,6 +130,23 @@ t.test("logs go on after a break, with no line twice", async (t) => {
   await clock.advance(250);
   t.strictSame(asked, [undefined, ago(-2)]);
   t.strictSame(textsOf(lines), ["a", "b", "other", "c"]);
+});
+
+t.test("logs that are refused are not asked for again", async (t) => {
+  const { clock, signal } = lasting(t);
+  const [pipe, told] = [new Pipe<LogEntry>(), [] as unknown[]];
+  void followLogs(
+    () => pipe.read(signal),
+    new LogLines(),
+    (it) => told.push(it),
+    { clock, signal },
+  );
+  pipe.write(new Error("reset"), new ApiError("forbidden", "Not yours."), new Error("unheard"));
+  await clock.advance(60_000);
+  t.strictSame(told, [
+    { reason: "reset", isRefused: false },
+    { reason: "Not yours.", isRefused: true },
+  ]);
 });
 
 t.test("log lines are in the order of time, without colours, and bounded", async (t) => {

@@ -1,6 +1,13 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { counted } from "../../kernel/index.ts";
-import { followLogs, type LogLine, LogLines, type LogsPort, namesText } from "../../views/index.ts";
+import {
+  followLogs,
+  type LogLine,
+  LogLines,
+  type LogsBreak,
+  type LogsPort,
+  namesText,
+} from "../../views/index.ts";
 import { useRedraw, useWhileSeen } from "../hooks.ts";
 import { usePage } from "../page.ts";
 import { Silent, Time } from "./bits.tsx";
@@ -89,13 +96,22 @@ export function LogBox(props: LogBoxProps) {
           Follow{count > held.count && `: ${counted(count - held.count, "new line")}`}
         </button>
       )}
-      {broken && <p class="warning note">{broken} Trying again.</p>}
+      {broken && (
+        <p class="warning note">
+          {broken.reason} {!broken.isRefused && "Trying again."}
+        </p>
+      )}
       {all.length > 0 && <Silent nodes={lines.missing} />}
     </div>
   );
 }
 
-function whyNone({ match, silent }: LogBoxProps, { missing }: LogLines, broken: string): string {
+function whyNone(
+  { match, silent }: LogBoxProps,
+  { missing }: LogLines,
+  broken?: LogsBreak,
+): string {
+  if (broken?.isRefused) return "You may not read these logs.";
   const names = namesText(missing) || silent;
   if (names) return `No answer from ${names}: the logs there cannot be reached.`;
   if (broken) return "The logs cannot be reached.";
@@ -106,7 +122,10 @@ function useLines({ objects, namespace, match, container, tail }: LogBoxProps) {
   const { client } = usePage();
   const redraw = useRedraw();
   const asked = { object: objects.join(","), namespace, match: match || undefined, container };
-  const state = useMemo(() => ({ lines: new LogLines(), broken: "" }), [JSON.stringify(asked)]);
+  const state = useMemo<{ readonly lines: LogLines; broken?: LogsBreak | undefined }>(
+    () => ({ lines: new LogLines() }),
+    [JSON.stringify(asked)],
+  );
   useWhileSeen(
     (lasting) => {
       const open: LogsPort = ({ since, signal }) => {
@@ -115,7 +134,7 @@ function useLines({ objects, namespace, match, container, tail }: LogBoxProps) {
       };
       // Once a frame, however many lines come.
       let isDue = false;
-      const tell = (broken = "") => {
+      const tell = (broken?: LogsBreak) => {
         state.broken = broken;
         if (isDue) return;
         isDue = true;
