@@ -71,6 +71,13 @@ export function cut(line: Line, width: number): Line {
   return [...(lengthOf(start) < width ? start : []), span("…", start.at(-1)?.colour)];
 }
 
+/** As {@link cut}, but before its last span, as long as that leaves a few columns. */
+export function cutBeforeEnd(line: Line, width: number): Line {
+  const end = line.slice(-1);
+  const room = width - lengthOf(end);
+  return room < 6 ? cut(line, width) : [...cut(line.slice(0, -1), room), ...end];
+}
+
 /** Exactly so wide. */
 export function fitted(line: Line, width: number, side: "left" | "right" = "left"): Line {
   const kept = cut(line, width);

@@ -1,4 +1,4 @@
-import { blank, fitted, type Line, lengthOf, quiet, textOf } from "./line.ts";
+import { blank, cut, fitted, type Line, lengthOf, quiet, textOf } from "./line.ts";
 import type { Row } from "./sheet.ts";
 
 export type Column<T> = {
@@ -9,6 +9,8 @@ export type Column<T> = {
   readonly spare?: number;
   /** It is cut down to so many columns before any other is left out. */
   readonly least?: number;
+  /** For a cell that is too long, where its end matters. */
+  readonly cut?: typeof cut;
 };
 
 type TableOptions<T> = {
@@ -40,7 +42,7 @@ export function table<T>(items: readonly T[], options: TableOptions<T>): readonl
   const lineOf = (cell: (column: Column<T>) => Line): Line =>
     [...layout()].flatMap(([column, room], index) => [
       blank(index === 0 ? 0 : gap),
-      ...fitted(cell(column), room, column.side),
+      ...fitted((column.cut ?? cut)(cell(column), room), room, column.side),
     ]);
   const restOf = (item: T) => {
     const last = columns.at(-1);

@@ -312,3 +312,10 @@ t.test(
     t.strictSame(changes(viewer), []);
   },
 );
+
+t.test("a task's name that is too long is cut before its number", async (t) => {
+  const viewer = await before(t);
+  const name = "long-".repeat(12);
+  await viewer.tell("changes", { tasks: put(task(`${name}.1`), task(`${name}.12`)) });
+  t.match(await viewer.type("3"), /long\S+…\.1 +running.*\n.*long\S+…\.12 +running/);
+});

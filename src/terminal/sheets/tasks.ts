@@ -10,7 +10,7 @@ import {
   sizeText,
 } from "../../views/index.ts";
 import { markOf } from "../glyphs.ts";
-import { blank, type Line, quiet, said, span } from "../line.ts";
+import { blank, cutBeforeEnd, type Line, quiet, said, span } from "../line.ts";
 import { leadsTo, offersOfService, offersOfTask } from "../offers.ts";
 import type { Row, Sheet } from "../sheet.ts";
 import { type Column, table } from "../table.ts";
@@ -69,7 +69,10 @@ function columnsOf(
   const name = (entry: Entry): Line => [
     markOf(isTask(entry) ? stateOf(entry).mark : "unplaced"),
     kind === "service" ? blank(1) : quiet(` ${entry.namespace}/`),
-    span(isTask(entry) ? entry.name : `${entry.name} (${entry.unplaced})`),
+    // By its number alone a task differs from its neighbours.
+    ...(isTask(entry) ? entry.name.split(/(?=\.)/) : [entry.name, ` (${entry.unplaced})`]).map(
+      (part) => span(part),
+    ),
   ];
   const why = (entry: Entry): Line => {
     if (isTask(entry))
@@ -80,7 +83,7 @@ function columnsOf(
     return told === undefined || kind === "service" ? [] : [span(told.cause)];
   };
   return [
-    { heading: "  TASK", cell: name },
+    { heading: "  TASK", cell: name, cut: cutBeforeEnd },
     {
       heading: "STATE",
       cell: (each) => [isTask(each) ? said(stateOf(each)) : span("no place", "broken")],
