@@ -1,6 +1,6 @@
 import type { EventView, LiveNode, LiveService, LiveTask } from "../api/index.ts";
 import type { Mirror } from "./mirror.ts";
-import { machineState, serviceState, taskState } from "./words.ts";
+import { machineState, serviceState, shownState } from "./words.ts";
 
 /**
  * What is typed after `/`: every word has to be in a row, in any letter case, and none that begins
@@ -35,8 +35,8 @@ export const searched = {
       serviceState(service, mirror, 0).note.text,
       ...service.endpoints,
     ].join(" "),
-  task: (task: LiveTask): string =>
-    `${task.namespace}/${task.name} ${taskState(task, undefined).text} ${task.node} ${task.message}`,
+  task: (task: LiveTask, mirror: Mirror): string =>
+    `${task.namespace}/${task.name} ${shownState(task, mirror).text} ${task.node} ${task.message}`,
   machine: (node: LiveNode, mirror: Mirror): string =>
     [
       `${node.name} ${machineState(node, mirror).text} ${node.role} ${node.address} ${node.version}`,

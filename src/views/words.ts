@@ -128,7 +128,7 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
 export function shownState(task: LiveTask, mirror: Mirror): TaskState {
   const state = taskState(task, mirror.services.get(serviceOf(task)));
   if (state.mark !== "starts" || !isNotListening(task, mirror)) return state;
-  return { mark: "fails", text: "port closed", tone: "broken" };
+  return { mark: "fails", text: "not listening", tone: "broken" };
 }
 
 /** More than so many are shown as a bar with counts. */

@@ -29,7 +29,8 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
   const stateOf = (task: LiveTask) => shownState(task, live.mirror);
   const nameOf = ({ namespace, name }: LiveTask) =>
     of === "service" ? name : `${namespace}/${name}`;
-  const how = { textOf: searched.task, isTroubled: isTaskTroubled, figuresOf };
+  const textOf = (task: LiveTask) => searched.task(task, live.mirror);
+  const how = { textOf, isTroubled: isTaskTroubled, figuresOf };
   return (
     <Table
       label="Tasks"

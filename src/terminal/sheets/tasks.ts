@@ -34,7 +34,7 @@ export function taskRows(
   ];
   const shown = visit.kept(
     all,
-    (entry) => (isTask(entry) ? searched.task(entry) : `${entry.id} no place`),
+    (entry) => (isTask(entry) ? searched.task(entry, mirror) : `${entry.id} no place`),
     (entry) => !isTask(entry) || isTaskTroubled(entry),
   );
   const rows: readonly Row[] = table(
