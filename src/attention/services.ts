@@ -7,7 +7,7 @@ import { type Finding, ofService, type Reason } from "./concern.ts";
 import { type FailingPlace, failingPlaces } from "./failing-places.ts";
 import { type Failure, failureOf, noImage } from "./failure.ts";
 import { type Case, isUpdating, isWanted, type Scene } from "./scene.ts";
-import { rolloutName, sourceOf, wayBack } from "./ways-back.ts";
+import { isRestarted, rolloutName, sourceOf, wayBack } from "./ways-back.ts";
 import { byCount, sentence, tasksText } from "./words.ts";
 
 const rolledBackMs = 86_400_000;
@@ -30,7 +30,7 @@ export function serviceFindings(
   const { service } = found;
   const failing = failingPlaces(scene, found, unplaced);
   const hasFailed = service.rollout === "paused" && (service.pauseCause ?? "failed") === "failed";
-  const ofUpdate = failing.filter(({ isNew }) => hasFailed && isNew);
+  const ofUpdate = hasFailed ? placesOfUpdate(scene, found, failing) : [];
   const others = failing.filter((each) => !ofUpdate.includes(each));
   return [
     ...Map.groupBy(others, ({ failure }) => failure.reason)
@@ -42,6 +42,16 @@ export function serviceFindings(
     ...imageAhead(scene, found),
     ...failedRun(found),
   ];
+}
+
+/** A restart changes nothing: what its tasks have in common with the older ones is one fault. */
+function placesOfUpdate(scene: Scene, found: Case, failing: readonly FailingPlace[]) {
+  const { service } = found;
+  const own = failing.filter(({ isNew }) => isNew);
+  if (!isRestarted(service)) return own;
+  const like = own[0]?.failure ?? recalled(scene, found, service.revision) ?? failing[0]?.failure;
+  const older = failing.filter(({ isNew, failure }) => !isNew && failure.reason === like?.reason);
+  return [...own, ...older];
 }
 
 function failingTasks(scene: Scene, found: Case, places: readonly FailingPlace[]): Finding[] {
@@ -72,16 +82,16 @@ function failingTasks(scene: Scene, found: Case, places: readonly FailingPlace[]
 function failedRollout(scene: Scene, found: Case, places: readonly FailingPlace[]): Finding {
   const { key, service } = found;
   const failure = places[0]?.failure ?? recalled(scene, found, service.revision);
-  const what = places[0]
-    ? `${newTasks(places.length)} ${places[0].failure.predicate(places.length)}`
-    : pastFailure(failure);
+  const count = places.length;
+  const who = places.every(({ isNew }) => isNew) ? newTasks(count) : tasksText(count, found.places);
+  const what = places[0] ? `${who} ${places[0].failure.predicate(count)}` : pastFailure(failure);
   const failed = { what, isFailing: places.length > 0, back: wayOutOf(scene, found, failure) };
   const told =
     sourceOf(service) === undefined ? failedUpdate(found, failed) : failedRollBack(found, failed);
   return {
     ...ofService(key, "update_failed"),
     severity: places.every(({ isServed }) => isServed) ? "warning" : "broken",
-    tasks: places.length,
+    tasks: count,
     sinceMs: service.revisions?.at(-1)?.atMs ?? service.updatedAtMs,
     ...told,
     actions: [...lookingAt(found, failure), ...told.actions],

@@ -41,6 +41,7 @@ export function wayBack(scene: Scene, found: Case): readonly Action[] {
 
 /** What rolls out, at the start of a sentence. */
 export function rolloutName(service: Service): string {
+  if (isRestarted(service)) return "The restart";
   const source = sourceOf(service);
   return source === undefined
     ? `The update to revision ${service.revision}`
@@ -50,4 +51,9 @@ export function rolloutName(service: Service): string {
 /** The revision that the present one has brought back. */
 export function sourceOf({ revisions }: Service): number | undefined {
   return revisions?.at(-1)?.source;
+}
+
+/** Whether the present revision is the one before, started anew. */
+export function isRestarted({ revisions }: Service): boolean {
+  return revisions?.at(-1)?.cause === "restart";
 }

@@ -306,6 +306,19 @@ t.test("a restart that is rolled back blames no change", async (t) => {
   ]);
 });
 
+t.test("a fault that a restart has not mended is told once", async (t) => {
+  const { world, looking } = running({}, { behaviourOf: () => "dies" });
+  looking.run(60_000);
+  world.submit({ kind: "steer_service", service: web, action: "restart", nowMs: world.now });
+  looking.run(60_000);
+  for (const { id } of world.running()) {
+    world.setStatus(id, { phase: "running", health: "unhealthy", message: "No db." });
+  }
+  matchWhole(t, looking.concerns(), [
+    { reason: "update_failed", tasks: 3, cause: /^The restart is paused: all 3 tasks .*db/ },
+  ]);
+});
+
 t.test("without a quorum nobody is told to give up what runs on the silent ones", async (t) => {
   const { world, looking } = running({ ...replicas(1), ...only("n3") });
   const log = { ...leading, leader: undefined, hasQuorum: false };
