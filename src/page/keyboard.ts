@@ -9,7 +9,7 @@ import { perform, type Subject } from "./verbs.ts";
  */
 
 /** These find, or scroll, as everywhere in a browser. */
-export const browsersOwn = ["ctrl-f", "ctrl-b", "pagedown", "pageup", "home", "end"];
+export const browsersOwn = ["ctrl-f", "ctrl-b", "pagedown", "pageup"];
 
 const names: Readonly<Record<string, string>> = {
   " ": "space",
@@ -28,6 +28,7 @@ export function onKey(page: Page, event: KeyboardEvent): void {
   const row = target.closest("[data-row]") ?? undefined;
   const isNative =
     (key === "space" && (row === undefined || !target.matches("a"))) ||
+    (/^(home|end)$/.test(key) && target.matches(".log")) ||
     (/^(up|down)$/.test(key) && row === undefined && !isTyping);
   const verb = (hasKeys || key.length > 1) && !isNative ? verbOf(key, place) : undefined;
   if (verb === undefined || browsersOwn.includes(key)) return;
@@ -101,9 +102,14 @@ async function toEnd(isLast: boolean): Promise<void> {
 function back(page: Page): void {
   const { filter, isTroubleOnly, chosen, place } = page.screen.get();
   const isTyping = document.activeElement?.id === "filter";
-  if (isTyping) document.querySelector("main")?.focus({ preventScroll: true });
+  if (isTyping) focusView();
   if (isTyping || filter !== "" || isTroubleOnly || chosen.length > 0) {
     update(page, { filter: "", isTroubleOnly: false, chosen: [] });
   } else if (history.state === "inner") history.back();
   else if (place.kind !== "overview") page.go({ kind: "overview" });
+}
+
+/** Where what had the focus is gone: keys and screen readers go on in the view. */
+export function focusView(): void {
+  document.querySelector("main")?.focus({ preventScroll: true });
 }

@@ -155,6 +155,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     t.equal((await service()).revision, good + 1, "nothing is done before the yes");
     t.match(await tab.agree("Roll back"), `skein rollback shop/web --to ${good}`);
     await needs.waitFor({ state: "detached" });
+    t.equal(await page.locator("main:focus").count(), 1, "the focus does not go with the button");
     await page.getByRole("img", { name: "runs: 2", exact: true }).waitFor();
     t.strictSame((await service()).spec.template.environment, web.environment);
   });
@@ -286,6 +287,14 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await tab.press("Escape");
     await tab.at("Machines");
     t.equal(await page.locator("tr a:focus").innerText(), "n2");
+  });
+
+  await t.test("End goes to the last row of a list", { timeout }, async (t) => {
+    await visit(page, "#/events");
+    await tab.press("End");
+    await page.locator(".events li:last-child:focus-within").waitFor();
+    const below = "document.body.scrollHeight - scrollY - innerHeight";
+    t.ok((await page.evaluate<number>(below)) < 50);
   });
 
   await t.test("a screen reader hears which events are warnings", { timeout }, async (t) => {

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { focusView } from "../keyboard.ts";
 import { update, usePage } from "../page.ts";
 
 type DialogProps = {
@@ -14,9 +15,12 @@ export function Dialog(props: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
     const dialog = element.current;
-
+    const opener = document.activeElement;
     dialog?.showModal();
-    return () => dialog?.close();
+    return () => {
+      dialog?.close();
+      if (!opener?.isConnected) focusView();
+    };
   }, []);
   return (
     <dialog

@@ -1,8 +1,9 @@
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Action, Attention } from "../../api/index.ts";
 import { mayChange, meaningOf, objectName, placeOfObject } from "../../views/index.ts";
 import { addressOf } from "../address.ts";
+import { focusView } from "../keyboard.ts";
 import { type Overlay, update, usePage } from "../page.ts";
 import { Age, Icon, Link, Name } from "./bits.tsx";
 
@@ -16,9 +17,15 @@ export function Needs(props: {
 }) {
   const [most, setMost] = useState(mostAtFirst);
   const { all } = props;
+  const box = useRef<HTMLElement>(null);
+  const hadFocus = box.current?.contains(document.activeElement);
+  // A remedy that helps takes its own button away.
+  useLayoutEffect(() => {
+    if (hadFocus && document.activeElement === document.body) focusView();
+  });
   if (all.length === 0) return null;
   return (
-    <section class="needs" aria-label="What needs you">
+    <section ref={box} class="needs" aria-label="What needs you">
       <ul>
         {all.slice(0, most).map(({ id, severity, object, since, cause, remedy, actions }, at) => (
           <li key={id} class={`is-${severity}`} data-row>
