@@ -297,6 +297,15 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     t.ok((await page.evaluate<number>(below)) < 50);
   });
 
+  await t.test("a new row has no other styled anew", { timeout }, async (t) => {
+    await visit(page, "#/");
+    await page.mouse.move(0, 0);
+    for (const row of [".brief li", "tr[data-row]"]) {
+      const { added, styled } = await tab.styledForCopyOf(row);
+      t.ok(styled > 0 && styled <= added + 2, `${row}: ${styled} elements for ${added} new ones`);
+    }
+  });
+
   await t.test("a screen reader hears which events are warnings", { timeout }, async (t) => {
     await visit(page, "#/events");
     await page.getByLabel("Only trouble").check();

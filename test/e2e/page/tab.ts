@@ -80,6 +80,32 @@ export class Tab implements AsyncDisposable {
     return found;
   }
 
+  /** Puts a copy before a row for a moment, and counts by the browser's trace what is styled. */
+  async styledForCopyOf(selector: string) {
+    const { page } = this;
+    const browser = page.context().browser() as Browser;
+    await browser.startTracing(page, { categories: ["devtools.timeline", "blink.user_timing"] });
+    const added = await page.evaluate<number>(`{
+      const row = document.querySelector("${selector}");
+      const copy = row.cloneNode(true);
+      row.offsetTop;
+      performance.mark("copied");
+      row.before(copy);
+      row.offsetTop;
+      copy.remove();
+      1 + copy.querySelectorAll("*").length;
+    }`);
+    type Traced = { name: string; pid: number; ts: number; args: { elementCount: number } };
+    const all: Traced[] = JSON.parse(String(await browser.stopTracing())).traceEvents;
+    const mark = all.find(({ name }) => name === "copied") as Traced;
+    const [next] = all
+      .filter(
+        ({ name, pid, ts }) => name === "UpdateLayoutTree" && pid === mark.pid && ts > mark.ts,
+      )
+      .sort((a, b) => a.ts - b.ts);
+    return { added, styled: next?.args.elementCount ?? 0 };
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.page.context().close();
   }
