@@ -23,7 +23,9 @@ export function addressOf({ kind, ...fields }: Place): string {
   if (kind === "overview") return "#/";
   const { [inPath[kind]]: main = "", ...others } = fields as Record<string, string>;
   const path = encodeURIComponent(String(main)).replace(/%2[FC]/g, decodeURIComponent);
-  const query = String(new URLSearchParams(others));
+  const query = Object.entries(others)
+    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
+    .join("&");
   return `#/${kind}${path && `/${path}`}${query && `?${query}`}`;
 }
 

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
-import { type ReadableCell, whenCell } from "../kernel/index.ts";
+import type { ReadableCell } from "../kernel/index.ts";
 import { type Lasting, type Live, type Polled, poll } from "../views/index.ts";
 import { type Page, usePage } from "./page.ts";
 
@@ -45,20 +45,30 @@ export function useLive<const Parts extends readonly unknown[]>(
  */
 export function usePaced<Row>(read: (live: Live) => readonly Row[]): readonly Row[] {
   const { live } = usePage();
-  const redraw = useRedraw();
-  const drawn = useRef<readonly Row[]>([]);
-  drawn.current = read(live);
+  const [rows, setRows] = useState(() => read(live));
   useWhileSeen(async ({ clock, signal }) => {
-    for (let freeAtMs = 0; ; freeAtMs = clock.monotonic() + 1_000) {
-      await whenCell(live.changes, () => !areSame(drawn.current, read(live)), { signal });
+    let [shown, freeAtMs, isWaiting] = [rows, 0, false];
+    const show = (next: readonly Row[]) => {
+      [shown, freeAtMs, isWaiting] = [next, clock.monotonic() + 1_000, false];
+      setRows(next);
+    };
+    const look = () => {
+      if (isWaiting) return;
+      const next = read(live);
+      if (areSame(shown, next)) return;
       const earlyMs = freeAtMs - clock.monotonic();
-      if (earlyMs > 0) await clock.sleep(earlyMs, { signal });
-      redraw();
-      // Preact draws after this step; until then the rows still differ.
-      drawn.current = read(live);
-    }
+      if (earlyMs <= 0) return show(next);
+      isWaiting = true;
+      // Rejects only by the abort.
+      clock.sleep(earlyMs, { signal }).then(
+        () => show(read(live)),
+        () => undefined,
+      );
+    };
+    signal.addEventListener("abort", live.changes.subscribe(look));
+    look();
   }, []);
-  return drawn.current;
+  return rows;
 }
 
 export function areSame(a: readonly unknown[], b: readonly unknown[]): boolean {

@@ -1,7 +1,8 @@
 import type { EventView } from "../../api/index.ts";
-import { clockText, objectName, type Place, placeOfObject } from "../../views/index.ts";
+import { clockText, objectName, placeOfObject } from "../../views/index.ts";
+import { addressOf } from "../address.ts";
 import { usePage } from "../page.ts";
-import { Link, Name, Nothing, Time } from "./bits.tsx";
+import { Name, Nothing } from "./bits.tsx";
 import { useDrawn } from "./drawn.tsx";
 import { useWindow } from "./window.ts";
 
@@ -9,6 +10,7 @@ type EventsProps = { readonly events: readonly EventView[] };
 
 /** In the order given. A time leads to what was decided then. */
 export function EventList({ events }: EventsProps) {
+  const nowMs = usePage().live.now();
   const { holder, shown, first, before, after } = useWindow<EventView, HTMLOListElement>(events, {
     leastPx: 33,
   });
@@ -18,7 +20,7 @@ export function EventList({ events }: EventsProps) {
       <ol ref={holder} style={{ paddingTop: before, paddingBottom: after }}>
         {shown.map((event, at) => (
           <li key={event.id} aria-posinset={first + at + 1} aria-setsize={events.length} data-row>
-            <Told event={event} text={event.message} />
+            <Told event={event} text={event.message} when={clockText(event.time, nowMs)} />
           </li>
         ))}
       </ol>
@@ -28,16 +30,16 @@ export function EventList({ events }: EventsProps) {
 
 /** A few, in a narrow column. */
 export function BriefEvents({ events }: EventsProps) {
-  const { live } = usePage();
+  const nowMs = usePage().live.now();
   const drawn = useDrawn(
     events,
-    // A time gets its date once it is long past.
-    ({ time }) => [clockText(time, live.now())],
+    // A time gets its date once it is long past: that is looked into each minute.
+    () => [Math.floor(nowMs / 60_000)],
     (event) => {
       const text = inShort(event.message);
       return (
         <li title={text === event.message ? undefined : event.message} data-row>
-          <Told event={event} text={text} />
+          <Told event={event} text={text} when={clockText(event.time, nowMs)} />
         </li>
       );
     },
@@ -54,32 +56,29 @@ function inShort(message: string): string {
   return `${message.slice(0, mostBrief).replace(/\s\S{0,20}$|\p{Surrogate}$/u, "")}…`;
 }
 
-function Told({ event, text }: { readonly event: EventView; readonly text: string }) {
-  const then = thenOf(event);
-  const time = <Time of={event.time} />;
+type ToldProps = { readonly event: EventView; readonly text: string; readonly when: string };
+
+/** Of bare elements: each component is a part of what every new event costs. */
+function Told({ event, text, when }: ToldProps) {
+  const { object, time, type, reason } = event;
+  const place = placeOfObject(object);
+  const clock = <time dateTime={time}>{when}</time>;
   return (
     <>
-      <Link to={placeOfObject(event.object)} class="object">
-        <Name of={objectName(event.object)} />
-      </Link>
-      {then ? (
-        <Link to={then} class="when">
-          {time}
-        </Link>
+      <a href={addressOf(place)} class="object">
+        <Name of={objectName(object)} />
+      </a>
+      {"service" in place ? (
+        <a href={addressOf({ kind: "why", service: place.service, at: time })} class="when">
+          {clock}
+        </a>
       ) : (
-        <span class="when">{time}</span>
-      )}{" "}
-      <span class={event.type === "Warning" ? "reason warning" : "reason quiet"}>
-        {event.reason}
-      </span>
+        <span class="when">{clock}</span>
+      )}
+      <span class={type === "Warning" ? "reason warning" : "reason quiet"}>{` ${reason}`}</span>
       <p>{text}</p>
     </>
   );
-}
-
-function thenOf({ object, time }: EventView): Place | undefined {
-  const place = placeOfObject(object);
-  return "service" in place ? { kind: "why", service: place.service, at: time } : undefined;
 }
 
 const mostLately = 6;
