@@ -68,8 +68,8 @@ class Page implements AsyncDisposable {
   }
 }
 
-/** Long enough for the events of a change to have come too. */
-const settleMs = 700;
+/** Long enough for the events of a change to have come too, with the next look. */
+const settleMs = 1_200;
 
 /** A container starts again, ten times a round: the worst of them. */
 async function change(crowd: Crowd, { rounds, signal, say }: BenchOptions) {
