@@ -17,8 +17,9 @@ export function Room({ children }: { readonly children: ComponentChildren }) {
     if (held.current !== null) observer.observe(held.current);
     return () => observer.disconnect();
   }, [heightPx]);
+  // Until it is measured it has its own height: a browser that goes back scrolls to where it was.
   return (
-    <div class="room" style={{ height: `${heightPx}px` }}>
+    <div {...(heightPx > 0 && { class: "room", style: { height: `${heightPx}px` } })}>
       <div ref={held}>{children}</div>
     </div>
   );
