@@ -25,7 +25,7 @@ export const reasons = {
   start_slow: "Tasks have not started after five minutes.",
   task_paused: "Somebody has paused a container with the engine's own tools.",
   task_failed: "Tasks have failed that their restart policy does not start again.",
-  update_failed: "An update or a roll-back was paused because its new tasks fail.",
+  update_failed: "An update, a restart or a roll-back was paused because its new tasks fail.",
   update_waits: "An update was paused by hand, or waits after its canary.",
   update_rolled_back: "An update was rolled back in the last day, and nothing was deployed since.",
   job_failed: "The last run of a job has failed.",
