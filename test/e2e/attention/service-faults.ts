@@ -266,7 +266,7 @@ export const serviceFaults: readonly Fault[] = [
         object: "service/held/web",
         reason: "update_waits",
         severity: "warning",
-        cause: /^The update to revision 2 was paused by hand\.$/,
+        cause: /^The restart was paused by hand\.$/,
       });
       await scene.up("held", { web: deploying({ ...deploy, update_config: { monitor: "1s" } }) });
       await scene.act(item, /Go on/);
