@@ -1,5 +1,5 @@
 import { getHeapStatistics } from "node:v8";
-import { messageOf } from "../src/kernel/index.ts";
+import { messageOf } from "../src/lib/index.ts";
 import { named, simulations, type Totals } from "./simulations.ts";
 
 /** Seeds to run one after the other, until the first that fails. */

@@ -1,7 +1,7 @@
-import { type NodeId, type Random, randomBelow } from "../src/kernel/index.ts";
-import { NetworkError, type PeerNetwork, type PeerStream } from "../src/network/index.ts";
-import { type MemoryStreamPair, memoryStreamPair } from "../src/network/memory-stream.ts";
+import { type NodeId, type Random, randomBelow } from "../src/lib/index.ts";
 import type { PeerMessage, RaftTransport } from "../src/raft/index.ts";
+import { NetworkError, type PeerNetwork, type PeerStream } from "../src/transport/index.ts";
+import { type MemoryStreamPair, memoryStreamPair } from "../src/transport/memory-stream.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { Machine } from "./gossip/machine.ts";
 import { SimNetwork, type Weather } from "./gossip/network.ts";

@@ -1,6 +1,6 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
-import { messageOf } from "../src/kernel/index.ts";
+import { messageOf } from "../src/lib/index.ts";
 import { findPlantedBugs } from "./planted.ts";
 import { defaultThreads } from "./pool.ts";
 import { runSeeds } from "./seeds.ts";

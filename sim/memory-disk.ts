@@ -1,4 +1,4 @@
-import { type Random, randomBelow } from "../src/kernel/index.ts";
+import { type Random, randomBelow } from "../src/lib/index.ts";
 import { type LogStorage, MemoryLogStorage } from "../src/raft/index.ts";
 import type { Machine } from "./gossip/machine.ts";
 

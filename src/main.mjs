@@ -36,7 +36,7 @@ if (command === "proxy") {
     );
     process.exitCode = 2;
   } else if (args.includes("--stop")) {
-    const { stopCommand } = await import("./proxy/io/stop-command.ts");
+    const { stopCommand } = await import("./proxy/io/control/stop-command.ts");
     process.exitCode = await stopCommand(socketPath);
   } else {
     const { runProxyProcess } = await import("./proxy/io/proxy-process.ts");
@@ -46,10 +46,10 @@ if (command === "proxy") {
   const mainPath = import.meta.filename;
   // After an upgrade, the daemon to run is another than the installed one.
   const launcher =
-    command === "daemon" ? await import("./daemon/upgrade/launch-daemon.ts") : undefined;
+    command === "daemon" ? await import("./features/upgrade/io/launch-daemon.ts") : undefined;
   const trial = await launcher?.launchDaemon(launcher.rootOf(mainPath), process.argv.slice(2));
   const { makeProgram, runProgram } = await import("./cli/program.ts");
-  const { addDaemonCommand } = await import("./daemon/command.ts");
+  const { addDaemonCommand } = await import("./cli/command.ts");
   const program = makeProgram(manifest.version);
   addDaemonCommand(program, { version: manifest.version, mainPath, trial });
   process.exitCode = await runProgram(program, process.argv.slice(2));

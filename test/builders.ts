@@ -1,7 +1,7 @@
-import type { ClusterNode, ClusterState, Task } from "../src/cluster/index.ts";
-import { apply, type Command, emptyClusterState } from "../src/cluster/index.ts";
-import { nodeId, serviceKey, taskId } from "../src/kernel/index.ts";
-import type { ServiceSpec, TaskTemplate } from "../src/spec/index.ts";
+import { nodeId, serviceKey, taskId } from "../src/lib/index.ts";
+import type { ServiceSpec, TaskTemplate } from "../src/model/spec/index.ts";
+import type { ClusterNode, ClusterState, Task } from "../src/model/state/index.ts";
+import { apply, type Command, emptyClusterState } from "../src/model/state/index.ts";
 
 /** Test data with good defaults: a case shows only what it is about. */
 

@@ -1,8 +1,9 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ApiClient, type ServiceView } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
+import type { ServiceView } from "../../src/api/contract/index.ts";
 import { defaultSocket } from "../../test/e2e/watch.ts";
 import { root } from "../run.ts";
 import { type NamesRig, runOn } from "./names-rig.ts";

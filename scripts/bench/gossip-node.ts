@@ -1,12 +1,12 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gossipTimings, startGossip } from "../../src/gossip/index.ts";
-import { Cell, type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";
-import { systemClock, systemRandom } from "../../src/kernel/io/system.ts";
-import { loadCredentials } from "../../src/network/io/credentials.ts";
-import { loadOrCreateIdentity } from "../../src/network/io/identity.ts";
-import { startLibp2pNetwork } from "../../src/network/io/libp2p-network.ts";
-import { nodeSigner } from "../../src/network/io/node-signer.ts";
+import { Cell, type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
+import { systemClock, systemRandom } from "../../src/lib/io/system.ts";
+import { loadCredentials } from "../../src/transport/io/credentials.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
+import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+import { nodeSigner } from "../../src/transport/io/node-signer.ts";
 
 /**
  * Members of a cluster as a process: identity, certificates, network and gossip as in the daemon,

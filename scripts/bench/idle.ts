@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeView, ServiceView } from "../../src/api/index.ts";
+import type { NodeView, ServiceView } from "../../src/api/contract/index.ts";
 import { testImage, whyNoDocker } from "../../test/runtime/docker-fixture.ts";
 import { DemoNode } from "../demo/cluster.ts";
 import { buildPackage } from "../package.ts";

@@ -1,8 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ApiClient } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import { UnableToRun } from "./errors.ts";
 import { image, importLoad, type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
 import { untilWorks } from "./orchestrate-sides.ts";

@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { makeAuthority } from "../../test/proxy/fixtures/certificates.ts";
 import { image, importLoad, type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
 import { moveToCore, onCore } from "./processes.ts";

@@ -1,12 +1,7 @@
 import { PassThrough } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import type {
-  ApiClient,
-  ApiTransport,
-  EventView,
-  LiveTask,
-  WatchDocument,
-} from "../../src/api/index.ts";
+import type { ApiClient, ApiTransport } from "../../src/api/client/client.ts";
+import type { EventView, LiveTask, WatchDocument } from "../../src/api/contract/index.ts";
 
 /**
  * A daemon's API whose watch, after the daemon's own snapshot, is played: among 5,000 tasks a

@@ -1,3 +1,5 @@
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { type NodeId, nodeId, taskId } from "../../src/lib/index.ts";
 import {
   apply,
   type ClusterNode,
@@ -7,10 +9,8 @@ import {
   type Member,
   type NodeReport,
   type Observations,
-} from "../../src/cluster/index.ts";
-import { type NodeId, nodeId, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
-import { parseManifest } from "../../src/spec/index.ts";
 
 /** A cluster of a thousand nodes that is asked to run ten thousand tasks, all in memory. */
 export class PlanLoad {

@@ -4,7 +4,7 @@ import { connect, createServer } from "node:net";
 import { availableParallelism } from "node:os";
 import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf } from "../../src/kernel/index.ts";
+import { messageOf } from "../../src/lib/index.ts";
 import { UnableToRun } from "./errors.ts";
 
 const startTimeoutMs = 20_000;

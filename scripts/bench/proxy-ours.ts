@@ -1,12 +1,12 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { proxyCommand } from "../../src/daemon/traffic/start-proxy.ts";
-import { nodeId, serviceKey, silentLogger, taskId } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { createCluster } from "../../src/network/io/credentials.ts";
+import { nodeId, serviceKey, silentLogger, taskId } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { proxyCommand } from "../../src/node/start-proxy.ts";
 import type { Endpoint, RoutePlan } from "../../src/proxy/index.ts";
-import { ControlConnection } from "../../src/proxy/io/control-connection.ts";
-import { startProxy } from "../../src/proxy/io/proxy-client.ts";
+import { ControlConnection } from "../../src/proxy/io/control/control-connection.ts";
+import { startProxy } from "../../src/proxy/io/control/proxy-client.ts";
+import { createCluster } from "../../src/transport/io/credentials.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
 import { freePorts, onCore } from "./processes.ts";

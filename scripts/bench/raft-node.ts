@@ -3,12 +3,9 @@ import { flushCompileCache } from "node:module";
 import { join } from "node:path";
 import { Packr } from "msgpackr";
 import { z } from "zod";
-import { Cell, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
-import { http } from "../../src/kernel/io/http.ts";
-import { systemClock, systemRandom } from "../../src/kernel/io/system.ts";
-import { loadCredentials } from "../../src/network/io/credentials.ts";
-import { loadOrCreateIdentity } from "../../src/network/io/identity.ts";
-import { startLibp2pNetwork } from "../../src/network/io/libp2p-network.ts";
+import { Cell, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
+import { http } from "../../src/lib/io/http.ts";
+import { systemClock, systemRandom } from "../../src/lib/io/system.ts";
 import {
   createPeerTransport,
   type RaftStateMachine,
@@ -16,6 +13,9 @@ import {
   startRaft,
 } from "../../src/raft/index.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
+import { loadCredentials } from "../../src/transport/io/credentials.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
+import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 
 /**
  * One member of our log as a process: network, disk and runner as in the daemon, with a map of

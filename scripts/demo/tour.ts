@@ -1,7 +1,7 @@
 import { readlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { DoctorView, NodeView, TaskView } from "../../src/api/index.ts";
+import type { DoctorView, NodeView, TaskView } from "../../src/api/contract/index.ts";
 import { capture, DemoNode, request } from "./cluster.ts";
 import { demoLabel, hasEngine, makeDirectories, makeImages } from "./image.ts";
 import { demoRange } from "./network.ts";

@@ -1,4 +1,4 @@
-import type { Attention } from "../../src/api/index.ts";
+import type { Attention } from "../../src/api/contract/index.ts";
 import type { Shop } from "./shop.ts";
 
 /** Something that happens to the shop, and the views that show it. */

@@ -2,7 +2,7 @@ import { existsSync, globSync, mkdirSync, writeFileSync } from "node:fs";
 import http from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Attention } from "../../src/api/index.ts";
+import type { Attention } from "../../src/api/contract/index.ts";
 import { DemoNode } from "../demo/cluster.ts";
 
 type Service = {

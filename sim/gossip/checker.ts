@@ -1,5 +1,5 @@
 import type { Gossip } from "../../src/gossip/index.ts";
-import type { NodeId } from "../../src/kernel/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
 import type { GossipCluster, SimNode } from "./cluster.ts";
 import type { Swarm } from "./swarm.ts";
 

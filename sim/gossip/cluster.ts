@@ -8,8 +8,8 @@ import {
   type Random,
   randomBelow,
   silentLogger,
-} from "../../src/kernel/index.ts";
-import type { PeerNetwork } from "../../src/network/index.ts";
+} from "../../src/lib/index.ts";
+import type { PeerNetwork } from "../../src/transport/index.ts";
 import { VirtualTime } from "../virtual-time.ts";
 import { Machine } from "./machine.ts";
 import { SimNetwork, type Weather } from "./network.ts";

@@ -1,4 +1,4 @@
-import type { Clock, NodeId } from "../../src/kernel/index.ts";
+import type { Clock, NodeId } from "../../src/lib/index.ts";
 import type { EventQueue } from "../event-queue.ts";
 
 /** One life of a node's process. It ends without a word: what it waited for never comes. */

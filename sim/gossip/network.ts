@@ -5,8 +5,8 @@ import {
   type NodeId,
   type Random,
   randomBelow,
-} from "../../src/kernel/index.ts";
-import { NetworkError, type PeerNetwork, type PeerStream } from "../../src/network/index.ts";
+} from "../../src/lib/index.ts";
+import { NetworkError, type PeerNetwork, type PeerStream } from "../../src/transport/index.ts";
 import type { EventQueue } from "../event-queue.ts";
 import type { Machine } from "./machine.ts";
 import { SimStreamPair } from "./streams.ts";

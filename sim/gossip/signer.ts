@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
-import type { NodeId } from "../../src/kernel/index.ts";
-import type { NodeSigner } from "../../src/network/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
+import type { NodeSigner } from "../../src/transport/index.ts";
 
 /** Signatures that cost nothing: in the simulated world nobody knows how to make another's. */
 export function simSigner(

@@ -1,5 +1,5 @@
-import type { NodeId } from "../../src/kernel/index.ts";
-import { NetworkError, orInterrupted, type PeerStream } from "../../src/network/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
+import { NetworkError, orInterrupted, type PeerStream } from "../../src/transport/index.ts";
 import type { EventQueue } from "../event-queue.ts";
 import type { Machine } from "./machine.ts";
 

@@ -1,5 +1,5 @@
 import { type GossipTiming, gossipTimings } from "../../src/gossip/index.ts";
-import { type Random, randomBelow } from "../../src/kernel/index.ts";
+import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { Weather } from "./network.ts";
 
 /** Things that happen to a cluster; each run draws which of them do. */

@@ -1,4 +1,4 @@
-import { seededRandom } from "../../src/kernel/index.ts";
+import { seededRandom } from "../../src/lib/index.ts";
 import { Trace } from "../raft/trace.ts";
 import { Checker, failedWithinMs } from "./checker.ts";
 import { GossipCluster } from "./cluster.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/kernel/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
 import { encodeConfiguration } from "../../src/raft/configuration.ts";
 import type { Entry, HardState } from "../../src/raft/log-storage.ts";
 import type { Message } from "../../src/raft/message.ts";

@@ -1,4 +1,4 @@
-import { type NodeId, type Random, randomBelow } from "../../src/kernel/index.ts";
+import { type NodeId, type Random, randomBelow } from "../../src/lib/index.ts";
 import { EventQueue } from "../event-queue.ts";
 import { Checker } from "./checker.ts";
 import type { PlantedBug } from "./planted-bugs.ts";

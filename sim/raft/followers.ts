@@ -1,4 +1,4 @@
-import { assertNever } from "../../src/kernel/index.ts";
+import { assertNever } from "../../src/lib/index.ts";
 import { Violation } from "./checker.ts";
 import type { Context } from "./context.ts";
 import type { Machine } from "./machine.ts";

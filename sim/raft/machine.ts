@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/kernel/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
 import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
 import type { Outgoing } from "../../src/raft/message.ts";
 import type { Context } from "./context.ts";

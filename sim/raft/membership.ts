@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/kernel/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
 import type { TargetConfiguration } from "../../src/raft/configuration.ts";
 import { planVoters, type VoterCandidate } from "../../src/raft/plan-voters.ts";
 import type { Context } from "./context.ts";

@@ -1,4 +1,4 @@
-import { type NodeId, type Random, randomBelow } from "../../src/kernel/index.ts";
+import { type NodeId, type Random, randomBelow } from "../../src/lib/index.ts";
 import type { TargetConfiguration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { Raft, type RaftOptions } from "../../src/raft/raft.ts";

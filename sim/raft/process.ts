@@ -1,4 +1,4 @@
-import { assert, type NodeId } from "../../src/kernel/index.ts";
+import { assert, type NodeId } from "../../src/lib/index.ts";
 import { AppliedProposals } from "../../src/raft/applied-proposals.ts";
 import type { Entry, HardState } from "../../src/raft/log-storage.ts";
 import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";

@@ -1,5 +1,5 @@
-import type { Random } from "../../src/kernel/index.ts";
-import { randomBelow } from "../../src/kernel/index.ts";
+import type { Random } from "../../src/lib/index.ts";
+import { randomBelow } from "../../src/lib/index.ts";
 import type { Disk } from "../../src/raft/io/disk.ts";
 
 const wordBytes = 8;

@@ -1,4 +1,4 @@
-import { type Random, randomBelow } from "../../src/kernel/index.ts";
+import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { CommitAnnouncement } from "../../src/raft/raft-state.ts";
 import type { RaftLimits, RaftTiming } from "../../src/raft/timing.ts";
 

@@ -1,4 +1,4 @@
-import type { ClusterState, Task } from "../../src/cluster/index.ts";
+import type { ClusterState, Task } from "../../src/model/state/index.ts";
 import type { Ring } from "./ring.ts";
 
 /** Addresses, counted from the first of the range, by who has them: `SERVICE` or `SERVICE#PLACE`. */

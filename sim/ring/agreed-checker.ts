@@ -1,9 +1,9 @@
-import { type ClusterState, keyOf, type Service, type Task } from "../../src/cluster/index.ts";
-import { encodeState } from "../../src/cluster/snapshot.ts";
-import type { NodeId, ServiceKey, TaskId } from "../../src/kernel/index.ts";
+import type { NodeId, ServiceKey, TaskId } from "../../src/lib/index.ts";
+import { isJobMode } from "../../src/model/spec/index.ts";
+import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
+import { type ClusterState, keyOf, type Service, type Task } from "../../src/model/state/index.ts";
 import { isUpToDate, priorityOf } from "../../src/scheduler/facts.ts";
 import { wasPreempted } from "../../src/scheduler/reasons.ts";
-import { isJobMode } from "../../src/spec/index.ts";
 import { watchedMs } from "./first-shown.ts";
 import { JobChecker } from "./job-checker.ts";
 import { knownMs, type Ring } from "./ring.ts";

@@ -1,3 +1,4 @@
+import type { NodeId, TaskId } from "../../src/lib/index.ts";
 import {
   type ClusterState,
   isFinal,
@@ -5,8 +6,7 @@ import {
   phaseOrder,
   rulesOf,
   type TaskStatus,
-} from "../../src/cluster/index.ts";
-import type { NodeId, TaskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { AddressChecker } from "./address-checker.ts";
 import { AgreedChecker } from "./agreed-checker.ts";
 import type { Daemon } from "./daemon.ts";

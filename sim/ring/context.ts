@@ -1,5 +1,5 @@
 import type { GossipTiming } from "../../src/gossip/index.ts";
-import type { Random } from "../../src/kernel/index.ts";
+import type { Random } from "../../src/lib/index.ts";
 import type { RaftTiming, SnapshotPolicy } from "../../src/raft/index.ts";
 import type { EventQueue } from "../event-queue.ts";
 import type { Links } from "../links.ts";

@@ -5,25 +5,6 @@ import {
   startImagesAhead,
 } from "../../src/agent/index.ts";
 import {
-  authorOf,
-  ClusterStore,
-  type Command,
-  type Observations,
-} from "../../src/cluster/index.ts";
-import { watchDigests } from "../../src/daemon/agreement/digest-watch.ts";
-import { followLeader } from "../../src/daemon/agreement/leadership.ts";
-import { startRulesLoop } from "../../src/daemon/agreement/rules-loop.ts";
-import { watchSettled } from "../../src/daemon/agreement/settled.ts";
-import { submitter } from "../../src/daemon/agreement/submit.ts";
-import { startVoterLoop } from "../../src/daemon/agreement/voter-loop.ts";
-import { startFenceWatch } from "../../src/daemon/fence-watch.ts";
-import { observe } from "../../src/daemon/report/observe.ts";
-import { startReportLoop } from "../../src/daemon/report/report-loop.ts";
-import { startDrainWatch } from "../../src/daemon/traffic/drain-watch.ts";
-import { watchFactsKnown } from "../../src/daemon/traffic/facts-known.ts";
-import { startRouteLoop } from "../../src/daemon/traffic/route-loop.ts";
-import { type Gossip, startGossip } from "../../src/gossip/index.ts";
-import {
   type ChangeOutcome,
   decodeIntents,
   type Intent,
@@ -31,11 +12,30 @@ import {
   IntentQueue,
   isIntentCommand,
   noIntents,
-} from "../../src/intents/index.ts";
-import { Cell, type Logger, type NodeId, type ReadableCell } from "../../src/kernel/index.ts";
-import type { PeerNetwork } from "../../src/network/index.ts";
+} from "../../src/features/offline-queue/index.ts";
+import { type Gossip, startGossip } from "../../src/gossip/index.ts";
+import { Cell, type Logger, type NodeId, type ReadableCell } from "../../src/lib/index.ts";
+import {
+  authorOf,
+  ClusterStore,
+  type Command,
+  type Observations,
+} from "../../src/model/state/index.ts";
+import { watchDigests } from "../../src/node/consensus/digest-watch.ts";
+import { followLeader } from "../../src/node/consensus/leadership.ts";
+import { startRulesLoop } from "../../src/node/consensus/rules-loop.ts";
+import { watchSettled } from "../../src/node/consensus/settled.ts";
+import { submitter } from "../../src/node/consensus/submit.ts";
+import { startVoterLoop } from "../../src/node/consensus/voter-loop.ts";
+import { startFenceWatch } from "../../src/node/fence-watch.ts";
+import { observe } from "../../src/node/report/observe.ts";
+import { startReportLoop } from "../../src/node/report/report-loop.ts";
+import { startDrainWatch } from "../../src/proxy/controller/drain-watch.ts";
+import { watchFactsKnown } from "../../src/proxy/controller/facts-known.ts";
+import { startRouteLoop } from "../../src/proxy/controller/route-loop.ts";
 import { type RaftRunner, startRaft } from "../../src/raft/index.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
+import type { PeerNetwork } from "../../src/transport/index.ts";
 import { type Machine, never } from "../gossip/machine.ts";
 import { simSigner } from "../gossip/signer.ts";
 import type { MemoryDisk } from "../memory-disk.ts";

@@ -1,9 +1,14 @@
-import { type ClusterState, type Service, type Task, templateOf } from "../../src/cluster/index.ts";
-import { encodeState } from "../../src/cluster/snapshot.ts";
-import type { NodeId, ServiceKey } from "../../src/kernel/index.ts";
+import type { NodeId, ServiceKey } from "../../src/lib/index.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
+import { isJobMode } from "../../src/model/spec/index.ts";
+import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
+import {
+  type ClusterState,
+  type Service,
+  type Task,
+  templateOf,
+} from "../../src/model/state/index.ts";
 import { isUpToDate, priorityOf } from "../../src/scheduler/facts.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
-import { isJobMode } from "../../src/spec/index.ts";
 import { taskOf } from "./engine.ts";
 import type { Host } from "./host.ts";
 import { whoMisleads } from "./name-tables.ts";

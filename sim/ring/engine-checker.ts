@@ -1,6 +1,6 @@
-import type { ClusterState } from "../../src/cluster/index.ts";
-import type { ServiceKey, TaskId } from "../../src/kernel/index.ts";
-import type { Container, ContainerRequest } from "../../src/runtime/index.ts";
+import type { Container, ContainerRequest } from "../../src/agent/runtime/index.ts";
+import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
+import type { ClusterState } from "../../src/model/state/index.ts";
 import type { AgreedChecker } from "./agreed-checker.ts";
 import { type ContainerEnd, restartsOf, serviceOf, taskOf } from "./engine.ts";
 import { FenceChecker } from "./fence-checker.ts";

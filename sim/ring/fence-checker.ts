@@ -1,6 +1,10 @@
-import type { ServiceKey, TaskId } from "../../src/kernel/index.ts";
-import { type Container, type ContainerRequest, containerLabels } from "../../src/runtime/index.ts";
-import { leaseMs } from "../../src/spec/index.ts";
+import {
+  type Container,
+  type ContainerRequest,
+  containerLabels,
+} from "../../src/agent/runtime/index.ts";
+import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
+import { leaseMs } from "../../src/model/spec/index.ts";
 import type { AgreedChecker } from "./agreed-checker.ts";
 import { serviceOf, taskOf } from "./engine.ts";
 import type { Host } from "./host.ts";

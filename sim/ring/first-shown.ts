@@ -1,4 +1,4 @@
-import { keyOf, type Service, type Task } from "../../src/cluster/index.ts";
+import { keyOf, type Service, type Task } from "../../src/model/state/index.ts";
 import { isUpToDate } from "../../src/scheduler/facts.ts";
 import type { Ring } from "./ring.ts";
 import { lookMs, type Sightings } from "./sightings.ts";

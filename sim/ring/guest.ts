@@ -1,5 +1,5 @@
-import { authorOf, rulesOf } from "../../src/cluster/index.ts";
-import { type Random, seededRandom } from "../../src/kernel/index.ts";
+import { type Random, seededRandom } from "../../src/lib/index.ts";
+import { authorOf, rulesOf } from "../../src/model/state/index.ts";
 import type { Host } from "./host.ts";
 import type { Ring } from "./ring.ts";
 

@@ -1,5 +1,5 @@
-import { knownRules } from "../../src/cluster/index.ts";
-import { type NodeId, nodeId } from "../../src/kernel/index.ts";
+import { type NodeId, nodeId } from "../../src/lib/index.ts";
+import { knownRules } from "../../src/model/state/index.ts";
 import { Machine } from "../gossip/machine.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import type { RingContext } from "./context.ts";

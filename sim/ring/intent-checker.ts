@@ -1,13 +1,13 @@
+import type { Intent } from "../../src/features/offline-queue/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
   authorOf,
   type ClusterState,
   type Command,
   keyOf,
   unknownOutcome,
-} from "../../src/cluster/index.ts";
-import type { Intent } from "../../src/intents/index.ts";
-import type { NodeId } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+} from "../../src/model/state/index.ts";
 import type { Decision } from "./daemon.ts";
 import type { Ring } from "./ring.ts";
 import { versionOf } from "./services.ts";

@@ -1,6 +1,6 @@
-import type { ClusterState, JobRun, Service, Task } from "../../src/cluster/index.ts";
-import type { ServiceKey } from "../../src/kernel/index.ts";
-import { isJobMode, lastDueMs, parseCron } from "../../src/spec/index.ts";
+import type { ServiceKey } from "../../src/lib/index.ts";
+import { isJobMode, lastDueMs, parseCron } from "../../src/model/spec/index.ts";
+import type { ClusterState, JobRun, Service, Task } from "../../src/model/state/index.ts";
 import { knownMs, type Ring } from "./ring.ts";
 
 /** So late a due time may be dealt with, where all is well. */

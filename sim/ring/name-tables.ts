@@ -1,5 +1,5 @@
-import type { Task } from "../../src/cluster/index.ts";
-import type { NameTable } from "../../src/names/index.ts";
+import type { Task } from "../../src/model/state/index.ts";
+import type { NameTable } from "../../src/proxy/discovery/index.ts";
 import { addressOf, holdersOf } from "./address-checker.ts";
 import type { Ring } from "./ring.ts";
 

@@ -1,4 +1,4 @@
-import { type Random, randomBelow } from "../../src/kernel/index.ts";
+import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { Checker } from "./checker.ts";
 import { noTrouble, taskOf } from "./engine.ts";
 import type { Host } from "./host.ts";

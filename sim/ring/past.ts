@@ -1,5 +1,5 @@
-import { type Command, keyOf, knownRules } from "../../src/cluster/index.ts";
-import { type Random, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
+import { type Command, keyOf, knownRules } from "../../src/model/state/index.ts";
 import type { Host } from "./host.ts";
 import type { Ring } from "./ring.ts";
 import { SpecMaker } from "./services.ts";

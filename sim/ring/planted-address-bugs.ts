@@ -1,5 +1,5 @@
-const book = "cluster/apply-addresses.ts";
-const names = "names/plan-names.ts";
+const book = "model/state/fsm/apply-addresses.ts";
+const names = "proxy/discovery/plan-names.ts";
 
 /** Mistakes in giving fixed addresses, and in what they lead to. */
 export const addressBugs = [
@@ -83,7 +83,7 @@ export const addressBugs = [
   {
     name: "forgets in a snapshot which address is the next",
     seeds: 60,
-    file: "cluster/snapshot.ts",
+    file: "model/state/fsm/snapshot.ts",
     find: "{ ...state.addresses, services:",
     replace: "{ ...state.addresses, next: 256, services:",
   },

@@ -1,4 +1,4 @@
-import { decodeReport, type NodeReport } from "../../src/cluster/index.ts";
+import { decodeReport, type NodeReport } from "../../src/model/state/index.ts";
 
 /** Far more than are on their way at once. */
 const maxRemembered = 256;

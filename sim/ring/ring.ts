@@ -1,8 +1,8 @@
-import type { ClusterState, Command } from "../../src/cluster/index.ts";
-import { authorOf, emptyClusterState } from "../../src/cluster/index.ts";
-import type { ChangeOutcome } from "../../src/intents/index.ts";
-import type { NodeId, Random } from "../../src/kernel/index.ts";
-import { messageOf } from "../../src/kernel/index.ts";
+import type { ChangeOutcome } from "../../src/features/offline-queue/index.ts";
+import type { NodeId, Random } from "../../src/lib/index.ts";
+import { messageOf } from "../../src/lib/index.ts";
+import type { ClusterState, Command } from "../../src/model/state/index.ts";
+import { authorOf, emptyClusterState } from "../../src/model/state/index.ts";
 import type { Machine } from "../gossip/machine.ts";
 import { Links } from "../links.ts";
 import { VirtualTime } from "../virtual-time.ts";

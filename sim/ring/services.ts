@@ -1,6 +1,6 @@
-import { type Random, randomBelow } from "../../src/kernel/index.ts";
-import { leastFenceAfterMs } from "../../src/spec/fence.ts";
-import type { ServiceSpec, TaskTemplate } from "../../src/spec/index.ts";
+import { type Random, randomBelow } from "../../src/lib/index.ts";
+import { leastFenceAfterMs } from "../../src/model/spec/fence.ts";
+import type { ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 
 /** What an image does, told by the environment of its container. */
 export type Behaviour = {

@@ -1,5 +1,5 @@
-import type { TaskId } from "../../src/kernel/index.ts";
-import type { Container } from "../../src/runtime/index.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
+import type { TaskId } from "../../src/lib/index.ts";
 import { taskOf } from "./engine.ts";
 import type { Host } from "./host.ts";
 import type { Ring } from "./ring.ts";

@@ -1,4 +1,4 @@
-import { type Random, randomBelow, type TaskId } from "../../src/kernel/index.ts";
+import { type Random, randomBelow, type TaskId } from "../../src/lib/index.ts";
 import type { RoutePlan } from "../../src/proxy/index.ts";
 import { emptyRouteTable } from "../../src/proxy/route-table.ts";
 import type { Machine } from "../gossip/machine.ts";

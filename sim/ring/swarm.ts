@@ -1,5 +1,5 @@
 import { gossipTimings } from "../../src/gossip/index.ts";
-import { type Random, randomBelow } from "../../src/kernel/index.ts";
+import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { RaftTiming } from "../../src/raft/index.ts";
 import type { Weather } from "../gossip/network.ts";
 import type { RingTiming } from "./context.ts";

@@ -1,7 +1,7 @@
-import type { ClusterState, Service, Task } from "../../src/cluster/index.ts";
-import type { NodeId, ServiceKey } from "../../src/kernel/index.ts";
+import type { NodeId, ServiceKey } from "../../src/lib/index.ts";
+import { isJobMode } from "../../src/model/spec/index.ts";
+import type { ClusterState, Service, Task } from "../../src/model/state/index.ts";
 import { wasStoppedFirst } from "../../src/scheduler/reasons.ts";
-import { isJobMode } from "../../src/spec/index.ts";
 import { watchedMs } from "./first-shown.ts";
 import { knownMs, type Ring } from "./ring.ts";
 import { isGood } from "./services.ts";

@@ -1,12 +1,7 @@
-import { type Command, keyOf, type Service } from "../../src/cluster/index.ts";
-import type { Intent } from "../../src/intents/index.ts";
-import {
-  type Random,
-  randomBelow,
-  type ServiceKey,
-  splitServiceKey,
-} from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import type { Intent } from "../../src/features/offline-queue/index.ts";
+import { type Random, randomBelow, type ServiceKey, splitServiceKey } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { type Command, keyOf, type Service } from "../../src/model/state/index.ts";
 import type { Decision } from "./daemon.ts";
 import type { Guest } from "./guest.ts";
 import type { Host } from "./host.ts";

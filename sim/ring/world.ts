@@ -1,7 +1,7 @@
-import { type Command, knownRules } from "../../src/cluster/index.ts";
-import type { ChangeOutcome } from "../../src/intents/index.ts";
-import { assert, seededRandom } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import type { ChangeOutcome } from "../../src/features/offline-queue/index.ts";
+import { assert, seededRandom } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { type Command, knownRules } from "../../src/model/state/index.ts";
 import { Trace } from "../raft/trace.ts";
 import { Checker } from "./checker.ts";
 import { countOutdated, whatIsWrong } from "./end.ts";

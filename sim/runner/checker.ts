@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/kernel/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
 import { AppliedProposals } from "../../src/raft/applied-proposals.ts";
 import { decodeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration, LogStorage, RaftStatus } from "../../src/raft/index.ts";

@@ -1,4 +1,4 @@
-import { codeOf, messageOf, randomBelow } from "../../src/kernel/index.ts";
+import { codeOf, messageOf, randomBelow } from "../../src/lib/index.ts";
 import { checkRegister, type Operation } from "../raft/linearizability.ts";
 import { encodeWrite, maxKeys } from "../raft/register-machine.ts";
 import type { RunnerContext } from "./context.ts";

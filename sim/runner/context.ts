@@ -1,4 +1,4 @@
-import type { Random } from "../../src/kernel/index.ts";
+import type { Random } from "../../src/lib/index.ts";
 import type { EventQueue } from "../event-queue.ts";
 import type { Links } from "../links.ts";
 import type { Checker } from "./checker.ts";

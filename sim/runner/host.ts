@@ -1,4 +1,4 @@
-import { Cell, type Logger, messageOf, type NodeId, nodeId } from "../../src/kernel/index.ts";
+import { Cell, type Logger, messageOf, type NodeId, nodeId } from "../../src/lib/index.ts";
 import type { LogStorage } from "../../src/raft/index.ts";
 import { type RaftRunner, type RaftStateMachine, startRaft } from "../../src/raft/index.ts";
 import { Machine } from "../gossip/machine.ts";

@@ -1,4 +1,4 @@
-import { type Random, randomBelow } from "../../src/kernel/index.ts";
+import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { EntryId, HardState, LogStorage } from "../../src/raft/index.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import type { EventQueue } from "../event-queue.ts";

@@ -1,4 +1,4 @@
-import { codeOf, messageOf, type NodeId, randomBelow } from "../../src/kernel/index.ts";
+import { codeOf, messageOf, type NodeId, randomBelow } from "../../src/lib/index.ts";
 import { isSameSet, type TargetConfiguration } from "../../src/raft/configuration.ts";
 import type { RunnerContext } from "./context.ts";
 import type { Host, Life } from "./host.ts";

@@ -1,4 +1,4 @@
-import { type Random, randomBelow } from "../../src/kernel/index.ts";
+import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { FeedLimits } from "../../src/raft/feed-server.ts";
 import { electionMsOf, type RaftTiming, type SnapshotPolicy } from "../../src/raft/index.ts";
 import type { Weather } from "../gossip/network.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/kernel/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
 import type { LogStorage, SnapshotMeta } from "../../src/raft/index.ts";
 import type { RunnerContext } from "./context.ts";
 import type { LogDisk } from "./log-disk.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/kernel/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
 import type { PeerMessage, RaftTransport } from "../../src/raft/index.ts";
 import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
 import { describeMessage } from "../raft/trace.ts";

@@ -1,4 +1,4 @@
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { electionMsOf } from "../../src/raft/index.ts";
 import { Links } from "../links.ts";
 import { Trace } from "../raft/trace.ts";

@@ -1,4 +1,3 @@
-import type { Task } from "../cluster/index.ts";
 import {
   assertNever,
   type Clock,
@@ -7,21 +6,22 @@ import {
   messageOf,
   type NodeId,
   type TaskId,
-} from "../kernel/index.ts";
+} from "../lib/index.ts";
+import { Slots } from "../lib/slots.ts";
+import { raceAbort, withTimeout } from "../lib/with-timeout.ts";
+import type { TaskTemplate } from "../model/spec/index.ts";
+import type { Task } from "../model/state/index.ts";
+import { runStopHooks } from "./hooks.ts";
+import type { Incident } from "./incident.ts";
+import type { NodeAction, StopOrder } from "./plan-node.ts";
+import type { Activity } from "./report.ts";
 import {
   type ContainerRequest,
   type ContainerRuntime,
   engineNameOf,
   makeContainerLabels,
-} from "../runtime/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
-import { runStopHooks } from "./hooks.ts";
-import type { Incident } from "./incident.ts";
-import type { NodeAction, StopOrder } from "./plan-node.ts";
-import type { Activity } from "./report.ts";
-import { Slots } from "./slots.ts";
+} from "./runtime/index.ts";
 import { volumeOwnerOf } from "./task-record.ts";
-import { raceAbort, withTimeout } from "./with-timeout.ts";
 
 /** With more the last one runs no sooner, the first one later, and an engine computes more. */
 const maxConcurrentStarts = 4;

@@ -1,4 +1,3 @@
-import { sameValue, type TaskStatus } from "../cluster/index.ts";
 import {
   Cell,
   messageOf,
@@ -6,8 +5,8 @@ import {
   runReconcileLoop,
   type TaskId,
   Wakeup,
-} from "../kernel/index.ts";
-import type { Container } from "../runtime/index.ts";
+} from "../lib/index.ts";
+import { sameValue, type TaskStatus } from "../model/state/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
 import type { Agent, AgentOptions } from "./agent.ts";
 import { ContainerWatch } from "./container-watch.ts";
@@ -15,6 +14,7 @@ import { withMachineShare } from "./machine-share.ts";
 import { OwnTasks } from "./own-tasks.ts";
 import { type NodePlan, planNode } from "./plan-node.ts";
 import { reportTasks } from "./report.ts";
+import type { Container } from "./runtime/index.ts";
 import { newTaskRecord, recordEnd, recordRunning, type TaskRecord } from "./task-record.ts";
 
 /** Events tell of what changes; to list many containers for nothing is what an idle agent costs. */

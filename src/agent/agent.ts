@@ -1,10 +1,10 @@
-import type { ClusterState, Observations, Task, TaskStatus } from "../cluster/index.ts";
-import type { Clock, Logger, NodeId, ReadableCell, TaskId } from "../kernel/index.ts";
-import type { Container, ContainerRuntime } from "../runtime/index.ts";
+import type { Clock, Logger, NodeId, ReadableCell, TaskId } from "../lib/index.ts";
+import type { ClusterState, Observations, Task, TaskStatus } from "../model/state/index.ts";
 import type { Probes } from "./health.ts";
 import type { Incident } from "./incident.ts";
 import type { LimitWatchOptions } from "./limit-watch.ts";
 import type { Notes } from "./notes.ts";
+import type { Container, ContainerRuntime } from "./runtime/index.ts";
 import type { SocketLook } from "./sockets.ts";
 
 export type AgentOptions = {

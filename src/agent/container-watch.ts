@@ -1,4 +1,3 @@
-import type { Container } from "../runtime/index.ts";
 import type { AgentOptions } from "./agent.ts";
 import { expectationOf } from "./expectation.ts";
 import type { ContainerHealth } from "./health.ts";
@@ -7,6 +6,7 @@ import { LastOutput } from "./last-output.ts";
 import { LimitWatch } from "./limit-watch.ts";
 import { NetworkWatch } from "./network-watch.ts";
 import type { OwnTasks } from "./own-tasks.ts";
+import type { Container } from "./runtime/index.ts";
 import { StartHooks } from "./start-hooks.ts";
 
 type Listener = {

@@ -5,9 +5,9 @@ import {
   statusOf,
   type Task,
   templateOf,
-} from "../cluster/index.ts";
-import type { Container } from "../runtime/index.ts";
+} from "../model/state/index.ts";
 import { containersByName } from "./pod.ts";
+import type { Container } from "./runtime/index.ts";
 import { containerNameOf } from "./task-record.ts";
 
 /** What is to be expected of a container's network. */

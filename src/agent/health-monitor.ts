@@ -1,6 +1,6 @@
-import { codeOf, messageOf } from "../kernel/index.ts";
-import type { Container, ContainerRuntime } from "../runtime/index.ts";
-import type { HealthCheckSpec } from "../spec/index.ts";
+import { codeOf, messageOf } from "../lib/index.ts";
+import { withTimeout } from "../lib/with-timeout.ts";
+import type { HealthCheckSpec } from "../model/spec/index.ts";
 import {
   type ContainerHealth,
   healthOfImage,
@@ -13,7 +13,7 @@ import {
   startingHealth,
 } from "./health.ts";
 import { type PortTarget, PortWatch, type PortWatchOptions } from "./port-watch.ts";
-import { withTimeout } from "./with-timeout.ts";
+import type { Container, ContainerRuntime } from "./runtime/index.ts";
 
 const maxMessageLength = 500;
 

@@ -1,6 +1,6 @@
-import type { TaskHealth } from "../cluster/index.ts";
-import type { Container } from "../runtime/index.ts";
-import type { HealthCheckSpec } from "../spec/index.ts";
+import type { HealthCheckSpec } from "../model/spec/index.ts";
+import type { TaskHealth } from "../model/state/index.ts";
+import type { Container } from "./runtime/index.ts";
 
 /** What is known of the health of one container that is checked. */
 export type ContainerHealth = {

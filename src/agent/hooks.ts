@@ -1,8 +1,8 @@
-import { type Clock, messageOf } from "../kernel/index.ts";
-import type { ContainerRuntime } from "../runtime/index.ts";
-import type { HookSpec } from "../spec/index.ts";
+import { type Clock, messageOf } from "../lib/index.ts";
+import { raceAbort, withTimeout } from "../lib/with-timeout.ts";
+import type { HookSpec } from "../model/spec/index.ts";
 import { plain } from "./last-output.ts";
-import { raceAbort, withTimeout } from "./with-timeout.ts";
+import type { ContainerRuntime } from "./runtime/index.ts";
 
 const maxOutputLength = 300;
 

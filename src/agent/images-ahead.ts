@@ -1,11 +1,4 @@
 import {
-  type ClusterState,
-  type ImageAhead,
-  imagesAheadOn,
-  sameValue,
-  type TaskStatus,
-} from "../cluster/index.ts";
-import {
   Cell,
   type Clock,
   codeOf,
@@ -13,10 +6,17 @@ import {
   messageOf,
   type NodeId,
   type ReadableCell,
-} from "../kernel/index.ts";
-import type { ContainerRuntime } from "../runtime/index.ts";
-import { Slots } from "./slots.ts";
-import { withTimeout } from "./with-timeout.ts";
+} from "../lib/index.ts";
+import { Slots } from "../lib/slots.ts";
+import { withTimeout } from "../lib/with-timeout.ts";
+import {
+  type ClusterState,
+  type ImageAhead,
+  imagesAheadOn,
+  sameValue,
+  type TaskStatus,
+} from "../model/state/index.ts";
+import type { ContainerRuntime } from "./runtime/index.ts";
 
 const maxConcurrentPulls = 4;
 const pullTimeoutMs = 900_000;

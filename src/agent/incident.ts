@@ -1,4 +1,4 @@
-import type { TaskId } from "../kernel/index.ts";
+import type { TaskId } from "../lib/index.ts";
 
 /** What has happened to a task that its status does not show. */
 export type Incident = {

@@ -6,7 +6,5 @@ export type { Agent, AgentOptions } from "./agent.ts";
 export { startAgent } from "./agent-loop.ts";
 export type { ProbeResult, Probes } from "./health.ts";
 export { type ImagesAhead, startImagesAhead } from "./images-ahead.ts";
-export { Slots } from "./slots.ts";
 export type { Listener, SocketLook, SocketOwner } from "./sockets.ts";
 export { firstClientPort, holderOf, ownerOf } from "./task-network.ts";
-export { raceAbort } from "./with-timeout.ts";

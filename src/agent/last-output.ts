@@ -1,6 +1,6 @@
-import type { Clock } from "../kernel/index.ts";
-import type { Container, ContainerRuntime } from "../runtime/index.ts";
-import { withTimeout } from "./with-timeout.ts";
+import type { Clock } from "../lib/index.ts";
+import { withTimeout } from "../lib/with-timeout.ts";
+import type { Container, ContainerRuntime } from "./runtime/index.ts";
 
 /** What a program that gives up has to say stands at the end, and is short. */
 const maxLines = 3;

@@ -1,5 +1,5 @@
-import { counted } from "../kernel/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
+import { counted } from "../lib/index.ts";
+import type { TaskTemplate } from "../model/spec/index.ts";
 import { containerText } from "./task-record.ts";
 
 /** Of the kill of that `number` since the container's start; with `exitCode` where it was its end. */

@@ -1,11 +1,16 @@
-import { type ControlGroup, type KernelCounters, KillCount, Throttling } from "../figures/index.ts";
-import type { Clock, TaskId } from "../kernel/index.ts";
-import type { Container, ContainerRequest, MemoryAlarm } from "../runtime/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
+import type { Clock, TaskId } from "../lib/index.ts";
+import {
+  type ControlGroup,
+  type KernelCounters,
+  KillCount,
+  Throttling,
+} from "../lib/stats/index.ts";
+import type { TaskTemplate } from "../model/spec/index.ts";
 import type { ContainerHealth } from "./health.ts";
 import type { Incident } from "./incident.ts";
 import { killText, throttlingText } from "./limit-texts.ts";
 import { keepNotesOf, lifeOf, type Notes } from "./notes.ts";
+import type { Container, ContainerRequest, MemoryAlarm } from "./runtime/index.ts";
 import { containerNameOf } from "./task-record.ts";
 
 const measureEveryMs = 5_000;

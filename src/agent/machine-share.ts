@@ -1,11 +1,11 @@
+import { Slots } from "../lib/slots.ts";
+import { cpuLimitOn, type Equipment } from "../model/spec/index.ts";
 import {
   type Container,
   type ContainerRequest,
   type ContainerRuntime,
   containerLabels,
-} from "../runtime/index.ts";
-import { cpuLimitOn, type Equipment } from "../spec/index.ts";
-import { Slots } from "./slots.ts";
+} from "./runtime/index.ts";
 
 type Run = ContainerRuntime["run"];
 

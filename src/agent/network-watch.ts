@@ -1,9 +1,9 @@
-import type { TaskNetwork } from "../cluster/index.ts";
-import { type Clock, type TaskId, Wakeup } from "../kernel/index.ts";
-import type { Container } from "../runtime/index.ts";
+import { type Clock, type TaskId, Wakeup } from "../lib/index.ts";
+import type { TaskNetwork } from "../model/state/index.ts";
 import type { Expectation } from "./expectation.ts";
 import type { ContainerHealth } from "./health.ts";
 import { NetworkTurns } from "./network-turns.ts";
+import type { Container } from "./runtime/index.ts";
 import type { SocketLook } from "./sockets.ts";
 import { holderOf } from "./task-network.ts";
 import { type NumberedLook, WatchedNetwork } from "./watched-network.ts";

@@ -1,4 +1,4 @@
-import type { Container } from "../runtime/index.ts";
+import type { Container } from "./runtime/index.ts";
 import { restartsOf } from "./task-record.ts";
 
 /** A number for each life of a container, which the next daemon of this machine finds again. */

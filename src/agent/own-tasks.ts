@@ -1,9 +1,9 @@
-import { type ClusterState, type Task, templateOf } from "../cluster/index.ts";
-import type { NodeId, ReadableCell, TaskId } from "../kernel/index.ts";
-import type { Container } from "../runtime/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
+import type { NodeId, ReadableCell, TaskId } from "../lib/index.ts";
+import type { TaskTemplate } from "../model/spec/index.ts";
+import { type ClusterState, type Task, templateOf } from "../model/state/index.ts";
 import type { HealthTarget } from "./health-monitor.ts";
 import { containersByName, healthTargetsOf } from "./pod.ts";
+import type { Container } from "./runtime/index.ts";
 import { containerNameOf } from "./task-record.ts";
 
 /** The tasks of this node as the agent's last pass found them, and what they are made of. */

@@ -1,6 +1,4 @@
-import type { Task } from "../cluster/index.ts";
-import type { TaskId } from "../kernel/index.ts";
-import type { Container, ContainerRequest } from "../runtime/index.ts";
+import type { TaskId } from "../lib/index.ts";
 import {
   containersOf,
   drainTimeMs,
@@ -8,10 +6,12 @@ import {
   imagesOfContainer,
   type TaskContainer,
   type TaskTemplate,
-} from "../spec/index.ts";
+} from "../model/spec/index.ts";
+import type { Task } from "../model/state/index.ts";
 import type { ContainerHealth } from "./health.ts";
 import { containersByName, isDone, mayStart, nextContainer, presentContainers } from "./pod.ts";
 import type { ContainerEnd } from "./restart-policy.ts";
+import type { Container, ContainerRequest } from "./runtime/index.ts";
 import {
   adoptedRecord,
   containerNameOf,

@@ -1,8 +1,8 @@
-import type { ContainerStatus, TaskHealth } from "../cluster/index.ts";
-import type { Container } from "../runtime/index.ts";
-import { containersOf, type TaskContainer, type TaskTemplate } from "../spec/index.ts";
+import { containersOf, type TaskContainer, type TaskTemplate } from "../model/spec/index.ts";
+import type { ContainerStatus, TaskHealth } from "../model/state/index.ts";
 import type { ContainerHealth } from "./health.ts";
 import { presentContainers } from "./pod.ts";
+import type { Container } from "./runtime/index.ts";
 import { newTaskRecord, type TaskRecord } from "./task-record.ts";
 
 type HealthOf = (containerId: string) => ContainerHealth | undefined;

@@ -1,4 +1,3 @@
-import type { Container } from "../runtime/index.ts";
 import {
   containersOf,
   type HealthCheckSpec,
@@ -6,9 +5,10 @@ import {
   type ServiceSpec,
   type TaskContainer,
   type TaskTemplate,
-} from "../spec/index.ts";
+} from "../model/spec/index.ts";
 import type { ContainerHealth } from "./health.ts";
 import type { HealthTarget } from "./health-monitor.ts";
+import type { Container } from "./runtime/index.ts";
 import { containerNameOf, restartsOf, type TaskRecord } from "./task-record.ts";
 
 type Present = ReadonlyMap<string, Container>;

@@ -1,5 +1,5 @@
-import type { Clock } from "../kernel/index.ts";
-import type { Container } from "../runtime/index.ts";
+import type { Clock } from "../lib/index.ts";
+import { withTimeout } from "../lib/with-timeout.ts";
 import {
   type ContainerHealth,
   longestPauseMs,
@@ -7,7 +7,7 @@ import {
   type Start,
   startingHealth,
 } from "./health.ts";
-import { withTimeout } from "./with-timeout.ts";
+import type { Container } from "./runtime/index.ts";
 
 const firstPauseMs = 100;
 const maxPauseMs = 1_000;

@@ -1,6 +1,6 @@
-import type { TaskNetwork } from "../cluster/index.ts";
-import type { Container } from "../runtime/index.ts";
+import type { TaskNetwork } from "../model/state/index.ts";
 import type { ContainerHealth } from "./health.ts";
+import type { Container } from "./runtime/index.ts";
 
 const maxPortsTold = 5;
 

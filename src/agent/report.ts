@@ -1,3 +1,5 @@
+import type { TaskId } from "../lib/index.ts";
+import type { TaskTemplate } from "../model/spec/index.ts";
 import {
   type ContainerStatus,
   isFinal,
@@ -7,13 +9,11 @@ import {
   type TaskPhase,
   type TaskResult,
   type TaskStatus,
-} from "../cluster/index.ts";
-import type { TaskId } from "../kernel/index.ts";
-import { type Container, engineNameOf } from "../runtime/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
+} from "../model/state/index.ts";
 import type { ContainerHealth } from "./health.ts";
 import { containerStatuses, healthOfPod, isPodUp } from "./pod-status.ts";
 import { probeText } from "./probe-text.ts";
+import { type Container, engineNameOf } from "./runtime/index.ts";
 import { isLeftAsItEnded, restartsOf, type TaskRecord } from "./task-record.ts";
 
 /** What this node is doing about a task at this moment. */

@@ -1,4 +1,4 @@
-import type { TaskTemplate } from "../spec/index.ts";
+import type { TaskTemplate } from "../model/spec/index.ts";
 
 /** Below this a run counts as failed at once; a kill after it is not one of a row of kills. */
 const quickRunMs = 10_000;

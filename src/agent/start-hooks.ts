@@ -1,9 +1,9 @@
-import { codeOf, messageOf } from "../kernel/index.ts";
-import type { Container } from "../runtime/index.ts";
-import type { HookSpec } from "../spec/index.ts";
+import { codeOf, messageOf } from "../lib/index.ts";
+import type { HookSpec } from "../model/spec/index.ts";
 import { type ContainerHealth, startingHealth } from "./health.ts";
 import { type HookTools, hookText, runHook } from "./hooks.ts";
 import { keepNotesOf, lifeOf, type Notes } from "./notes.ts";
+import type { Container } from "./runtime/index.ts";
 
 const timeoutMs = 600_000;
 /** A hook ends with its container, whose own end is then what counts: that is heard of by then. */

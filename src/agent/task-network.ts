@@ -1,5 +1,5 @@
-import { compareText, maxListeningPorts, type TaskNetwork } from "../cluster/index.ts";
-import type { Container } from "../runtime/index.ts";
+import { compareText, maxListeningPorts, type TaskNetwork } from "../model/state/index.ts";
+import type { Container } from "./runtime/index.ts";
 import type { Listener, SocketOwner } from "./sockets.ts";
 
 /** From here on the system gives ports to clients, and with UDP those look like servers. */

@@ -1,12 +1,12 @@
-import type { Task } from "../cluster/index.ts";
-import { type Container, containerLabels } from "../runtime/index.ts";
-import type { TaskContainer, TaskTemplate } from "../spec/index.ts";
+import type { TaskContainer, TaskTemplate } from "../model/spec/index.ts";
+import type { Task } from "../model/state/index.ts";
 import {
   type ContainerEnd,
   decideRestart,
   newRestartHistory,
   type RestartHistory,
 } from "./restart-policy.ts";
+import { type Container, containerLabels } from "./runtime/index.ts";
 
 /**
  * What this node remembers of a task between two passes. It is lost with the daemon; the

@@ -1,8 +1,8 @@
-import { sameValue, type TaskNetwork } from "../cluster/index.ts";
-import type { Clock } from "../kernel/index.ts";
-import type { Container } from "../runtime/index.ts";
+import type { Clock } from "../lib/index.ts";
+import { sameValue, type TaskNetwork } from "../model/state/index.ts";
 import type { Expectation } from "./expectation.ts";
 import { type ContainerHealth, startingHealth } from "./health.ts";
+import type { Container } from "./runtime/index.ts";
 import type { SocketLook, SocketOwner } from "./sockets.ts";
 import {
   declaredPorts,

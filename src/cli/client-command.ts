@@ -1,9 +1,9 @@
 import { type Command, Option } from "commander";
-import { codeOf } from "../kernel/index.ts";
-import { CliError } from "./cli-error.ts";
-import { fitTables, makeSession, type Shared } from "./process-session.ts";
-import type { Session } from "./session.ts";
-import { projectWords } from "./typed-here.ts";
+import { codeOf } from "../lib/index.ts";
+import { fitTables, makeSession, type Shared } from "./project/process-session.ts";
+import { CliError } from "./session/cli-error.ts";
+import type { Session } from "./session/session.ts";
+import { projectWords } from "./session/typed-here.ts";
 
 type Action = (
   session: Session,
@@ -57,7 +57,7 @@ export function withSession(
     const interrupt = () => interrupted.abort(new CliError("interrupted", "Interrupted."));
     process.once("SIGINT", interrupt);
     try {
-      const { chosenContext, connect } = await import("./connection.ts");
+      const { chosenContext, connect } = await import("./session/connection.ts");
       const context = hasContext ? chosenContext(options, process.env) : undefined;
       const sessionOf = (given: Shared) =>
         makeSession(given, () => connect(given, process.env, context), interrupted.signal, context);
@@ -65,9 +65,9 @@ export function withSession(
       await fitTables(options);
       const explain = async (error: unknown) => {
         if (codeOf(error) === "unauthorized" && context && options.tokenFile === undefined)
-          return (await import("./contexts/refused-token.ts")).refusedToken(context, error);
+          return (await import("./session/contexts/refused-token.ts")).refusedToken(context, error);
         if (codeOf(error) !== "not_found") return error;
-        const { withNearNames } = await import("./near-names.ts");
+        const { withNearNames } = await import("./hints/near-names.ts");
         return await withNearNames(session, command, error);
       };
       await action(Object.assign(session, { explain }), args, options).catch(
@@ -95,10 +95,10 @@ async function withProjectOfFile(
   if (!isAsked || readsFile(command)) return options;
   const namespace = await session.project?.();
   if (namespace !== undefined) {
-    await (await import("./project.ts")).checkClusterOfProject(session, options);
+    await (await import("./project/project.ts")).checkClusterOfProject(session, options);
     return { ...options, namespace };
   }
-  const { aboveText } = await import("./usual-files.ts");
+  const { aboveText } = await import("./project/usual-files.ts");
   const above = options.file === undefined ? aboveText(session.workingDirectory) : "";
   throw new CliError(
     "usage",

@@ -1,10 +1,10 @@
 import { type Command, CommanderError } from "commander";
-import { codeOf } from "../kernel/index.ts";
+import { codeOf } from "../lib/index.ts";
 import { givenBefore } from "./client-command.ts";
-import { commandAt, subcommandOf } from "./command-tree.ts";
-import { exitCode } from "./exit-code.ts";
-import { withComposeMeaning } from "./habits/compose-meaning.ts";
-import { outputOf, type Shared } from "./process-session.ts";
+import { withComposeMeaning } from "./compat/compose-meaning.ts";
+import { outputOf, type Shared } from "./project/process-session.ts";
+import { commandAt, subcommandOf } from "./session/command-tree.ts";
+import { exitCode } from "./session/exit-code.ts";
 
 /** Words of Nomad, which would pass for `-n amespace`, `-p urge` and the name of an image. */
 const misread = /^-(?:namespace|purge)\b|\.(?:nomad|hcl)$/;
@@ -23,7 +23,7 @@ export async function parseAndRun(program: Command, typed: readonly string[]): P
     hasBegun = true;
   });
   const withProjectFirst = async () =>
-    (await import("./habits/late-project.ts")).withProjectFirst(program, argv);
+    (await import("./compat/late-project.ts")).withProjectFirst(program, argv);
   if (mayBeOurs(program, argv)) {
     try {
       await program.parseAsync(argv, { from: "user" });
@@ -38,11 +38,11 @@ export async function parseAndRun(program: Command, typed: readonly string[]): P
   }
   const inOrder = await withProjectFirst();
   if (inOrder !== undefined) return await parseAndRun(program, inOrder);
-  const { translate } = await import("./habits/translate.ts");
+  const { translate } = await import("./compat/translate.ts");
   const meant = translate(program, argv);
   if (meant?.kind === "hint") {
     const { offer } = meant;
-    const fitted = offer && (await (await import("./habits/offer.ts")).fittedOffer(program, offer));
+    const fitted = offer && (await (await import("./compat/offer.ts")).fittedOffer(program, offer));
     throw new CommanderError(exitCode.usage, "skein.habit", `skein: ${fitted ?? meant.text}`);
   }
   // What the table does not know either fails as it did.

@@ -1,5 +1,5 @@
 import { Command, CommanderError } from "commander";
-import { messageOf } from "../kernel/index.ts";
+import { messageOf } from "../lib/index.ts";
 import {
   addOptions,
   addProjectName,
@@ -9,7 +9,6 @@ import {
   outputOptions,
   shared,
 } from "./client-command.ts";
-import { exitCode, exitCodeOf } from "./exit-code.ts";
 import { projectFiles } from "./groups/arguments.ts";
 import { addCertificates } from "./groups/certificates.ts";
 import { addChanging, addQueue } from "./groups/changing.ts";
@@ -35,11 +34,12 @@ import { addValues } from "./groups/values.ts";
 import { addViewing } from "./groups/viewing.ts";
 import { addVolumes } from "./groups/volumes.ts";
 import { groupedHelp } from "./help.ts";
+import { visible } from "./output/visible.ts";
 import { hasPrinted, parseAndRun } from "./parse.ts";
-import { outputOf, type Shared } from "./process-session.ts";
-import { watchReaders } from "./reader.ts";
-import { type Asked, typedHere } from "./typed-here.ts";
-import { visible } from "./visible.ts";
+import { outputOf, type Shared } from "./project/process-session.ts";
+import { exitCode, exitCodeOf } from "./session/exit-code.ts";
+import { watchReaders } from "./session/reader.ts";
+import { type Asked, typedHere } from "./session/typed-here.ts";
 
 /**
  * The command line with every client command. `daemon` is added by the entry point. A group declares

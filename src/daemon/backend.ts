@@ -1,19 +1,21 @@
-import type { ApiBackend, Facts } from "../api/server.ts";
-import { rejectionError, tokenView } from "../api/server.ts";
-import { type ClusterState, type Observations, rulesOf, type Token } from "../cluster/index.ts";
-import type { Clock, NodeId, ReadableCell, ServiceKey } from "../kernel/index.ts";
-import { encodeToken } from "../network/index.ts";
+import { rejectionError } from "../api/contract/problem.ts";
+import { tokenView } from "../api/views/token-view.ts";
+import type { Facts } from "../api/views/views-of-state.ts";
+import type { ExplainScaling } from "../features/autoscale/io/start-scaling.ts";
+import { whatIfView, whyView } from "../features/diagnostics/planning.ts";
+import type { ClusterEvents } from "../features/events/io/cluster-events.ts";
+import { eventsBackend, lately } from "../features/events/io/events-backend.ts";
+import type { TaskLogs } from "../features/logs/task-logs.ts";
+import type { ApiBackend } from "../features/services/handlers.ts";
+import { onChange } from "../lib/coalesce.ts";
+import type { Clock, NodeId, ReadableCell, ServiceKey } from "../lib/index.ts";
+import { type ClusterState, type Observations, rulesOf, type Token } from "../model/state/index.ts";
+import type { Submit } from "../node/base.ts";
+import { newSecret } from "../node/pki/tokens.ts";
+import { isPortTaken } from "../proxy/controller/io/machine-ports.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import type { Explanations } from "../scheduler/index.ts";
-import type { Submit } from "./base.ts";
-import { onChange } from "./coalesce.ts";
-import type { ClusterEvents } from "./history/cluster-events.ts";
-import { eventsBackend, lately } from "./history/events-backend.ts";
-import { whatIfView, whyView } from "./planning.ts";
-import type { ExplainScaling } from "./scaling/start-scaling.ts";
-import type { TaskLogs } from "./streams/task-logs.ts";
-import { isPortTaken } from "./traffic/machine-ports.ts";
-import { newSecret } from "./trust/tokens.ts";
+import { encodeToken } from "../transport/index.ts";
 
 /** Watchers see a burst of changes as one. */
 const coalesceMs = 50;

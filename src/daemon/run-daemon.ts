@@ -1,15 +1,15 @@
 import { flushCompileCache } from "node:module";
-import { CodedError, codeOf, messageOf } from "../kernel/index.ts";
-import { returnFreedMemory } from "../kernel/io/freed-memory.ts";
-import { outliveHabitualSignals } from "../kernel/io/signals.ts";
-import { systemClock } from "../kernel/io/system.ts";
-import { become } from "../upgrade/io/launch.ts";
-import { programIn } from "../upgrade/io/package.ts";
-import type { DaemonOptions } from "./base.ts";
-import { makeLogger, OwnLog } from "./log-output.ts";
-import type { Settings } from "./settings.ts";
+import { become } from "../features/upgrade/io/launch.ts";
+import { rootOf } from "../features/upgrade/io/launch-daemon.ts";
+import { programIn } from "../features/upgrade/io/package.ts";
+import { CodedError, codeOf, messageOf } from "../lib/index.ts";
+import { returnFreedMemory } from "../lib/io/freed-memory.ts";
+import { outliveHabitualSignals } from "../lib/io/signals.ts";
+import { systemClock } from "../lib/io/system.ts";
+import type { DaemonOptions } from "../node/base.ts";
+import { makeLogger, OwnLog } from "../node/log-output.ts";
+import type { Settings } from "../node/settings.ts";
 import { startDaemon } from "./start-daemon.ts";
-import { rootOf } from "./upgrade/launch-daemon.ts";
 
 /** Stopping must not hang a machine's shutdown: past this the process just ends. */
 const stopTimeoutMs = 4_500;

@@ -3,22 +3,22 @@ import { openNoteFile } from "../agent/io/note-file.ts";
 import { networkProbes } from "../agent/io/probes.ts";
 import { ProcSocketLook } from "../agent/io/socket-look.ts";
 import { readCallers } from "../agent/io/socket-tables.ts";
-import type { Observations } from "../cluster/index.ts";
-import { aboutTask } from "../events/index.ts";
-import { kernelCounters } from "../figures/io/control-groups.ts";
-import type { ReadableCell } from "../kernel/index.ts";
-import { systemClock as clock } from "../kernel/io/system.ts";
-import type { ProxyClient } from "../proxy/io/proxy-client.ts";
+import type { ContainerRuntime } from "../agent/runtime/index.ts";
+import { chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
+import { aboutTask } from "../features/events/index.ts";
+import type { EventRecorder } from "../features/events/io/event-recorder.ts";
+import type { ReadableCell } from "../lib/index.ts";
+import { systemClock as clock } from "../lib/io/system.ts";
+import { kernelCounters } from "../lib/stats/io/control-groups.ts";
+import type { Observations } from "../model/state/index.ts";
+import type { Base } from "../node/base.ts";
+import { startFenceWatch } from "../node/fence-watch.ts";
+import { everyAddress } from "../node/settings.ts";
+import { startDrainWatch } from "../proxy/controller/drain-watch.ts";
+import type { StartGate } from "../proxy/controller/start-gate.ts";
+import type { ProxyClient } from "../proxy/io/control/proxy-client.ts";
 import type { RaftRunner } from "../raft/index.ts";
-import type { ContainerRuntime } from "../runtime/index.ts";
-import { chooseRuntime } from "../runtime/io/choose-runtime.ts";
-import type { Base } from "./base.ts";
-import { startFenceWatch } from "./fence-watch.ts";
-import type { EventRecorder } from "./history/event-recorder.ts";
-import type { StartGate } from "./names/start-gate.ts";
-import { everyAddress } from "./settings.ts";
 import type { Supplies } from "./start-supplies.ts";
-import { startDrainWatch } from "./traffic/drain-watch.ts";
 
 export async function startRuntime(
   { settings, self, credentials, paths, logger, signal, openRuntime = chooseRuntime }: Base,

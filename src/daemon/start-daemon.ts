@@ -1,44 +1,49 @@
-import { Cell, nodeId } from "../kernel/index.ts";
-import { systemClock as clock, systemRandom as random } from "../kernel/io/system.ts";
-import { dropClusterKey } from "../network/io/cluster-key.ts";
-import type { ProxyClient } from "../proxy/io/proxy-client.ts";
+import type { ContainerRuntime } from "../agent/runtime/index.ts";
+import { openAudit } from "../features/audit/io/start-audit.ts";
+import { startScaling } from "../features/autoscale/io/start-scaling.ts";
+import { startEvents } from "../features/events/io/start-events.ts";
+import { startFirewall } from "../features/firewall/io/start-firewall.ts";
+import { startFigures } from "../features/metrics/io/start-figures.ts";
+import { startUpgrades } from "../features/upgrade/io/start-upgrades.ts";
+import { Cell, nodeId } from "../lib/index.ts";
+import { systemClock as clock, systemRandom as random } from "../lib/io/system.ts";
+import { type Base, type DaemonOptions, enter } from "../node/base.ts";
+import { watchDigests } from "../node/consensus/digest-watch.ts";
+import { followLeader } from "../node/consensus/leadership.ts";
+import { noteLogHeld, refuseLostLog } from "../node/consensus/log-presence.ts";
+import { startRulesLoop } from "../node/consensus/rules-loop.ts";
+import { watchSettled } from "../node/consensus/settled.ts";
+import { startLog } from "../node/consensus/start-log.ts";
+import { submitter } from "../node/consensus/submit.ts";
+import { startVoterLoop } from "../node/consensus/voter-loop.ts";
+import { addressLook, addressTables, linkStates } from "../node/identity/address-look.ts";
+import { machineAddresses } from "../node/identity/own-address.ts";
+import {
+  markRemoved,
+  onOwnRemoval,
+  removeContainers,
+  removedError,
+} from "../node/identity/removal.ts";
+import { noteAddress, refuseTwinAt } from "../node/identity/twin.ts";
+import { startTrust } from "../node/pki/start-trust.ts";
+import { TokenTime } from "../node/pki/token-time.ts";
+import { followHead, startObserving } from "../node/report/start-observing.ts";
+import { startNetwork } from "../node/start-network.ts";
+import { ownEdge, startProxy } from "../node/start-proxy.ts";
+import { watchFactsKnown } from "../proxy/controller/facts-known.ts";
+import { startDetours } from "../proxy/controller/io/detour.ts";
+import { startRouteLoop } from "../proxy/controller/route-loop.ts";
+import { StartGate } from "../proxy/controller/start-gate.ts";
+import type { ProxyClient } from "../proxy/io/control/proxy-client.ts";
 import { openFileLogStorage } from "../raft/io/file-log-storage.ts";
-import type { ContainerRuntime } from "../runtime/index.ts";
 import { startSchedulerLoop } from "../scheduler/index.ts";
-import { watchDigests } from "./agreement/digest-watch.ts";
-import { followLeader } from "./agreement/leadership.ts";
-import { noteLogHeld, refuseLostLog } from "./agreement/log-presence.ts";
-import { startRulesLoop } from "./agreement/rules-loop.ts";
-import { watchSettled } from "./agreement/settled.ts";
-import { startLog } from "./agreement/start-log.ts";
-import { submitter } from "./agreement/submit.ts";
-import { startVoterLoop } from "./agreement/voter-loop.ts";
-import { openAudit } from "./audit/start-audit.ts";
+import { dropClusterKey } from "../transport/io/cluster-key.ts";
+import { announceSelf } from "./announce-self.ts";
 import { sentencesOf } from "./backend.ts";
-import { type Base, type DaemonOptions, enter } from "./base.ts";
-import { startFigures } from "./figures/start-figures.ts";
-import { startFirewall } from "./firewall/start-firewall.ts";
-import { startEvents } from "./history/start-events.ts";
-import { addressLook, addressTables, linkStates } from "./identity/address-look.ts";
-import { announceSelf } from "./identity/announce-self.ts";
-import { machineAddresses } from "./identity/own-address.ts";
-import { markRemoved, onOwnRemoval, removeContainers, removedError } from "./identity/removal.ts";
-import { noteAddress, refuseTwinAt } from "./identity/twin.ts";
-import { StartGate } from "./names/start-gate.ts";
-import { followHead, startObserving } from "./report/start-observing.ts";
-import { startReporting } from "./report/start-reporting.ts";
-import { startScaling } from "./scaling/start-scaling.ts";
 import { startNodeAgent, startRuntime } from "./start-agent.ts";
 import { startApi } from "./start-api.ts";
-import { startNetwork } from "./start-network.ts";
+import { startReporting } from "./start-reporting.ts";
 import { startSupplies } from "./start-supplies.ts";
-import { startDetours } from "./traffic/detour.ts";
-import { watchFactsKnown } from "./traffic/facts-known.ts";
-import { startRouteLoop } from "./traffic/route-loop.ts";
-import { ownEdge, startProxy } from "./traffic/start-proxy.ts";
-import { startTrust } from "./trust/start-trust.ts";
-import { TokenTime } from "./trust/token-time.ts";
-import { startUpgrades } from "./upgrade/start-upgrades.ts";
 
 export type Daemon = AsyncDisposable & {
   /** Hands leadership over and stops. Containers run on; the proxy too, unless told otherwise. */

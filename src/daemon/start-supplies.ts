@@ -1,20 +1,24 @@
-import type { PinImage, SupplyHandlers } from "../api/server.ts";
-import type { SoughtVolume } from "../cluster/index.ts";
-import type { Content } from "../content/index.ts";
-import type { ReadableCell } from "../kernel/index.ts";
-import type { ContainerRuntime } from "../runtime/index.ts";
-import type { Base } from "./base.ts";
-import { type ProxyParts, startCertificates } from "./certificates/start-certificates.ts";
-import { contentHandlers } from "./content/content-handlers.ts";
-import { startContent } from "./content/start-content.ts";
-import { startDeliveries } from "./deliveries/start-deliveries.ts";
-import { fillIn } from "./fill-in.ts";
-import { startImages } from "./images/start-images.ts";
-import { startRegistries } from "./registries/start-registries.ts";
-import { startValues } from "./secrets/start-values.ts";
-import type { Preparation, SupplyParts } from "./supply.ts";
-import { withoutHttpPort } from "./traffic/machine-ports.ts";
-import { startVolumes } from "./volumes/start-volumes.ts";
+import type { ContainerRuntime } from "../agent/runtime/index.ts";
+import type { SupplyHandlers } from "../api/contract/contract.ts";
+import {
+  type ProxyParts,
+  startCertificates,
+} from "../features/certificates/io/start-certificates.ts";
+import { startDeliveries } from "../features/file-sync/io/start-deliveries.ts";
+import { startImages } from "../features/images/io/start-images.ts";
+import { startRegistries } from "../features/images/io/start-registries.ts";
+import type { PinImage } from "../features/images/pin-images.ts";
+import { fillIn } from "../features/prestart/io/fill-in.ts";
+import type { Preparation, SupplyParts } from "../features/prestart/io/supply.ts";
+import { startValues } from "../features/secrets/io/start-values.ts";
+import { startVolumes } from "../features/volumes/io/start-volumes.ts";
+import type { ReadableCell } from "../lib/index.ts";
+import type { SoughtVolume } from "../model/state/index.ts";
+import type { Base } from "../node/base.ts";
+import { contentHandlers } from "../node/content-handlers.ts";
+import { startContent } from "../node/start-content.ts";
+import { withoutHttpPort } from "../proxy/controller/io/machine-ports.ts";
+import type { Content } from "../transport/blobs/index.ts";
 
 export type Supplies = {
   readonly content: Content;

@@ -1,4 +1,4 @@
-import type { Clock } from "../kernel/index.ts";
+import type { Clock } from "../lib/index.ts";
 
 const over = new Error("nobody waits any more");
 

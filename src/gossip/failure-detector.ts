@@ -1,4 +1,4 @@
-import { type Clock, type NodeId, type Random, randomBelow } from "../kernel/index.ts";
+import { type Clock, type NodeId, type Random, randomBelow } from "../lib/index.ts";
 import type { MemberEntry } from "./member-table.ts";
 import type { GossipTiming } from "./presets.ts";
 import { isRefusal, type Reach } from "./prober.ts";

@@ -1,4 +1,4 @@
-import { Cell, messageOf, type NodeId, type ReadableCell } from "../kernel/index.ts";
+import { Cell, messageOf, type NodeId, type ReadableCell } from "../lib/index.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { Gossip, GossipOptions } from "./gossip.ts";
 import { type Claim, claimOf, isPlausible, MemberTable, strongest } from "./member-table.ts";

@@ -1,5 +1,5 @@
-import type { Clock, Logger, NodeId, Random, ReadableCell } from "../kernel/index.ts";
-import type { NodeSigner, PeerNetwork } from "../network/index.ts";
+import type { Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
+import type { NodeSigner, PeerNetwork } from "../transport/index.ts";
 import type { KnownMember } from "./member-view.ts";
 import type { GossipTiming } from "./presets.ts";
 import type { StateRecord } from "./record-table.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import { watchersAmong } from "./watch-ring.ts";
 
 /** As in SWIM; `left` is said by the member itself. */

@@ -1,4 +1,4 @@
-import type { Clock, NodeId } from "../kernel/index.ts";
+import type { Clock, NodeId } from "../lib/index.ts";
 import type { MemberEntry, MemberStatus } from "./member-table.ts";
 
 export type KnownMember = {

@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { nodeId } from "../kernel/index.ts";
-import { PeerCodec } from "../network/index.ts";
+import { nodeId } from "../lib/index.ts";
+import { PeerCodec } from "../transport/index.ts";
 import type { Claim } from "./member-table.ts";
 import type { RecordId, StateRecord } from "./record-table.ts";
 

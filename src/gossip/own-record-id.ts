@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import { isNewer, type RecordId } from "./record-table.ts";
 
 /**

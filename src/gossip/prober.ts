@@ -1,5 +1,5 @@
-import { type Clock, codeOf, type NodeId } from "../kernel/index.ts";
-import { NetworkError, type PeerNetwork } from "../network/index.ts";
+import { type Clock, codeOf, type NodeId } from "../lib/index.ts";
+import { NetworkError, type PeerNetwork } from "../transport/index.ts";
 import { deadline } from "./deadline.ts";
 import { type Claim, claimOf } from "./member-table.ts";
 import { decodeIndirect, decodePing, encode } from "./message.ts";

@@ -5,8 +5,8 @@ import {
   type NodeId,
   type Random,
   randomBelow,
-} from "../kernel/index.ts";
-import type { PeerNetwork } from "../network/index.ts";
+} from "../lib/index.ts";
+import type { PeerNetwork } from "../transport/index.ts";
 import { deadline } from "./deadline.ts";
 import { decodeSync, encode, type Sync } from "./message.ts";
 import type { GossipTiming } from "./presets.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 
 /** What a member says of itself, opaque to gossip. Newer `(epoch, version)` wins, never a clock. */
 export type StateRecord = {

@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 
 /** Each member is watched by so many others: one busy watcher decides nothing alone. */
 const watchers = 3;

@@ -1,10 +1,10 @@
-import { messageOf, type NodeId } from "../kernel/index.ts";
+import { messageOf, type NodeId } from "../lib/index.ts";
 import {
   NetworkError,
   orInterrupted,
   type PeerNetwork,
   type PeerStream,
-} from "../network/index.ts";
+} from "../transport/index.ts";
 
 const watchProtocol = "/skein/watch/1";
 /** A ping, or its answer, is some tens of octets. */

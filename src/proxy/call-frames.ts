@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { taskId } from "../kernel/index.ts";
-import type { Call } from "../names/index.ts";
+import { taskId } from "../lib/index.ts";
+import type { Call } from "./discovery/index.ts";
 
 /**
  * What two proxies say on the connection that their calls share. Each call is a stream, numbered

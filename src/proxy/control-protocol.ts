@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { logLevels, nodeId, serviceKey, taskId } from "../kernel/index.ts";
-import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "../names/index.ts";
-import { balanceSpec } from "../spec/balance-spec.ts";
-import { routeOptionsSpec } from "../spec/ingress-spec.ts";
+import { logLevels, nodeId, serviceKey, taskId } from "../lib/index.ts";
+import { balanceSpec } from "../model/spec/balance-spec.ts";
+import { routeOptionsSpec } from "../model/spec/ingress-spec.ts";
+import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "./discovery/index.ts";
 import type { RouteTable } from "./route-table.ts";
 import { servingKeysSchema } from "./serving-keys.ts";
 

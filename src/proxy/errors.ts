@@ -1,4 +1,4 @@
-import { CodedError } from "../kernel/index.ts";
+import { CodedError } from "../lib/index.ts";
 
 /**
  * - `proxy_unreachable`: the proxy process does not answer, or does not start.

@@ -1,6 +1,5 @@
-import type { RouteOptions } from "../spec/ingress-spec.ts";
-import { isGuarded, movesPath } from "./rules/kinds.ts";
-import { hostName, wildcardOf } from "./server-name.ts";
+import type { RouteOptions } from "../model/spec/ingress-spec.ts";
+import { hostName, wildcardOf } from "./http/server-name.ts";
 import {
   isPlain,
   isPrefix,
@@ -10,7 +9,8 @@ import {
   pathOf,
   resolved,
   withoutLastSlash,
-} from "./url-path.ts";
+} from "./http/url-path.ts";
+import { isGuarded, movesPath } from "./rules/kinds.ts";
 
 type Route<T> = {
   readonly host: string;

@@ -8,10 +8,10 @@ export type {
 } from "./control-protocol.ts";
 export { proxyRevision, proxyWorkersMax } from "./control-protocol.ts";
 export { HostRouter } from "./host-router.ts";
+export { readProxyHeader } from "./http/proxy-header.ts";
 export { type NamedCertificate, namesNode, nodeUri } from "./node-name.ts";
 export { toStopProxy } from "./older-proxy.ts";
 export { planRoutes, type RoutingFacts } from "./plan-routes.ts";
-export { readProxyHeader } from "./proxy-header.ts";
 export { countedRoutesOf } from "./route-names.ts";
 export type {
   Backend,

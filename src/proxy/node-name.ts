@@ -1,4 +1,4 @@
-import { type NodeId, nodeId } from "../kernel/index.ts";
+import { type NodeId, nodeId } from "../lib/index.ts";
 
 /** The parts of a TLS peer certificate that can name a node, as `node:tls` gives them. */
 export type NamedCertificate = {

@@ -1,4 +1,4 @@
-import { atAddress, portsText } from "../spec/index.ts";
+import { atAddress, portsText } from "../model/spec/index.ts";
 import type { PortProblem } from "./control-protocol.ts";
 import type { HostRoute, NarrowPort, RoutePlan } from "./route-table.ts";
 import { isGuarded, movesPath } from "./rules/kinds.ts";

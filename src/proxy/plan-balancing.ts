@@ -1,4 +1,4 @@
-import { type ClusterState, isAlike, rolloutOf } from "../cluster/index.ts";
+import { type ClusterState, isAlike, rolloutOf } from "../model/state/index.ts";
 import type { Backend, Balancing } from "./route-table.ts";
 
 /** The backend with what its service says of balancing, if anything. */

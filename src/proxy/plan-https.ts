@@ -1,6 +1,6 @@
-import { type ClusterState, templateOf } from "../cluster/index.ts";
-import type { NodeId, ServiceKey } from "../kernel/index.ts";
-import { covers, type IngressRule, type PortSpec } from "../spec/index.ts";
+import type { NodeId, ServiceKey } from "../lib/index.ts";
+import { covers, type IngressRule, type PortSpec } from "../model/spec/index.ts";
+import { type ClusterState, templateOf } from "../model/state/index.ts";
 
 /**
  * The service that has a node's HTTPS port in a way that cannot be shared: by the engine, for a task

@@ -1,4 +1,4 @@
-import { type ClusterState, isAsleep, isMetered, type Service } from "../cluster/index.ts";
+import { type ClusterState, isAsleep, isMetered, type Service } from "../model/state/index.ts";
 import type { RoutePlan } from "./route-table.ts";
 
 export function planMetering({ services }: ClusterState): Pick<RoutePlan, "metered"> {

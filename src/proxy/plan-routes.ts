@@ -1,3 +1,5 @@
+import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import { atAddress, isHttpPort, type PortSpec, type ServiceSpec } from "../model/spec/index.ts";
 import {
   type ClusterState,
   compareText,
@@ -12,10 +14,8 @@ import {
   type Task,
   templateOf,
   wayToNode,
-} from "../cluster/index.ts";
-import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
-import { planNames } from "../names/index.ts";
-import { atAddress, isHttpPort, type PortSpec, type ServiceSpec } from "../spec/index.ts";
+} from "../model/state/index.ts";
+import { planNames } from "./discovery/index.ts";
 import { withBalancing } from "./plan-balancing.ts";
 import { httpsPortHolder, withoutTls } from "./plan-https.ts";
 import { planMetering } from "./plan-metering.ts";

@@ -1,5 +1,5 @@
-import { type ServiceKey, serviceKey, type TaskId, taskId } from "../kernel/index.ts";
-import { bytesOf } from "./octets.ts";
+import { type ServiceKey, serviceKey, type TaskId, taskId } from "../lib/index.ts";
+import { bytesOf } from "./http/octets.ts";
 
 /**
  * The first bytes on a data-path connection: which endpoint the asker wants. The owner answers

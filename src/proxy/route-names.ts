@@ -1,4 +1,4 @@
-import { atAddress, isLoopback, type PortSpec, type ServiceSpec } from "../spec/index.ts";
+import { atAddress, isLoopback, type PortSpec, type ServiceSpec } from "../model/spec/index.ts";
 
 /** What figures call the way by a host name: `shop.example/api`. */
 export function hostRouteName({ host, path }: { readonly host: string; readonly path: string }) {

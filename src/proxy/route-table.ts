@@ -1,7 +1,7 @@
-import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
-import { type NameTable, withoutTasks } from "../names/index.ts";
-import type { BalanceSpec } from "../spec/balance-spec.ts";
-import type { RouteOptions } from "../spec/ingress-spec.ts";
+import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import type { BalanceSpec } from "../model/spec/balance-spec.ts";
+import type { RouteOptions } from "../model/spec/ingress-spec.ts";
+import { type NameTable, withoutTasks } from "./discovery/index.ts";
 
 /** One replica that traffic may go to. */
 export type Endpoint = {

@@ -1,6 +1,6 @@
 import { Packr } from "msgpackr";
 import { z } from "zod";
-import { assert } from "../kernel/index.ts";
+import { assert } from "../lib/index.ts";
 
 /** A retry is recognised among so many later proposals; older ones are long given up. */
 export const maxAppliedProposals = 8_192;

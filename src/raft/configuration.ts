@@ -1,6 +1,6 @@
-import type { NodeId } from "../kernel/index.ts";
-import { nodeId } from "../kernel/index.ts";
-import { PeerCodec } from "../network/index.ts";
+import type { NodeId } from "../lib/index.ts";
+import { nodeId } from "../lib/index.ts";
+import { PeerCodec } from "../transport/index.ts";
 import type { Configuration, Entry } from "./log-storage.ts";
 import { RaftError } from "./raft-error.ts";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../kernel/index.ts";
+import type { Clock } from "../lib/index.ts";
 
 /** Runs something whose signal also aborts, with `reason`, when it takes too long. */
 export async function withDeadline<Value>(

@@ -1,5 +1,5 @@
-import type { NodeId } from "../kernel/index.ts";
-import { randomBelow } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
+import { randomBelow } from "../lib/index.ts";
 import { appendAsLeader } from "./commit.ts";
 import { allMembers, allVoters, isVoter } from "./configuration.ts";
 import { maxLogNumber } from "./log-storage.ts";

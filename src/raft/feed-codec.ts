@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { type NodeId, nodeId } from "../kernel/index.ts";
-import { PeerCodec } from "../network/index.ts";
+import { type NodeId, nodeId } from "../lib/index.ts";
+import { PeerCodec } from "../transport/index.ts";
 import { parseConfiguration } from "./configuration.ts";
 import { assertEntriesFollow, entryToWire, parseEntries } from "./entry-codec.ts";
 import { type Entry, type EntryId, maxLogNumber, type SnapshotMeta } from "./log-storage.ts";

@@ -1,5 +1,5 @@
-import { type Logger, type NodeId, type Random, randomBelow } from "../kernel/index.ts";
-import type { PeerStream } from "../network/index.ts";
+import { type Logger, type NodeId, type Random, randomBelow } from "../lib/index.ts";
+import type { PeerStream } from "../transport/index.ts";
 import { decodeFollow, encodeFeed, type FeedFrame, maxRedirects } from "./feed-codec.ts";
 import type { EntryId, SnapshotMeta } from "./log-storage.ts";
 import type { Raft } from "./raft.ts";

@@ -1,4 +1,4 @@
-import { type NodeId, type Random, randomBelow } from "../kernel/index.ts";
+import { type NodeId, type Random, randomBelow } from "../lib/index.ts";
 
 /** Whom a follower may ask, as it knows the cluster now. */
 export type FeederCandidates = {

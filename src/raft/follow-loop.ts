@@ -6,8 +6,8 @@ import {
   type Random,
   type ReadableCell,
   Wakeup,
-} from "../kernel/index.ts";
-import type { PeerStream } from "../network/index.ts";
+} from "../lib/index.ts";
+import type { PeerStream } from "../transport/index.ts";
 import { orAborted } from "./deadline.ts";
 import { decodeFeed, encodeFollow, type FeedFrame } from "./feed-codec.ts";
 import { type FeederCandidates, FeederChoice, maxPauseMs } from "./feeder-choice.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import { allMembers } from "./configuration.ts";
 import { mayCampaign } from "./election.ts";
 import type { Entry, EntryId, SnapshotMeta } from "./log-storage.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 
 /** Indexes and terms have 48 bits on disk. At a thousand elections a second terms last 8,900 years. */
 export const maxLogNumber = 2 ** 48 - 1;

@@ -1,4 +1,4 @@
-import { assert } from "../kernel/index.ts";
+import { assert } from "../lib/index.ts";
 import type { Entry, HardState, LogStorage, SnapshotMeta } from "./log-storage.ts";
 import { type Snapshot, sizeOf } from "./raft-log.ts";
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { PeerCodec } from "../network/index.ts";
+import { PeerCodec } from "../transport/index.ts";
 import { parseConfiguration } from "./configuration.ts";
 import { assertEntriesFollow, entryToWire, parseEntries } from "./entry-codec.ts";
 import { maxLogNumber } from "./log-storage.ts";

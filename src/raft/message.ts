@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import type { Entry, EntryId, SnapshotMeta } from "./log-storage.ts";
 
 /** What nodes say to each other. `term` is the sender's, except where noted. */

@@ -1,6 +1,6 @@
-import type { Clock, Logger, NodeId } from "../kernel/index.ts";
-import { messageOf, Wakeup } from "../kernel/index.ts";
-import type { PeerNetwork, PeerStream } from "../network/index.ts";
+import type { Clock, Logger, NodeId } from "../lib/index.ts";
+import { messageOf, Wakeup } from "../lib/index.ts";
+import type { PeerNetwork, PeerStream } from "../transport/index.ts";
 import type { PeerMessage } from "./message.ts";
 import { decodeFrame, encodeFrame, encodeMessage, maxFrameBytes } from "./message-codec.ts";
 import type { RaftTransport } from "./transport.ts";

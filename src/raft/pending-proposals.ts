@@ -1,4 +1,4 @@
-import type { Clock, NodeId } from "../kernel/index.ts";
+import type { Clock, NodeId } from "../lib/index.ts";
 import {
   decodeLeaderAnswer,
   encodeExchange,

@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import { isJoint, isSameSet, type TargetConfiguration } from "./configuration.ts";
 import type { Configuration } from "./log-storage.ts";
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { PeerCodec } from "../network/index.ts";
+import { PeerCodec } from "../transport/index.ts";
 import { maxLogNumber } from "./log-storage.ts";
 import { RaftError } from "./raft-error.ts";
 

@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 
 /** The sets of voters of which each must agree: one, or two while a configuration is joint. */
 export type DecidingSets = readonly (readonly NodeId[])[];

@@ -1,4 +1,4 @@
-import { CodedError } from "../kernel/index.ts";
+import { CodedError } from "../lib/index.ts";
 
 /**
  * - `has_quorum`: a majority works, so there is nothing to recover from.

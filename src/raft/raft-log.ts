@@ -1,4 +1,4 @@
-import { assert } from "../kernel/index.ts";
+import { assert } from "../lib/index.ts";
 import type { Entry, EntryId, LogReader, SnapshotMeta } from "./log-storage.ts";
 
 /** What an entry costs beyond its data, on the wire and on disk. */

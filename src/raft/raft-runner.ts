@@ -1,5 +1,5 @@
-import type { NodeId, ReadableCell } from "../kernel/index.ts";
-import { assert, assertNever, Cell, messageOf, randomName, whenCell } from "../kernel/index.ts";
+import type { NodeId, ReadableCell } from "../lib/index.ts";
+import { assert, assertNever, Cell, messageOf, randomName, whenCell } from "../lib/index.ts";
 import { AppliedProposals } from "./applied-proposals.ts";
 import {
   allMembers,

@@ -1,5 +1,5 @@
-import type { NodeId, Random } from "../kernel/index.ts";
-import { randomBelow } from "../kernel/index.ts";
+import type { NodeId, Random } from "../lib/index.ts";
+import { randomBelow } from "../lib/index.ts";
 import type { ConfigurationHistory } from "./configuration.ts";
 import { maxLogNumber } from "./log-storage.ts";
 import type { Message, Outgoing } from "./message.ts";

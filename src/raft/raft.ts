@@ -1,5 +1,5 @@
-import type { NodeId, Random } from "../kernel/index.ts";
-import { assert, assertNever, randomBelow } from "../kernel/index.ts";
+import type { NodeId, Random } from "../lib/index.ts";
+import { assert, assertNever, randomBelow } from "../lib/index.ts";
 import { advanceCommit, appendAsLeader, countSelf } from "./commit.ts";
 import {
   allVoters,

@@ -1,4 +1,4 @@
-import type { Clock, NodeId } from "../kernel/index.ts";
+import type { Clock, NodeId } from "../lib/index.ts";
 import type { ReadAnswer, ReadRequest } from "./message.ts";
 import { isSameReign, noQuorum, type Reign } from "./pending-proposals.ts";
 import { RaftError } from "./raft-error.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import type { Entry, HardState } from "./log-storage.ts";
 import type { Outgoing } from "./message.ts";
 import type { Snapshot } from "./raft-log.ts";

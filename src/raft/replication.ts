@@ -1,5 +1,5 @@
-import type { NodeId } from "../kernel/index.ts";
-import { assert } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
+import { assert } from "../lib/index.ts";
 import { advanceCommit } from "./commit.ts";
 import type {
   AppendAccepted,

@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import type { Progress } from "./progress.ts";
 
 /** What a node is at the moment; what only that role needs lives and ends with it. */

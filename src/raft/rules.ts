@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import type { Configuration, Entry, EntryId } from "./log-storage.ts";
 import type { DecidingSets } from "./quorum.ts";
 

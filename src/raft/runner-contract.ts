@@ -1,4 +1,4 @@
-import type { Clock, Logger, NodeId, Random, ReadableCell } from "../kernel/index.ts";
+import type { Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
 import { isSameSet, type TargetConfiguration } from "./configuration.ts";
 import type { FeedLimits } from "./feed-server.ts";
 import type { EntryId, LogStorage } from "./log-storage.ts";

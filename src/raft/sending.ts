@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import { Progress } from "./progress.ts";
 import { sizeOf } from "./raft-log.ts";
 import { type RaftState, send } from "./raft-state.ts";

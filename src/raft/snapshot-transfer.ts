@@ -1,4 +1,4 @@
-import { type Clock, type Logger, messageOf, type NodeId } from "../kernel/index.ts";
+import { type Clock, type Logger, messageOf, type NodeId } from "../lib/index.ts";
 import { withDeadline } from "./deadline.ts";
 import type { EntryId } from "./log-storage.ts";
 import type { SnapshotOffer } from "./message.ts";

@@ -1,4 +1,4 @@
-import { type Clock, Wakeup } from "../kernel/index.ts";
+import { type Clock, Wakeup } from "../lib/index.ts";
 
 /** Of a tick: timers may end a little early, and nobody is to be woken for the rest. */
 const earlyShare = 0.1;

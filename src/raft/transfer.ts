@@ -1,4 +1,4 @@
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
 import { allVoters, isVoter } from "./configuration.ts";
 import { type RaftState, send } from "./raft-state.ts";
 import type { Leader } from "./role.ts";

@@ -1,5 +1,5 @@
-import type { NodeId } from "../kernel/index.ts";
-import type { PeerStream } from "../network/index.ts";
+import type { NodeId } from "../lib/index.ts";
+import type { PeerStream } from "../transport/index.ts";
 import type { PeerMessage } from "./message.ts";
 
 /** How the runner reaches its peers. */

@@ -1,3 +1,4 @@
+import type { ServiceKey } from "../lib/index.ts";
 import {
   getsTraffic,
   hadTraffic,
@@ -6,8 +7,7 @@ import {
   rolloutOf,
   type Service,
   type Task,
-} from "../cluster/index.ts";
-import type { ServiceKey } from "../kernel/index.ts";
+} from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { globalPositions, occupiedSlots } from "./positions.ts";

@@ -1,6 +1,6 @@
-import { rolloutOf, type Service } from "../cluster/index.ts";
-import type { ServiceKey } from "../kernel/index.ts";
-import type { StrategySpec, TaskTemplate } from "../spec/index.ts";
+import type { ServiceKey } from "../lib/index.ts";
+import type { StrategySpec, TaskTemplate } from "../model/spec/index.ts";
+import { rolloutOf, type Service } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { countPlaces } from "./places.ts";

@@ -1,6 +1,6 @@
-import { isAsleep, type JobRun, type Service, type Task } from "../cluster/index.ts";
-import { type ServiceKey, serviceKey } from "../kernel/index.ts";
-import { type DependencySpec, isJobMode } from "../spec/index.ts";
+import { type ServiceKey, serviceKey } from "../lib/index.ts";
+import { type DependencySpec, isJobMode } from "../model/spec/index.ts";
+import { isAsleep, type JobRun, type Service, type Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { hasSlept } from "./sleepers.ts";

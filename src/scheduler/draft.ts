@@ -1,3 +1,5 @@
+import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import type { TaskTemplate } from "../model/spec/index.ts";
 import type {
   Command,
   RolloutChange,
@@ -8,10 +10,8 @@ import type {
   TaskResult,
   TaskStatus,
   TrafficMove,
-} from "../cluster/index.ts";
-import { compareText, heldBy } from "../cluster/index.ts";
-import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
+} from "../model/state/index.ts";
+import { compareText, heldBy } from "../model/state/index.ts";
 import type { Explanations, Pending } from "./explain.ts";
 import type { Facts } from "./facts.ts";
 import { NodeUsages } from "./node-usage.ts";

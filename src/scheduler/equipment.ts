@@ -1,4 +1,4 @@
-import { counted } from "../kernel/index.ts";
+import { counted } from "../lib/index.ts";
 import {
   containersOf,
   countOfKind,
@@ -7,7 +7,7 @@ import {
   type GenericResource,
   genericResourcesOf,
   type TaskTemplate,
-} from "../spec/index.ts";
+} from "../model/spec/index.ts";
 
 export type EquipmentNeeds = {
   readonly devices: readonly DeviceRequest[];

@@ -1,5 +1,5 @@
-import { compareText } from "../cluster/index.ts";
-import { counted, type NodeId, type ServiceKey } from "../kernel/index.ts";
+import { counted, type NodeId, type ServiceKey } from "../lib/index.ts";
+import { compareText } from "../model/state/index.ts";
 
 export type RefusalCode =
   | "not_alive"

@@ -1,3 +1,5 @@
+import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import { fenceNoticeMs, PortClaims } from "../model/spec/index.ts";
 import {
   type ClusterNode,
   type ClusterState,
@@ -12,9 +14,7 @@ import {
   type Service,
   type Task,
   type TaskStatus,
-} from "../cluster/index.ts";
-import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
-import { fenceNoticeMs, PortClaims } from "../spec/index.ts";
+} from "../model/state/index.ts";
 import type { PlannedReport } from "./planned-report.ts";
 
 export type SchedulerSettings = {

@@ -1,3 +1,4 @@
+import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import {
   rolloutOf,
   type Service,
@@ -6,8 +7,7 @@ import {
   tasksOf,
   templateOf,
   unmetConstraint,
-} from "../cluster/index.ts";
-import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
+} from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import type { Facts } from "./facts.ts";
 import type { Position } from "./positions.ts";

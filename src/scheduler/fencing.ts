@@ -1,5 +1,5 @@
-import type { Service, Task } from "../cluster/index.ts";
-import { leaseMs } from "../spec/index.ts";
+import { leaseMs } from "../model/spec/index.ts";
+import type { Service, Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import type { LeavingCause, Position } from "./positions.ts";
 

@@ -1,3 +1,5 @@
+import type { ServiceKey, TaskId } from "../lib/index.ts";
+import { reservationOf, type TaskTemplate } from "../model/spec/index.ts";
 import {
   getsTraffic,
   rolloutOf,
@@ -5,9 +7,7 @@ import {
   staticHostPorts,
   type Task,
   templateOf,
-} from "../cluster/index.ts";
-import type { ServiceKey, TaskId } from "../kernel/index.ts";
-import { reservationOf, type TaskTemplate } from "../spec/index.ts";
+} from "../model/state/index.ts";
 import { holdsOthers, vacancyOf } from "./canary.ts";
 import { whatIsWaitedFor } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";

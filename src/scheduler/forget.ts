@@ -1,6 +1,6 @@
-import { replicasOf, rolloutOf, type Service, type Task } from "../cluster/index.ts";
-import type { ServiceKey } from "../kernel/index.ts";
-import { isJobMode } from "../spec/index.ts";
+import type { ServiceKey } from "../lib/index.ts";
+import { isJobMode } from "../model/spec/index.ts";
+import { replicasOf, rolloutOf, type Service, type Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { maxRememberedFailures, rememberedFailures } from "./failures.ts";

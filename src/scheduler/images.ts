@@ -1,4 +1,4 @@
-import { imagesAhead, maxImagesAhead, rulesOf, type Task } from "../cluster/index.ts";
+import { imagesAhead, maxImagesAhead, rulesOf, type Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { explainAwaitedImage, explainMissingImage } from "./explain.ts";
 import type { Facts } from "./facts.ts";

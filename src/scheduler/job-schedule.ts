@@ -1,6 +1,6 @@
-import { countResults, type JobRun, type Service } from "../cluster/index.ts";
-import type { ServiceKey } from "../kernel/index.ts";
-import { lastDueMs, nextDueMs, parseCron } from "../spec/index.ts";
+import type { ServiceKey } from "../lib/index.ts";
+import { lastDueMs, nextDueMs, parseCron } from "../model/spec/index.ts";
+import { countResults, type JobRun, type Service } from "../model/state/index.ts";
 import { isOfPresent, whatIsWaitedFor } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { explainDependency } from "./explain.ts";

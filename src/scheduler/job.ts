@@ -1,3 +1,5 @@
+import type { NodeId, ServiceKey } from "../lib/index.ts";
+import type { ServiceSpec, TaskTemplate } from "../model/spec/index.ts";
 import {
   countResults,
   isFinal,
@@ -5,9 +7,7 @@ import {
   type Service,
   type Task,
   unmetConstraint,
-} from "../cluster/index.ts";
-import type { NodeId, ServiceKey } from "../kernel/index.ts";
-import type { ServiceSpec, TaskTemplate } from "../spec/index.ts";
+} from "../model/state/index.ts";
 import { countByNode, type Draft } from "./draft.ts";
 import { explainBackOff, explainUnplaceable } from "./explain.ts";
 import { failuresByNode, moveToAnother } from "./failures.ts";

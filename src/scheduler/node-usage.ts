@@ -1,7 +1,13 @@
-import { boundVolumes, type ClusterState, type Held, heldOf, type Task } from "../cluster/index.ts";
-import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
-import { type GenericResource, sumResources } from "../spec/index.ts";
+import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import type { TaskTemplate } from "../model/spec/index.ts";
+import { type GenericResource, sumResources } from "../model/spec/index.ts";
+import {
+  boundVolumes,
+  type ClusterState,
+  type Held,
+  heldOf,
+  type Task,
+} from "../model/state/index.ts";
 import type { Facts } from "./facts.ts";
 
 /** What is taken of one node by tasks that run there, will run there, or are still stopping. */

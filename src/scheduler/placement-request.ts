@@ -1,6 +1,6 @@
-import type { Service } from "../cluster/index.ts";
-import type { NodeId, TaskId } from "../kernel/index.ts";
-import type { TaskTemplate } from "../spec/index.ts";
+import type { NodeId, TaskId } from "../lib/index.ts";
+import type { TaskTemplate } from "../model/spec/index.ts";
+import type { Service } from "../model/state/index.ts";
 
 /** One more task that needs a node. */
 export type PlacementRequest = {

@@ -1,6 +1,6 @@
-import { attributeOf } from "../cluster/index.ts";
-import { counted, type NodeId } from "../kernel/index.ts";
-import { containersOf, cpuLimitOn } from "../spec/index.ts";
+import { counted, type NodeId } from "../lib/index.ts";
+import { containersOf, cpuLimitOn } from "../model/spec/index.ts";
+import { attributeOf } from "../model/state/index.ts";
 import { cpus, memory, type Refusal } from "./explain.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";

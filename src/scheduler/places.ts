@@ -1,4 +1,4 @@
-import { replicasOf, type Service, unmetConstraint } from "../cluster/index.ts";
+import { replicasOf, type Service, unmetConstraint } from "../model/state/index.ts";
 import type { Facts } from "./facts.ts";
 
 /** The nodes that a service may run on, whether they are there just now or not. */

@@ -1,3 +1,5 @@
+import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import { isJobMode } from "../model/spec/index.ts";
 import {
   type ClusterState,
   compareText,
@@ -5,9 +7,7 @@ import {
   rolloutOf,
   type Service,
   tasksWithVolumes,
-} from "../cluster/index.ts";
-import type { NodeId, ServiceKey, TaskId } from "../kernel/index.ts";
-import { isJobMode } from "../spec/index.ts";
+} from "../model/state/index.ts";
 import { planBlueGreen } from "./blue-green.ts";
 import { judgeCanary } from "./canary.ts";
 import { Draft, type UpdateTasks } from "./draft.ts";

@@ -1,4 +1,4 @@
-import { type NodeReport, type Observations, sameValue } from "../cluster/index.ts";
+import { type NodeReport, type Observations, sameValue } from "../model/state/index.ts";
 
 /** What makes most reports, and decides nothing here. All else may, also what is added later. */
 const unread = [

@@ -1,5 +1,5 @@
-import { type Service, type Task, unmetConstraint } from "../cluster/index.ts";
-import type { NodeId, ServiceKey } from "../kernel/index.ts";
+import type { NodeId, ServiceKey } from "../lib/index.ts";
+import { type Service, type Task, unmetConstraint } from "../model/state/index.ts";
 import { holdsOthers } from "./canary.ts";
 import { restartsSince, whatIsWaitedFor } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";

@@ -1,3 +1,5 @@
+import { type NodeId, taskId } from "../lib/index.ts";
+import { reservationOf } from "../model/spec/index.ts";
 import {
   fullTaskName,
   heldBy,
@@ -5,9 +7,7 @@ import {
   holdersOf,
   keyOf,
   staticHostPorts,
-} from "../cluster/index.ts";
-import { type NodeId, taskId } from "../kernel/index.ts";
-import { reservationOf } from "../spec/index.ts";
+} from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { explainMakingRoom, type Refusal } from "./explain.ts";
 import { type NodeFacts, priorityOf } from "./facts.ts";

@@ -1,4 +1,4 @@
-import { failedPrefix, type Task } from "../cluster/index.ts";
+import { failedPrefix, type Task } from "../model/state/index.ts";
 import type { Facts } from "./facts.ts";
 
 /**

@@ -1,3 +1,5 @@
+import { counted, type NodeId } from "../lib/index.ts";
+import { claimText, isLoopback, reservationOf } from "../model/spec/index.ts";
 import {
   describeUnmet,
   fullTaskName,
@@ -5,9 +7,7 @@ import {
   type NodeReport,
   staticHostPorts,
   unmetConstraint,
-} from "../cluster/index.ts";
-import { counted, type NodeId } from "../kernel/index.ts";
-import { claimText, isLoopback, reservationOf } from "../spec/index.ts";
+} from "../model/state/index.ts";
 import { type EquipmentNeeds, equipmentNeedsOf, missingEquipment } from "./equipment.ts";
 import { cpus, memory, type Refusal, type RefusalCode } from "./explain.ts";
 import type { Facts, NodeFacts } from "./facts.ts";

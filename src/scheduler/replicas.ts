@@ -1,5 +1,11 @@
-import { boundVolumes, replicasOf, rolloutOf, type Service, type Task } from "../cluster/index.ts";
-import { counted, type ServiceKey } from "../kernel/index.ts";
+import { counted, type ServiceKey } from "../lib/index.ts";
+import {
+  boundVolumes,
+  replicasOf,
+  rolloutOf,
+  type Service,
+  type Task,
+} from "../model/state/index.ts";
 import { countByNode, type Draft } from "./draft.ts";
 import { mayRunUnseen } from "./fencing.ts";
 import { occupiedSlots, type Position } from "./positions.ts";

@@ -1,3 +1,4 @@
+import type { ServiceKey } from "../lib/index.ts";
 import {
   keyOf,
   rolloutOf,
@@ -5,8 +6,7 @@ import {
   type Task,
   templateOf,
   unmetConstraint,
-} from "../cluster/index.ts";
-import type { ServiceKey } from "../kernel/index.ts";
+} from "../model/state/index.ts";
 import { canaryQuota } from "./canary.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";

@@ -1,4 +1,3 @@
-import type { ClusterState, Command, Observations, Outcome } from "../cluster/index.ts";
 import {
   Cell,
   type Clock,
@@ -10,7 +9,8 @@ import {
   runReconcileLoop,
   taskId,
   Wakeup,
-} from "../kernel/index.ts";
+} from "../lib/index.ts";
+import type { ClusterState, Command, Observations, Outcome } from "../model/state/index.ts";
 import type { Explanations } from "./explain.ts";
 import { defaultSchedulerSettings, type SchedulerSettings } from "./facts.ts";
 import { Pace } from "./pace.ts";

@@ -1,5 +1,5 @@
-import { type ClusterState, keyOf, unmetConstraint, volumeName } from "../cluster/index.ts";
-import { dataPaths, mountsOf, runsPerNode, type ServiceSpec } from "../spec/index.ts";
+import { dataPaths, mountsOf, runsPerNode, type ServiceSpec } from "../model/spec/index.ts";
+import { type ClusterState, keyOf, unmetConstraint, volumeName } from "../model/state/index.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";

@@ -1,10 +1,10 @@
+import type { ServiceSpec } from "../model/spec/index.ts";
 import {
   boundVolumes,
   type ClusterState,
   mostReplicas,
   unmetConstraint,
-} from "../cluster/index.ts";
-import type { ServiceSpec } from "../spec/index.ts";
+} from "../model/state/index.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";

@@ -1,5 +1,5 @@
-import type { Observations } from "../cluster/index.ts";
-import type { NodeId } from "../kernel/index.ts";
+import type { NodeId } from "../lib/index.ts";
+import type { Observations } from "../model/state/index.ts";
 
 /**
  * For how long a leader has not had a sign of life of nodes that are suspect or given up, or

@@ -1,4 +1,4 @@
-import { rolloutOf, type Service } from "../cluster/index.ts";
+import { rolloutOf, type Service } from "../model/state/index.ts";
 import { isUpToDate } from "./facts.ts";
 
 /** For an image to be fetched and a first check to fail. */

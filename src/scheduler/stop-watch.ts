@@ -1,5 +1,5 @@
-import type { ClusterState } from "../cluster/index.ts";
-import type { TaskId } from "../kernel/index.ts";
+import type { TaskId } from "../lib/index.ts";
+import type { ClusterState } from "../model/state/index.ts";
 
 /**
  * For how long a leader has seen that tasks are to stop. Only by the monotonic clock, and

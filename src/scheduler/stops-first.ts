@@ -1,4 +1,4 @@
-import { rolloutOf, type Service, type Task, writesDeliveries } from "../cluster/index.ts";
+import { rolloutOf, type Service, type Task, writesDeliveries } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import type { Position } from "./positions.ts";
 import { leftVolumes } from "./reasons.ts";

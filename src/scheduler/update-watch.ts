@@ -1,4 +1,4 @@
-import { rolloutOf, type Service, type Task } from "../cluster/index.ts";
+import { rolloutOf, type Service, type Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { isFailing, isPassedOver } from "./failures.ts";

@@ -1,5 +1,5 @@
-import type { Task } from "../cluster/index.ts";
-import { compareText } from "../cluster/index.ts";
+import type { Task } from "../model/state/index.ts";
+import { compareText } from "../model/state/index.ts";
 
 /** A task that may be stopped for another one, and what that would free. */
 export type Candidate = {

@@ -1,12 +1,12 @@
+import type { NodeId } from "../lib/index.ts";
+import { machinePathOf, mountsOf, runsPerNode, type ServiceSpec } from "../model/spec/index.ts";
 import {
   boundVolumes,
   mayName,
   soughtVolumes,
   unmetConstraint,
   volumeName,
-} from "../cluster/index.ts";
-import type { NodeId } from "../kernel/index.ts";
-import { machinePathOf, mountsOf, runsPerNode, type ServiceSpec } from "../spec/index.ts";
+} from "../model/state/index.ts";
 import type { Facts, NodeFacts } from "./facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";

@@ -1,5 +1,5 @@
-import type { ClusterState, Member, Observations, Task, TaskStatus } from "../cluster/index.ts";
-import type { NodeId, TaskId } from "../kernel/index.ts";
+import type { NodeId, TaskId } from "../lib/index.ts";
+import type { ClusterState, Member, Observations, Task, TaskStatus } from "../model/state/index.ts";
 
 type Now = { readonly wallMs: number; readonly monotonicMs: number };
 

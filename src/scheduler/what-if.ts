@@ -1,3 +1,4 @@
+import { type NodeId, nodeId, type ServiceKey, taskId } from "../lib/index.ts";
 import {
   apply,
   type ClusterState,
@@ -8,8 +9,7 @@ import {
   type Outcome,
   type Task,
   type TaskStatus,
-} from "../cluster/index.ts";
-import { type NodeId, nodeId, type ServiceKey, taskId } from "../kernel/index.ts";
+} from "../model/state/index.ts";
 import type { Explanations } from "./explain.ts";
 import { isUpToDate, type SchedulerSettings } from "./facts.ts";
 import { plan } from "./plan.ts";

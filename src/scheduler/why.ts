@@ -1,6 +1,6 @@
-import type { ClusterState, Observations } from "../cluster/index.ts";
-import { type NodeId, type ServiceKey, taskId } from "../kernel/index.ts";
-import { runsPerNode } from "../spec/index.ts";
+import { type NodeId, type ServiceKey, taskId } from "../lib/index.ts";
+import { runsPerNode } from "../model/spec/index.ts";
+import type { ClusterState, Observations } from "../model/state/index.ts";
 import { countByNode, Draft } from "./draft.ts";
 import type { Pending } from "./explain.ts";
 import { defaultSchedulerSettings, Facts, priorityOf } from "./facts.ts";

@@ -1,8 +1,12 @@
 import t from "tap";
 import { type ActionOutcome, ActionRunner } from "../../src/agent/action-runner.ts";
 import type { NodeAction, StopOrder } from "../../src/agent/plan-node.ts";
-import { CodedError, nodeId, silentLogger, taskId } from "../../src/kernel/index.ts";
-import { type ContainerRuntime, MemoryMachine, MemoryRuntime } from "../../src/runtime/index.ts";
+import {
+  type ContainerRuntime,
+  MemoryMachine,
+  MemoryRuntime,
+} from "../../src/agent/runtime/index.ts";
+import { CodedError, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { task, template } from "../builders.ts";
 import { WatchedClock } from "./watched-clock.ts";
 

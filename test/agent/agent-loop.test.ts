@@ -1,12 +1,12 @@
 import t from "tap";
 import type { ProbeResult } from "../../src/agent/health.ts";
-import { nodeId, type TaskId, taskId } from "../../src/kernel/index.ts";
 import {
   containerLabels,
   type MemoryMachineOptions,
   makeContainerLabels,
-} from "../../src/runtime/index.ts";
-import type { HealthCheckSpec } from "../../src/spec/index.ts";
+} from "../../src/agent/runtime/index.ts";
+import { nodeId, type TaskId, taskId } from "../../src/lib/index.ts";
+import type { HealthCheckSpec } from "../../src/model/spec/index.ts";
 import { task, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { only, Rig } from "./rig.ts";

@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
 import { startAgent, startImagesAhead } from "../../src/agent/index.ts";
-import type { TaskStatus } from "../../src/cluster/index.ts";
-import { Cell, nodeId, silentLogger, taskId } from "../../src/kernel/index.ts";
-import { containerLabels, MemoryRuntime } from "../../src/runtime/index.ts";
+import { containerLabels, MemoryRuntime } from "../../src/agent/runtime/index.ts";
+import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
+import type { TaskStatus } from "../../src/model/state/index.ts";
 import { applyAll, serviceSpec, task, template } from "../builders.ts";
 import { healthCheck } from "./containers.ts";
 import { Rig } from "./rig.ts";

@@ -1,8 +1,8 @@
 import { type ContainerHealth, startingHealth } from "../../src/agent/health.ts";
+import { type Container, containerLabels } from "../../src/agent/runtime/index.ts";
 import { newTaskRecord, type TaskRecord } from "../../src/agent/task-record.ts";
-import { taskId } from "../../src/kernel/index.ts";
-import { type Container, containerLabels } from "../../src/runtime/index.ts";
-import type { HealthCheckSpec, PodContainer, TaskTemplate } from "../../src/spec/index.ts";
+import { taskId } from "../../src/lib/index.ts";
+import type { HealthCheckSpec, PodContainer, TaskTemplate } from "../../src/model/spec/index.ts";
 import { template } from "../builders.ts";
 
 /** What a node sees and remembers, with good defaults: by these all belongs to the task `t1`. */

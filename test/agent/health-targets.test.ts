@@ -1,8 +1,8 @@
 import t from "tap";
 import { healthTargetsOf } from "../../src/agent/pod.ts";
-import { taskId } from "../../src/kernel/index.ts";
-import type { Container } from "../../src/runtime/index.ts";
-import type { HealthCheckSpec, IngressRule } from "../../src/spec/index.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
+import { taskId } from "../../src/lib/index.ts";
+import type { HealthCheckSpec, IngressRule } from "../../src/model/spec/index.ts";
 import { template } from "../builders.ts";
 
 const container: Container = {

@@ -1,8 +1,8 @@
 import t from "tap";
 import type { Incident } from "../../src/agent/incident.ts";
-import { isServing } from "../../src/cluster/index.ts";
-import type { MemoryCommand } from "../../src/runtime/index.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import type { MemoryCommand } from "../../src/agent/runtime/index.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
+import { isServing } from "../../src/model/state/index.ts";
 import { task } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { noRestart } from "./containers.ts";

@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
 import { startImagesAhead } from "../../src/agent/index.ts";
-import type { ClusterState } from "../../src/cluster/index.ts";
-import { Cell, CodedError, nodeId, silentLogger } from "../../src/kernel/index.ts";
+import { Cell, CodedError, nodeId, silentLogger } from "../../src/lib/index.ts";
+import type { ClusterState } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { VirtualClock } from "./virtual-clock.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
-import { RuntimeError } from "../../src/runtime/errors.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import { RuntimeError } from "../../src/agent/runtime/errors.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import { task } from "../builders.ts";
 import { only, Rig } from "./rig.ts";
 

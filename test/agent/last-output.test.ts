@@ -1,6 +1,6 @@
 import t from "tap";
 import { LastOutput } from "../../src/agent/last-output.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
 import { container } from "./containers.ts";
 
 t.test("of a container that was started again only the last run is quoted", async (t) => {

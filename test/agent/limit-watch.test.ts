@@ -1,6 +1,6 @@
 import t from "tap";
 import { LimitWatch } from "../../src/agent/limit-watch.ts";
-import type { Container } from "../../src/runtime/index.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
 import { template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { container, exited, health } from "./containers.ts";

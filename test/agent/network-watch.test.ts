@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
 import type { Listener, SocketLook } from "../../src/agent/index.ts";
-import { maxListeningPorts } from "../../src/cluster/index.ts";
-import { Cell, nodeId, taskId } from "../../src/kernel/index.ts";
+import { Cell, nodeId, taskId } from "../../src/lib/index.ts";
+import { maxListeningPorts } from "../../src/model/state/index.ts";
 import { task } from "../builders.ts";
 import { reportOf, taskStatus } from "../cluster/reports.ts";
 import { matchWhole } from "../match-whole.ts";

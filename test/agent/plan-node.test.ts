@@ -1,8 +1,8 @@
 import t from "tap";
 import { type NodePlanInput, planNode } from "../../src/agent/plan-node.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
 import type { TaskRecord } from "../../src/agent/task-record.ts";
-import { taskId } from "../../src/kernel/index.ts";
-import type { Container } from "../../src/runtime/index.ts";
+import { taskId } from "../../src/lib/index.ts";
 import { task, template } from "../builders.ts";
 import {
   container,

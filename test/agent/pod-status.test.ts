@@ -1,8 +1,8 @@
 import t from "tap";
 import { type Access, healthTargetsOf, isDone, mayStart } from "../../src/agent/pod.ts";
 import { containerStatuses, healthOfPod, isPodUp } from "../../src/agent/pod-status.ts";
-import type { TaskHealth } from "../../src/cluster/index.ts";
-import type { Container } from "../../src/runtime/index.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
+import type { TaskHealth } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
 import {
   container,

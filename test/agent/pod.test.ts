@@ -1,7 +1,11 @@
 import t from "tap";
 import { nextContainer } from "../../src/agent/pod.ts";
-import { type Container, containerLabels, type MemoryProcess } from "../../src/runtime/index.ts";
-import type { HealthCheckSpec, PodContainer, TaskTemplate } from "../../src/spec/index.ts";
+import {
+  type Container,
+  containerLabels,
+  type MemoryProcess,
+} from "../../src/agent/runtime/index.ts";
+import type { HealthCheckSpec, PodContainer, TaskTemplate } from "../../src/model/spec/index.ts";
 import { task, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { only, Rig } from "./rig.ts";

@@ -1,10 +1,10 @@
 import t from "tap";
 import { startingHealth } from "../../src/agent/health.ts";
 import { type ReportInput, reportTasks } from "../../src/agent/report.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
 import type { TaskRecord } from "../../src/agent/task-record.ts";
-import type { TaskStatus } from "../../src/cluster/index.ts";
-import { taskId } from "../../src/kernel/index.ts";
-import type { Container } from "../../src/runtime/index.ts";
+import { taskId } from "../../src/lib/index.ts";
+import type { TaskStatus } from "../../src/model/state/index.ts";
 import { task, template } from "../builders.ts";
 import {
   container,

@@ -6,7 +6,7 @@ import {
   newRestartHistory,
   type RestartHistory,
 } from "../../src/agent/restart-policy.ts";
-import type { HealthCheckSpec, TaskTemplate } from "../../src/spec/index.ts";
+import type { HealthCheckSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 
 const any: TaskTemplate["restart"] = { condition: "any", delayMs: 0, windowMs: 0 };
 const crash: ContainerEnd = { cause: "exited", exitCode: 1, message: "", workedForMs: 100 };

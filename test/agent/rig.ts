@@ -1,14 +1,14 @@
 import type { ProbeResult } from "../../src/agent/health.ts";
 import { type AgentOptions, startAgent } from "../../src/agent/index.ts";
-import type { ClusterState, Task, TaskStatus } from "../../src/cluster/index.ts";
-import { Cell, nodeId, silentLogger, type TaskId } from "../../src/kernel/index.ts";
 import {
   type Container,
   MemoryMachine,
   type MemoryMachineOptions,
   MemoryRuntime,
-} from "../../src/runtime/index.ts";
-import type { ServiceSpec, TaskTemplate } from "../../src/spec/index.ts";
+} from "../../src/agent/runtime/index.ts";
+import { Cell, nodeId, silentLogger, type TaskId } from "../../src/lib/index.ts";
+import type { ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
+import type { ClusterState, Task, TaskStatus } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 

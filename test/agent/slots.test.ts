@@ -1,5 +1,5 @@
 import t from "tap";
-import { Slots } from "../../src/agent/slots.ts";
+import { Slots } from "../../src/lib/slots.ts";
 
 const { signal } = new AbortController();
 

@@ -1,5 +1,6 @@
 import t from "tap";
 import type { ContainerEnd } from "../../src/agent/restart-policy.ts";
+import { containerLabels } from "../../src/agent/runtime/index.ts";
 import {
   adoptedRecord,
   endOfExited,
@@ -10,8 +11,7 @@ import {
   type TaskRecord,
   volumeOwnerOf,
 } from "../../src/agent/task-record.ts";
-import { containerLabels } from "../../src/runtime/index.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import { task, template } from "../builders.ts";
 import { container, exited, record } from "./containers.ts";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../src/kernel/index.ts";
+import type { Clock } from "../../src/lib/index.ts";
 
 type Sleeper = {
   readonly atMs: number;

@@ -4,23 +4,16 @@ import { createServer, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import type { Handlers } from "../../src/api/index.ts";
-import { ApiClient, type EventsView } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
-import { startApiServer } from "../../src/api/io/server.ts";
-import { type ApiBackend, type Facts, makeHandlers } from "../../src/api/server.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
+import type { EventsView, Handlers } from "../../src/api/contract/index.ts";
+import { startApiServer } from "../../src/api/server/io/server.ts";
+import type { Facts } from "../../src/api/views/views-of-state.ts";
 import { removeNodes } from "../../src/cli/commands/change.ts";
 import { up } from "../../src/cli/commands/up.ts";
-import type { Session } from "../../src/cli/session.ts";
-import {
-  apply,
-  type ClusterState,
-  knownRules,
-  type LogStatus,
-  type NodeReport,
-  noObservations,
-} from "../../src/cluster/index.ts";
-import { whatIfView, whyView } from "../../src/daemon/planning.ts";
+import type { Session } from "../../src/cli/session/session.ts";
+import { whatIfView, whyView } from "../../src/features/diagnostics/planning.ts";
+import { type ApiBackend, makeHandlers } from "../../src/features/services/handlers.ts";
 import {
   Cell,
   CodedError,
@@ -29,7 +22,15 @@ import {
   silentLogger,
   splitServiceKey,
   taskId,
-} from "../../src/kernel/index.ts";
+} from "../../src/lib/index.ts";
+import {
+  apply,
+  type ClusterState,
+  knownRules,
+  type LogStatus,
+  type NodeReport,
+  noObservations,
+} from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { quietSession } from "../cli/views.ts";
 import { matchWhole } from "../match-whole.ts";

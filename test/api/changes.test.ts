@@ -1,5 +1,5 @@
 import t from "tap";
-import { othersThan } from "../../src/api/changes.ts";
+import { othersThan } from "../../src/api/views/changes.ts";
 import { applyAll, serviceSpec } from "../builders.ts";
 
 const job = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;

@@ -3,18 +3,19 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import {
   type ConsoleFrame,
   ConsoleLink,
   type ConsoleRequest,
   decodeConsoleFrame,
   encodeConsoleFrame,
-} from "../../src/api/console.ts";
-import { ApiClient, type Handlers } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
-import { startApiServer } from "../../src/api/io/server.ts";
-import { silentLogger, taskId } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
+} from "../../src/api/contract/console.ts";
+import type { Handlers } from "../../src/api/contract/index.ts";
+import { startApiServer } from "../../src/api/server/io/server.ts";
+import { silentLogger, taskId } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
 
 const { signal } = new AbortController();
 const request: ConsoleRequest = {

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { createServer } from "node:tls";
 import type { Test } from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
-import { caFingerprint, createCluster } from "../../src/network/io/credentials.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import { caFingerprint, createCluster } from "../../src/transport/io/credentials.ts";
 
 export const self = nodeId("n1");
 

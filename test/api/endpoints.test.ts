@@ -1,7 +1,7 @@
 import t from "tap";
-import { type Facts, serviceViews } from "../../src/api/views-of-state.ts";
-import { type Member, type NodeReport, noObservations } from "../../src/cluster/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { type Facts, serviceViews } from "../../src/api/views/views-of-state.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import { type Member, type NodeReport, noObservations } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec } from "../builders.ts";
 
 const host = "shop.example.com";

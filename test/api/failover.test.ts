@@ -4,9 +4,9 @@ import { createServer, type RequestListener } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../src/api/index.ts";
-import { failoverTransport } from "../../src/api/io/failover-transport.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { failoverTransport } from "../../src/api/client/io/failover-transport.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 
 const { signal } = new AbortController();
 const scaling = { params: { namespace: "shop", name: "web" }, body: { replicas: 2 }, signal };

@@ -2,10 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { ApiClient, type Handlers } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
-import { startApiServer } from "../../src/api/io/server.ts";
-import { silentLogger } from "../../src/kernel/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
+import type { Handlers } from "../../src/api/contract/index.ts";
+import { startApiServer } from "../../src/api/server/io/server.ts";
+import { silentLogger } from "../../src/lib/index.ts";
 
 const { signal } = new AbortController();
 

@@ -1,6 +1,6 @@
 import t from "tap";
-import { withSecretsHidden, withSecretsRestored } from "../../src/api/hidden-values.ts";
-import { mask, shownValue } from "../../src/api/secret-looks.ts";
+import { withSecretsHidden, withSecretsRestored } from "../../src/api/views/hidden-values.ts";
+import { mask, shownValue } from "../../src/api/views/secret-looks.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { put, stateAfter } from "../cluster/states.ts";
 

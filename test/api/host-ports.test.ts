@@ -1,6 +1,6 @@
 import t from "tap";
-import { hostPortTexts } from "../../src/api/host-ports.ts";
-import type { TaskStatus } from "../../src/cluster/index.ts";
+import { hostPortTexts } from "../../src/api/views/host-ports.ts";
+import type { TaskStatus } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
 
 const port = { target: 80, protocol: "tcp", mode: "host", appProtocol: "auto" } as const;

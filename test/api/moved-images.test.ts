@@ -1,7 +1,7 @@
 import t from "tap";
-import { noticeMovedImages } from "../../src/api/moved-images.ts";
-import { type NodeReport, noObservations } from "../../src/cluster/index.ts";
-import { nodeId, taskId } from "../../src/kernel/index.ts";
+import { noticeMovedImages } from "../../src/features/images/moved-images.ts";
+import { nodeId, taskId } from "../../src/lib/index.ts";
+import { type NodeReport, noObservations } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 
 const old = `hub/web:1@sha256:${"a".repeat(64)}`;

@@ -1,10 +1,10 @@
 import t from "tap";
-import { statusView } from "../../src/api/status-view.ts";
-import { type Facts, serviceViews, taskViews } from "../../src/api/views-of-state.ts";
+import { statusView } from "../../src/api/views/status-view.ts";
+import { type Facts, serviceViews, taskViews } from "../../src/api/views/views-of-state.ts";
 import { listTasks } from "../../src/cli/commands/see.ts";
-import type { Session } from "../../src/cli/session.ts";
-import type { Member, NodeReport, TaskStatus } from "../../src/cluster/index.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+import type { Session } from "../../src/cli/session/session.ts";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { Member, NodeReport, TaskStatus } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 

@@ -1,11 +1,12 @@
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
-import { ApiClient, type Handlers } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
-import { startApiServer } from "../../src/api/io/server.ts";
-import { contentHandlers } from "../../src/daemon/content/content-handlers.ts";
-import { silentLogger as logger } from "../../src/kernel/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
+import type { Handlers } from "../../src/api/contract/index.ts";
+import { startApiServer } from "../../src/api/server/io/server.ts";
+import { silentLogger as logger } from "../../src/lib/index.ts";
+import { contentHandlers } from "../../src/node/content-handlers.ts";
 import { pieceOf, threeMembers } from "../content/members.ts";
 
 await t.test("pieces go up and down, larger than any other request", async (t) => {

@@ -2,9 +2,9 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
-import { answerText } from "../../src/proxy/io/answers.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
+import { answerText } from "../../src/proxy/io/http1/answers.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 
 async function askedOf(t: Test, answer: string) {

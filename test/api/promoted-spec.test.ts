@@ -1,5 +1,5 @@
 import t from "tap";
-import { promotedSpec } from "../../src/api/promotion.ts";
+import { promotedSpec } from "../../src/api/views/promotion.ts";
 import { put, webAfter } from "../cluster/states.ts";
 import { matchWhole } from "../match-whole.ts";
 import { valid } from "../spec/parse.ts";

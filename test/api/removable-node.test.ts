@@ -1,9 +1,9 @@
 import t from "tap";
-import { removableNode } from "../../src/api/removable-node.ts";
-import type { Facts } from "../../src/api/server.ts";
-import type { ClusterState, LogStatus, Member, TaskPhase } from "../../src/cluster/index.ts";
-import { nodeId, serviceKey } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import type { Facts } from "../../src/api/views/views-of-state.ts";
+import { removableNode } from "../../src/features/nodes/removable-node.ts";
+import { nodeId, serviceKey } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import type { ClusterState, LogStatus, Member, TaskPhase } from "../../src/model/state/index.ts";
 import { applyAll, clusterNode, clusterOf, serviceSpec, task, template } from "../builders.ts";
 
 type Case = {

@@ -1,11 +1,12 @@
 import t from "tap";
-import type { RouteName } from "../../src/api/endpoints.ts";
-import type { IntentView } from "../../src/api/index.ts";
-import { Guard } from "../../src/api/roles/guard.ts";
-import type { Facts } from "../../src/api/server.ts";
-import { type Command, type Grant, noObservations } from "../../src/cluster/index.ts";
-import { codeOf, messageOf, nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
-import { parseManifest, type ServiceSpec } from "../../src/spec/index.ts";
+import type { RouteName } from "../../src/api/contract/endpoints.ts";
+import type { IntentView } from "../../src/api/contract/index.ts";
+import { Guard } from "../../src/api/server/rbac/guard.ts";
+import type { Facts } from "../../src/api/views/views-of-state.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { codeOf, messageOf, nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { type Command, type Grant, noObservations } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, task, updateTasks } from "../builders.ts";
 import { reportOf } from "../cluster/reports.ts";
 

@@ -1,8 +1,8 @@
 import t from "tap";
-import type { Facts } from "../../src/api/server.ts";
-import { statusView } from "../../src/api/status-view.ts";
-import type { MemberStatus, NodeReport } from "../../src/cluster/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { statusView } from "../../src/api/views/status-view.ts";
+import type { Facts } from "../../src/api/views/views-of-state.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import type { MemberStatus, NodeReport } from "../../src/model/state/index.ts";
 import { clusterOf } from "../builders.ts";
 
 const names = ["n1", "n2", "n3"];

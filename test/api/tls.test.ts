@@ -3,9 +3,9 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { tlsTransport } from "../../src/api/io/http-transport.ts";
-import { isProved } from "../../src/api/io/token-proof.ts";
-import { newSecret } from "../../src/daemon/trust/tokens.ts";
+import { tlsTransport } from "../../src/api/client/io/http-transport.ts";
+import { isProved } from "../../src/api/client/io/token-proof.ts";
+import { newSecret } from "../../src/node/pki/tokens.ts";
 import { credentialsOf, self, startEdge } from "./edge.ts";
 
 const { signal } = new AbortController();

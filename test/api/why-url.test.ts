@@ -1,8 +1,8 @@
 import t from "tap";
-import { explainUrl } from "../../src/api/ingress-handlers.ts";
-import type { Facts } from "../../src/api/views-of-state.ts";
-import { type NodeReport, noObservations } from "../../src/cluster/index.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+import type { Facts } from "../../src/api/views/views-of-state.ts";
+import { explainUrl } from "../../src/features/services/ingress-handlers.ts";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import { type NodeReport, noObservations } from "../../src/model/state/index.ts";
 import { task } from "../builders.ts";
 import { put, stateAfter } from "../cluster/states.ts";
 import { web } from "../spec/parse.ts";

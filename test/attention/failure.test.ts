@@ -1,10 +1,10 @@
 import t from "tap";
+import { notFound } from "../../src/agent/runtime/io/docker/docker-images.ts";
+import { resolveArgv } from "../../src/agent/runtime/io/process/process-command.ts";
 import { endOfExited, newTaskRecord } from "../../src/agent/task-record.ts";
-import type { Scope } from "../../src/api/roles/scope.ts";
-import { sentenceFor } from "../../src/api/roles/sentences.ts";
-import { failureOf, isInterruption } from "../../src/attention/failure.ts";
-import { notFound } from "../../src/runtime/io/docker-images.ts";
-import { resolveArgv } from "../../src/runtime/io/process-command.ts";
+import type { Scope } from "../../src/api/server/rbac/scope.ts";
+import { sentenceFor } from "../../src/api/server/rbac/sentences.ts";
+import { failureOf, isInterruption } from "../../src/features/alerts/failure.ts";
 import { notStartedReason } from "../../src/scheduler/reasons.ts";
 import { template } from "../builders.ts";
 

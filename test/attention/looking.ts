@@ -1,7 +1,7 @@
-import { type Circumstances, type Concern, Lookout } from "../../src/attention/index.ts";
-import type { LogStatus, NodeReport, Observations } from "../../src/cluster/index.ts";
-import { onsetsOf } from "../../src/cluster/index.ts";
-import { type NodeId, nodeId } from "../../src/kernel/index.ts";
+import { type Circumstances, type Concern, Lookout } from "../../src/features/alerts/index.ts";
+import { type NodeId, nodeId } from "../../src/lib/index.ts";
+import type { LogStatus, NodeReport, Observations } from "../../src/model/state/index.ts";
+import { onsetsOf } from "../../src/model/state/index.ts";
 import type { World } from "../scheduler/world.ts";
 
 export const leading: LogStatus = {

@@ -1,10 +1,10 @@
 import t from "tap";
-import { Lookout } from "../../src/attention/index.ts";
-import type { Task, TaskStatus } from "../../src/cluster/index.ts";
-import { clockWarnings } from "../../src/daemon/doctor/clock-warning.ts";
-import { linkWarnings } from "../../src/daemon/report/link-warning.ts";
-import { nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import { Lookout } from "../../src/features/alerts/index.ts";
+import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import type { Task, TaskStatus } from "../../src/model/state/index.ts";
+import { clockWarnings } from "../../src/node/report/clock-warning.ts";
+import { linkWarnings } from "../../src/node/report/link-warning.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { World, type WorldOptions, web } from "../scheduler/world.ts";

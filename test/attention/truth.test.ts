@@ -1,9 +1,9 @@
 import t from "tap";
-import { Lookout } from "../../src/attention/index.ts";
-import { TwinWatch } from "../../src/daemon/identity/twin-watch.ts";
-import { Cell } from "../../src/kernel/index.ts";
+import { Lookout } from "../../src/features/alerts/index.ts";
+import { Cell } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { TwinWatch } from "../../src/node/identity/twin-watch.ts";
 import { explainService, whatWouldHelp } from "../../src/scheduler/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { World, type WorldOptions, web } from "../scheduler/world.ts";

@@ -1,13 +1,13 @@
 import t from "tap";
-import { narrowed, recordsOf } from "../../src/audit/index.ts";
+import { narrowed, recordsOf } from "../../src/features/audit/index.ts";
+import { objectText, readEvent } from "../../src/features/events/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import {
   type AppliedEntry,
   ClusterStore,
   type Command,
   encodeCommand,
-} from "../../src/cluster/index.ts";
-import { objectText, readEvent } from "../../src/events/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { clusterNode, template } from "../builders.ts";
 import { put, web } from "../cluster/states.ts";
 

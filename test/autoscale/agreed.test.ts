@@ -1,6 +1,7 @@
 import t from "tap";
-import { supposeLoad } from "../../src/autoscale/index.ts";
-import { readingOf } from "../../src/autoscale/reading.ts";
+import { supposeLoad } from "../../src/features/autoscale/index.ts";
+import { readingOf } from "../../src/features/autoscale/reading.ts";
+import { nodeId, taskId } from "../../src/lib/index.ts";
 import {
   apply,
   type ClusterState,
@@ -9,8 +10,7 @@ import {
   noObservations,
   replicasOf,
   type TaskStatus,
-} from "../../src/cluster/index.ts";
-import { nodeId, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
 import { plan } from "../../src/scheduler/plan.ts";
 import { applyAll, serviceSpec, task, template, updateTasks } from "../builders.ts";

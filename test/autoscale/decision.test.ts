@@ -1,6 +1,6 @@
 import t from "tap";
 import { importWithEdit } from "../../sim/planted-source.ts";
-import { messageOf } from "../../src/kernel/index.ts";
+import { messageOf } from "../../src/lib/index.ts";
 import { isLong } from "../long.ts";
 import { World } from "./world.ts";
 

@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import t, { type Test } from "tap";
-import { randomBelow, seededRandom, serviceKey } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom, serviceKey } from "../../src/lib/index.ts";
 import type { Endpoint } from "../../src/proxy/index.ts";
 import { heldPerServiceMax, letThroughDialsMax } from "../../src/proxy/io/limits.ts";
-import { ServiceDemand } from "../../src/proxy/io/service-demand.ts";
+import { ServiceDemand } from "../../src/proxy/io/upstream/service-demand.ts";
 import {
   ask,
   backend,

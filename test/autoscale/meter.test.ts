@@ -1,9 +1,9 @@
 import t from "tap";
-import { CpuMeter } from "../../src/daemon/scaling/cpu-meter.ts";
-import { measureNode } from "../../src/daemon/scaling/node-meter.ts";
-import { Cell } from "../../src/kernel/index.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
+import { CpuMeter } from "../../src/features/autoscale/cpu-meter.ts";
+import { measureNode } from "../../src/features/autoscale/io/node-meter.ts";
+import { Cell } from "../../src/lib/index.ts";
 import { ProxyError } from "../../src/proxy/errors.ts";
-import type { Container } from "../../src/runtime/index.ts";
 import { task, updateTasks } from "../builders.ts";
 import { taskStatus } from "../cluster/reports.ts";
 import { meterOf } from "../figures/kernel.ts";

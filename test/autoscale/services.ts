@@ -1,12 +1,12 @@
+import { serviceKey } from "../../src/lib/index.ts";
+import type { AutoscaleSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import {
   type ClusterState,
   type Command,
   namesRules,
   type Service,
   scalingVersion,
-} from "../../src/cluster/index.ts";
-import { serviceKey } from "../../src/kernel/index.ts";
-import type { AutoscaleSpec, ServiceSpec } from "../../src/spec/index.ts";
+} from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec } from "../builders.ts";
 
 export const web = serviceKey("shop", "web");

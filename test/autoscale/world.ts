@@ -1,12 +1,6 @@
 import assert from "node:assert/strict";
 import { setImmediate as settled } from "node:timers/promises";
-import { type NodeFigures, ScalingLoop } from "../../src/autoscale/index.ts";
-import {
-  type ClusterState,
-  type Command,
-  type Observations,
-  replicasOf,
-} from "../../src/cluster/index.ts";
+import { type NodeFigures, ScalingLoop } from "../../src/features/autoscale/index.ts";
 import {
   Cell,
   type Clock,
@@ -16,7 +10,13 @@ import {
   randomBelow,
   seededRandom,
   silentLogger,
-} from "../../src/kernel/index.ts";
+} from "../../src/lib/index.ts";
+import {
+  type ClusterState,
+  type Command,
+  type Observations,
+  replicasOf,
+} from "../../src/model/state/index.ts";
 import { applyAll, task } from "../builders.ts";
 import { reportOf, taskStatus } from "../cluster/reports.ts";
 import { clusterWith, stepTo, times, up, web, webIn } from "./services.ts";

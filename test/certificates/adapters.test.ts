@@ -5,11 +5,11 @@ import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
 import tls from "node:tls";
 import t from "tap";
-import { presentByHook } from "../../src/certificates/io/dns-hook.ts";
-import { knock } from "../../src/certificates/io/knock.ts";
-import { challengeCertificate, mint } from "../../src/certificates/io/mint.ts";
-import { dayMs } from "../../src/certificates/schedule.ts";
-import { silentLogger as logger } from "../../src/kernel/index.ts";
+import { presentByHook } from "../../src/features/certificates/io/dns-hook.ts";
+import { knock } from "../../src/features/certificates/io/knock.ts";
+import { challengeCertificate, mint } from "../../src/features/certificates/io/mint.ts";
+import { silentLogger as logger } from "../../src/lib/index.ts";
+import { dayMs } from "../../src/model/state/certificates/schedule.ts";
 
 const { signal } = new AbortController();
 const question = { host: "a.test", token: "token", answer: "answer" };

@@ -1,26 +1,25 @@
 import t from "tap";
-import {
-  CertificateError,
-  certificateViews,
-  certificateWarnings,
-  chosenIssuer,
-  issuerWarnings,
-  openWays,
-  redirectsToHttps,
-  wantedHosts,
-} from "../../src/certificates/index.ts";
+import { openWays } from "../../src/features/certificates/index.ts";
+import type { Knock } from "../../src/features/certificates/ways.ts";
+import { keysNeededOn } from "../../src/features/secrets/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import { CertificateError } from "../../src/model/state/certificates/errors.ts";
+import { chosenIssuer, issuerWarnings } from "../../src/model/state/certificates/issuer-choice.ts";
 import {
   afterFailure,
   dayMs,
   dueAtMs,
   keptUntilMs,
   requireRoomForOrder,
-} from "../../src/certificates/schedule.ts";
-import type { Knock } from "../../src/certificates/ways.ts";
-import type { ClusterState, Command, HostRecord, NodeReport } from "../../src/cluster/index.ts";
-import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
-import { nodeId } from "../../src/kernel/index.ts";
-import { keysNeededOn } from "../../src/secrets/index.ts";
+} from "../../src/model/state/certificates/schedule.ts";
+import {
+  certificateViews,
+  certificateWarnings,
+  redirectsToHttps,
+} from "../../src/model/state/certificates/views.ts";
+import { wantedHosts } from "../../src/model/state/certificates/wanted.ts";
+import { decodeState, encodeState } from "../../src/model/state/fsm/snapshot.ts";
+import type { ClusterState, Command, HostRecord, NodeReport } from "../../src/model/state/index.ts";
 import { applyAll } from "../builders.ts";
 import { reportOf } from "../cluster/reports.ts";
 import { put, stateAfter, verdict } from "../cluster/states.ts";

@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import packet from "dns-packet";
-import { mint } from "../../src/certificates/io/mint.ts";
+import { mint } from "../../src/features/certificates/io/mint.ts";
 
 /**
  * The world outside a cluster, as a program, so that it can run beside test machines: Debian's

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { pathsOf } from "../../src/daemon/paths.ts";
+import { pathsOf } from "../../src/node/paths.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import type { Actions, Setup } from "./outside-main.ts";
 

@@ -1,6 +1,10 @@
-import { CertificateError } from "../../src/certificates/errors.ts";
-import { type Issuer, issuerCallMs, type OrderStatus } from "../../src/certificates/parts.ts";
-import type { Clock } from "../../src/kernel/index.ts";
+import {
+  type Issuer,
+  issuerCallMs,
+  type OrderStatus,
+} from "../../src/features/certificates/parts.ts";
+import type { Clock } from "../../src/lib/index.ts";
+import { CertificateError } from "../../src/model/state/certificates/errors.ts";
 
 type Order = {
   readonly host: string;

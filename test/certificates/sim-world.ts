@@ -1,16 +1,10 @@
 import { VirtualTime } from "../../sim/virtual-time.ts";
-import { startIssuing } from "../../src/certificates/issuing-loop.ts";
-import type { IssuingParts, Mint } from "../../src/certificates/parts.ts";
-import { dayMs } from "../../src/certificates/schedule.ts";
-import { putHosts, putHttps } from "../../src/cluster/apply-https.ts";
-import { type ClusterState, storedHost } from "../../src/cluster/index.ts";
-import {
-  Cell,
-  type Clock,
-  randomBelow,
-  seededRandom,
-  silentLogger,
-} from "../../src/kernel/index.ts";
+import { startIssuing } from "../../src/features/certificates/issuing-loop.ts";
+import type { IssuingParts, Mint } from "../../src/features/certificates/parts.ts";
+import { Cell, type Clock, randomBelow, seededRandom, silentLogger } from "../../src/lib/index.ts";
+import { dayMs } from "../../src/model/state/certificates/schedule.ts";
+import { putHosts, putHttps } from "../../src/model/state/fsm/apply-https.ts";
+import { type ClusterState, storedHost } from "../../src/model/state/index.ts";
 import { SimIssuer } from "./sim-issuer.ts";
 import { issuer, routing, rule } from "./states.ts";
 

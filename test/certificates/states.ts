@@ -1,5 +1,5 @@
-import type { ClusterState, Command, HostRecord } from "../../src/cluster/index.ts";
-import type { IngressRule } from "../../src/spec/index.ts";
+import type { IngressRule } from "../../src/model/spec/index.ts";
+import type { ClusterState, Command, HostRecord } from "../../src/model/state/index.ts";
 import { put, stateAfter } from "../cluster/states.ts";
 
 export const issuer = "https://issuer.test/dir";

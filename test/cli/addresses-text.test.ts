@@ -1,5 +1,5 @@
 import t from "tap";
-import { shortEndpoints } from "../../src/cli/addresses-text.ts";
+import { shortEndpoints } from "../../src/cli/output/addresses-text.ts";
 import { web } from "../spec/parse.ts";
 
 t.test("URLs beyond the room for them are counted", async (t) => {

@@ -14,9 +14,9 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient, type ApiTransport } from "../../src/api/index.ts";
+import { ApiClient, type ApiTransport } from "../../src/api/client/client.ts";
 import { backup, restore } from "../../src/cli/commands/backup.ts";
-import type { Session } from "../../src/cli/session.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
 import { remove, scale, steer } from "../../src/cli/commands/change.ts";
-import type { Session } from "../../src/cli/session.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "./views.ts";
 
 t.test("a name that no service has keeps a command from changing any", async (t) => {

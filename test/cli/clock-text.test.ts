@@ -1,5 +1,5 @@
 import t from "tap";
-import { clockText, parseTimeMs } from "../../src/cli/clock-text.ts";
+import { clockText, parseTimeMs } from "../../src/cli/output/clock-text.ts";
 
 // As this machine's clock says it, whatever its time zone.
 const now = new Date(2026, 0, 31, 14, 5, 0).getTime();

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import t from "tap";
 import { complete } from "../../src/cli/completion/complete.ts";
 import { makeProgram } from "../../src/cli/program.ts";
-import type { Session } from "../../src/cli/session.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { notLong } from "../long.ts";
 import { quietSession } from "./views.ts";
 

@@ -4,8 +4,8 @@ import { down } from "../../src/cli/commands/down.ts";
 import { logs } from "../../src/cli/commands/logs.ts";
 import { pull } from "../../src/cli/commands/pull.ts";
 import { up } from "../../src/cli/commands/up.ts";
-import type { Session } from "../../src/cli/session.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import type { Session } from "../../src/cli/session/session.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { quietSession, serviceView, statusWith } from "./views.ts";
 
 const workingDirectory = t.testdir({

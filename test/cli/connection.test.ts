@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import t from "tap";
-import { connect } from "../../src/cli/connection.ts";
-import { encodeToken } from "../../src/network/index.ts";
+import { connect } from "../../src/cli/session/connection.ts";
+import { encodeToken } from "../../src/transport/index.ts";
 
 const token = encodeToken({
   clusterId: "c1",

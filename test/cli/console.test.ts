@@ -1,11 +1,11 @@
 import { createReadStream } from "node:fs";
 import { PassThrough } from "node:stream";
 import t from "tap";
-import type { ConsoleRequest } from "../../src/api/console.ts";
-import { ApiClient } from "../../src/api/index.ts";
-import { runConsole } from "../../src/cli/console.ts";
-import { nodeId, taskId } from "../../src/kernel/index.ts";
-import { memoryStreamPair } from "../../src/network/memory-stream.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import type { ConsoleRequest } from "../../src/api/contract/console.ts";
+import { runConsole } from "../../src/cli/exec/console.ts";
+import { nodeId, taskId } from "../../src/lib/index.ts";
+import { memoryStreamPair } from "../../src/transport/memory-stream.ts";
 
 const { signal } = new AbortController();
 

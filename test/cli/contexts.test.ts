@@ -7,12 +7,12 @@ import {
   removeContexts,
   useContext,
 } from "../../src/cli/commands/context.ts";
-import { chosenContext } from "../../src/cli/contexts/chosen-context.ts";
-import { refuseOtherCluster } from "../../src/cli/contexts/right-cluster.ts";
-import type { Session } from "../../src/cli/session.ts";
-import { typedHere } from "../../src/cli/typed-here.ts";
-import { encodeToken } from "../../src/network/token.ts";
-import { parseManifest } from "../../src/spec/index.ts";
+import { chosenContext } from "../../src/cli/session/contexts/chosen-context.ts";
+import { refuseOtherCluster } from "../../src/cli/session/contexts/right-cluster.ts";
+import type { Session } from "../../src/cli/session/session.ts";
+import { typedHere } from "../../src/cli/session/typed-here.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { encodeToken } from "../../src/transport/token.ts";
 
 const tokenOf = (role: "node" | "admin") =>
   encodeToken({

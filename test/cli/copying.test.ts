@@ -14,12 +14,12 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { type Header, pack } from "tar-stream";
-import { type End, landingOf, nameOf } from "../../src/cli/copying/landing.ts";
-import { packed } from "../../src/cli/copying/pack.ts";
-import { unpack } from "../../src/cli/copying/unpack.ts";
-import { addressesOf } from "../../src/cli/forwarding/local-ports.ts";
-import { portPairOf } from "../../src/cli/forwarding/port-pairs.ts";
-import { codeOf } from "../../src/kernel/index.ts";
+import { type End, landingOf, nameOf } from "../../src/cli/exec/cp/landing.ts";
+import { packed } from "../../src/cli/exec/cp/pack.ts";
+import { unpack } from "../../src/cli/exec/cp/unpack.ts";
+import { addressesOf } from "../../src/cli/exec/port-forward/local-ports.ts";
+import { portPairOf } from "../../src/cli/exec/port-forward/port-pairs.ts";
+import { codeOf } from "../../src/lib/index.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 
 const plainly = { keepsOwners: false, onLeftOut: () => undefined };

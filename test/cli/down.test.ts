@@ -1,8 +1,8 @@
 import t from "tap";
 import { down } from "../../src/cli/commands/down.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
-import type { Session } from "../../src/cli/session.ts";
-import { servicesToSteer } from "../../src/cli/whole-project.ts";
+import { servicesToSteer } from "../../src/cli/project/whole-project.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView, statusWith } from "./views.ts";
 
 const file = `name: shop

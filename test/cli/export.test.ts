@@ -1,8 +1,8 @@
 import t from "tap";
-import { ApiClient, type ApiTransport } from "../../src/api/index.ts";
+import { ApiClient, type ApiTransport } from "../../src/api/client/client.ts";
 import { exportManifest } from "../../src/cli/commands/manifest.ts";
-import type { Session } from "../../src/cli/session.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import type { Session } from "../../src/cli/session/session.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { serviceSpec } from "../builders.ts";
 import { valid } from "../spec/parse.ts";
 

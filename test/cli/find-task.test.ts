@@ -1,8 +1,8 @@
 import { Readable } from "node:stream";
 import t from "tap";
-import { ApiClient } from "../../src/api/index.ts";
-import { findTask, splitTaskName } from "../../src/cli/find-task.ts";
-import type { Session } from "../../src/cli/session.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { findTask, splitTaskName } from "../../src/cli/session/find-task.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView, taskView } from "./views.ts";
 
 /** Of each service two tasks run. */

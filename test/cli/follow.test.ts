@@ -1,19 +1,19 @@
 import t from "tap";
-import {
-  ApiClient,
-  type Change,
-  type EventsView,
-  type PendingView,
-  type ServiceView,
-  type TaskView,
-  type WhyView,
-} from "../../src/api/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import type {
+  Change,
+  EventsView,
+  PendingView,
+  ServiceView,
+  TaskView,
+  WhyView,
+} from "../../src/api/contract/index.ts";
 import { steer } from "../../src/cli/commands/change.ts";
 import { drainNode } from "../../src/cli/commands/node.ts";
 import { awaitRollout } from "../../src/cli/commands/rollout.ts";
 import { waitUntilGone, waitUntilStopped } from "../../src/cli/commands/wait-until-gone.ts";
-import { followRollout } from "../../src/cli/follow.ts";
-import type { Session } from "../../src/cli/session.ts";
+import { followRollout } from "../../src/cli/rollout/follow.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { serviceSpec } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";

@@ -1,5 +1,6 @@
 import t from "tap";
-import { ApiClient, type RevisionView } from "../../src/api/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import type { RevisionView } from "../../src/api/contract/index.ts";
 import { history } from "../../src/cli/commands/planning.ts";
 import { quietSession, serviceView } from "./views.ts";
 

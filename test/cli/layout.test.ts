@@ -1,8 +1,8 @@
 import t from "tap";
-import { fitTable } from "../../src/cli/layout/fit-table.ts";
-import { table } from "../../src/cli/table.ts";
-import { seededRandom } from "../../src/kernel/index.ts";
-import { widthOf, wrapped } from "../../src/terminal/text-width.ts";
+import { fitTable } from "../../src/cli/output/fit-table.ts";
+import { table } from "../../src/cli/output/table.ts";
+import { seededRandom } from "../../src/lib/index.ts";
+import { widthOf, wrapped } from "../../src/ui/tui/text-width.ts";
 
 const reason = "It finds no place on any machine (skein why shop/web)";
 const headings = ["TASK", "ADDRESS", "NODE", "MESSAGE"];

@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
-import { ApiClient } from "../../src/api/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
 import { up } from "../../src/cli/commands/up.ts";
-import { noteLeftOver } from "../../src/cli/left-over.ts";
+import { noteLeftOver } from "../../src/cli/project/left-over.ts";
 import { quietSession, statusWith } from "./views.ts";
 
 const file = `name: shop

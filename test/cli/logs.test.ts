@@ -1,8 +1,9 @@
 import t from "tap";
-import { ApiClient, type LogEntry } from "../../src/api/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import type { LogEntry } from "../../src/api/contract/index.ts";
+import { together } from "../../src/cli/commands/log-sources.ts";
 import { logs } from "../../src/cli/commands/logs.ts";
-import { together } from "../../src/cli/log-sources.ts";
-import type { Session } from "../../src/cli/session.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "./views.ts";
 
 const services = [serviceView(), serviceView({ name: "db" }), serviceView({ namespace: "test" })];

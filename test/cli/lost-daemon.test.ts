@@ -5,13 +5,13 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import { events } from "../../src/cli/commands/events.ts";
 import { logs } from "../../src/cli/commands/logs.ts";
-import { exitCodeOf } from "../../src/cli/exit-code.ts";
-import { followRollout } from "../../src/cli/follow.ts";
-import type { Session } from "../../src/cli/session.ts";
+import { followRollout } from "../../src/cli/rollout/follow.ts";
+import { exitCodeOf } from "../../src/cli/session/exit-code.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "./views.ts";
 
 const main = new URL("../../src/main.mjs", import.meta.url).pathname;

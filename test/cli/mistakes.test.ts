@@ -2,6 +2,7 @@ import { join } from "node:path";
 import t from "tap";
 import { remove, removeNodes } from "../../src/cli/commands/change.ts";
 import { down } from "../../src/cli/commands/down.ts";
+import { wayOut } from "../../src/cli/commands/drain-way-out.ts";
 import { pruneImages } from "../../src/cli/commands/image.ts";
 import { removeNamespace, showRemoved } from "../../src/cli/commands/namespace.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
@@ -11,13 +12,12 @@ import { up } from "../../src/cli/commands/up.ts";
 import { removeValues } from "../../src/cli/commands/values.ts";
 import { listVolumes, pruneVolumes, removeVolumes } from "../../src/cli/commands/volume.ts";
 import { copyVolume, importVolume } from "../../src/cli/commands/volume-files.ts";
-import { confirm } from "../../src/cli/confirm.ts";
-import { Deployments } from "../../src/cli/deployments.ts";
-import { wayOut } from "../../src/cli/drain-way-out.ts";
-import { noteHaltedUpdates } from "../../src/cli/halted-updates.ts";
-import { otherNameText } from "../../src/cli/other-name.ts";
-import type { Session } from "../../src/cli/session.ts";
-import { CodedError, messageOf } from "../../src/kernel/index.ts";
+import { Deployments } from "../../src/cli/project/deployments.ts";
+import { otherNameText } from "../../src/cli/project/other-name.ts";
+import { noteHaltedUpdates } from "../../src/cli/rollout/halted-updates.ts";
+import { confirm } from "../../src/cli/session/confirm.ts";
+import type { Session } from "../../src/cli/session/session.ts";
+import { CodedError, messageOf } from "../../src/lib/index.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "./views.ts";
 
 const project = (image: string) => ({

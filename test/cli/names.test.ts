@@ -1,17 +1,17 @@
 import t from "tap";
-import { type ApiBackend, makeHandlers } from "../../src/api/server.ts";
 import { inspect } from "../../src/cli/commands/inspect.ts";
 import { whyTo } from "../../src/cli/commands/reach.ts";
 import { listServices, listTasks } from "../../src/cli/commands/see.ts";
-import type { Session } from "../../src/cli/session.ts";
-import type { MemberStatus } from "../../src/cluster/index.ts";
-import type { Sight } from "../../src/daemon/names/on-site.ts";
-import type { MachineNames } from "../../src/daemon/names/own-names.ts";
-import type { Probed } from "../../src/daemon/names/probe.ts";
-import { reachView } from "../../src/daemon/names/reach-view.ts";
-import { serveVisits } from "../../src/daemon/names/visits.ts";
-import { nodeId } from "../../src/kernel/index.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+import type { Session } from "../../src/cli/session/session.ts";
+import type { Sight } from "../../src/features/diagnostics/network/io/on-site.ts";
+import type { MachineNames } from "../../src/features/diagnostics/network/io/own-names.ts";
+import type { Probed } from "../../src/features/diagnostics/network/io/probe.ts";
+import { reachView } from "../../src/features/diagnostics/network/io/reach-view.ts";
+import { serveVisits } from "../../src/features/diagnostics/network/io/visits.ts";
+import { type ApiBackend, makeHandlers } from "../../src/features/services/handlers.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import type { MemberStatus } from "../../src/model/state/index.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { template } from "../builders.ts";
 import {
   namedCluster,

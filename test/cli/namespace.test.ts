@@ -1,9 +1,9 @@
 import t from "tap";
-import { ApiClient } from "../../src/api/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
 import { listNamespaces } from "../../src/cli/commands/namespace.ts";
-import { manifestOptions } from "../../src/cli/manifest-files.ts";
 import { makeProgram } from "../../src/cli/program.ts";
-import type { Session } from "../../src/cli/session.ts";
+import { manifestOptions } from "../../src/cli/project/manifest-files.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession } from "./views.ts";
 
 /** What a command fails with; no daemon is asked. */

@@ -1,10 +1,11 @@
 import { Readable } from "node:stream";
 import t from "tap";
-import { ApiClient, ApiError, type ApiTransport } from "../../src/api/index.ts";
+import { ApiClient, type ApiTransport } from "../../src/api/client/client.ts";
+import { ApiError } from "../../src/api/contract/index.ts";
 import { once } from "../../src/cli/commands/once.ts";
 import { run } from "../../src/cli/commands/run.ts";
-import { oneOffSpec, type RunOptions } from "../../src/cli/one-off.ts";
-import type { Session } from "../../src/cli/session.ts";
+import { oneOffSpec, type RunOptions } from "../../src/cli/deploy/one-off.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { matchWhole } from "../match-whole.ts";
 import { statusWith } from "./views.ts";
 

@@ -1,5 +1,6 @@
 import t from "tap";
-import { ApiClient, type WhatIfView } from "../../src/api/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import type { WhatIfView } from "../../src/api/contract/index.ts";
 import { plan } from "../../src/cli/commands/plan.ts";
 import { quietSession } from "./views.ts";
 

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { nameInProject, nameToFill, objectInProject } from "../../src/cli/bare-names.ts";
-import { findNamed } from "../../src/cli/find-task.ts";
-import { findProject, findProjectWith } from "../../src/cli/project.ts";
-import { findService, type Session } from "../../src/cli/session.ts";
+import { findProject, findProjectWith } from "../../src/cli/project/project.ts";
+import { nameInProject, nameToFill, objectInProject } from "../../src/cli/session/bare-names.ts";
+import { findNamed } from "../../src/cli/session/find-task.ts";
+import { findService, type Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "./views.ts";
 
 const services = ["shop/web", "blog/web", "blog/db", "blog/cache", "wiki/cache"].map((key) => {

@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../src/api/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
 import { recover } from "../../src/cli/commands/recover.ts";
 import { quietSession } from "./views.ts";
 

@@ -1,8 +1,8 @@
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { handOverLogins } from "../../src/cli/registries/hand-over.ts";
-import type { Session } from "../../src/cli/session.ts";
+import { handOverLogins } from "../../src/cli/deploy/registries/hand-over.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { quietSession } from "./views.ts";
 

@@ -1,6 +1,7 @@
 import t from "tap";
-import { ApiClient, type ServiceView, type TaskView } from "../../src/api/index.ts";
-import { StallWatch } from "../../src/cli/stalled.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import type { ServiceView, TaskView } from "../../src/api/contract/index.ts";
+import { StallWatch } from "../../src/cli/rollout/stalled.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { quietSession, serviceView, taskView } from "./views.ts";
 

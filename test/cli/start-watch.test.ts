@@ -1,6 +1,7 @@
 import t from "tap";
-import { ApiClient, type Change, type ServiceView, type TaskView } from "../../src/api/index.ts";
-import { followRollout } from "../../src/cli/follow.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import type { Change, ServiceView, TaskView } from "../../src/api/contract/index.ts";
+import { followRollout } from "../../src/cli/rollout/follow.ts";
 import { serviceSpec } from "../builders.ts";
 import { quietSession, serviceView, statusWith, taskView } from "./views.ts";
 

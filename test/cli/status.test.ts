@@ -1,6 +1,7 @@
 import t from "tap";
-import { figuresSchema } from "../../src/api/figure-views.ts";
-import { ApiClient, type Attention } from "../../src/api/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { figuresSchema } from "../../src/api/contract/figure-views.ts";
+import type { Attention } from "../../src/api/contract/index.ts";
 import { status } from "../../src/cli/commands/status.ts";
 import { quietSession, statusWith } from "./views.ts";
 

@@ -1,9 +1,9 @@
 import t from "tap";
-import { parseDurationMs } from "../../src/cli/duration.ts";
-import { exitCodeOf } from "../../src/cli/exit-code.ts";
-import { withoutQuorum } from "../../src/cli/session.ts";
-import { age, bytes, cores, table } from "../../src/cli/table.ts";
-import { CodedError } from "../../src/kernel/index.ts";
+import { age, bytes, cores, table } from "../../src/cli/output/table.ts";
+import { parseDurationMs } from "../../src/cli/session/duration.ts";
+import { exitCodeOf } from "../../src/cli/session/exit-code.ts";
+import { withoutQuorum } from "../../src/cli/session/session.ts";
+import { CodedError } from "../../src/lib/index.ts";
 
 t.test("a table has aligned columns and no trailing blanks", async (t) => {
   const text = table(

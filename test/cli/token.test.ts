@@ -1,7 +1,7 @@
 import t from "tap";
-import type { CreatedToken } from "../../src/api/index.ts";
+import type { CreatedToken } from "../../src/api/contract/index.ts";
 import { createToken } from "../../src/cli/commands/token.ts";
-import type { Session } from "../../src/cli/session.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession } from "./views.ts";
 
 type Options = Partial<Parameters<typeof createToken>[1]>;

@@ -1,10 +1,6 @@
 import t, { type Test } from "tap";
-import {
-  ApiClient,
-  type EventView,
-  type ServiceView,
-  type StatusView,
-} from "../../src/api/index.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import type { EventView, ServiceView, StatusView } from "../../src/api/contract/index.ts";
 import { up } from "../../src/cli/commands/up.ts";
 import { serviceSpec } from "../builders.ts";
 import { web } from "../spec/parse.ts";

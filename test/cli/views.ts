@@ -1,5 +1,5 @@
-import type { NodeDetail, ServiceView, TaskView } from "../../src/api/index.ts";
-import type { Session } from "../../src/cli/session.ts";
+import type { NodeDetail, ServiceView, TaskView } from "../../src/api/contract/index.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { serviceSpec } from "../builders.ts";
 
 /** A service of which no task runs yet, as the API shows it. */

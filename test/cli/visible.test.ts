@@ -5,8 +5,8 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { table } from "../../src/cli/table.ts";
-import { visible } from "../../src/cli/visible.ts";
+import { table } from "../../src/cli/output/table.ts";
+import { visible } from "../../src/cli/output/visible.ts";
 import { serviceView, taskView } from "./views.ts";
 
 const main = new URL("../../src/main.mjs", import.meta.url).pathname;

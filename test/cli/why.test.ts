@@ -1,8 +1,8 @@
 import t from "tap";
-import type { JobView, WhyView } from "../../src/api/index.ts";
+import type { JobView, WhyView } from "../../src/api/contract/index.ts";
 import { whyThen } from "../../src/cli/commands/past.ts";
 import { why } from "../../src/cli/commands/planning.ts";
-import type { Session } from "../../src/cli/session.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "./views.ts";
 
 const view: WhyView = {

@@ -1,4 +1,6 @@
 import t from "tap";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import { decodeState, encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import {
   addressNumber,
   apply,
@@ -10,9 +12,7 @@ import {
   rangeProblem,
   serviceAddress,
   taskAddress,
-} from "../../src/cluster/index.ts";
-import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { applyAll, clusterNode, task, updateTasks } from "../builders.ts";
 import { put, putImage, stateAfter, verdict, web } from "./states.ts";
 

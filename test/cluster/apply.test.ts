@@ -1,7 +1,7 @@
 import t from "tap";
-import { apply, type ClusterState, type Command, type Token } from "../../src/cluster/index.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
-import type { PortSpec } from "../../src/spec/index.ts";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { PortSpec } from "../../src/model/spec/index.ts";
+import { apply, type ClusterState, type Command, type Token } from "../../src/model/state/index.ts";
 import {
   applyAll,
   clusterNode,

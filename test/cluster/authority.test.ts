@@ -6,7 +6,7 @@ import {
   endOfAccess,
   refusalOf,
   tokenIdOf,
-} from "../../src/cluster/index.ts";
+} from "../../src/model/state/index.ts";
 import { stateAfter } from "./states.ts";
 
 const token = { id: "a1", role: "admin", secretHash: "0".repeat(64), createdAtMs: 0 } as const;

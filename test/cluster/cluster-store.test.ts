@@ -1,14 +1,14 @@
 import { pack } from "msgpackr";
 import t from "tap";
+import { nodeId } from "../../src/lib/index.ts";
+import { decodeState, encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import {
   ClusterStore,
   type Command,
   emptyClusterState,
   encodeCommand,
   knownRules,
-} from "../../src/cluster/index.ts";
-import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { put, stateAfter } from "./states.ts";
 
 const refused: Command = { kind: "revoke_token", tokenId: "none" };

@@ -1,14 +1,18 @@
 import { pack, unpack } from "msgpackr";
 import t from "tap";
-import { decodeCommand, decodeEntry, encodeCommand } from "../../src/cluster/command-codec.ts";
+import { nodeId, seededRandom, serviceKey, taskId } from "../../src/lib/index.ts";
+import {
+  decodeCommand,
+  decodeEntry,
+  encodeCommand,
+} from "../../src/model/state/fsm/command-codec.ts";
 import {
   ClusterStore,
   type Command,
   decodeReport,
   encodeReport,
   type NodeReport,
-} from "../../src/cluster/index.ts";
-import { nodeId, seededRandom, serviceKey, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, task, template } from "../builders.ts";
 import { taskStatus } from "./reports.ts";
 import { put } from "./states.ts";

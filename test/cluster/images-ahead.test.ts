@@ -1,6 +1,6 @@
 import t from "tap";
-import { type Command, imagesAhead, imagesAheadOn } from "../../src/cluster/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import { type Command, imagesAhead, imagesAheadOn } from "../../src/model/state/index.ts";
 import { serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { taskStatus } from "./reports.ts";
 import { put, stateAfter, web } from "./states.ts";

@@ -1,12 +1,12 @@
 import t from "tap";
+import type { ScheduleSpec } from "../../src/model/spec/index.ts";
 import {
   type Command,
   countResults,
   type JobRun,
   type RunChange,
-} from "../../src/cluster/index.ts";
-import { withRunChange } from "../../src/cluster/job-run.ts";
-import type { ScheduleSpec } from "../../src/spec/index.ts";
+} from "../../src/model/state/index.ts";
+import { withRunChange } from "../../src/model/state/job-run.ts";
 import { template, updateTasks } from "../builders.ts";
 import { put, stateAfter, verdict, web, webAfter } from "./states.ts";
 

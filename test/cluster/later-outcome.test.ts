@@ -1,6 +1,6 @@
 import t from "tap";
-import { apply, ClusterStore, type Command, keyOf } from "../../src/cluster/index.ts";
-import { encodeState } from "../../src/cluster/snapshot.ts";
+import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
+import { apply, ClusterStore, type Command, keyOf } from "../../src/model/state/index.ts";
 import { clusterOf, serviceSpec, template } from "../builders.ts";
 
 const { signal } = new AbortController();

@@ -1,5 +1,6 @@
 import t from "tap";
-import { decodeCommand } from "../../src/cluster/command-codec.ts";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import { decodeCommand } from "../../src/model/state/fsm/command-codec.ts";
 import {
   apply,
   type ClusterNode,
@@ -16,8 +17,7 @@ import {
   type Outcome,
   type TaskStatus,
   unknownOutcome,
-} from "../../src/cluster/index.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { applyAll, clusterNode, clusterOf, serviceSpec, updateTasks } from "../builders.ts";
 import { valid } from "../spec/parse.ts";
 import { reportOf } from "./reports.ts";

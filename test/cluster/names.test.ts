@@ -1,6 +1,6 @@
 import t from "tap";
-import { apply, ClusterStore, type Command, encodeCommand } from "../../src/cluster/index.ts";
-import { namespaceProblem, serviceNameProblem } from "../../src/cluster/names.ts";
+import { apply, ClusterStore, type Command, encodeCommand } from "../../src/model/state/index.ts";
+import { namespaceProblem, serviceNameProblem } from "../../src/model/state/names.ts";
 import { clusterOf, serviceSpec } from "../builders.ts";
 
 const { signal } = new AbortController();

@@ -1,8 +1,14 @@
 import t from "tap";
-import { apply, type Command, type Quota, servicesIn, usageOf } from "../../src/cluster/index.ts";
-import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
-import { serviceKey, taskId } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import { serviceKey, taskId } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { decodeState, encodeState } from "../../src/model/state/fsm/snapshot.ts";
+import {
+  apply,
+  type Command,
+  type Quota,
+  servicesIn,
+  usageOf,
+} from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
 import { verdict } from "./states.ts";
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import { attributeOf, describeUnmet, unmetConstraint } from "../../src/cluster/index.ts";
+import { attributeOf, describeUnmet, unmetConstraint } from "../../src/model/state/index.ts";
 import { clusterNode, serviceSpec } from "../builders.ts";
 import { reportOf } from "./reports.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
-import { apply, type ClusterState, type Command } from "../../src/cluster/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import { apply, type ClusterState, type Command } from "../../src/model/state/index.ts";
 import { applyAll, clusterNode, clusterOf } from "../builders.ts";
 
 const n1 = nodeId("n1");

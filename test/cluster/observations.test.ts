@@ -1,12 +1,12 @@
 import t from "tap";
+import { nodeId, taskId } from "../../src/lib/index.ts";
 import {
   isFinal,
   isServing,
   memberStatus,
   noObservations,
   statusOf,
-} from "../../src/cluster/index.ts";
-import { nodeId, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { task } from "../builders.ts";
 import { reportOf, taskStatus } from "./reports.ts";
 

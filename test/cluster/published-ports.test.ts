@@ -1,5 +1,5 @@
 import t from "tap";
-import { type Command, holdersOf } from "../../src/cluster/index.ts";
+import { type Command, holdersOf } from "../../src/model/state/index.ts";
 import { serviceSpec } from "../builders.ts";
 import { web } from "../spec/parse.ts";
 import { stateAfter, verdict } from "./states.ts";

@@ -1,16 +1,16 @@
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
-import { encodeCommand } from "../../src/cluster/command-codec.ts";
+import { nodeId, randomBelow, seededRandom, serviceKey } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { encodeCommand } from "../../src/model/state/fsm/command-codec.ts";
+import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import {
   apply,
   ClusterStore,
   type Command,
   emptyClusterState,
   knownRules,
-} from "../../src/cluster/index.ts";
-import { encodeState } from "../../src/cluster/snapshot.ts";
-import { nodeId, randomBelow, seededRandom, serviceKey } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+} from "../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, template } from "../builders.ts";
 import { World } from "../scheduler/world.ts";
 

@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import t from "tap";
-import { ClusterStore } from "../../src/cluster/index.ts";
-import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
+import { decodeState, encodeState } from "../../src/model/state/fsm/snapshot.ts";
+import { ClusterStore } from "../../src/model/state/index.ts";
 
 /**
  * Logs that earlier releases wrote, with what they made of each entry: while machines are upgraded

@@ -1,5 +1,5 @@
-import type { NodeReport, TaskStatus } from "../../src/cluster/index.ts";
-import { type NodeId, nodeId, taskId } from "../../src/kernel/index.ts";
+import { type NodeId, nodeId, taskId } from "../../src/lib/index.ts";
+import type { NodeReport, TaskStatus } from "../../src/model/state/index.ts";
 
 /** What a node says of itself, as an entry of `Observations.reports`. */
 export function reportOf(name: string, said: Partial<NodeReport> = {}): [NodeId, NodeReport] {

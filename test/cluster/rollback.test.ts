@@ -1,7 +1,7 @@
 import t from "tap";
-import { historyView } from "../../src/api/history-view.ts";
-import { apply, type Command } from "../../src/cluster/index.ts";
-import { serviceKey, taskId } from "../../src/kernel/index.ts";
+import { historyView } from "../../src/api/views/history-view.ts";
+import { serviceKey, taskId } from "../../src/lib/index.ts";
+import { apply, type Command } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { webAfter } from "./states.ts";

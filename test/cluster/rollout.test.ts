@@ -1,4 +1,6 @@
 import t from "tap";
+import { taskId } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
   type Command,
   getsTraffic,
@@ -7,9 +9,7 @@ import {
   isAlike,
   type RolloutChange,
   rolloutOf,
-} from "../../src/cluster/index.ts";
-import { taskId } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+} from "../../src/model/state/index.ts";
 import { applyAll, serviceSpec, task, updateTasks } from "../builders.ts";
 import { put, putImage, stateAfter, verdict, web, webAfter } from "./states.ts";
 

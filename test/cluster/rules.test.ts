@@ -1,5 +1,6 @@
 import { unpack } from "msgpackr";
 import t from "tap";
+import { decodeState, encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import {
   apply,
   type ClusterState,
@@ -12,8 +13,7 @@ import {
   type Observations,
   rulesOf,
   upgradeNeeded,
-} from "../../src/cluster/index.ts";
-import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
+} from "../../src/model/state/index.ts";
 import { applyAll, clusterNode, clusterOf, serviceSpec, template } from "../builders.ts";
 import { reportOf } from "./reports.ts";
 

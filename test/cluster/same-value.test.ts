@@ -1,5 +1,5 @@
 import t from "tap";
-import { sameValue } from "../../src/cluster/index.ts";
+import { sameValue } from "../../src/model/state/index.ts";
 
 t.test("a value is the same as its copy, and as no other", async (t) => {
   const values = [

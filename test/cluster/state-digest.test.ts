@@ -1,7 +1,7 @@
 import t from "tap";
-import { encodeCommand } from "../../src/cluster/command-codec.ts";
-import { ClusterStore, type Command } from "../../src/cluster/index.ts";
-import { DigestTrail } from "../../src/cluster/state-digest.ts";
+import { encodeCommand } from "../../src/model/state/fsm/command-codec.ts";
+import { DigestTrail } from "../../src/model/state/fsm/state-digest.ts";
+import { ClusterStore, type Command } from "../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, task } from "../builders.ts";
 
 const first: readonly Command[] = [

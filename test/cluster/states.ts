@@ -1,6 +1,11 @@
-import { apply, type ClusterState, type Command, type Service } from "../../src/cluster/index.ts";
-import { serviceKey } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import { serviceKey } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import {
+  apply,
+  type ClusterState,
+  type Command,
+  type Service,
+} from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../builders.ts";
 
 export const web = serviceKey("shop", "web");

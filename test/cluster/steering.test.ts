@@ -1,6 +1,6 @@
 import t from "tap";
-import { apply, type Command } from "../../src/cluster/index.ts";
-import { serviceKey } from "../../src/kernel/index.ts";
+import { serviceKey } from "../../src/lib/index.ts";
+import { apply, type Command } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { webAfter } from "./states.ts";
 

@@ -1,4 +1,5 @@
 import t from "tap";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
 import {
   type Command,
   compareText,
@@ -7,8 +8,7 @@ import {
   type Task,
   taskName,
   tasksOf,
-} from "../../src/cluster/index.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { applyAll, clusterNode, task, template, updateTasks } from "../builders.ts";
 import { put, putImage, stateAfter, verdict, web, webAfter } from "./states.ts";
 

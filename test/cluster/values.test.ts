@@ -1,5 +1,8 @@
 import t from "tap";
-import { promotedSpec } from "../../src/api/promotion.ts";
+import { promotedSpec } from "../../src/api/views/promotion.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
+import { valueUsesOf } from "../../src/model/spec/index.ts";
+import { decodeState, encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import {
   apply,
   type ClusterState,
@@ -12,10 +15,7 @@ import {
   noObservations,
   supposedValues,
   upgradeNeeded,
-} from "../../src/cluster/index.ts";
-import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import { valueUsesOf } from "../../src/spec/index.ts";
+} from "../../src/model/state/index.ts";
 import { applyAll, serviceSpec, template } from "../builders.ts";
 import { put, stateAfter, verdict, web, webAfter } from "./states.ts";
 

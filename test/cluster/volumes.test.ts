@@ -1,6 +1,6 @@
 import t from "tap";
-import { boundVolumes, type Command, neededVolumesOn } from "../../src/cluster/index.ts";
-import { nodeId, taskId } from "../../src/kernel/index.ts";
+import { nodeId, taskId } from "../../src/lib/index.ts";
+import { boundVolumes, type Command, neededVolumesOn } from "../../src/model/state/index.ts";
 import { applyAll, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { put, stateAfter, web } from "./states.ts";
 

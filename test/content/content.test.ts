@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
-import { unusedForMs } from "../../src/content/content.ts";
-import { openFileStore } from "../../src/content/io/file-store.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { NetworkError } from "../../src/network/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { unusedForMs } from "../../src/transport/blobs/content.ts";
+import { openFileStore } from "../../src/transport/blobs/io/file-store.ts";
+import { NetworkError } from "../../src/transport/index.ts";
 import { pieceOf, threeMembers } from "./members.ts";
 
 const large = Buffer.alloc(12 * 2 ** 20, "no power of two");

@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Test } from "tap";
-import { Content } from "../../src/content/index.ts";
-import { openFileStore } from "../../src/content/io/file-store.ts";
-import { type Clock, nodeId } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+import { type Clock, nodeId } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { Content } from "../../src/transport/blobs/index.ts";
+import { openFileStore } from "../../src/transport/blobs/io/file-store.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 
 export function pieceOf(bytes: Uint8Array) {
   const digest = `sha256:${createHash("sha256").update(bytes).digest("hex")}`;

@@ -1,5 +1,5 @@
 import t from "tap";
-import { Pace } from "../../src/content/pace.ts";
+import { Pace } from "../../src/transport/blobs/pace.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 const { signal } = new AbortController();

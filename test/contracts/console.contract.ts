@@ -1,12 +1,12 @@
 import type { Test } from "tap";
-import { randomName } from "../../src/kernel/index.ts";
-import { systemRandom } from "../../src/kernel/io/system.ts";
 import type {
   ContainerConsole,
   ContainerRuntime,
   ExecRequest,
   MemoryCommand,
-} from "../../src/runtime/index.ts";
+} from "../../src/agent/runtime/index.ts";
+import { randomName } from "../../src/lib/index.ts";
+import { systemRandom } from "../../src/lib/io/system.ts";
 import { containerRequest, taskTemplate } from "./container-runtime.contract.ts";
 
 const scripts = {

@@ -1,7 +1,5 @@
 import { connect } from "node:net";
 import type { Test } from "tap";
-import { nodeId, randomName, serviceKey, taskId } from "../../src/kernel/index.ts";
-import { systemRandom } from "../../src/kernel/io/system.ts";
 import {
   type Container,
   type ContainerRequest,
@@ -11,8 +9,10 @@ import {
   type LogLine,
   type MemoryProcess,
   makeContainerLabels,
-} from "../../src/runtime/index.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+} from "../../src/agent/runtime/index.ts";
+import { nodeId, randomName, serviceKey, taskId } from "../../src/lib/index.ts";
+import { systemRandom } from "../../src/lib/io/system.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import { matchWhole } from "../match-whole.ts";
 
 /** Apart for every run: containers of another run on the same engine must not be in the way. */

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import t from "tap";
-import { addressLook } from "../../src/daemon/identity/address-look.ts";
+import { addressLook } from "../../src/node/identity/address-look.ts";
 
 function machine() {
   const kernel = {
@@ -63,7 +63,7 @@ t.test("without a sign they are listed each time", async (t) => {
 });
 
 const mayUnshare = spawnSync("unshare", ["--net", "ip", "link"]).status === 0;
-const source = new URL("../../src/daemon/identity/address-look.ts", import.meta.url);
+const source = new URL("../../src/node/identity/address-look.ts", import.meta.url);
 const skip = !mayUnshare && "needs root and ip, for a network of its own";
 
 t.test(

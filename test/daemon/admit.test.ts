@@ -1,8 +1,8 @@
 import t from "tap";
-import { apply } from "../../src/cluster/index.ts";
-import { admitter } from "../../src/daemon/trust/admit.ts";
-import { hashSecret } from "../../src/daemon/trust/tokens.ts";
-import { Cell, nodeId } from "../../src/kernel/index.ts";
+import { Cell, nodeId } from "../../src/lib/index.ts";
+import { apply } from "../../src/model/state/index.ts";
+import { admitter } from "../../src/node/pki/admit.ts";
+import { hashSecret } from "../../src/node/pki/tokens.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../builders.ts";
 

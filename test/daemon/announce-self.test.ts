@@ -1,9 +1,9 @@
 import t from "tap";
-import { apply, type ClusterState, type Command } from "../../src/cluster/index.ts";
-import { announceSelf } from "../../src/daemon/identity/announce-self.ts";
-import { readSettings } from "../../src/daemon/settings.ts";
-import { Cell, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
-import { createCluster } from "../../src/network/io/credentials.ts";
+import { announceSelf } from "../../src/daemon/announce-self.ts";
+import { Cell, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
+import { apply, type ClusterState, type Command } from "../../src/model/state/index.ts";
+import { readSettings } from "../../src/node/settings.ts";
+import { createCluster } from "../../src/transport/io/credentials.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { clusterNode, clusterOf } from "../builders.ts";
 

@@ -1,15 +1,15 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { auditLimits } from "../../src/audit/index.ts";
-import type { MemberStatus, Observations } from "../../src/cluster/index.ts";
-import { AuditGaps } from "../../src/daemon/audit/audit-gaps.ts";
-import { auditView } from "../../src/daemon/audit/audit-view.ts";
-import type { ClusterEvent } from "../../src/events/index.ts";
-import { type EventJournal, openEventJournal } from "../../src/events/io/event-journal.ts";
-import { Cell, silentLogger as logger, nodeId } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+import { auditLimits } from "../../src/features/audit/index.ts";
+import { AuditGaps } from "../../src/features/audit/io/audit-gaps.ts";
+import { auditView } from "../../src/features/audit/io/audit-view.ts";
+import type { ClusterEvent } from "../../src/features/events/index.ts";
+import { type EventJournal, openEventJournal } from "../../src/features/events/io/event-journal.ts";
+import { Cell, silentLogger as logger, nodeId } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { MemberStatus, Observations } from "../../src/model/state/index.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { clusterOf } from "../builders.ts";
 
 const { signal } = new AbortController();

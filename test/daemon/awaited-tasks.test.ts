@@ -1,8 +1,8 @@
 import t from "tap";
-import type { ClusterState, Observations, TaskStatus } from "../../src/cluster/index.ts";
-import { maxAwaitedTasks } from "../../src/cluster/index.ts";
-import { awaitedTasks, isAwaitedHere } from "../../src/daemon/traffic/awaited-tasks.ts";
-import { nodeId, type TaskId, taskId } from "../../src/kernel/index.ts";
+import { nodeId, type TaskId, taskId } from "../../src/lib/index.ts";
+import type { ClusterState, Observations, TaskStatus } from "../../src/model/state/index.ts";
+import { maxAwaitedTasks } from "../../src/model/state/index.ts";
+import { awaitedTasks, isAwaitedHere } from "../../src/proxy/controller/awaited-tasks.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
 
 const n1 = nodeId("n1");

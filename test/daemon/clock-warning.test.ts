@@ -1,6 +1,6 @@
 import t from "tap";
-import { clockWarnings } from "../../src/daemon/doctor/clock-warning.ts";
-import { spanText } from "../../src/daemon/span-text.ts";
+import { spanText } from "../../src/lib/span-text.ts";
+import { clockWarnings } from "../../src/node/report/clock-warning.ts";
 
 t.test("a clock that is off is told of with how far and in which direction", async (t) => {
   t.strictSame(clockWarnings(29_000), []);

@@ -1,13 +1,13 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import type { ClusterState, MemberStatus, Observations } from "../../src/cluster/index.ts";
-import { ClusterEvents, type EventsFound } from "../../src/daemon/history/cluster-events.ts";
-import { agreedEvents, type EventSelection } from "../../src/events/index.ts";
-import { type EventJournal, openEventJournal } from "../../src/events/io/event-journal.ts";
-import { Cell, type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+import { agreedEvents, type EventSelection } from "../../src/features/events/index.ts";
+import { ClusterEvents, type EventsFound } from "../../src/features/events/io/cluster-events.ts";
+import { type EventJournal, openEventJournal } from "../../src/features/events/io/event-journal.ts";
+import { Cell, type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
+import type { ClusterState, MemberStatus, Observations } from "../../src/model/state/index.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { clusterNode, clusterOf } from "../builders.ts";
 
 const everything: EventSelection = {

@@ -1,23 +1,23 @@
 import t, { type Test } from "tap";
 import {
+  containerLabels,
+  type MemoryCommand,
+  MemoryMachine,
+  MemoryRuntime,
+} from "../../src/agent/runtime/index.ts";
+import {
   type ConsoleFrame,
   ConsoleLink,
   type ConsolePort,
   type ConsoleRequest,
   type ConsoleStream,
-} from "../../src/api/console.ts";
-import type { ClusterState } from "../../src/cluster/index.ts";
-import { Consoles } from "../../src/daemon/streams/consoles.ts";
-import { Cell, nodeId, silentLogger } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
-import { memoryStreamPair } from "../../src/network/memory-stream.ts";
-import {
-  containerLabels,
-  type MemoryCommand,
-  MemoryMachine,
-  MemoryRuntime,
-} from "../../src/runtime/index.ts";
+} from "../../src/api/contract/console.ts";
+import { Consoles } from "../../src/features/exec/io/consoles.ts";
+import { Cell, nodeId, silentLogger } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
+import type { ClusterState } from "../../src/model/state/index.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
+import { memoryStreamPair } from "../../src/transport/memory-stream.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../builders.ts";
 import { containerRequest, taskTemplate } from "../contracts/container-runtime.contract.ts";
 

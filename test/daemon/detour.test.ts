@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
-import { startDetours } from "../../src/daemon/traffic/detour.ts";
-import { nodeId, silentLogger } from "../../src/kernel/index.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+import { nodeId, silentLogger } from "../../src/lib/index.ts";
+import { startDetours } from "../../src/proxy/controller/io/detour.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 
 /** Two nodes; what arrives at the second one's port goes to `serve`. */
 async function twoNodes(t: Test, serve: (socket: Socket) => void) {

@@ -1,6 +1,10 @@
 import t from "tap";
-import { diagnose, type Examination, type ExaminedNode } from "../../src/daemon/doctor/diagnose.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import {
+  diagnose,
+  type Examination,
+  type ExaminedNode,
+} from "../../src/features/diagnostics/doctor/io/diagnose.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { clusterNode } from "../builders.ts";
 
 const names = ["n1", "n2", "n3"];

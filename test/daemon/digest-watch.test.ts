@@ -1,7 +1,7 @@
 import t from "tap";
-import { emptyClusterState, type Observations } from "../../src/cluster/index.ts";
-import { watchDigests } from "../../src/daemon/agreement/digest-watch.ts";
-import { Cell, nodeId, silentLogger } from "../../src/kernel/index.ts";
+import { Cell, nodeId, silentLogger } from "../../src/lib/index.ts";
+import { emptyClusterState, type Observations } from "../../src/model/state/index.ts";
+import { watchDigests } from "../../src/node/consensus/digest-watch.ts";
 import { clusterNode } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 

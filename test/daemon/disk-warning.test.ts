@@ -1,5 +1,5 @@
 import t from "tap";
-import { diskWarnings } from "../../src/daemon/report/disk-warning.ts";
+import { diskWarnings } from "../../src/node/report/disk-warning.ts";
 import { raftTimings } from "../../src/raft/index.ts";
 
 t.test("a slow disk is named with what it took and what it may take", async (t) => {

@@ -1,7 +1,7 @@
 import t from "tap";
-import { tryDataPath } from "../../src/daemon/doctor/doctor-checks.ts";
-import { nodeId } from "../../src/kernel/index.ts";
-import { tlsIdentity } from "../../src/proxy/io/data-path.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import { tryDataPath } from "../../src/node/report/doctor-checks.ts";
+import { tlsIdentity } from "../../src/proxy/io/mesh/data-path.ts";
 import { makeAuthority } from "../proxy/fixtures/certificates.ts";
 import { authority, freePort, startRig } from "../proxy/fixtures/rig.ts";
 

@@ -1,7 +1,7 @@
 import t from "tap";
-import type { Observations, TaskNetwork } from "../../src/cluster/index.ts";
-import { startDrainWatch } from "../../src/daemon/traffic/drain-watch.ts";
-import { Cell, nodeId, silentLogger, taskId } from "../../src/kernel/index.ts";
+import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
+import type { Observations, TaskNetwork } from "../../src/model/state/index.ts";
+import { startDrainWatch } from "../../src/proxy/controller/drain-watch.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { clusterOf, task } from "../builders.ts";
 import { reportOf, taskStatus } from "../cluster/reports.ts";

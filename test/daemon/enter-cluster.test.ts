@@ -4,14 +4,14 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
-import { enterCluster } from "../../src/daemon/identity/enter-cluster.ts";
-import { formatAddress, readSettings } from "../../src/daemon/settings.ts";
-import { seededRandom, silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { encodeToken } from "../../src/network/index.ts";
-import { caFingerprint, loadCredentials } from "../../src/network/io/credentials.ts";
-import { loadOrCreateIdentity } from "../../src/network/io/identity.ts";
-import { startProxy } from "../../src/proxy/io/proxy-client.ts";
+import { seededRandom, silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { enterCluster } from "../../src/node/identity/enter-cluster.ts";
+import { formatAddress, readSettings } from "../../src/node/settings.ts";
+import { startProxy } from "../../src/proxy/io/control/proxy-client.ts";
+import { encodeToken } from "../../src/transport/index.ts";
+import { caFingerprint, loadCredentials } from "../../src/transport/io/credentials.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
 import { configuration, shortDirectory } from "../proxy/fixtures/rig.ts";
 
 async function enter(dataDir: string, port: number, flags: Readonly<Record<string, string>> = {}) {

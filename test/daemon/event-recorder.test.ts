@@ -1,17 +1,17 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import type { MemberBelief } from "../../src/features/events/index.ts";
+import { openEventJournal } from "../../src/features/events/io/event-journal.ts";
+import { EventRecorder } from "../../src/features/events/io/event-recorder.ts";
+import { Cell, type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
 import {
   ClusterStore,
   type Command,
   encodeCommand,
   type LogStatus,
   type TaskStatus,
-} from "../../src/cluster/index.ts";
-import { EventRecorder } from "../../src/daemon/history/event-recorder.ts";
-import type { MemberBelief } from "../../src/events/index.ts";
-import { openEventJournal } from "../../src/events/io/event-journal.ts";
-import { Cell, type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import type { Explanations } from "../../src/scheduler/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { clusterNode, serviceSpec } from "../builders.ts";

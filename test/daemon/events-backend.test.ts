@@ -1,7 +1,11 @@
 import t from "tap";
-import type { Facts } from "../../src/api/server.ts";
-import { eventsBackend } from "../../src/daemon/history/events-backend.ts";
-import { type ClusterEvent, type EventSelection, isSelected } from "../../src/events/index.ts";
+import type { Facts } from "../../src/api/views/views-of-state.ts";
+import {
+  type ClusterEvent,
+  type EventSelection,
+  isSelected,
+} from "../../src/features/events/index.ts";
+import { eventsBackend } from "../../src/features/events/io/events-backend.ts";
 import { applyAll, clusterOf, serviceSpec } from "../builders.ts";
 
 const { signal } = new AbortController();

@@ -1,7 +1,7 @@
 import t from "tap";
-import { type NodeReport, noObservations, type Observations } from "../../src/cluster/index.ts";
-import { watchFactsKnown } from "../../src/daemon/traffic/facts-known.ts";
-import { Cell, nodeId } from "../../src/kernel/index.ts";
+import { Cell, nodeId } from "../../src/lib/index.ts";
+import { type NodeReport, noObservations, type Observations } from "../../src/model/state/index.ts";
+import { watchFactsKnown } from "../../src/proxy/controller/facts-known.ts";
 import { clusterOf } from "../builders.ts";
 
 const self = nodeId("n1");

@@ -1,9 +1,9 @@
 import t from "tap";
-import type { ClusterState } from "../../src/cluster/index.ts";
-import { graceMs as settlingMs, watchSettled } from "../../src/daemon/agreement/settled.ts";
-import { startFenceWatch } from "../../src/daemon/fence-watch.ts";
-import { Cell, nodeId, silentLogger, taskId } from "../../src/kernel/index.ts";
-import { fenceMarginMs, leaseMs } from "../../src/spec/index.ts";
+import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
+import { fenceMarginMs, leaseMs } from "../../src/model/spec/index.ts";
+import type { ClusterState } from "../../src/model/state/index.ts";
+import { graceMs as settlingMs, watchSettled } from "../../src/node/consensus/settled.ts";
+import { startFenceWatch } from "../../src/node/fence-watch.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../builders.ts";
 

@@ -1,10 +1,10 @@
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import t, { type Test } from "tap";
-import { readExceptions } from "../../src/daemon/firewall/exceptions.ts";
-import { type FirewallRules, firewallTable } from "../../src/daemon/firewall/firewall-rules.ts";
-import { tcpPort } from "../../src/daemon/firewall/open-ports.ts";
-import { scriptOf } from "../../src/names/index.ts";
+import { readExceptions } from "../../src/features/firewall/exceptions.ts";
+import { type FirewallRules, firewallTable } from "../../src/features/firewall/firewall-rules.ts";
+import { tcpPort } from "../../src/features/firewall/open-ports.ts";
+import { scriptOf } from "../../src/proxy/discovery/index.ts";
 
 const canRun =
   spawnSync("unshare", [

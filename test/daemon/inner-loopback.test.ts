@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import t from "tap";
-import { connectWithin } from "../../src/daemon/streams/inner-loopback.ts";
+import { connectWithin } from "../../src/features/exec/io/inner-loopback.ts";
 
 const skip = process.getuid?.() !== 0 && "only root may enter a network";
 const { signal } = new AbortController();

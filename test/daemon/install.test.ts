@@ -10,22 +10,18 @@ import {
 import { dirname, join } from "node:path";
 import { Command } from "commander";
 import t, { type Test } from "tap";
-import { addDaemonCommand } from "../../src/daemon/command.ts";
-import { defaultGroup, removingGroup } from "../../src/daemon/install/group.ts";
-import { places } from "../../src/daemon/install/places.ts";
-import {
-  copying,
-  isLedByCommand,
-  removeUnusedCopies,
-} from "../../src/daemon/install/program-copy.ts";
-import { takeSteps, writing } from "../../src/daemon/install/steps.ts";
-import { findUnit } from "../../src/daemon/install/system.ts";
-import { settingsOf } from "../../src/daemon/install/uninstall.ts";
-import { readSetup, unitText } from "../../src/daemon/install/unit.ts";
-import { readVariables, variablesOf, variablesText } from "../../src/daemon/install/variables.ts";
-import { shareSocket } from "../../src/daemon/operators.ts";
-import { readSettings } from "../../src/daemon/settings.ts";
-import { randomBelow, seededRandom, silentLogger } from "../../src/kernel/index.ts";
+import { addDaemonCommand } from "../../src/cli/command.ts";
+import { defaultGroup, removingGroup } from "../../src/cli/install/group.ts";
+import { places } from "../../src/cli/install/places.ts";
+import { copying, isLedByCommand, removeUnusedCopies } from "../../src/cli/install/program-copy.ts";
+import { takeSteps, writing } from "../../src/cli/install/steps.ts";
+import { findUnit } from "../../src/cli/install/system.ts";
+import { settingsOf } from "../../src/cli/install/uninstall.ts";
+import { readSetup, unitText } from "../../src/cli/install/unit.ts";
+import { readVariables, variablesOf, variablesText } from "../../src/cli/install/variables.ts";
+import { randomBelow, seededRandom, silentLogger } from "../../src/lib/index.ts";
+import { shareSocket } from "../../src/node/operators.ts";
+import { readSettings } from "../../src/node/settings.ts";
 
 /** The parts that need no systemd; test/e2e/service.test.ts has the whole. */
 

@@ -1,6 +1,6 @@
 import t from "tap";
-import { IntentWatch, type ToldIntent } from "../../src/daemon/history/intent-events.ts";
-import { Cell, serviceKey } from "../../src/kernel/index.ts";
+import { IntentWatch, type ToldIntent } from "../../src/features/offline-queue/intent-events.ts";
+import { Cell, serviceKey } from "../../src/lib/index.ts";
 
 const intent = (number: number, refusal?: string): ToldIntent => ({
   number,

@@ -1,6 +1,6 @@
 import t from "tap";
-import { followLeader } from "../../src/daemon/agreement/leadership.ts";
-import { Cell, nodeId } from "../../src/kernel/index.ts";
+import { Cell, nodeId } from "../../src/lib/index.ts";
+import { followLeader } from "../../src/node/consensus/leadership.ts";
 import type { RaftStatus } from "../../src/raft/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import { plainLine } from "../../src/daemon/log-output.ts";
+import { plainLine } from "../../src/node/log-output.ts";
 
 t.test("a person reads the time, the level, the part, and the fields", async (t) => {
   const line = plainLine(

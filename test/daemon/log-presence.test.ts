@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { noteLogHeld, refuseLostLog } from "../../src/daemon/agreement/log-presence.ts";
-import { Cell } from "../../src/kernel/index.ts";
+import { Cell } from "../../src/lib/index.ts";
+import { noteLogHeld, refuseLostLog } from "../../src/node/consensus/log-presence.ts";
 import { MemoryLogStorage } from "../../src/raft/index.ts";
 
 t.test("a node whose log is gone does not go on under its old name", async (t) => {

@@ -1,7 +1,7 @@
 import t from "tap";
-import { searchLog } from "../../src/daemon/streams/log-search.ts";
-import { seededRandom } from "../../src/kernel/index.ts";
-import type { LogLine } from "../../src/runtime/index.ts";
+import type { LogLine } from "../../src/agent/runtime/index.ts";
+import { searchLog } from "../../src/features/logs/log-search.ts";
+import { seededRandom } from "../../src/lib/index.ts";
 
 async function* each(lines: readonly LogLine[]): AsyncIterable<LogLine> {
   yield* lines;

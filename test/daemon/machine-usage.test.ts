@@ -1,7 +1,7 @@
 import t from "tap";
-import type { MachineUsage } from "../../src/cluster/index.ts";
-import { diskSpaceOf, machineMeter, watchUsage } from "../../src/daemon/report/machine-usage.ts";
-import { silentLogger } from "../../src/kernel/index.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import type { MachineUsage } from "../../src/model/state/index.ts";
+import { diskSpaceOf, machineMeter, watchUsage } from "../../src/node/report/machine-usage.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 const capacity = { cpuMillis: 4_000, memoryBytes: 1_000 };

@@ -1,11 +1,11 @@
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
   knownRules,
   type MemberStatus,
   type NodeReport,
   type TaskStatus,
-} from "../../src/cluster/index.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+} from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../builders.ts";
 
 /** With what its one task reports; null: it has none. */

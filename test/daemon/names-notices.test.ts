@@ -1,14 +1,20 @@
 import t from "tap";
-import { noticeLoneNetworks } from "../../src/api/lone-networks.ts";
-import { namesFindings } from "../../src/daemon/doctor/names-findings.ts";
-import { watchRefusals } from "../../src/daemon/history/refusal-events.ts";
-import { missingRule } from "../../src/daemon/names/missing-rule.ts";
-import { namelessNotices, unenforcedNotices } from "../../src/daemon/names/nameless.ts";
-import { type MachineNames, namesWarnings } from "../../src/daemon/names/own-names.ts";
-import { lacksWayOut } from "../../src/daemon/names/way-out.ts";
-import type { EventDraft } from "../../src/events/index.ts";
-import { silentLogger as logger, taskId } from "../../src/kernel/index.ts";
-import type { Refusal } from "../../src/names/index.ts";
+import { namesFindings } from "../../src/features/diagnostics/doctor/io/names-findings.ts";
+import {
+  namelessNotices,
+  unenforcedNotices,
+} from "../../src/features/diagnostics/network/io/nameless.ts";
+import {
+  type MachineNames,
+  namesWarnings,
+} from "../../src/features/diagnostics/network/io/own-names.ts";
+import { lacksWayOut } from "../../src/features/diagnostics/network/io/way-out.ts";
+import { missingRule } from "../../src/features/diagnostics/network/missing-rule.ts";
+import type { EventDraft } from "../../src/features/events/index.ts";
+import { watchRefusals } from "../../src/features/events/io/refusal-events.ts";
+import { noticeLoneNetworks } from "../../src/features/services/lone-networks.ts";
+import { silentLogger as logger, taskId } from "../../src/lib/index.ts";
+import type { Refusal } from "../../src/proxy/discovery/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { serviceSpec } from "../builders.ts";
 import { namedCluster, namesOff, namesOn, type Running, withoutNames } from "./named-cluster.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
-import type { Member, NodeReport, TaskStatus } from "../../src/cluster/index.ts";
-import { observe } from "../../src/daemon/report/observe.ts";
-import { Cell, type NodeId, nodeId, taskId } from "../../src/kernel/index.ts";
+import { Cell, type NodeId, nodeId, taskId } from "../../src/lib/index.ts";
+import type { Member, NodeReport, TaskStatus } from "../../src/model/state/index.ts";
+import { observe } from "../../src/node/report/observe.ts";
 
 type Records = ReadonlyMap<NodeId, { readonly body: Uint8Array }>;
 

@@ -1,6 +1,6 @@
 import t from "tap";
-import { machineAddresses, ownAddress } from "../../src/daemon/identity/own-address.ts";
-import { readSettings } from "../../src/daemon/settings.ts";
+import { machineAddresses, ownAddress } from "../../src/node/identity/own-address.ts";
+import { readSettings } from "../../src/node/settings.ts";
 
 const settingsOf = (flags: Readonly<Record<string, string>> = {}) =>
   readSettings({ name: "n1", dataDir: "/d", ...flags }, {});

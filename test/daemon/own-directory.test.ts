@@ -12,8 +12,8 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { ownDirectory } from "../../src/daemon/identity/own-directory.ts";
-import { listenPrivately } from "../../src/kernel/io/private-socket.ts";
+import { listenPrivately } from "../../src/lib/io/private-socket.ts";
+import { ownDirectory } from "../../src/node/identity/own-directory.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "skein-own-"));
 t.teardown(() => rmSync(parent, { recursive: true }));
@@ -71,7 +71,7 @@ t.test("a directory of somebody else is refused, and one where he has been", asR
 });
 
 t.test("a directory that cannot be made is an error, also under /proc", async (t) => {
-  const module = new URL("../../src/daemon/identity/own-directory.ts", import.meta.url);
+  const module = new URL("../../src/node/identity/own-directory.ts", import.meta.url);
   // In a process of its own, since nothing but a kill would end the loop.
   const script = `(await import("${module}")).ownDirectory("/proc/x/y")`;
   const limit = { timeout: 60_000, killSignal: "SIGKILL", encoding: "utf8" } as const;

@@ -1,7 +1,7 @@
 import t from "tap";
-import type { Facts } from "../../src/api/server.ts";
-import { whatIfView, whyView } from "../../src/daemon/planning.ts";
-import { nodeId, serviceKey } from "../../src/kernel/index.ts";
+import type { Facts } from "../../src/api/views/views-of-state.ts";
+import { whatIfView, whyView } from "../../src/features/diagnostics/planning.ts";
+import { nodeId, serviceKey } from "../../src/lib/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { Scene, now as sceneNow, upFor } from "../scheduler/scene.ts";

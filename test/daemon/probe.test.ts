@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { decode, encode } from "dns-packet";
 import t, { type Test } from "tap";
-import { listensOnLoopback } from "../../src/daemon/names/loopback-listener.ts";
-import { type Probe, probeFrom } from "../../src/daemon/names/probe.ts";
+import { type Probe, probeFrom } from "../../src/features/diagnostics/network/io/probe.ts";
+import { listensOnLoopback } from "../../src/features/exec/io/loopback-listener.ts";
 
 const host = "127.0.0.1";
 const { signal } = new AbortController();

@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import t, { type Test } from "tap";
-import type { ClusterState } from "../../src/cluster/index.ts";
-import { watchReachability } from "../../src/daemon/report/reachability.ts";
-import { Cell, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+import { Cell, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { ClusterState } from "../../src/model/state/index.ts";
+import { watchReachability } from "../../src/node/report/reachability.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { clusterNode, clusterOf } from "../builders.ts";
 
 /** n2 in the agreed state, at this address; n1, and n3 where there is one, are there to be asked. */

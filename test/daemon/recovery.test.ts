@@ -1,9 +1,9 @@
 import t from "tap";
 import { recover } from "../../src/cli/commands/recover.ts";
-import type { Session } from "../../src/cli/session.ts";
-import { type ClusterState, emptyClusterState } from "../../src/cluster/index.ts";
-import { Recovery } from "../../src/daemon/agreement/recovery.ts";
-import { Cell, type NodeId, nodeId } from "../../src/kernel/index.ts";
+import type { Session } from "../../src/cli/session/session.ts";
+import { Cell, type NodeId, nodeId } from "../../src/lib/index.ts";
+import { type ClusterState, emptyClusterState } from "../../src/model/state/index.ts";
+import { Recovery } from "../../src/node/consensus/recovery.ts";
 import type { EntryId, RaftStatus } from "../../src/raft/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, serviceSpec, template } from "../builders.ts";

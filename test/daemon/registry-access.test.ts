@@ -1,8 +1,8 @@
 import t from "tap";
-import { type StoredValue, valueKey } from "../../src/cluster/index.ts";
-import { RegistryAccess } from "../../src/daemon/registries/registry-access.ts";
-import { Cell, CodedError, nodeId } from "../../src/kernel/index.ts";
-import type { PullOptions } from "../../src/runtime/container-runtime.ts";
+import type { PullOptions } from "../../src/agent/runtime/container-runtime.ts";
+import { RegistryAccess } from "../../src/features/images/io/registry-access.ts";
+import { Cell, CodedError, nodeId } from "../../src/lib/index.ts";
+import { type StoredValue, valueKey } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
 
 const image = "a.test/web:1";

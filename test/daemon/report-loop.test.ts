@@ -1,13 +1,13 @@
 import t from "tap";
+import { Cell, nodeId, taskId } from "../../src/lib/index.ts";
 import {
   decodeReport,
   emptyClusterState,
   type MachineUsage,
   type PortProblem,
   type TaskStatus,
-} from "../../src/cluster/index.ts";
-import { startReportLoop } from "../../src/daemon/report/report-loop.ts";
-import { Cell, nodeId, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
+import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { scaledTo } from "../autoscale/services.ts";
 import { task } from "../builders.ts";

@@ -1,8 +1,8 @@
 import t from "tap";
-import { apply, type ClusterState, noObservations } from "../../src/cluster/index.ts";
-import { startRouteLoop } from "../../src/daemon/traffic/route-loop.ts";
-import { Cell, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
+import { Cell, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
+import { apply, type ClusterState, noObservations } from "../../src/model/state/index.ts";
+import { startRouteLoop } from "../../src/proxy/controller/route-loop.ts";
 import { clusterOf } from "../builders.ts";
 
 const { signal } = new AbortController();

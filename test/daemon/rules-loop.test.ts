@@ -1,4 +1,5 @@
 import t from "tap";
+import { Cell, silentLogger } from "../../src/lib/index.ts";
 import {
   apply,
   type Command,
@@ -6,9 +7,8 @@ import {
   noObservations,
   type Observations,
   rulesOf,
-} from "../../src/cluster/index.ts";
-import { startRulesLoop } from "../../src/daemon/agreement/rules-loop.ts";
-import { Cell, silentLogger } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
+import { startRulesLoop } from "../../src/node/consensus/rules-loop.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { clusterOf } from "../builders.ts";
 import { reportOf } from "../cluster/reports.ts";

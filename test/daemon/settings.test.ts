@@ -1,6 +1,6 @@
 import t from "tap";
-import { type DaemonFlags, readSettings } from "../../src/daemon/settings.ts";
 import { gossipTimings } from "../../src/gossip/index.ts";
+import { type DaemonFlags, readSettings } from "../../src/node/settings.ts";
 import { raftTimings } from "../../src/raft/index.ts";
 
 function read(flags: DaemonFlags, environment: NodeJS.ProcessEnv = {}) {

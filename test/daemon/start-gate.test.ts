@@ -1,9 +1,9 @@
 import t from "tap";
-import { StartGate } from "../../src/daemon/names/start-gate.ts";
-import { Cell, taskId } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import type { NamesStatus } from "../../src/names/index.ts";
-import type { ContainerRequest, ContainerRuntime } from "../../src/runtime/index.ts";
+import type { ContainerRequest, ContainerRuntime } from "../../src/agent/runtime/index.ts";
+import { Cell, taskId } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
+import { StartGate } from "../../src/proxy/controller/start-gate.ts";
+import type { NamesStatus } from "../../src/proxy/discovery/index.ts";
 import { template } from "../builders.ts";
 import { Town } from "../names/town.ts";
 

@@ -1,11 +1,11 @@
 import t from "tap";
-import type { LogEntry } from "../../src/api/index.ts";
-import type { ClusterState, Task } from "../../src/cluster/index.ts";
-import { TaskLogs } from "../../src/daemon/streams/task-logs.ts";
-import { Cell, nodeId, silentLogger, type TaskId, taskId } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import { createMemoryNetwork, PeerCodec } from "../../src/network/index.ts";
-import { containerLabels, MemoryMachine, MemoryRuntime } from "../../src/runtime/index.ts";
+import { containerLabels, MemoryMachine, MemoryRuntime } from "../../src/agent/runtime/index.ts";
+import type { LogEntry } from "../../src/api/contract/index.ts";
+import { TaskLogs } from "../../src/features/logs/task-logs.ts";
+import { Cell, nodeId, silentLogger, type TaskId, taskId } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
+import type { ClusterState, Task } from "../../src/model/state/index.ts";
+import { createMemoryNetwork, PeerCodec } from "../../src/transport/index.ts";
 import { clusterOf, task, template } from "../builders.ts";
 
 /** One node, whose tasks print what a test has them print. */

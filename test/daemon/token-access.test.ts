@@ -1,11 +1,11 @@
 import t, { type Test } from "tap";
-import { typedHere } from "../../src/cli/typed-here.ts";
-import { ClusterStore, encodeCommand, type Token } from "../../src/cluster/index.ts";
-import { admitter } from "../../src/daemon/trust/admit.ts";
-import { TokenAccess } from "../../src/daemon/trust/token-access.ts";
-import { TokenTime } from "../../src/daemon/trust/token-time.ts";
-import { hashSecret } from "../../src/daemon/trust/tokens.ts";
-import { type Clock, nodeId } from "../../src/kernel/index.ts";
+import { typedHere } from "../../src/cli/session/typed-here.ts";
+import { type Clock, nodeId } from "../../src/lib/index.ts";
+import { ClusterStore, encodeCommand, type Token } from "../../src/model/state/index.ts";
+import { admitter } from "../../src/node/pki/admit.ts";
+import { TokenAccess } from "../../src/node/pki/token-access.ts";
+import { TokenTime } from "../../src/node/pki/token-time.ts";
+import { hashSecret } from "../../src/node/pki/tokens.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 const dayMs = 86_400_000;

@@ -1,8 +1,8 @@
 import t from "tap";
-import { prove } from "../../src/api/io/token-proof.ts";
-import { emptyClusterState, type Token } from "../../src/cluster/index.ts";
-import { apiRefusal, hashSecret, newSecret } from "../../src/daemon/trust/tokens.ts";
-import { type NodeId, nodeId } from "../../src/kernel/index.ts";
+import { prove } from "../../src/api/client/io/token-proof.ts";
+import { type NodeId, nodeId } from "../../src/lib/index.ts";
+import { emptyClusterState, type Token } from "../../src/model/state/index.ts";
+import { apiRefusal, hashSecret, newSecret } from "../../src/node/pki/tokens.ts";
 
 const admin: Token = {
   id: "a1",

@@ -1,8 +1,9 @@
 import t from "tap";
-import { startCertificateLoop } from "../../src/daemon/trust/certificate-loop.ts";
-import { startClusterKeyLoop } from "../../src/daemon/trust/cluster-key-loop.ts";
-import { Cell, CodedError, type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";
-import type { ClusterKey } from "../../src/network/io/cluster-key.ts";
+import { Cell, CodedError, type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
+import { startCertificateLoop } from "../../src/node/pki/certificate-loop.ts";
+import { startClusterKeyLoop } from "../../src/node/pki/cluster-key-loop.ts";
+import type { RaftStatus } from "../../src/raft/index.ts";
+import type { ClusterKey } from "../../src/transport/io/cluster-key.ts";
 import {
   type Credentials,
   createCluster,
@@ -10,9 +11,8 @@ import {
   issue,
   newTlsKey,
   validityOf,
-} from "../../src/network/io/credentials.ts";
-import { createAuthority, createNodeCertificate } from "../../src/network/io/x509.ts";
-import type { RaftStatus } from "../../src/raft/index.ts";
+} from "../../src/transport/io/credentials.ts";
+import { createAuthority, createNodeCertificate } from "../../src/transport/io/x509.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { matchWhole } from "../match-whole.ts";
 

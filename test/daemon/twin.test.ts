@@ -2,9 +2,9 @@ import { rmSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { emptyClusterState } from "../../src/cluster/index.ts";
-import { TwinWatch } from "../../src/daemon/identity/twin-watch.ts";
-import { Cell } from "../../src/kernel/index.ts";
+import { Cell } from "../../src/lib/index.ts";
+import { emptyClusterState } from "../../src/model/state/index.ts";
+import { TwinWatch } from "../../src/node/identity/twin-watch.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { clusterNode } from "../builders.ts";
 

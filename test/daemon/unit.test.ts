@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { exitCodeOf } from "../../src/cli/exit-code.ts";
-import { CodedError } from "../../src/kernel/index.ts";
+import { exitCodeOf } from "../../src/cli/session/exit-code.ts";
+import { CodedError } from "../../src/lib/index.ts";
 
 const unit = readFileSync(new URL("../../deploy/skein.service", import.meta.url), "utf8");
 

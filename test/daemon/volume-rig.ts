@@ -1,10 +1,10 @@
 import { buffer } from "node:stream/consumers";
 import type { Test } from "tap";
 import { pack } from "tar-stream";
-import { runVolumes } from "../../src/daemon/volumes/start-volumes.ts";
-import { Cell, type Clock, silentLogger, whenCell } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import type { MountSpec, ServiceSpec } from "../../src/spec/index.ts";
+import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
+import { Cell, type Clock, silentLogger, whenCell } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { template } from "../builders.ts";
 import { threeMembers } from "../content/members.ts";
 import { memoryVolumes } from "../runtime/memory-volumes.ts";

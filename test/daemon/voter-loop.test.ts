@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
-import { emptyClusterState, type Member, noObservations } from "../../src/cluster/index.ts";
-import { startVoterLoop } from "../../src/daemon/agreement/voter-loop.ts";
-import { Cell, type Clock, type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
+import { Cell, type Clock, type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { emptyClusterState, type Member, noObservations } from "../../src/model/state/index.ts";
+import { startVoterLoop } from "../../src/node/consensus/voter-loop.ts";
 import { clusterNode } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { MemoryNetwork, soon, startNode, type TestNode, whenStatus } from "../raft/runners.ts";

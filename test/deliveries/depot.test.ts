@@ -12,19 +12,23 @@ import {
 import { mkdir, open } from "node:fs/promises";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { Depot } from "../../src/daemon/deliveries/depot.ts";
-import { shareReceipts } from "../../src/daemon/deliveries/inheritance.ts";
-import { decodeListing, encodeListing, plainDirectory } from "../../src/deliveries/index.ts";
-import { Descent } from "../../src/deliveries/io/descent.ts";
-import { openDiskFolder } from "../../src/deliveries/io/disk-folder.ts";
-import { EngineFolder } from "../../src/deliveries/io/engine-folder.ts";
-import { findPlace, listLocalFiles } from "../../src/deliveries/io/local-files.ts";
-import { makeParcel } from "../../src/deliveries/io/parcel.ts";
-import { Receipts } from "../../src/deliveries/io/receipts.ts";
-import { assert, randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import type { VolumeStore } from "../../src/runtime/index.ts";
-import { DockerEngine, engineSocketPath } from "../../src/runtime/io/docker-engine.ts";
-import { DockerVolumeStore } from "../../src/runtime/io/docker-volume-store.ts";
+import type { VolumeStore } from "../../src/agent/runtime/index.ts";
+import { DockerEngine, engineSocketPath } from "../../src/agent/runtime/io/docker/docker-engine.ts";
+import { DockerVolumeStore } from "../../src/agent/runtime/io/docker/docker-volume-store.ts";
+import {
+  decodeListing,
+  encodeListing,
+  plainDirectory,
+} from "../../src/features/file-sync/index.ts";
+import { Depot } from "../../src/features/file-sync/io/depot.ts";
+import { Descent } from "../../src/features/file-sync/io/descent.ts";
+import { openDiskFolder } from "../../src/features/file-sync/io/disk-folder.ts";
+import { EngineFolder } from "../../src/features/file-sync/io/engine-folder.ts";
+import { shareReceipts } from "../../src/features/file-sync/io/inheritance.ts";
+import { findPlace, listLocalFiles } from "../../src/features/file-sync/io/local-files.ts";
+import { makeParcel } from "../../src/features/file-sync/io/parcel.ts";
+import { Receipts } from "../../src/features/file-sync/io/receipts.ts";
+import { assert, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { threeMembers } from "../content/members.ts";
 import { contractOwner } from "../contracts/container-runtime.contract.ts";
 import { docker, testImage, whyNoDocker } from "../runtime/docker-fixture.ts";

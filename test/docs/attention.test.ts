@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { reasons } from "../../src/attention/index.ts";
+import { reasons } from "../../src/features/alerts/index.ts";
 
 t.test("the page on what needs a person lists every reason, and no other", async (t) => {
   const page = new URL("../../docs/how-to/see-what-needs-you.md", import.meta.url);

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { type Command, Help, type Option } from "commander";
 import t from "tap";
+import { addDaemonCommand } from "../../src/cli/command.ts";
 import { makeProgram } from "../../src/cli/program.ts";
-import { addDaemonCommand } from "../../src/daemon/command.ts";
 
 const page = new URL("../../docs/reference/commands.md", import.meta.url);
 const help = new Help();

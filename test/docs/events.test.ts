@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
-import { reasonPage } from "../../src/events/reason-table.ts";
+import { reasonPage } from "../../src/features/events/reason-table.ts";
 
 const page = new URL("../../docs/reference/events.md", import.meta.url);
 

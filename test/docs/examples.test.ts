@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
-import { namesRules } from "../../src/cluster/index.ts";
-import { barrierBetween, describeServices } from "../../src/names/index.ts";
+import { namesRules } from "../../src/model/state/index.ts";
+import { barrierBetween, describeServices } from "../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf } from "../builders.ts";
 import { valid } from "../spec/parse.ts";
 

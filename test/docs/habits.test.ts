@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
-import type { Habit } from "../../src/cli/habits/habit.ts";
-import { flagHabits } from "../../src/cli/habits/table/flags.ts";
-import { tools } from "../../src/cli/habits/table/tools.ts";
+import { flagHabits } from "../../src/cli/compat/table/flags.ts";
+import { tools } from "../../src/cli/compat/table/tools.ts";
+import type { Habit } from "../../src/cli/hints/habit.ts";
 
 const page = new URL("../../docs/reference/other-tools.md", import.meta.url);
 const marker = "<!-- From here on generated from src/cli/habits/table/. -->\n";

@@ -1,8 +1,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
-import { formatProblem, manifestSchema, parseManifest } from "../../src/spec/index.ts";
-import { keyTable } from "../../src/spec/key-table.ts";
-import { supportMatrix } from "../../src/spec/support-matrix.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { manifestSchema } from "../../src/compose/schema/json-schema.ts";
+import { keyTable } from "../../src/compose/schema/key-table.ts";
+import { supportMatrix } from "../../src/compose/schema/support-matrix.ts";
 
 const page = new URL("../../docs/reference/manifest.md", import.meta.url);
 

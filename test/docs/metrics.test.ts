@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
 import { parse } from "yaml";
-import { durations } from "../../src/daemon/metrics/exposition.ts";
-import { families } from "../../src/daemon/metrics/families.ts";
+import { durations } from "../../src/features/metrics/io/exposition.ts";
+import { families } from "../../src/features/metrics/io/families.ts";
 
 const page = new URL("../../docs/reference/metrics.md", import.meta.url);
 const alerts = new URL("../../deploy/prometheus/alerts.yaml", import.meta.url);

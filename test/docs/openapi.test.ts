@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import t from "tap";
-import { routeNames } from "../../src/api/endpoints.ts";
-import { openApiDocument } from "../../src/api/openapi/document.ts";
+import { routeNames } from "../../src/api/contract/endpoints.ts";
+import { openApiDocument } from "../../src/api/server/openapi/document.ts";
 
 const root = new URL("../../", import.meta.url);
 const file = new URL("docs/reference/openapi.json", root);

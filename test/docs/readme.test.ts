@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
+import { addDaemonCommand } from "../../src/cli/command.ts";
 import { makeProgram } from "../../src/cli/program.ts";
-import { addDaemonCommand } from "../../src/daemon/command.ts";
-import { parseManifest } from "../../src/spec/index.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
 
 const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
 const blocksOf = (language: string): readonly string[] =>

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import t from "tap";
-import type { EventView, StatusView, TaskView } from "../../src/api/index.ts";
+import type { EventView, StatusView, TaskView } from "../../src/api/contract/index.ts";
 import { isLong, notLong } from "../long.ts";
 import { program, rests, Scene } from "./attention/scene.ts";
 import { serviceFaults } from "./attention/service-faults.ts";

@@ -10,7 +10,7 @@ import type {
   CreatedToken,
   EventView,
   StatusView,
-} from "../../src/api/index.ts";
+} from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
 
 /** Who did what, and the way to a cluster by a context: with three real daemons. */

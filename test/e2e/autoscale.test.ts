@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import type { EventView, ServiceView } from "../../src/api/index.ts";
+import type { EventView, ServiceView } from "../../src/api/contract/index.ts";
 import { isLong } from "../long.ts";
 import { testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import type { ServiceView } from "../../src/api/index.ts";
+import type { ServiceView } from "../../src/api/contract/index.ts";
 import { docker, testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, whyNoNode } from "./one-node.ts";

@@ -3,7 +3,7 @@ import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { dayMs } from "../../src/certificates/schedule.ts";
+import { dayMs } from "../../src/model/state/certificates/schedule.ts";
 import { filesIn, filesWithKeys, noPebble, Outside, unmaskedLog } from "../certificates/outside.ts";
 import { notLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import t from "tap";
-import type { NodeView, TaskView } from "../../src/api/index.ts";
+import type { NodeView, TaskView } from "../../src/api/contract/index.ts";
 
 /** docker-compose.yml as a person uses it: three daemons as containers, one shared engine. */
 

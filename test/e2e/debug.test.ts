@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { capture, DemoNode, request, skein } from "../../scripts/demo/cluster.ts";
-import type { LogLevelsView } from "../../src/api/index.ts";
-import { decodeToken } from "../../src/network/token.ts";
+import type { LogLevelsView } from "../../src/api/contract/index.ts";
+import { decodeToken } from "../../src/transport/token.ts";
 import { shortDirectory } from "./directory.ts";
 import { filesHolding, holds } from "./needles.ts";
 

@@ -1,8 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { ApiClient, type DoctorView } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
+import type { DoctorView } from "../../src/api/contract/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { shortDirectory } from "./directory.ts";
 import { denyAllBut, dropAllFrom, firewallUnavailable, forgetConnections } from "./firewall.ts";

@@ -1,6 +1,6 @@
 import http from "node:http";
 import { createInterface } from "node:readline";
-import { containerLabels } from "../../src/runtime/index.ts";
+import { containerLabels } from "../../src/agent/runtime/index.ts";
 
 /** A task's container that an engine runs. */
 export type RunningContainer = {

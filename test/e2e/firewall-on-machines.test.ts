@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import type { FirewallView, OpenPort } from "../../src/api/index.ts";
+import type { FirewallView, OpenPort } from "../../src/api/contract/index.ts";
 import { notLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 import { neighbour } from "./machines.ts";

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
-import type { NodeView, StatusView } from "../../src/api/index.ts";
+import type { NodeView, StatusView } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
 
 /** Three voters and many log followers, each a real daemon with an address of its own. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { request } from "../../scripts/demo/cluster.ts";
-import type { EventView, TaskView } from "../../src/api/index.ts";
+import type { EventView, TaskView } from "../../src/api/contract/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { buildBareImage, docker } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";

@@ -4,7 +4,7 @@ import t from "tap";
 import { cpuSeconds, residentMib } from "../../scripts/bench/processes.ts";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { buildPackage } from "../../scripts/package.ts";
-import type { NodeView } from "../../src/api/index.ts";
+import type { NodeView } from "../../src/api/contract/index.ts";
 import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 import { whyNoNode } from "./one-node.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
-import type { IntentView, NodeView, StatusView, TaskView } from "../../src/api/index.ts";
+import type { IntentView, NodeView, StatusView, TaskView } from "../../src/api/contract/index.ts";
 import { docker, testImage, whyNoDocker } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 

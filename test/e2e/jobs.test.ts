@@ -1,6 +1,6 @@
 import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
-import type { ServiceView, StatusView, TaskView } from "../../src/api/index.ts";
+import type { ServiceView, StatusView, TaskView } from "../../src/api/contract/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { docker, testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { type Random, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 import { EngineWatch, type RunningContainer } from "./engine-watch.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
 import { request } from "../../scripts/demo/cluster.ts";
-import type { EventView, TaskView } from "../../src/api/index.ts";
+import type { EventView, TaskView } from "../../src/api/contract/index.ts";
 import { isLong, notLong } from "../long.ts";
 import { matchWhole } from "../match-whole.ts";
 import { docker } from "../runtime/docker-fixture.ts";

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import type { NodeView, ServiceView, TaskView } from "../../src/api/index.ts";
+import type { NodeView, ServiceView, TaskView } from "../../src/api/contract/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { shortDirectory } from "./directory.ts";
 import { Machines, machinesUnavailable, type Sample } from "./machines.ts";

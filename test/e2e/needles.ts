@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
-import { codeOf } from "../../src/kernel/index.ts";
+import { codeOf } from "../../src/lib/index.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import { shortDirectory } from "./directory.ts";
 

@@ -2,8 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import tls from "node:tls";
 import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
-import type { CreatedToken, NodeView, StatusView } from "../../src/api/index.ts";
-import { decodeToken } from "../../src/network/index.ts";
+import type { CreatedToken, NodeView, StatusView } from "../../src/api/contract/index.ts";
+import { decodeToken } from "../../src/transport/index.ts";
 import { shortDirectory } from "./directory.ts";
 
 /** Certificates that live for seconds: what happens in months, with real daemons. */

@@ -8,7 +8,7 @@ import t from "tap";
 import { capture, DemoNode, request, skein } from "../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../scripts/demo/image.ts";
 import { root } from "../../scripts/run.ts";
-import { listeningSockets } from "../../src/kernel/io/listening.ts";
+import { listeningSockets } from "../../src/lib/io/listening.ts";
 import { shortDirectory } from "./directory.ts";
 import { Documented, type OpenApi } from "./documented.ts";
 import { eventually } from "./figures/pair.ts";

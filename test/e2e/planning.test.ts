@@ -1,6 +1,6 @@
 import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
-import type { NodeView, TaskView } from "../../src/api/index.ts";
+import type { NodeView, TaskView } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, shell, whyNoNode } from "./one-node.ts";
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ServiceView, TaskView } from "../../src/api/index.ts";
+import type { ServiceView, TaskView } from "../../src/api/contract/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { docker } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";

@@ -3,8 +3,8 @@ import { utimesSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { root } from "../../scripts/run.ts";
-import { copying } from "../../src/daemon/install/program-copy.ts";
-import { messageOf } from "../../src/kernel/index.ts";
+import { copying } from "../../src/cli/install/program-copy.ts";
+import { messageOf } from "../../src/lib/index.ts";
 import { notLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 

@@ -3,14 +3,20 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture, skein } from "../../scripts/demo/cluster.ts";
-import { ConsoleLink, type ConsoleRequest } from "../../src/api/console.ts";
-import { routes } from "../../src/api/contract.ts";
-import { endpointOf, metricsPaths, type RouteName, routeNames } from "../../src/api/endpoints.ts";
-import { ApiClient, type CreatedToken, type ServiceView } from "../../src/api/index.ts";
-import { socketTransport, tlsTransport } from "../../src/api/io/http-transport.ts";
-import { codeOf, messageOf, taskId } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { decodeToken } from "../../src/network/token.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport, tlsTransport } from "../../src/api/client/io/http-transport.ts";
+import { ConsoleLink, type ConsoleRequest } from "../../src/api/contract/console.ts";
+import { routes } from "../../src/api/contract/contract.ts";
+import {
+  endpointOf,
+  metricsPaths,
+  type RouteName,
+  routeNames,
+} from "../../src/api/contract/endpoints.ts";
+import type { CreatedToken, ServiceView } from "../../src/api/contract/index.ts";
+import { codeOf, messageOf, taskId } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { decodeToken } from "../../src/transport/token.ts";
 import { docker, testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, whyNoNode } from "./one-node.ts";

@@ -4,7 +4,7 @@ import { get } from "node:http";
 import { text } from "node:stream/consumers";
 import t from "tap";
 import { parse } from "yaml";
-import type { TaskView } from "../../src/api/index.ts";
+import type { TaskView } from "../../src/api/contract/index.ts";
 import { testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { brief, OneNode, whyNoNode } from "./one-node.ts";

@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import t from "tap";
 import { skein } from "../../scripts/demo/cluster.ts";
 import { root } from "../../scripts/run.ts";
-import type { ServiceView } from "../../src/api/index.ts";
+import type { ServiceView } from "../../src/api/contract/index.ts";
 import { testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, whyNoNode } from "./one-node.ts";

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import type { ServiceView } from "../../src/api/index.ts";
+import type { ServiceView } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
 import { Machines, machinesUnavailable } from "./machines.ts";
 import { Watch } from "./watch.ts";

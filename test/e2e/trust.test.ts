@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { capture, DemoNode, skein } from "../../scripts/demo/cluster.ts";
-import type { CreatedToken, NodeView, StatusView } from "../../src/api/index.ts";
+import type { CreatedToken, NodeView, StatusView } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
 
 /** Who may join, who is shown out, and what becomes of it: with real daemons. */

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture, DemoNode, skein } from "../../scripts/demo/cluster.ts";
-import type { Attention } from "../../src/api/index.ts";
+import type { Attention } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
 import { brief, OneNode, shell, whyNoNode } from "./one-node.ts";
 import { Tmux, whyNoTmux } from "./tmux.ts";

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture } from "../../scripts/demo/cluster.ts";
-import type { NodeView, TaskView, ValueView } from "../../src/api/index.ts";
+import type { NodeView, TaskView, ValueView } from "../../src/api/contract/index.ts";
 import { testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { filesHolding, holds, logEntries } from "./needles.ts";

@@ -1,8 +1,9 @@
 import { availableParallelism, loadavg } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
-import { ApiClient, type NodeView, type TaskView } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
+import { ApiClient } from "../../src/api/client/client.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
+import type { NodeView, TaskView } from "../../src/api/contract/index.ts";
 import type { CommandResult, Machines } from "./machines.ts";
 
 const pollMs = 100;

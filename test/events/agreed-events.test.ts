@@ -1,13 +1,13 @@
 import t from "tap";
+import { agreedEvents, eventReasons, objectText } from "../../src/features/events/index.ts";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
 import {
   apply,
   type ClusterState,
   type Command,
   emptyClusterState,
   type Task,
-} from "../../src/cluster/index.ts";
-import { agreedEvents, eventReasons, objectText } from "../../src/events/index.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { clusterNode, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
 
 /** Plays commands and gives, of each, "REASON OBJECT: message". */

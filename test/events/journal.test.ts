@@ -8,11 +8,14 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import type { ClusterEvent } from "../../src/events/index.ts";
-import { EventJournal, openEventJournal } from "../../src/events/io/event-journal.ts";
-import { defaultJournalLimits, type JournalLimits } from "../../src/events/journal-limits.ts";
-import { type Clock, nodeId, silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
+import type { ClusterEvent } from "../../src/features/events/index.ts";
+import { EventJournal, openEventJournal } from "../../src/features/events/io/event-journal.ts";
+import {
+  defaultJournalLimits,
+  type JournalLimits,
+} from "../../src/features/events/journal-limits.ts";
+import { type Clock, nodeId, silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
 
 const self = nodeId("n1");
 const { signal } = new AbortController();

@@ -1,13 +1,13 @@
 import t from "tap";
-import type { TaskStatus } from "../../src/cluster/index.ts";
 import {
   logStatusEvents,
   MemberWatch,
   PendingWatch,
   quorumEvent,
   taskStatusEvents,
-} from "../../src/events/index.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+} from "../../src/features/events/index.ts";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { TaskStatus } from "../../src/model/state/index.ts";
 import { clusterOf } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 

@@ -1,7 +1,7 @@
 import t from "tap";
-import type { ClusterEvent } from "../../src/events/index.ts";
-import { isSelected, NewestEvents, pastOf } from "../../src/events/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import type { ClusterEvent } from "../../src/features/events/index.ts";
+import { isSelected, NewestEvents, pastOf } from "../../src/features/events/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 
 function event(
   timeMs: number,

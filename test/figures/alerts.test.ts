@@ -3,8 +3,8 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { parse } from "yaml";
-import { durations } from "../../src/daemon/metrics/exposition.ts";
-import { families } from "../../src/daemon/metrics/families.ts";
+import { durations } from "../../src/features/metrics/io/exposition.ts";
+import { families } from "../../src/features/metrics/io/families.ts";
 
 const file = join(import.meta.dirname, "../../deploy/prometheus/alerts.yaml");
 const skip = !existsSync("/usr/bin/promtool") && "needs Debian's prometheus";

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
 import { LimitWatch } from "../../src/agent/limit-watch.ts";
-import { controlGroupOf } from "../../src/figures/control-group.ts";
-import { assert } from "../../src/kernel/index.ts";
-import { containerOfInspection } from "../../src/runtime/io/docker-container.ts";
-import { readEvent } from "../../src/runtime/io/docker-events.ts";
+import { containerOfInspection } from "../../src/agent/runtime/io/docker/docker-container.ts";
+import { readEvent } from "../../src/agent/runtime/io/docker/docker-events.ts";
+import { assert } from "../../src/lib/index.ts";
+import { controlGroupOf } from "../../src/lib/stats/control-group.ts";
 import { health } from "../agent/containers.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { template } from "../builders.ts";

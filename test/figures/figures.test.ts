@@ -1,7 +1,7 @@
 import t from "tap";
-import { controlGroupOf } from "../../src/figures/control-group.ts";
-import { Throttling } from "../../src/figures/index.ts";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
+import { controlGroupOf } from "../../src/lib/stats/control-group.ts";
+import { Throttling } from "../../src/lib/stats/index.ts";
 
 const id = "ccfe31ae9bbf";
 

@@ -1,11 +1,9 @@
 import type { Test } from "tap";
-import type { Observations } from "../../src/cluster/index.ts";
-import { figureHandlers } from "../../src/daemon/figures/figure-handlers.ts";
-import { Gatherer } from "../../src/daemon/figures/gatherer.ts";
-import { Recorder } from "../../src/daemon/figures/recorder.ts";
-import { answer } from "../../src/daemon/figures/shares.ts";
-import { TrafficLedger } from "../../src/daemon/figures/traffic-ledger.ts";
-import { Tally, TaskMeter } from "../../src/figures/index.ts";
+import { figureHandlers } from "../../src/features/metrics/io/figure-handlers.ts";
+import { Gatherer } from "../../src/features/metrics/io/gatherer.ts";
+import { Recorder } from "../../src/features/metrics/io/recorder.ts";
+import { answer } from "../../src/features/metrics/io/shares.ts";
+import { TrafficLedger } from "../../src/features/metrics/io/traffic-ledger.ts";
 import {
   Cell,
   type Clock,
@@ -15,7 +13,9 @@ import {
   silentLogger,
   type TaskId,
   taskId,
-} from "../../src/kernel/index.ts";
+} from "../../src/lib/index.ts";
+import { Tally, TaskMeter } from "../../src/lib/stats/index.ts";
+import type { Observations } from "../../src/model/state/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../builders.ts";
 import { reportOf, taskStatus } from "../cluster/reports.ts";

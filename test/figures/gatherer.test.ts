@@ -1,5 +1,5 @@
 import t from "tap";
-import { Gatherer } from "../../src/daemon/figures/gatherer.ts";
+import { Gatherer } from "../../src/features/metrics/io/gatherer.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 t.test("an answer is shared, but not once the machines have measured anew", async (t) => {

@@ -1,5 +1,5 @@
 import t from "tap";
-import { stepMs, tickAt } from "../../src/figures/index.ts";
+import { stepMs, tickAt } from "../../src/lib/stats/index.ts";
 import { Fleet } from "./fleet.ts";
 
 function request(fleet: Fleet, at: string, count: number, { status = 200, ms = 3 } = {}) {

@@ -1,4 +1,5 @@
 import t from "tap";
+import { seededRandom, serviceKey } from "../../src/lib/index.ts";
 import {
   History,
   historySteps,
@@ -11,8 +12,7 @@ import {
   trafficFigures,
   usageFigures,
   usageOf,
-} from "../../src/figures/index.ts";
-import { seededRandom, serviceKey } from "../../src/kernel/index.ts";
+} from "../../src/lib/stats/index.ts";
 import { matchWhole } from "../match-whole.ts";
 
 const web = serviceKey("shop", "web");

@@ -1,7 +1,7 @@
-import { controlGroupOf } from "../../src/figures/control-group.ts";
-import { TaskMeter } from "../../src/figures/index.ts";
-import { familyOf, transferredBy } from "../../src/figures/processes.ts";
-import type { Container } from "../../src/runtime/index.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
+import { controlGroupOf } from "../../src/lib/stats/control-group.ts";
+import { TaskMeter } from "../../src/lib/stats/index.ts";
+import { familyOf, transferredBy } from "../../src/lib/stats/processes.ts";
 
 export type Files = Readonly<Record<string, string>>;
 

@@ -1,11 +1,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import t from "tap";
-import { TaskMeter, usageBetween, usageFigures } from "../../src/figures/index.ts";
-import { kernelCounters } from "../../src/figures/io/control-groups.ts";
-import { transferredByMachine } from "../../src/figures/processes.ts";
-import { assert, taskId } from "../../src/kernel/index.ts";
-import type { Container } from "../../src/runtime/index.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
+import { assert, taskId } from "../../src/lib/index.ts";
+import { TaskMeter, usageBetween, usageFigures } from "../../src/lib/stats/index.ts";
+import { kernelCounters } from "../../src/lib/stats/io/control-groups.ts";
+import { transferredByMachine } from "../../src/lib/stats/processes.ts";
 import { type Files, meterOf } from "./kernel.ts";
 
 const task = taskId("t1");

@@ -6,9 +6,7 @@ import {
   type ConsoleFrame,
   decodeConsoleFrame,
   encodeConsoleFrame,
-} from "../../src/api/console.ts";
-import { decodeCommand } from "../../src/cluster/command-codec.ts";
-import { decodeReport, encodeCommand, encodeReport } from "../../src/cluster/index.ts";
+} from "../../src/api/contract/console.ts";
 import {
   decodeIndirect,
   decodeMessage,
@@ -23,23 +21,11 @@ import {
   seededRandom,
   serviceKey,
   taskId,
-} from "../../src/kernel/index.ts";
-import {
-  clusterKeySeed,
-  decodeClusterKey,
-  encodeClusterKey,
-} from "../../src/network/io/cluster-key.ts";
-import { createCluster, readMembership } from "../../src/network/io/credentials.ts";
-import { FrameReader } from "../../src/network/io/frame-reader.ts";
-import {
-  joinPurpose,
-  joinRequestSchema,
-  sealedJoinSchema,
-} from "../../src/network/io/join-messages.ts";
-import { seal, unseal } from "../../src/network/io/seal.ts";
-import { decodeToken, encodeToken } from "../../src/network/token.ts";
+} from "../../src/lib/index.ts";
+import { decodeCommand } from "../../src/model/state/fsm/command-codec.ts";
+import { decodeReport, encodeCommand, encodeReport } from "../../src/model/state/index.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-frames.ts";
-import { parseRequestHead, parseResponseHead } from "../../src/proxy/http-head.ts";
+import { parseRequestHead, parseResponseHead } from "../../src/proxy/http/http-head.ts";
 import { decodePreamble, encodePreamble } from "../../src/proxy/preamble.ts";
 import { decodeConfiguration, encodeConfiguration } from "../../src/raft/configuration.ts";
 import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
@@ -50,6 +36,20 @@ import {
   encodeExchange,
   encodeProposal,
 } from "../../src/raft/proposal.ts";
+import {
+  clusterKeySeed,
+  decodeClusterKey,
+  encodeClusterKey,
+} from "../../src/transport/io/cluster-key.ts";
+import { createCluster, readMembership } from "../../src/transport/io/credentials.ts";
+import { FrameReader } from "../../src/transport/io/frame-reader.ts";
+import {
+  joinPurpose,
+  joinRequestSchema,
+  sealedJoinSchema,
+} from "../../src/transport/io/join-messages.ts";
+import { seal, unseal } from "../../src/transport/io/seal.ts";
+import { decodeToken, encodeToken } from "../../src/transport/token.ts";
 import { serviceSpec, task } from "../builders.ts";
 
 /**

@@ -2,16 +2,14 @@ import { randomInt } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
 import { parseDocument, stringify, visit } from "yaml";
-import { type Random, randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import {
-  formatProblem,
-  lintManifest,
-  type ParsedManifest,
-  parseManifest,
-  renderManifestText,
-} from "../../src/spec/index.ts";
-import { keyTable } from "../../src/spec/key-table.ts";
-import { serviceSpecSchema } from "../../src/spec/service-spec.ts";
+import { lintManifest } from "../../src/compose/lint.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
+import { keyTable } from "../../src/compose/schema/key-table.ts";
+import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
+import type { ParsedManifest } from "../../src/model/spec/index.ts";
+import { serviceSpecSchema } from "../../src/model/spec/service-spec.ts";
 
 /**
  * Damaged and hostile manifests: the parser says yes, or where what is wrong, and soon. What

@@ -3,8 +3,8 @@ import { FailureDetector, type FailureDetectorOptions } from "../../src/gossip/f
 import { gossipTimings, type MemberStatus } from "../../src/gossip/index.ts";
 import type { Reach } from "../../src/gossip/prober.ts";
 import { watchedBy } from "../../src/gossip/watch-ring.ts";
-import { type NodeId, nodeId, seededRandom } from "../../src/kernel/index.ts";
-import { NetworkError } from "../../src/network/index.ts";
+import { type NodeId, nodeId, seededRandom } from "../../src/lib/index.ts";
+import { NetworkError } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 /** What the detector concludes from who answers whom, with everybody else scripted. */

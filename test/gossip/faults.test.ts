@@ -1,7 +1,7 @@
 import t from "tap";
 import { failedWithinMs as failedWithin } from "../../sim/gossip/checker.ts";
 import { gossipTimings } from "../../src/gossip/index.ts";
-import type { NodeId } from "../../src/kernel/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
 import { failedWithinMs, GossipWorld, timing } from "./gossip-world.ts";
 
 /** The whole life of a member under faults, with fixed seeds: what fails once fails always. */

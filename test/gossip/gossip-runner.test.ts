@@ -2,7 +2,7 @@ import t from "tap";
 import { simSigner } from "../../sim/gossip/signer.ts";
 import { type Claim, gossipTimings } from "../../src/gossip/index.ts";
 import { maxRecordBytes } from "../../src/gossip/message.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { amongPeers, claim, nameOf, record, self } from "./scripted-peers.ts";
 
 /** What one node says and believes, message by message. */

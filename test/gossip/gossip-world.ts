@@ -6,8 +6,8 @@ import {
   gossipTimings,
   type MemberStatus,
 } from "../../src/gossip/index.ts";
-import { type NodeId, seededRandom } from "../../src/kernel/index.ts";
-import type { PeerNetwork } from "../../src/network/index.ts";
+import { type NodeId, seededRandom } from "../../src/lib/index.ts";
+import type { PeerNetwork } from "../../src/transport/index.ts";
 
 export const timing = gossipTimings.lan;
 export const failedWithinMs = failedWithin({ timing });

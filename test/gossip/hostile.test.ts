@@ -3,7 +3,7 @@ import { simSigner } from "../../sim/gossip/signer.ts";
 import type { Claim, StateRecord } from "../../src/gossip/index.ts";
 import { encode, maxRecordBytes } from "../../src/gossip/message.ts";
 import { signedBytes } from "../../src/gossip/record-table.ts";
-import { type NodeId, nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { type NodeId, nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { failedWithinMs, GossipWorld } from "./gossip-world.ts";
 
 /** An admitted member that lies, and what its lies are allowed to do: little, and not for long. */

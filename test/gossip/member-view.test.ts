@@ -1,7 +1,7 @@
 import t from "tap";
 import type { MemberEntry } from "../../src/gossip/member-table.ts";
 import { MemberView } from "../../src/gossip/member-view.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 function entry(name: string, status: MemberEntry["status"], sinceMs: number): MemberEntry {

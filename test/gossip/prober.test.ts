@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
 import { type Claim, gossipTimings } from "../../src/gossip/index.ts";
 import { Prober } from "../../src/gossip/prober.ts";
-import { type NodeId, nodeId } from "../../src/kernel/index.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+import { type NodeId, nodeId } from "../../src/lib/index.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { claim, self } from "./scripted-peers.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
 import { gossipTimings } from "../../src/gossip/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { amongPeers, nameOf, record, self } from "./scripted-peers.ts";
 
 const withoutPings = { timing: { ...gossipTimings.lan, pingIntervalMs: 1e6 } };

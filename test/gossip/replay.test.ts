@@ -1,5 +1,5 @@
 import t from "tap";
-import { type NodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { type NodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { failedWithinMs, GossipWorld } from "./gossip-world.ts";
 
 /**

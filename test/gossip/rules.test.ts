@@ -19,7 +19,7 @@ import {
 import { OwnRecordId } from "../../src/gossip/own-record-id.ts";
 import { isNewer, RecordTable, type StateRecord } from "../../src/gossip/record-table.ts";
 import { watchedBy } from "../../src/gossip/watch-ring.ts";
-import { nodeId, type Random, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { matchWhole } from "../match-whole.ts";
 
 /** The pure rules, against tables and against each other on random input of fixed seeds. */

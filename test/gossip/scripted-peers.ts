@@ -18,8 +18,8 @@ import {
   type Sync,
 } from "../../src/gossip/message.ts";
 import { signedBytes } from "../../src/gossip/record-table.ts";
-import { Cell, type Logger, type NodeId, nodeId } from "../../src/kernel/index.ts";
-import { createMemoryNetwork, type PeerNetwork } from "../../src/network/index.ts";
+import { Cell, type Logger, type NodeId, nodeId } from "../../src/lib/index.ts";
+import { createMemoryNetwork, type PeerNetwork } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 export const self = nodeId("self");

@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import t from "tap";
 import { encode } from "../../src/gossip/message.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { failedWithinMs, GossipWorld, timing } from "./gossip-world.ts";
 
 /** Gossip of 3, 10 and 30 nodes under faults, in virtual time. Each run adds a fresh seed. */

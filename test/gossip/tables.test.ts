@@ -9,7 +9,7 @@ import {
 } from "../../src/gossip/member-table.ts";
 import { newestOf, RecordTable, signedBytes } from "../../src/gossip/record-table.ts";
 import { watchedBy } from "../../src/gossip/watch-ring.ts";
-import { nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { nameOf, record } from "./scripted-peers.ts";
 

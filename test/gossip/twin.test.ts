@@ -10,9 +10,9 @@ import {
   nodeId,
   seededRandom,
   silentLogger,
-} from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+} from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { matchWhole } from "../match-whole.ts";
 
 const { signal } = new AbortController();

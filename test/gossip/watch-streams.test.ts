@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
 import { WatchStreams } from "../../src/gossip/watch-streams.ts";
-import { type NodeId, nodeId } from "../../src/kernel/index.ts";
-import { createMemoryNetwork, type PeerNetwork } from "../../src/network/index.ts";
+import { type NodeId, nodeId } from "../../src/lib/index.ts";
+import { createMemoryNetwork, type PeerNetwork } from "../../src/transport/index.ts";
 
 const watcher = nodeId("watcher");
 const watched = nodeId("watched");

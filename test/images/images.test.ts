@@ -3,10 +3,10 @@ import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import t from "tap";
 import { pack } from "tar-stream";
-import { openFileStore } from "../../src/content/io/file-store.ts";
-import { type ImageRecord, overdue, planLayers } from "../../src/images/index.ts";
-import { readArchive, writeArchive } from "../../src/images/io/archive.ts";
-import { factsOf, identityIn } from "../../src/images/io/inspection.ts";
+import { factsOf, identityIn } from "../../src/agent/runtime/io/inspection.ts";
+import { type ImageRecord, overdue, planLayers } from "../../src/features/images/index.ts";
+import { readArchive, writeArchive } from "../../src/features/images/io/archive.ts";
+import { openFileStore } from "../../src/transport/blobs/io/file-store.ts";
 import { matchWhole } from "../match-whole.ts";
 
 const wanted = { signal: new AbortController().signal };

@@ -1,8 +1,8 @@
 import t from "tap";
-import { authorOf } from "../../src/cluster/index.ts";
-import type { IntentCommand } from "../../src/intents/index.ts";
-import { serviceKey } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
+import type { IntentCommand } from "../../src/features/offline-queue/index.ts";
+import { serviceKey } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { authorOf } from "../../src/model/state/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { soon } from "../raft/runners.ts";

@@ -9,8 +9,13 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import t, { type Test } from "tap";
-import { type Intent, IntentQueue, maxIntents, noIntents } from "../../src/intents/index.ts";
-import { openIntentQueue } from "../../src/intents/io/intent-file.ts";
+import {
+  type Intent,
+  IntentQueue,
+  maxIntents,
+  noIntents,
+} from "../../src/features/offline-queue/index.ts";
+import { openIntentQueue } from "../../src/features/offline-queue/io/intent-file.ts";
 import { serviceSpec, template } from "../builders.ts";
 
 function change(text = "web:1"): Omit<Intent, "number"> {

@@ -1,13 +1,18 @@
 import {
+  decodeIntents,
+  IntentDesk,
+  IntentQueue,
+  noIntents,
+} from "../../src/features/offline-queue/index.ts";
+import { Cell, type NodeId, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
+import { systemClock, systemRandom } from "../../src/lib/io/system.ts";
+import {
   ClusterStore,
   type Command,
   noObservations,
   type Outcome,
-} from "../../src/cluster/index.ts";
-import { submitter } from "../../src/daemon/agreement/submit.ts";
-import { decodeIntents, IntentDesk, IntentQueue, noIntents } from "../../src/intents/index.ts";
-import { Cell, type NodeId, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
-import { systemClock, systemRandom } from "../../src/kernel/io/system.ts";
+} from "../../src/model/state/index.ts";
+import { submitter } from "../../src/node/consensus/submit.ts";
 import type { RaftRunner } from "../../src/raft/index.ts";
 import { MemoryNetwork, soon, startNode } from "../raft/runners.ts";
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import { Cell, whenCell } from "../../src/kernel/index.ts";
+import { Cell, whenCell } from "../../src/lib/index.ts";
 
 t.test("Cell", async (t) => {
   t.test("tells its subscribers of a change, and not of the same value again", async (t) => {

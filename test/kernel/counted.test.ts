@@ -1,5 +1,5 @@
 import t from "tap";
-import { counted } from "../../src/kernel/index.ts";
+import { counted } from "../../src/lib/index.ts";
 
 t.test("one of a thing is no plural", async (t) => {
   const amounts = [0, 0.5, 1, 2].map((count) => counted(count, "CPU"));

@@ -1,7 +1,7 @@
 import { mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { CodedError, messageOf } from "../../src/kernel/index.ts";
+import { CodedError, messageOf } from "../../src/lib/index.ts";
 
 t.test("a failure of the file system is told in words, with the path and the code", async (t) => {
   const directory = t.testdir({ file: "" });

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import t from "tap";
-import { keepToolShells, runTool, toolEnvironment } from "../../src/kernel/io/run-tool.ts";
-import { ToolShell } from "../../src/kernel/io/tool-shell.ts";
+import { keepToolShells, runTool, toolEnvironment } from "../../src/lib/io/run-tool.ts";
+import { ToolShell } from "../../src/lib/io/tool-shell.ts";
 
 const starter = async () => Number(await runTool("sh", ["-c", "echo $PPID"]));
 
@@ -51,7 +51,7 @@ t.test("a command that does not end is ended", async (t) => {
 
 t.test("a process waits for its tool, and not for a shell that it keeps", async (t) => {
   const script = `
-    import { keepToolShells, runTool } from "${import.meta.resolve("../../src/kernel/io/run-tool.ts")}";
+    import { keepToolShells, runTool } from "${import.meta.resolve("../../src/lib/io/run-tool.ts")}";
     keepToolShells();
     console.log(await runTool("cat", [], "done"));`;
   const options = { encoding: "utf8", timeout: 60_000 } as const;

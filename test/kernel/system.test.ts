@@ -5,7 +5,7 @@ import {
   longestTimerMs,
   timeoutSignal,
   useWakeUp,
-} from "../../src/kernel/io/system.ts";
+} from "../../src/lib/io/system.ts";
 
 const hourMs = 3_600_000;
 const { signal } = new AbortController();

@@ -5,7 +5,7 @@ import t from "tap";
 import ts from "typescript";
 
 /** The only ones that know how to wait for longer than Node's timers can. */
-const clocks = "src/kernel/io/system.ts";
+const clocks = "src/lib/io/system.ts";
 /** A longer wait ends after a millisecond. */
 const longestMs = 2 ** 31 - 1;
 

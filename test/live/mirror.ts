@@ -1,4 +1,4 @@
-import type { WatchDocument } from "../../src/api/index.ts";
+import type { WatchDocument } from "../../src/api/contract/index.ts";
 
 const listed = ["attention", "services", "tasks", "nodes", "intents", "events"] as const;
 type Listed = (typeof listed)[number];

@@ -1,6 +1,6 @@
 import t from "tap";
-import { withRealAddresses } from "../../src/cluster/index.ts";
-import { renderManifestText } from "../../src/spec/index.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
+import { withRealAddresses } from "../../src/model/state/index.ts";
 import { problemsOf, valid } from "../spec/parse.ts";
 import { known, Town } from "./town.ts";
 

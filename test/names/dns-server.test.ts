@@ -2,9 +2,9 @@ import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import packet from "dns-packet";
 import t from "tap";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import { readMessage, writeMessage } from "../../src/names/io/dns-message.ts";
-import type { Resolution } from "../../src/names/resolution.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
+import { readMessage, writeMessage } from "../../src/proxy/discovery/io/dns-message.ts";
+import type { Resolution } from "../../src/proxy/discovery/resolution.ts";
 import { addresses, dataOf, edns, query, records, serve } from "./dns-fixtures.ts";
 
 const of = (count: number) =>

@@ -2,9 +2,9 @@ import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
-import type { Firewall } from "../../src/names/io/firewall.ts";
-import { openIptables } from "../../src/names/io/iptables.ts";
-import type { Wiring } from "../../src/names/wiring.ts";
+import type { Firewall } from "../../src/proxy/discovery/io/firewall.ts";
+import { openIptables } from "../../src/proxy/discovery/io/iptables.ts";
+import type { Wiring } from "../../src/proxy/discovery/wiring.ts";
 
 /** A program that does what a test tells it, in a network namespace of its own. */
 

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { on } from "node:events";
 import t from "tap";
-import { listenUdp } from "../../src/names/io/listen.ts";
+import { listenUdp } from "../../src/proxy/discovery/io/listen.ts";
 
 t.test("a burst of datagrams waits for a proxy that is busy", async (t) => {
   const burst = 400;

@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
-import { serviceKey, taskId } from "../../src/kernel/index.ts";
-import { askerDomain, lookUp } from "../../src/names/index.ts";
-import { lookUpFrom } from "../../src/names/look-up.ts";
+import { serviceKey, taskId } from "../../src/lib/index.ts";
+import { askerDomain, lookUp } from "../../src/proxy/discovery/index.ts";
+import { lookUpFrom } from "../../src/proxy/discovery/look-up.ts";
 import { template } from "../builders.ts";
 import { known, on, Town } from "./town.ts";
 

@@ -2,10 +2,10 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { proxyCommand } from "../../src/daemon/traffic/start-proxy.ts";
-import { silentLogger } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import { startProxy } from "../../src/proxy/io/proxy-client.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
+import { proxyCommand } from "../../src/node/start-proxy.ts";
+import { startProxy } from "../../src/proxy/io/control/proxy-client.ts";
 import { configuration, plan, shortDirectory, until } from "../proxy/fixtures/rig.ts";
 import { Town } from "./town.ts";
 

@@ -1,11 +1,16 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import t from "tap";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import { bridgeTable, ipTable, resolverOfTable, tableNameOf } from "../../src/names/nft-rules.ts";
-import { type NftTable, scriptOf } from "../../src/names/nft-script.ts";
-import { planDoors, planWiring } from "../../src/names/plan-wiring.ts";
-import type { Wiring } from "../../src/names/wiring.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
+import {
+  bridgeTable,
+  ipTable,
+  resolverOfTable,
+  tableNameOf,
+} from "../../src/proxy/discovery/nft-rules.ts";
+import { type NftTable, scriptOf } from "../../src/proxy/discovery/nft-script.ts";
+import { planDoors, planWiring } from "../../src/proxy/discovery/plan-wiring.ts";
+import type { Wiring } from "../../src/proxy/discovery/wiring.ts";
 import { on, Town } from "./town.ts";
 
 const resolver = "198.18.0.1";

@@ -1,16 +1,26 @@
 import t from "tap";
-import { rangeOf } from "../../src/cluster/index.ts";
-import { seededRandom, serviceKey, taskId } from "../../src/kernel/index.ts";
+import { seededRandom, serviceKey, taskId } from "../../src/lib/index.ts";
+import { rangeOf } from "../../src/model/state/index.ts";
 import {
   Directory,
   expectationOf,
   nameTableSchema,
   takers,
   withoutTasks,
-} from "../../src/names/index.ts";
-import { bridgesOf, clashWith, readRoutes, subnetsOf } from "../../src/names/machine-routes.ts";
-import { keepsApart, mayTakeShortcut, planDoors, planWiring } from "../../src/names/plan-wiring.ts";
-import { Turns } from "../../src/names/turns.ts";
+} from "../../src/proxy/discovery/index.ts";
+import {
+  bridgesOf,
+  clashWith,
+  readRoutes,
+  subnetsOf,
+} from "../../src/proxy/discovery/machine-routes.ts";
+import {
+  keepsApart,
+  mayTakeShortcut,
+  planDoors,
+  planWiring,
+} from "../../src/proxy/discovery/plan-wiring.ts";
+import { Turns } from "../../src/proxy/discovery/turns.ts";
 import { known, on, Town } from "./town.ts";
 
 const resolver = "198.18.0.1";

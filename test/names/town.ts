@@ -1,13 +1,13 @@
+import { nodeId, taskId } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
   type Command,
   keyOf,
   type Member,
   type TaskNetwork,
   type TaskStatus,
-} from "../../src/cluster/index.ts";
-import { nodeId, taskId } from "../../src/kernel/index.ts";
-import { Directory, type NameTable, planNames } from "../../src/names/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+} from "../../src/model/state/index.ts";
+import { Directory, type NameTable, planNames } from "../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, updateTasks } from "../builders.ts";
 import { reportOf, taskStatus } from "../cluster/reports.ts";
 

@@ -1,7 +1,7 @@
 import t from "tap";
-import { randomBelow, seededRandom, whenCell } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { NetworkError } from "../../src/network/index.ts";
+import { randomBelow, seededRandom, whenCell } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { NetworkError } from "../../src/transport/index.ts";
 import { startNodes } from "./real-nodes.ts";
 
 const { signal } = new AbortController();

@@ -1,5 +1,5 @@
 import t from "tap";
-import { DialSlots } from "../../src/network/dial-slots.ts";
+import { DialSlots } from "../../src/transport/dial-slots.ts";
 
 /** Dials that have begun, by name, and how each ends. */
 class Dials {

@@ -1,6 +1,6 @@
 import t from "tap";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import { FrameReader } from "../../src/network/io/frame-reader.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
+import { FrameReader } from "../../src/transport/io/frame-reader.ts";
 
 function framed(bytes: Uint8Array): Uint8Array {
   const header = Buffer.alloc(4);

@@ -9,24 +9,24 @@ import {
   seededRandom,
   silentLogger,
   whenCell,
-} from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { encodeToken, NetworkError } from "../../src/network/index.ts";
+} from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { encodeToken, NetworkError } from "../../src/transport/index.ts";
 import {
   dropClusterKey,
   loadClusterKey,
   saveClusterKey,
-} from "../../src/network/io/cluster-key.ts";
+} from "../../src/transport/io/cluster-key.ts";
 import {
   type Credentials,
   caFingerprint,
   createCluster,
   loadCredentials,
   saveCredentials,
-} from "../../src/network/io/credentials.ts";
-import { type Identity, loadOrCreateIdentity } from "../../src/network/io/identity.ts";
-import { joinCluster } from "../../src/network/io/join.ts";
-import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/network/io/libp2p-network.ts";
+} from "../../src/transport/io/credentials.ts";
+import { type Identity, loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
+import { joinCluster } from "../../src/transport/io/join.ts";
+import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { openDesk } from "./real-nodes.ts";
 
 const { signal } = new AbortController();

@@ -1,7 +1,7 @@
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { testPeerNetwork } from "./peer-network.contract.ts";
 
 const { signal } = new AbortController();

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { whenCell } from "../../src/kernel/index.ts";
+import { whenCell } from "../../src/lib/index.ts";
 import { startNodes } from "./real-nodes.ts";
 
 t.test("a connection of which only one side knows that it is lost", async (t) => {

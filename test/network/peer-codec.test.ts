@@ -1,6 +1,6 @@
 import { Packr } from "msgpackr";
 import t from "tap";
-import { PeerCodec } from "../../src/network/index.ts";
+import { PeerCodec } from "../../src/transport/index.ts";
 
 const plain = new Packr({ useRecords: false });
 

@@ -1,7 +1,7 @@
 import type { Test } from "tap";
-import { CodedError, type NodeId, whenCell } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import type { PeerNetwork, PeerStream } from "../../src/network/index.ts";
+import { CodedError, type NodeId, whenCell } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { PeerNetwork, PeerStream } from "../../src/transport/index.ts";
 
 /** Nodes of one cluster, all of them members, and a way to part them. */
 export type ContractNetwork = {

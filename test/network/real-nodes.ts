@@ -3,19 +3,19 @@ import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Test } from "tap";
-import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { AdmissionDesk, type AdmissionOptions } from "../../src/network/io/admission.ts";
-import type { ClusterKey } from "../../src/network/io/cluster-key.ts";
+import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { AdmissionDesk, type AdmissionOptions } from "../../src/transport/io/admission.ts";
+import type { ClusterKey } from "../../src/transport/io/cluster-key.ts";
 import {
   type Credentials,
   createCluster,
   issue,
   newTlsKey,
-} from "../../src/network/io/credentials.ts";
-import { createHost } from "../../src/network/io/host.ts";
-import { type Identity, loadOrCreateIdentity } from "../../src/network/io/identity.ts";
-import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/network/io/libp2p-network.ts";
+} from "../../src/transport/io/credentials.ts";
+import { createHost } from "../../src/transport/io/host.ts";
+import { type Identity, loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
+import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import type { ContractNetwork } from "./peer-network.contract.ts";
 
 export async function newIdentity(t: Test): Promise<Identity> {

@@ -11,14 +11,14 @@ import {
   nodeId,
   seededRandom,
   silentLogger,
-} from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { createCluster } from "../../src/network/io/credentials.ts";
-import { ask } from "../../src/network/io/exchange.ts";
-import { createHost } from "../../src/network/io/host.ts";
-import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/network/io/libp2p-network.ts";
-import { peerAddress } from "../../src/network/io/peer-address.ts";
-import { strangerAllowanceBytes } from "../../src/network/io/stranger-allowance.ts";
+} from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { createCluster } from "../../src/transport/io/credentials.ts";
+import { ask } from "../../src/transport/io/exchange.ts";
+import { createHost } from "../../src/transport/io/host.ts";
+import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+import { peerAddress } from "../../src/transport/io/peer-address.ts";
+import { strangerAllowanceBytes } from "../../src/transport/io/stranger-allowance.ts";
 import { newIdentity, openDesk, startNodes } from "./real-nodes.ts";
 
 const hello = "/skein/hello/1";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { type ClusterToken, decodeToken, encodeToken } from "../../src/network/index.ts";
+import { type ClusterToken, decodeToken, encodeToken } from "../../src/transport/index.ts";
 
 const token: ClusterToken = {
   clusterId: "abc234def567",

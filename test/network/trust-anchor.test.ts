@@ -6,10 +6,10 @@ import type { AddressInfo } from "node:net";
 import tls from "node:tls";
 import * as x509 from "@peculiar/x509";
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
-import type { ClusterKey } from "../../src/network/io/cluster-key.ts";
-import { type Credentials, createCluster } from "../../src/network/io/credentials.ts";
-import { trustAnchor } from "../../src/network/io/trust-anchor.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import type { ClusterKey } from "../../src/transport/io/cluster-key.ts";
+import { type Credentials, createCluster } from "../../src/transport/io/credentials.ts";
+import { trustAnchor } from "../../src/transport/io/trust-anchor.ts";
 import { memberOf } from "./real-nodes.ts";
 
 const self = nodeId("n1");

@@ -10,10 +10,11 @@ import {
   seededRandom,
   silentLogger,
   whenCell,
-} from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { encodeToken, type PeerNetwork } from "../../src/network/index.ts";
-import { decodeClusterKey, encodeClusterKey } from "../../src/network/io/cluster-key.ts";
+} from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import { namesNode } from "../../src/proxy/index.ts";
+import { encodeToken, type PeerNetwork } from "../../src/transport/index.ts";
+import { decodeClusterKey, encodeClusterKey } from "../../src/transport/io/cluster-key.ts";
 import {
   type Credentials,
   caFingerprint,
@@ -21,16 +22,15 @@ import {
   newTlsKey,
   validityOf,
   verifyMembership,
-} from "../../src/network/io/credentials.ts";
-import { answer, ask } from "../../src/network/io/exchange.ts";
-import { createHost } from "../../src/network/io/host.ts";
-import type { Identity } from "../../src/network/io/identity.ts";
-import { joinCluster } from "../../src/network/io/join.ts";
-import type { Admission } from "../../src/network/io/join-messages.ts";
-import { startLibp2pNetwork } from "../../src/network/io/libp2p-network.ts";
-import { peerAddress } from "../../src/network/io/peer-address.ts";
-import { seal } from "../../src/network/io/seal.ts";
-import { namesNode } from "../../src/proxy/index.ts";
+} from "../../src/transport/io/credentials.ts";
+import { answer, ask } from "../../src/transport/io/exchange.ts";
+import { createHost } from "../../src/transport/io/host.ts";
+import type { Identity } from "../../src/transport/io/identity.ts";
+import { joinCluster } from "../../src/transport/io/join.ts";
+import type { Admission } from "../../src/transport/io/join-messages.ts";
+import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+import { peerAddress } from "../../src/transport/io/peer-address.ts";
+import { seal } from "../../src/transport/io/seal.ts";
 import { matchWhole } from "../match-whole.ts";
 import { memberOf, newIdentity, openDesk } from "./real-nodes.ts";
 

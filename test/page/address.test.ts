@@ -1,6 +1,6 @@
 import t from "tap";
-import { addressOf, placeOf } from "../../src/page/address.ts";
-import type { Place } from "../../src/views/index.ts";
+import { addressOf, placeOf } from "../../src/ui/dashboard/address.ts";
+import type { Place } from "../../src/ui/model/index.ts";
 
 t.test("every place has an address that leads back to it", async (t) => {
   const odd = "a b+c?d#e%f&g=<h>ü";

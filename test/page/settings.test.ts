@@ -1,5 +1,5 @@
 import t from "tap";
-import { settingsOf } from "../../src/page/settings.ts";
+import { settingsOf } from "../../src/ui/dashboard/settings.ts";
 
 const spec = {
   image: "web:1",

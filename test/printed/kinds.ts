@@ -1,12 +1,12 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ServiceView } from "../../src/api/index.ts";
-import { commandAt } from "../../src/cli/command-tree.ts";
-import { flagPatternOf } from "../../src/cli/habits/pattern.ts";
-import { flagHabits } from "../../src/cli/habits/table/flags.ts";
-import { tools } from "../../src/cli/habits/table/tools.ts";
-import { translate } from "../../src/cli/habits/translate.ts";
+import type { ServiceView } from "../../src/api/contract/index.ts";
+import { flagPatternOf } from "../../src/cli/compat/pattern.ts";
+import { flagHabits } from "../../src/cli/compat/table/flags.ts";
+import { tools } from "../../src/cli/compat/table/tools.ts";
+import { translate } from "../../src/cli/compat/translate.ts";
 import { makeProgram } from "../../src/cli/program.ts";
+import { commandAt } from "../../src/cli/session/command-tree.ts";
 import { inMessage } from "./find.ts";
 import { hurried } from "./project.ts";
 import { Operator, type Stage } from "./stage.ts";

@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
-import type { DaemonOptions } from "../../src/daemon/base.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { MemoryMachine, MemoryRuntime } from "../../src/runtime/index.ts";
+import { MemoryMachine, MemoryRuntime } from "../../src/agent/runtime/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { DaemonOptions } from "../../src/node/base.ts";
 import { memoryVolumes } from "../runtime/memory-volumes.ts";
 
 let engines = 0;

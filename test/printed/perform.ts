@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ServiceView } from "../../src/api/index.ts";
-import { messageOf } from "../../src/kernel/index.ts";
+import type { ServiceView } from "../../src/api/contract/index.ts";
+import { messageOf } from "../../src/lib/index.ts";
 import type { Trial } from "./plan.ts";
 import { furnish, hurried, read, shop } from "./project.ts";
 import { type Situation, situations } from "./situations.ts";

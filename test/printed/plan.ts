@@ -1,4 +1,4 @@
-import { messageOf } from "../../src/kernel/index.ts";
+import { messageOf } from "../../src/lib/index.ts";
 import { type Exception, exceptions } from "./exceptions.ts";
 import { fill } from "./fill.ts";
 import type { Printed } from "./find.ts";

@@ -1,5 +1,5 @@
 import { writeFile } from "node:fs/promises";
-import type { ServiceView, StatusView, TaskView } from "../../src/api/index.ts";
+import type { ServiceView, StatusView, TaskView } from "../../src/api/contract/index.ts";
 import type { Operator } from "./stage.ts";
 
 /** A line to type in the project's folder; or code, which may put into the line what only it knows. */

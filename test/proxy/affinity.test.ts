@@ -1,6 +1,6 @@
 import { Agent } from "node:http";
 import t, { type Test } from "tap";
-import { serviceKey } from "../../src/kernel/index.ts";
+import { serviceKey } from "../../src/lib/index.ts";
 import type { Balancing, Endpoint, HostRoute } from "../../src/proxy/route-table.ts";
 import { askOver, openSession } from "./fixtures/http2.ts";
 import {

@@ -1,12 +1,12 @@
 import { connect, createServer, type Socket } from "node:net";
 import t, { type Test } from "tap";
-import { Tally } from "../../src/figures/index.ts";
-import { taskId } from "../../src/kernel/index.ts";
-import { Balancer } from "../../src/proxy/balancer.ts";
+import { taskId } from "../../src/lib/index.ts";
+import { Tally } from "../../src/lib/stats/index.ts";
+import { Balancer } from "../../src/proxy/balancer/balancer.ts";
 import type { Endpoint } from "../../src/proxy/index.ts";
-import { LocalUsage } from "../../src/proxy/io/local-usage.ts";
-import { UndecidedConnection } from "../../src/proxy/io/published-port.ts";
-import { UpstreamEndpoint } from "../../src/proxy/io/upstream-endpoint.ts";
+import { UndecidedConnection } from "../../src/proxy/io/listeners/published-port.ts";
+import { LocalUsage } from "../../src/proxy/io/upstream/local-usage.ts";
+import { UpstreamEndpoint } from "../../src/proxy/io/upstream/upstream-endpoint.ts";
 import { contextWith } from "./fixtures/context.ts";
 import {
   freePort,

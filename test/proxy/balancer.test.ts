@@ -1,7 +1,7 @@
 import t from "tap";
-import { Balancer } from "../../src/proxy/balancer.ts";
-import { EndpointHealth } from "../../src/proxy/endpoint-health.ts";
-import type { Replica } from "../../src/proxy/pool.ts";
+import { Balancer } from "../../src/proxy/balancer/balancer.ts";
+import { EndpointHealth } from "../../src/proxy/balancer/endpoint-health.ts";
+import type { Replica } from "../../src/proxy/balancer/pool.ts";
 
 function endpoints(...names: readonly string[]): readonly Replica[] {
   return names.map((name) => ({

@@ -1,10 +1,10 @@
 import t from "tap";
-import { serviceKey } from "../../src/kernel/index.ts";
-import { StickyCookie, tokenOf } from "../../src/proxy/affinity.ts";
-import { Balancer } from "../../src/proxy/balancer.ts";
-import { EndpointHealth } from "../../src/proxy/endpoint-health.ts";
+import { serviceKey } from "../../src/lib/index.ts";
+import { StickyCookie, tokenOf } from "../../src/proxy/balancer/affinity.ts";
+import { Balancer } from "../../src/proxy/balancer/balancer.ts";
+import { EndpointHealth } from "../../src/proxy/balancer/endpoint-health.ts";
+import { Stays } from "../../src/proxy/balancer/stays.ts";
 import type { Balancing } from "../../src/proxy/route-table.ts";
-import { Stays } from "../../src/proxy/stays.ts";
 
 const now = 1_000_000;
 const replica = (taskId: string, sinceMs = 0) => ({

@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import t from "tap";
-import { readSettings } from "../../src/daemon/settings.ts";
-import { readProxyHeader, writeProxyHeader } from "../../src/proxy/proxy-header.ts";
+import { AddressRanges, isAddressRange } from "../../src/model/spec/index.ts";
+import { readSettings } from "../../src/node/settings.ts";
+import { readProxyHeader, writeProxyHeader } from "../../src/proxy/http/proxy-header.ts";
 import { callerBehind } from "../../src/proxy/rules/forwarded.ts";
-import { AddressRanges, isAddressRange } from "../../src/spec/index.ts";
 import {
   exchangeRaw,
   freePort,

@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import {
   type FrameKind,
   frameKinds,
@@ -11,7 +11,6 @@ import {
   payloadMaxBytes,
   writeFrame,
 } from "../../src/proxy/call-frames.ts";
-import { tlsIdentity } from "../../src/proxy/io/data-path.ts";
 import {
   connectTimeoutMs,
   linkDoubtMs,
@@ -19,6 +18,7 @@ import {
   linkSilenceMaxMs,
   peerIdleMs,
 } from "../../src/proxy/io/limits.ts";
+import { tlsIdentity } from "../../src/proxy/io/mesh/data-path.ts";
 import {
   callTo,
   configurations,

@@ -1,5 +1,5 @@
 import t from "tap";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import {
   decodeCredit,
   encodeCredit,

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { buffer, text } from "node:stream/consumers";
 import t, { type Test } from "tap";
-import { assert, nodeId } from "../../src/kernel/index.ts";
+import { assert, nodeId } from "../../src/lib/index.ts";
 import {
   callerAddress,
   callTo,

@@ -1,5 +1,5 @@
 import t from "tap";
-import { ChunkedScanner } from "../../src/proxy/chunked.ts";
+import { ChunkedScanner } from "../../src/proxy/http/chunked.ts";
 
 /** What is passed on of a body that arrives in pieces of `size`, or where it broke. */
 function scan(text: string, size: number): { forwarded: string; rest: string } | "broken" {

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
-import { Departures } from "../../src/proxy/io/departures.ts";
 import { endsAtOnce, endsPerMs } from "../../src/proxy/io/limits.ts";
+import { Departures } from "../../src/proxy/io/sockets/departures.ts";
 import { until } from "./fixtures/rig.ts";
 
 t.test("a crowd goes in order, and holds up neither a lone client nor the next few", async (t) => {

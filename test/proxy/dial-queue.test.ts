@@ -4,13 +4,13 @@ import { connect, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import type { Endpoint } from "../../src/proxy/index.ts";
-import { DialQueue } from "../../src/proxy/io/dial-queue.ts";
 import {
   crowdedDialMs,
   dialsAtFirst,
   dialsPerUse,
   slowAnswerMs,
 } from "../../src/proxy/io/limits.ts";
+import { DialQueue } from "../../src/proxy/io/upstream/dial-queue.ts";
 import { askOver, h2cRoute, openSession, startH2cServer } from "./fixtures/http2.ts";
 import {
   ask,

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
-import { afterSilence, letEndWait, readLent } from "../../src/proxy/io/direct-io.ts";
 import { endsAtOnce } from "../../src/proxy/io/limits.ts";
+import { afterSilence, letEndWait, readLent } from "../../src/proxy/io/sockets/direct-io.ts";
 import { startEcho } from "./fixtures/carriers.ts";
 import { listen, until } from "./fixtures/rig.ts";
 

@@ -3,7 +3,7 @@ import { connect, createServer as createUnixServer } from "node:net";
 import { join } from "node:path";
 import { createServer as createTlsServer, connect as tlsConnect } from "node:tls";
 import t from "tap";
-import { nodeId, taskId } from "../../src/kernel/index.ts";
+import { nodeId, taskId } from "../../src/lib/index.ts";
 import { encodePreamble } from "../../src/proxy/preamble.ts";
 import { makeAuthority } from "./fixtures/certificates.ts";
 import {

@@ -1,10 +1,10 @@
 import { Socket } from "node:net";
 import t from "tap";
-import { Balancer } from "../../src/proxy/balancer.ts";
-import { findEndpoint } from "../../src/proxy/io/find-endpoint.ts";
+import { Balancer } from "../../src/proxy/balancer/balancer.ts";
 import { tunnelTimeoutMs } from "../../src/proxy/io/limits.ts";
-import { LocalUsage } from "../../src/proxy/io/local-usage.ts";
-import { UpstreamEndpoint } from "../../src/proxy/io/upstream-endpoint.ts";
+import { findEndpoint } from "../../src/proxy/io/upstream/find-endpoint.ts";
+import { LocalUsage } from "../../src/proxy/io/upstream/local-usage.ts";
+import { UpstreamEndpoint } from "../../src/proxy/io/upstream/upstream-endpoint.ts";
 import { contextWith } from "./fixtures/context.ts";
 import { remote } from "./fixtures/rig.ts";
 

@@ -1,5 +1,9 @@
 import t from "tap";
-import { FirstLineWatch, type FirstWords, readFirstWords } from "../../src/proxy/first-words.ts";
+import {
+  FirstLineWatch,
+  type FirstWords,
+  readFirstWords,
+} from "../../src/proxy/http/first-words.ts";
 
 t.test("the first octets of a connection tell HTTP from the rest", async (t) => {
   const cases: readonly (readonly [string, FirstWords])[] = [

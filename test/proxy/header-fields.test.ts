@@ -1,5 +1,5 @@
 import t from "tap";
-import { keptFields, parseRequestHead, parseResponseHead } from "../../src/proxy/http-head.ts";
+import { keptFields, parseRequestHead, parseResponseHead } from "../../src/proxy/http/http-head.ts";
 
 /** What the proxy learns from these lines, and which of them travel on. */
 function read(side: "request" | "answer", lines: readonly string[]) {

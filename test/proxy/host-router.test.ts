@@ -1,8 +1,8 @@
 import { posix } from "node:path";
 import t from "tap";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { HostRouter } from "../../src/proxy/host-router.ts";
-import { hostName } from "../../src/proxy/server-name.ts";
+import { hostName } from "../../src/proxy/http/server-name.ts";
 
 const router = new HostRouter(
   ["a.example/", "a.example/api", "a.example/api/v2/", "*.b.example/", "x.b.example/only"].map(

@@ -1,5 +1,5 @@
 import t from "tap";
-import { keptFields, parseRequestHead, parseResponseHead } from "../../src/proxy/http-head.ts";
+import { keptFields, parseRequestHead, parseResponseHead } from "../../src/proxy/http/http-head.ts";
 
 function parse(text: string) {
   const bytes = Buffer.from(text, "latin1");

@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { Agent } from "node:http";
 import { connect, type Socket } from "node:net";
 import t from "tap";
-import { taskId } from "../../src/kernel/index.ts";
+import { taskId } from "../../src/lib/index.ts";
 import { upstreamIdleTimeoutMs } from "../../src/proxy/io/limits.ts";
 import {
   ask,

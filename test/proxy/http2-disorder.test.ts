@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import t from "tap";
-import { randomBelow, seededRandom, taskId } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom, taskId } from "../../src/lib/index.ts";
 import { isLong } from "../long.ts";
 import { fieldsFrame, flags, frame, head, preface, setting, uint32 } from "./fixtures/frames.ts";
 import { h2cRoute, hurry } from "./fixtures/http2.ts";

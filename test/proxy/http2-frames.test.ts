@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { PassThrough } from "node:stream";
 import { connect as connectTls } from "node:tls";
 import t from "tap";
-import { Conduct } from "../../src/proxy/http2-conduct.ts";
+import { Conduct } from "../../src/proxy/http/http2-conduct.ts";
 import { gatherSmallFrames } from "../../src/proxy/io/http2/small-frames.ts";
 import { flags, frame, head, preface, setting, uint32, verdict } from "./fixtures/frames.ts";
 import { askOver, hurry, openSession, resultOf } from "./fixtures/http2.ts";

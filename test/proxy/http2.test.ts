@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
-import { taskId } from "../../src/kernel/index.ts";
+import { taskId } from "../../src/lib/index.ts";
 import { fieldsFrame, flags, frame } from "./fixtures/frames.ts";
 import { askOver, h2cRoute, openSession, resultOf, startH2cServer } from "./fixtures/http2.ts";
 import {

@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
-import { connectTcp } from "../../src/proxy/io/connect-tcp.ts";
-import { connectNode, tlsIdentity } from "../../src/proxy/io/data-path.ts";
 import { lastSilenceMs, linkDoubtMs } from "../../src/proxy/io/limits.ts";
-import type { ServedConnection } from "../../src/proxy/io/tcp-listener.ts";
+import type { ServedConnection } from "../../src/proxy/io/listeners/tcp-listener.ts";
+import { connectNode, tlsIdentity } from "../../src/proxy/io/mesh/data-path.ts";
+import { connectTcp } from "../../src/proxy/io/sockets/connect-tcp.ts";
 import { configurations, echoed, endingOf, startCarriers, startEcho } from "./fixtures/carriers.ts";
 import { startTcpServer } from "./fixtures/rig.ts";
 

@@ -1,7 +1,7 @@
 import { Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { knockAt, NodeVigil } from "../../src/proxy/io/node-vigil.ts";
+import { knockAt, NodeVigil } from "../../src/proxy/io/upstream/node-vigil.ts";
 import {
   ask,
   freePort,

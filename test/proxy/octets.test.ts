@@ -7,7 +7,7 @@ import {
   isHostText,
   isTargetText,
   isToken,
-} from "../../src/proxy/octets.ts";
+} from "../../src/proxy/http/octets.ts";
 
 const octets = Array.from({ length: 256 }, (_, octet) => String.fromCharCode(octet));
 

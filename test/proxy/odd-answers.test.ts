@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
-import { randomBelow, seededRandom, silentLogger } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom, silentLogger } from "../../src/lib/index.ts";
+import { mendAnswer } from "../../src/proxy/http/mend-answer.ts";
 import { FailureLog } from "../../src/proxy/io/failure-log.ts";
-import { mendAnswer } from "../../src/proxy/mend-answer.ts";
 import { get, startEnds } from "./fixtures/ends.ts";
 
 const ok = "HTTP/1.1 200 OK\r\n";

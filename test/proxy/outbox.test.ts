@@ -7,10 +7,10 @@ import {
   headerBytes,
   payloadMaxBytes,
 } from "../../src/proxy/call-frames.ts";
-import { Outbox } from "../../src/proxy/io/calls/outbox.ts";
 import { linkBacklogFramesMax } from "../../src/proxy/io/limits.ts";
-import { turn } from "../../src/proxy/io/turn.ts";
-import { WaitingRead } from "../../src/proxy/io/waiting-read.ts";
+import { Outbox } from "../../src/proxy/io/mesh/outbox.ts";
+import { turn } from "../../src/proxy/io/sockets/turn.ts";
+import { WaitingRead } from "../../src/proxy/io/sockets/waiting-read.ts";
 import { until } from "./fixtures/rig.ts";
 
 const { data, end, opened, pong } = frameKinds;

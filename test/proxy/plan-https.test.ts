@@ -1,6 +1,6 @@
 import t from "tap";
-import type { ClusterState } from "../../src/cluster/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import type { ClusterState } from "../../src/model/state/index.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
 import { task } from "../builders.ts";
 import { put, stateAfter } from "../cluster/states.ts";

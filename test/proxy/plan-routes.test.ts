@@ -1,4 +1,6 @@
 import t from "tap";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import type {
   ClusterState,
   Member,
@@ -7,11 +9,9 @@ import type {
   Observations,
   Task,
   TaskStatus,
-} from "../../src/cluster/index.ts";
-import { splitAddress } from "../../src/cluster/node-ways.ts";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
+import { splitAddress } from "../../src/model/state/node-ways.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
 import { clusterNode, clusterOf, serviceSpec, task } from "../builders.ts";
 
 const web = serviceKey("shop", "web");

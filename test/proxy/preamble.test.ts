@@ -1,5 +1,5 @@
 import t from "tap";
-import { serviceKey, taskId } from "../../src/kernel/index.ts";
+import { serviceKey, taskId } from "../../src/lib/index.ts";
 import { decodePreamble, encodePreamble, preambleMaxBytes } from "../../src/proxy/preamble.ts";
 
 t.test("a preamble is read as it was written, and waits while it is cut", async (t) => {

@@ -4,10 +4,10 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
-import { silentLogger, taskId } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
+import { silentLogger, taskId } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-frames.ts";
-import { startProxy } from "../../src/proxy/io/proxy-client.ts";
+import { startProxy } from "../../src/proxy/io/control/proxy-client.ts";
 import { startProxyServer } from "../../src/proxy/io/proxy-process.ts";
 import type { FeederOrders } from "./fixtures/feeder-main.ts";
 import {

@@ -1,7 +1,7 @@
 import { createCipheriv } from "node:crypto";
 import t from "tap";
-import { loadSodium, shortMaxBytes, textMaxBytes } from "../../src/proxy/io/calls/cipher.ts";
-import { Records } from "../../src/proxy/io/calls/records.ts";
+import { loadSodium, shortMaxBytes, textMaxBytes } from "../../src/proxy/io/mesh/cipher.ts";
+import { Records } from "../../src/proxy/io/mesh/records.ts";
 
 const [there, back] = [Buffer.alloc(32, "there"), Buffer.alloc(32, "back")];
 const lengths = [0, 1, 63, 64, 65, shortMaxBytes, shortMaxBytes + 1, 72, textMaxBytes, 8];

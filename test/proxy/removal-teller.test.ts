@@ -1,6 +1,6 @@
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
-import { RemovalTeller } from "../../src/proxy/io/removal-teller.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import { RemovalTeller } from "../../src/proxy/io/mesh/removal-teller.ts";
 import { emptyRouteTable } from "../../src/proxy/route-table.ts";
 
 t.test("a node is told until it confirms, ever more rarely, and again of more", async (t) => {

@@ -1,6 +1,6 @@
 import { deepStrictEqual, equal } from "node:assert/strict";
 import t from "tap";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { Roster } from "../../src/proxy/roster.ts";
 
 t.test("a roster holds what a set would, in no more places than it ever needed", async (t) => {

@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
 import {
   type Backend,
   type Endpoint,

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import t from "tap";
-import { taskId } from "../../src/kernel/index.ts";
+import { taskId } from "../../src/lib/index.ts";
 import { type End, get, startEnds } from "./fixtures/ends.ts";
 import {
   ask,

@@ -1,6 +1,6 @@
 import { createServer as createTlsServer } from "node:tls";
 import t from "tap";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
 import { encodePreamble } from "../../src/proxy/preamble.ts";
 import {
   ask,

@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import t from "tap";
-import { silentLogger } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import { ControlConnection } from "../../src/proxy/io/control-connection.ts";
-import { startProxy } from "../../src/proxy/io/proxy-client.ts";
-import { markOf } from "../../src/upgrade/io/process-mark.ts";
+import { markOf } from "../../src/features/upgrade/io/process-mark.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
+import { ControlConnection } from "../../src/proxy/io/control/control-connection.ts";
+import { startProxy } from "../../src/proxy/io/control/proxy-client.ts";
 import {
   ask,
   configuration,

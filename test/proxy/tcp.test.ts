@@ -1,7 +1,7 @@
 import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import t from "tap";
-import { taskId } from "../../src/kernel/index.ts";
+import { taskId } from "../../src/lib/index.ts";
 import {
   ask,
   exchangeRaw,

@@ -2,14 +2,14 @@ import { once } from "node:events";
 import type { RequestListener } from "node:http";
 import { connect } from "node:net";
 import t from "tap";
+import { serviceKey } from "../../src/lib/index.ts";
 import {
   sumOfTraffic,
   tickAt,
   ticksBetween,
   trafficAt,
   trafficFigures,
-} from "../../src/figures/index.ts";
-import { serviceKey } from "../../src/kernel/index.ts";
+} from "../../src/lib/stats/index.ts";
 import { countedRoutesOf } from "../../src/proxy/index.ts";
 import { web } from "../spec/parse.ts";
 import { askOver, h2cRoute, openSession, startH2cServer } from "./fixtures/http2.ts";

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
-import { turn } from "../../src/proxy/io/turn.ts";
+import { turn } from "../../src/proxy/io/sockets/turn.ts";
 
 t.test("a write waits while connections keep coming, for a millisecond at most", async (t) => {
   let nowMs = 1;

@@ -5,11 +5,11 @@ import { text } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import t, { type Test } from "tap";
-import type { Exchange } from "../../src/proxy/io/exchange.ts";
 import { singleWriteMaxBytes } from "../../src/proxy/io/limits.ts";
-import { turn } from "../../src/proxy/io/turn.ts";
-import { UpstreamConnection } from "../../src/proxy/io/upstream-connection.ts";
-import { Wire } from "../../src/proxy/io/wire.ts";
+import { turn } from "../../src/proxy/io/sockets/turn.ts";
+import { Wire } from "../../src/proxy/io/sockets/wire.ts";
+import type { Exchange } from "../../src/proxy/io/upstream/exchange.ts";
+import { UpstreamConnection } from "../../src/proxy/io/upstream/upstream-connection.ts";
 import { makeAuthority } from "./fixtures/certificates.ts";
 import { until } from "./fixtures/rig.ts";
 

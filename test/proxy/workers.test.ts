@@ -2,8 +2,8 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { createServer } from "node:net";
 import t, { type Test } from "tap";
-import { sumOfTraffic, trafficFigures } from "../../src/figures/index.ts";
-import { seededRandom, silentLogger, taskId } from "../../src/kernel/index.ts";
+import { seededRandom, silentLogger, taskId } from "../../src/lib/index.ts";
+import { sumOfTraffic, trafficFigures } from "../../src/lib/stats/index.ts";
 import type { RoutePlan } from "../../src/proxy/index.ts";
 import { Crew } from "../../src/proxy/io/workers/crew.ts";
 import {

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
-import { codeOf, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { codeOf, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { applyMask, maskOf } from "../../src/raft/io/mask.ts";
 import { encodeFrame } from "../../src/raft/io/segment-frame.ts";
 import type { LogStorage } from "../../src/raft/log-storage.ts";

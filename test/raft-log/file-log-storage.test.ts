@@ -3,7 +3,7 @@ import { closeSync, readdirSync } from "node:fs";
 import { rename, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { type Disk, nodeDisk } from "../../src/raft/io/disk.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import { encodeFrame } from "../../src/raft/io/segment-frame.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import { CoreCluster } from "./core-cluster.ts";
 

@@ -1,4 +1,4 @@
-import { codeOf, type Logger, messageOf, type NodeId, nodeId } from "../../src/kernel/index.ts";
+import { codeOf, type Logger, messageOf, type NodeId, nodeId } from "../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
 import { type Configuration, type Entry, MemoryLogStorage } from "../../src/raft/index.ts";
 

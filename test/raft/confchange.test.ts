@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId, type Random, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, type Random, seededRandom } from "../../src/lib/index.ts";
 import {
   allMembers,
   ConfigurationHistory,

@@ -1,4 +1,4 @@
-import { type NodeId, nodeId, seededRandom } from "../../src/kernel/index.ts";
+import { type NodeId, nodeId, seededRandom } from "../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { Entry } from "../../src/raft/index.ts";
 import { MemoryLogStorage, Raft } from "../../src/raft/index.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, seededRandom } from "../../src/lib/index.ts";
 import { MemoryLogStorage, Raft } from "../../src/raft/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { CoreCluster, timing } from "./core-cluster.ts";

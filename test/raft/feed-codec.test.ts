@@ -1,6 +1,6 @@
 import { Packr } from "msgpackr";
 import t from "tap";
-import { nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
 import {
   decodeFeed,

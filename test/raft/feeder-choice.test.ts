@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { FeederChoice } from "../../src/raft/feeder-choice.ts";
 import { a, b, c, d, nodes } from "./builders.ts";
 

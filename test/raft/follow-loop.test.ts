@@ -1,12 +1,12 @@
 import t, { type Test } from "tap";
-import { Cell, nodeId } from "../../src/kernel/index.ts";
-import type { PeerStream } from "../../src/network/index.ts";
-import { memoryStreamPair } from "../../src/network/memory-stream.ts";
+import { Cell, nodeId } from "../../src/lib/index.ts";
 import { orAborted } from "../../src/raft/deadline.ts";
 import { decodeFollow, encodeFeed, type FeedFrame } from "../../src/raft/feed-codec.ts";
 import { FollowLoop, type FollowLoopOptions } from "../../src/raft/follow-loop.ts";
 import { Raft } from "../../src/raft/index.ts";
 import { encodeExchange } from "../../src/raft/proposal.ts";
+import type { PeerStream } from "../../src/transport/index.ts";
+import { memoryStreamPair } from "../../src/transport/memory-stream.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import {
   a,

@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { Cell, nodeId } from "../../src/kernel/index.ts";
+import { Cell, nodeId } from "../../src/lib/index.ts";
 import type { RaftRunnerOptions } from "../../src/raft/index.ts";
 import {
   bytesOf,

@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, seededRandom } from "../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { CommittedBatch, TakeResult } from "../../src/raft/following.ts";
 import {

@@ -1,5 +1,5 @@
 import t from "tap";
-import { type NodeId, nodeId } from "../../src/kernel/index.ts";
+import { type NodeId, nodeId } from "../../src/lib/index.ts";
 import { encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
 import type { RaftTransport } from "../../src/raft/transport.ts";
 import {

@@ -1,5 +1,5 @@
 import type { Test } from "tap";
-import { messageOf, type NodeId } from "../../src/kernel/index.ts";
+import { messageOf, type NodeId } from "../../src/lib/index.ts";
 import type {
   MemoryLogStorage,
   PeerMessage,

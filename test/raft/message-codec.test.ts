@@ -1,6 +1,6 @@
 import { Packr } from "msgpackr";
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
 import { parseEntries } from "../../src/raft/entry-codec.ts";
 import type { PeerMessage } from "../../src/raft/index.ts";

@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
-import { createMemoryNetwork } from "../../src/network/index.ts";
 import { createPeerTransport, type PeerMessage } from "../../src/raft/index.ts";
 import { encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { a, b, c, entry, outcomeOf, patiently, recordingLogger } from "./builders.ts";
 

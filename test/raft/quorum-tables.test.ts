@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import { type DecidingSets, quorumValue, tally } from "../../src/raft/quorum.ts";
 
 // The cases of etcd-io/raft's quorum tables: majority_commit, joint_commit, majority_vote, joint_vote.

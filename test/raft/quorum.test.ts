@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { hasQuorum, quorumValue, tally } from "../../src/raft/quorum.ts";
 
 const ids = ["a", "b", "c", "d", "e"].map(nodeId);

@@ -1,6 +1,6 @@
 import t from "tap";
-import { type Clock, nodeId } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
+import { type Clock, nodeId } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
 import type { RaftError } from "../../src/raft/index.ts";
 import { MemoryLogStorage } from "../../src/raft/index.ts";
 import { decodeLeaderRequest, encodeExchange, encodeProposal } from "../../src/raft/proposal.ts";

@@ -1,7 +1,7 @@
 import { getEventListeners } from "node:events";
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
 import type { ReadAnswer, ReadRequest } from "../../src/raft/message.ts";
 import { maxWaitingReads, ReadRounds } from "../../src/raft/read-rounds.ts";
 

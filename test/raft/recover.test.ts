@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, seededRandom } from "../../src/lib/index.ts";
 import { type Entry, MemoryLogStorage, type RaftRunnerOptions } from "../../src/raft/index.ts";
 import { Raft } from "../../src/raft/raft.ts";
 import { matchWhole } from "../match-whole.ts";

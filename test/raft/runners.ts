@@ -1,6 +1,5 @@
-import { type NodeId, nodeId, silentLogger, whenCell } from "../../src/kernel/index.ts";
-import { systemClock, systemRandom } from "../../src/kernel/io/system.ts";
-import { memoryStreamPair } from "../../src/network/memory-stream.ts";
+import { type NodeId, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
+import { systemClock, systemRandom } from "../../src/lib/io/system.ts";
 import {
   MemoryLogStorage,
   type PeerMessage,
@@ -12,6 +11,7 @@ import {
   startRaft,
 } from "../../src/raft/index.ts";
 import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
+import { memoryStreamPair } from "../../src/transport/memory-stream.ts";
 
 type Listener = Parameters<RaftTransport["onMessages"]>[0];
 type Handler = Parameters<RaftTransport["onRequest"]>[0];

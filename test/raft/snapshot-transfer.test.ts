@@ -1,5 +1,5 @@
 import t from "tap";
-import { codeOf, messageOf } from "../../src/kernel/index.ts";
+import { codeOf, messageOf } from "../../src/lib/index.ts";
 import type { SnapshotOffer } from "../../src/raft/message.ts";
 import { decodeLeaderRequest, encodeExchange, type LeaderAnswer } from "../../src/raft/proposal.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
 import { SimDisk } from "../../sim/raft/sim-disk.ts";
-import { seededRandom } from "../../src/kernel/index.ts";
+import { seededRandom } from "../../src/lib/index.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import type { LogStorage } from "../../src/raft/log-storage.ts";
 

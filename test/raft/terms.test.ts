@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
 import type { Message } from "../../src/raft/index.ts";
 import { maxLogNumber } from "../../src/raft/log-storage.ts";
 import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";

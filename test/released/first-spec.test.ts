@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { z } from "zod";
-import { asFirstSpec, type ServiceSpec } from "../../src/spec/index.ts";
-import { serviceSpecSchema } from "../../src/spec/service-spec.ts";
+import { asFirstSpec, type ServiceSpec } from "../../src/model/spec/index.ts";
+import { serviceSpecSchema } from "../../src/model/spec/service-spec.ts";
 import { checkOut, release } from "./release.ts";
 
 type Schema = z.core.JSONSchema.JSONSchema;
@@ -28,7 +28,7 @@ await t.test(
   "just what the release would refuse waits for an upgraded cluster",
   { skip },
   async (t) => {
-    const first = await import(join(String(program), "../../src/spec/service-spec.ts"));
+    const first = await import(join(String(program), "../../src/model/spec/service-spec.ts"));
     const textsOf = (schema: z.ZodType) =>
       new Set(samplesOf(z.toJSONSchema(schema)).map((each) => JSON.stringify(each)));
     const [then, now] = [textsOf(first.serviceSpecSchema), textsOf(serviceSpecSchema)];

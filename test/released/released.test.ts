@@ -13,7 +13,7 @@ import type {
   ServiceView,
   StatusView,
   TaskView,
-} from "../../src/api/index.ts";
+} from "../../src/api/contract/index.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { checkOut, release } from "./release.ts";
 

@@ -5,9 +5,9 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { chooseRuntime } from "../../src/runtime/io/choose-runtime.ts";
+import { chooseRuntime } from "../../src/agent/runtime/io/choose-runtime.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
 import { contractOwner } from "../contracts/container-runtime.contract.ts";
 import { whyNoDocker } from "./docker-fixture.ts";
 

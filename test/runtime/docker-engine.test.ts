@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import t from "tap";
-import { DockerEngine, engineReasonOf } from "../../src/runtime/io/docker-engine.ts";
+import { DockerEngine, engineReasonOf } from "../../src/agent/runtime/io/docker/docker-engine.ts";
 
 t.test("a call prints nothing of the other calls that are under way", async (t) => {
   // The path of a socket must be short.

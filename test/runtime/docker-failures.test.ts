@@ -1,7 +1,7 @@
 import t from "tap";
-import { taskId } from "../../src/kernel/index.ts";
-import { explainRunFailure } from "../../src/runtime/io/docker-failures.ts";
-import { notFound } from "../../src/runtime/io/docker-images.ts";
+import { explainRunFailure } from "../../src/agent/runtime/io/docker/docker-failures.ts";
+import { notFound } from "../../src/agent/runtime/io/docker/docker-images.ts";
+import { taskId } from "../../src/lib/index.ts";
 import { template } from "../builders.ts";
 
 const request = { taskId: taskId("t1"), name: "shop-web-1", template: template(), labels: {} };

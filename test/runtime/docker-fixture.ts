@@ -5,7 +5,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { messageOf } from "../../src/kernel/index.ts";
+import { messageOf } from "../../src/lib/index.ts";
 
 const execute = promisify(execFile);
 

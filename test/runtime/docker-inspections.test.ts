@@ -1,9 +1,9 @@
 import type { ContainerInfo } from "dockerode";
 import t from "tap";
-import { taskId } from "../../src/kernel/index.ts";
-import { type Container, containerLabels } from "../../src/runtime/index.ts";
-import { createdContainerOf } from "../../src/runtime/io/docker-container.ts";
-import { InspectionCache } from "../../src/runtime/io/docker-inspections.ts";
+import { type Container, containerLabels } from "../../src/agent/runtime/index.ts";
+import { createdContainerOf } from "../../src/agent/runtime/io/docker/docker-container.ts";
+import { InspectionCache } from "../../src/agent/runtime/io/docker/docker-inspections.ts";
+import { taskId } from "../../src/lib/index.ts";
 
 const summaryOf = (id: string, state = "running"): ContainerInfo =>
   ({ Id: id, State: state, Ports: [], NetworkSettings: { Networks: {} } }) as never;

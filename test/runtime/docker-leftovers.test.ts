@@ -2,11 +2,11 @@ import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { type NodeId, nodeId, silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { hasLeft, placeOf, settleIn, showLife } from "../../src/runtime/io/data-home.ts";
-import { openDockerRuntime } from "../../src/runtime/io/docker-runtime.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import { hasLeft, placeOf, settleIn, showLife } from "../../src/agent/runtime/io/data-home.ts";
+import { openDockerRuntime } from "../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import {
   containerRequest,
   contractOwner,

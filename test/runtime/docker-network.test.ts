@@ -1,10 +1,10 @@
 import t from "tap";
-import { silentLogger } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import { dnsSettingsOf } from "../../src/runtime/io/docker-names.ts";
-import { withProcess } from "../../src/runtime/io/docker-process.ts";
-import { openDockerRuntime } from "../../src/runtime/io/docker-runtime.ts";
-import type { EngineOptions } from "../../src/spec/index.ts";
+import { dnsSettingsOf } from "../../src/agent/runtime/io/docker/docker-names.ts";
+import { withProcess } from "../../src/agent/runtime/io/docker/docker-process.ts";
+import { openDockerRuntime } from "../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
+import type { EngineOptions } from "../../src/model/spec/index.ts";
 import {
   containerRequest,
   contractOwner,

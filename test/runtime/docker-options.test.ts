@@ -1,11 +1,11 @@
 import t from "tap";
-import { silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { createOptionsOf } from "../../src/runtime/io/docker-create.ts";
-import { neededLimits } from "../../src/runtime/io/docker-log-limits.ts";
-import { openDockerRuntime } from "../../src/runtime/io/docker-runtime.ts";
-import { containerKeys } from "../../src/spec/container-keys.ts";
-import { parseManifest } from "../../src/spec/index.ts";
+import { createOptionsOf } from "../../src/agent/runtime/io/docker/docker-create.ts";
+import { neededLimits } from "../../src/agent/runtime/io/docker/docker-log-limits.ts";
+import { openDockerRuntime } from "../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { containerKeys } from "../../src/compose/schema/container-keys.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
 import {
   collect,
   containerRequest,

@@ -4,11 +4,15 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { type Container, type ContainerRuntime, containerLabels } from "../../src/runtime/index.ts";
-import { openDockerRuntime } from "../../src/runtime/io/docker-runtime.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import {
+  type Container,
+  type ContainerRuntime,
+  containerLabels,
+} from "../../src/agent/runtime/index.ts";
+import { openDockerRuntime } from "../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import { consoleContract, execRequest, outputOf } from "../contracts/console.contract.ts";
 import {
   collect,

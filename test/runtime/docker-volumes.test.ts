@@ -3,12 +3,12 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { mountSettings } from "../../src/runtime/io/docker-mounts.ts";
-import { openDockerRuntime } from "../../src/runtime/io/docker-runtime.ts";
-import { unnamedTargets } from "../../src/runtime/io/docker-volumes.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import { mountSettings } from "../../src/agent/runtime/io/docker/docker-mounts.ts";
+import { openDockerRuntime } from "../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { unnamedTargets } from "../../src/agent/runtime/io/docker/docker-volumes.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import {
   containerRequest,
   contractOwner,

@@ -3,10 +3,10 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { silentLogger, taskId } from "../../src/kernel/index.ts";
-import { RuntimeError } from "../../src/runtime/errors.ts";
-import type { Container } from "../../src/runtime/index.ts";
-import { EngineLife } from "../../src/runtime/io/engine-life.ts";
+import { RuntimeError } from "../../src/agent/runtime/errors.ts";
+import type { Container } from "../../src/agent/runtime/index.ts";
+import { EngineLife } from "../../src/agent/runtime/io/docker/engine-life.ts";
+import { silentLogger, taskId } from "../../src/lib/index.ts";
 
 const { signal } = new AbortController();
 

@@ -1,6 +1,6 @@
 import t from "tap";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { type MemoryCommand, MemoryMachine, MemoryRuntime } from "../../src/runtime/index.ts";
+import { type MemoryCommand, MemoryMachine, MemoryRuntime } from "../../src/agent/runtime/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
 import { consoleContract, runContractCommand } from "../contracts/console.contract.ts";
 import {
   containerRequest,

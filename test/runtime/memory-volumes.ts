@@ -1,5 +1,5 @@
 import { buffer } from "node:stream/consumers";
-import type { Volume, VolumeStore } from "../../src/runtime/index.ts";
+import type { Volume, VolumeStore } from "../../src/agent/runtime/index.ts";
 
 /** A volume is the archive that was last written to it. `onWrite` may hold that up, or change it. */
 export function memoryVolumes() {

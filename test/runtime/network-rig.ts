@@ -1,9 +1,9 @@
 import type { Test } from "tap";
 import { ProcSocketLook } from "../../src/agent/io/socket-look.ts";
 import { NetworkWatch } from "../../src/agent/network-watch.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import type { ContainerRequest, ContainerRuntime } from "../../src/runtime/index.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import type { ContainerRequest, ContainerRuntime } from "../../src/agent/runtime/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import { containerRequest, taskTemplate } from "../contracts/container-runtime.contract.ts";
 
 /** Nobody asks this resolver. */

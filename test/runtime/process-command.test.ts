@@ -1,5 +1,5 @@
 import t from "tap";
-import { refuseUnsupported } from "../../src/runtime/io/process-command.ts";
+import { refuseUnsupported } from "../../src/agent/runtime/io/process/process-command.ts";
 
 t.test("a process may be asked to go without a terminal and input, as by once -d", async (t) => {
   t.doesNotThrow(() => refuseUnsupported({ mounts: [], engine: { tty: false, openStdin: false } }));

@@ -3,10 +3,10 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { nodeId, silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { openProcessRuntime } from "../../src/runtime/io/process-runtime.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import { openProcessRuntime } from "../../src/agent/runtime/io/process/process-runtime.ts";
+import { nodeId, silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import {
   containerRequest,
   contractOwner,

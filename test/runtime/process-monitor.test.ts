@@ -3,10 +3,10 @@ import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import { ProcessMonitor } from "../../src/runtime/io/process-monitor.ts";
-import type { ProcessRecord } from "../../src/runtime/io/process-record.ts";
+import { ProcessMonitor } from "../../src/agent/runtime/io/process/process-monitor.ts";
+import type { ProcessRecord } from "../../src/agent/runtime/io/process/process-record.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
 
 await t.test(
   "who asks between two looks hears of an end only when the log is written",

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { readCallers } from "../../src/agent/io/socket-tables.ts";
-import { silentLogger as logger } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import { openProcessRuntime } from "../../src/runtime/io/process-runtime.ts";
+import { openProcessRuntime } from "../../src/agent/runtime/io/process/process-runtime.ts";
+import { silentLogger as logger } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
 import { contractOwner } from "../contracts/container-runtime.contract.ts";
 import { names, networkRig } from "./network-rig.ts";
 

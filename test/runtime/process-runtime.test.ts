@@ -13,15 +13,15 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { silentLogger } from "../../src/kernel/index.ts";
-import { systemClock } from "../../src/kernel/io/system.ts";
-import type { Container, ContainerRuntime } from "../../src/runtime/index.ts";
-import { ProcessContainers } from "../../src/runtime/io/process-containers.ts";
-import { ProcessMonitor } from "../../src/runtime/io/process-monitor.ts";
-import { PortBook } from "../../src/runtime/io/process-ports.ts";
-import { readRecord } from "../../src/runtime/io/process-record.ts";
-import { openProcessRuntime } from "../../src/runtime/io/process-runtime.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import type { Container, ContainerRuntime } from "../../src/agent/runtime/index.ts";
+import { ProcessContainers } from "../../src/agent/runtime/io/process/process-containers.ts";
+import { ProcessMonitor } from "../../src/agent/runtime/io/process/process-monitor.ts";
+import { PortBook } from "../../src/agent/runtime/io/process/process-ports.ts";
+import { readRecord } from "../../src/agent/runtime/io/process/process-record.ts";
+import { openProcessRuntime } from "../../src/agent/runtime/io/process/process-runtime.ts";
+import { silentLogger } from "../../src/lib/index.ts";
+import { systemClock } from "../../src/lib/io/system.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import { consoleContract, execRequest } from "../contracts/console.contract.ts";
 import {
   collect,

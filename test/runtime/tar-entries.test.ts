@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import { fingerprintOf, movedInto, whole } from "../../src/runtime/io/tar-entries.ts";
+import { fingerprintOf, movedInto, whole } from "../../src/agent/runtime/io/docker/tar-entries.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 
 const [folder, name] = ["d".repeat(90), "f".repeat(90)];
 const cwd = t.testdir({ [folder]: { [name]: "x".repeat(700) } });

@@ -1,6 +1,9 @@
 import { PassThrough } from "node:stream";
 import t from "tap";
-import { DockerConsole, type DockerProcess } from "../../src/runtime/io/docker-console.ts";
+import {
+  DockerConsole,
+  type DockerProcess,
+} from "../../src/agent/runtime/io/docker/docker-console.ts";
 
 t.test("keys reach a terminal only once it has the size that was asked for before", async (t) => {
   const stream = new PassThrough();

@@ -1,6 +1,6 @@
 import t from "tap";
-import { getsTraffic, rolloutOf } from "../../src/cluster/index.ts";
-import { nodeId, type Random, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
+import { getsTraffic, rolloutOf } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
 import { ways } from "./update-ways.ts";
 import { World, web } from "./world.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId, randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { World } from "./world.ts";
 
 const names = ["n1", "n2", "n3", "n4"];

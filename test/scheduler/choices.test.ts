@@ -1,5 +1,5 @@
 import t from "tap";
-import { taskId } from "../../src/kernel/index.ts";
+import { taskId } from "../../src/lib/index.ts";
 import { chooseVictims } from "../../src/scheduler/victims.ts";
 import { task } from "../builders.ts";
 import {

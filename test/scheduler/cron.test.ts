@@ -1,9 +1,9 @@
 import t from "tap";
-import type { ClusterState, JobRun } from "../../src/cluster/index.ts";
-import { apply } from "../../src/cluster/index.ts";
-import { randomBelow, seededRandom, taskId } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom, taskId } from "../../src/lib/index.ts";
+import { describeDifference, type ScheduleSpec } from "../../src/model/spec/index.ts";
+import type { ClusterState, JobRun } from "../../src/model/state/index.ts";
+import { apply } from "../../src/model/state/index.ts";
 import { plan } from "../../src/scheduler/plan.ts";
-import { describeDifference, type ScheduleSpec } from "../../src/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { World, type WorldOptions, web } from "./world.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
-import { serviceKey } from "../../src/kernel/index.ts";
-import type { MountSpec } from "../../src/spec/index.ts";
+import { serviceKey } from "../../src/lib/index.ts";
+import type { MountSpec } from "../../src/model/spec/index.ts";
 import { serviceSpec } from "../builders.ts";
 import { World } from "./world.ts";
 

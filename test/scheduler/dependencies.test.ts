@@ -1,7 +1,7 @@
 import t from "tap";
-import { nodeId, serviceKey } from "../../src/kernel/index.ts";
+import { nodeId, serviceKey } from "../../src/lib/index.ts";
+import type { DependencySpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { explainService } from "../../src/scheduler/index.ts";
-import type { DependencySpec, ServiceSpec } from "../../src/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { ways } from "./update-ways.ts";

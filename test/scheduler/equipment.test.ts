@@ -1,5 +1,8 @@
 import t from "tap";
-import { deviceRequestsOf, equipmentOf } from "../../src/runtime/io/docker-equipment.ts";
+import {
+  deviceRequestsOf,
+  equipmentOf,
+} from "../../src/agent/runtime/io/docker/docker-equipment.ts";
 import { problemsOf, web, webFile } from "../spec/parse.ts";
 import { planOf } from "./scene.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
-import type { Member } from "../../src/cluster/index.ts";
-import { type NodeId, nodeId, serviceKey } from "../../src/kernel/index.ts";
+import { type NodeId, nodeId, serviceKey } from "../../src/lib/index.ts";
+import type { Member } from "../../src/model/state/index.ts";
 import {
   explainAwaitedImage,
   explainBackOff,

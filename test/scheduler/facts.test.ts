@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId, taskId } from "../../src/kernel/index.ts";
+import { nodeId, taskId } from "../../src/lib/index.ts";
 import type { FactsInput } from "../../src/scheduler/facts.ts";
 import { mayRunUnseen } from "../../src/scheduler/fencing.ts";
 import { occupies } from "../../src/scheduler/node-usage.ts";

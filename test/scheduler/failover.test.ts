@@ -1,7 +1,7 @@
 import t from "tap";
-import { nodeId, randomBelow, seededRandom, taskId } from "../../src/kernel/index.ts";
-import type { FailoverSpec, HealthCheckSpec } from "../../src/spec/index.ts";
-import { fenceMarginMs, leaseMs } from "../../src/spec/index.ts";
+import { nodeId, randomBelow, seededRandom, taskId } from "../../src/lib/index.ts";
+import type { FailoverSpec, HealthCheckSpec } from "../../src/model/spec/index.ts";
+import { fenceMarginMs, leaseMs } from "../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { World, web } from "./world.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { NodeReport } from "../../src/cluster/index.ts";
+import type { NodeReport } from "../../src/model/state/index.ts";
 import {
   draining,
   emptied,

@@ -1,8 +1,8 @@
 import t from "tap";
-import type { JobRun } from "../../src/cluster/index.ts";
+import type { DependencySpec, ScheduleSpec } from "../../src/model/spec/index.ts";
+import type { JobRun } from "../../src/model/state/index.ts";
 import { whatIsWaitedFor } from "../../src/scheduler/dependencies.ts";
 import { notStartedReason } from "../../src/scheduler/reasons.ts";
-import type { DependencySpec, ScheduleSpec } from "../../src/spec/index.ts";
 import {
   draining,
   everywhere,

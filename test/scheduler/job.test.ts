@@ -1,7 +1,7 @@
 import t from "tap";
-import type { JobRun, Task } from "../../src/cluster/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import type { JobRun, Task } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { all, World, type WorldOptions, web } from "./world.ts";

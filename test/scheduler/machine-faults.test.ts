@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ServiceSpec } from "../../src/spec/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { template } from "../builders.ts";
 import { World } from "./world.ts";
 

@@ -1,6 +1,7 @@
 import t from "tap";
-import { nodeId, randomBelow, seededRandom, serviceKey } from "../../src/kernel/index.ts";
-import { parseManifest, type ServiceSpec } from "../../src/spec/index.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { nodeId, randomBelow, seededRandom, serviceKey } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { template } from "../builders.ts";
 import { World, web } from "./world.ts";
 

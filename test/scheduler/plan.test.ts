@@ -1,7 +1,7 @@
 import t from "tap";
-import { nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { PortSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { plan } from "../../src/scheduler/plan.ts";
-import type { PortSpec, ServiceSpec } from "../../src/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { World, web } from "./world.ts";

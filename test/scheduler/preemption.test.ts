@@ -1,14 +1,14 @@
 import t from "tap";
-import { templateOf } from "../../src/cluster/index.ts";
 import {
   nodeId,
   randomBelow,
   type ServiceKey,
   seededRandom,
   serviceKey,
-} from "../../src/kernel/index.ts";
+} from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { templateOf } from "../../src/model/state/index.ts";
 import { explainService, whatIf } from "../../src/scheduler/index.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { World } from "./world.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
-import type { Command } from "../../src/cluster/index.ts";
-import { serviceKey } from "../../src/kernel/index.ts";
-import type { TaskTemplate } from "../../src/spec/index.ts";
+import { serviceKey } from "../../src/lib/index.ts";
+import type { TaskTemplate } from "../../src/model/spec/index.ts";
+import type { Command } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
 import { World } from "./world.ts";
 

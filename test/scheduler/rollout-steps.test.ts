@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Service } from "../../src/cluster/index.ts";
+import type { Service } from "../../src/model/state/index.ts";
 import { dependencyReason } from "../../src/scheduler/reasons.ts";
 import {
   draining,

@@ -1,6 +1,6 @@
 import t from "tap";
-import { nodeId, randomBelow, seededRandom, taskId } from "../../src/kernel/index.ts";
-import type { RolloutSpec } from "../../src/spec/index.ts";
+import { nodeId, randomBelow, seededRandom, taskId } from "../../src/lib/index.ts";
+import type { RolloutSpec } from "../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { all, World, web } from "./world.ts";

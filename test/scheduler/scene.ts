@@ -1,3 +1,5 @@
+import { type NodeId, nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 import {
   type ClusterNode,
   type ClusterState,
@@ -9,13 +11,11 @@ import {
   type Service,
   type Task,
   type TaskStatus,
-} from "../../src/cluster/index.ts";
-import { type NodeId, nodeId, serviceKey, taskId } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { Draft } from "../../src/scheduler/draft.ts";
 import { defaultSchedulerSettings, Facts, type FactsInput } from "../../src/scheduler/facts.ts";
 import { plan } from "../../src/scheduler/plan.ts";
 import { failedReason, updateReason } from "../../src/scheduler/reasons.ts";
-import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../src/spec/index.ts";
 import { clusterNode, clusterOf, serviceSpec, task, template } from "../builders.ts";
 import { reportOf } from "../cluster/reports.ts";
 

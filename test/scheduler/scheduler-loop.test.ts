@@ -1,4 +1,5 @@
 import t from "tap";
+import { Cell, type NodeId, nodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import {
   apply,
   type ClusterState,
@@ -6,8 +7,7 @@ import {
   type NodeReport,
   type Observations,
   type Outcome,
-} from "../../src/cluster/index.ts";
-import { Cell, type NodeId, nodeId, seededRandom, silentLogger } from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { startSchedulerLoop } from "../../src/scheduler/scheduler-loop.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec } from "../builders.ts";

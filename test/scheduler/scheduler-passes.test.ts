@@ -1,6 +1,6 @@
 import t from "tap";
-import type { NodeReport, Outcome } from "../../src/cluster/index.ts";
-import { Cell, nodeId, seededRandom, silentLogger } from "../../src/kernel/index.ts";
+import { Cell, nodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
+import type { NodeReport, Outcome } from "../../src/model/state/index.ts";
 import { defaultSchedulerSettings } from "../../src/scheduler/facts.ts";
 import {
   type SchedulerLoopOptions,

@@ -1,5 +1,5 @@
 import t from "tap";
-import { serviceKey } from "../../src/kernel/index.ts";
+import { serviceKey } from "../../src/lib/index.ts";
 import { valid } from "../spec/parse.ts";
 import { World } from "./world.ts";
 

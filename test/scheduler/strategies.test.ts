@@ -1,7 +1,7 @@
 import t from "tap";
-import { getsTraffic, type Task } from "../../src/cluster/index.ts";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import type { RolloutSpec, StrategySpec } from "../../src/spec/index.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
+import type { RolloutSpec, StrategySpec } from "../../src/model/spec/index.ts";
+import { getsTraffic, type Task } from "../../src/model/state/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { World, type WorldOptions, web } from "./world.ts";
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import { taskId } from "../../src/kernel/index.ts";
+import { taskId } from "../../src/lib/index.ts";
 import { withVolumesLeft } from "../../src/scheduler/reasons.ts";
 import { stopsFirst } from "../../src/scheduler/stops-first.ts";
 import { failedAgo, gone, lost, Scene, sick, stepsOf, stopFirst } from "./scene.ts";

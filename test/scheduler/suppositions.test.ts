@@ -1,5 +1,5 @@
 import t from "tap";
-import { nodeId, taskId } from "../../src/kernel/index.ts";
+import { nodeId, taskId } from "../../src/lib/index.ts";
 import { compareOutcome, type Supposition, whatIf } from "../../src/scheduler/what-if.ts";
 import {
   draining,

@@ -1,6 +1,6 @@
 import t from "tap";
-import type { Task } from "../../src/cluster/index.ts";
-import type { RolloutSpec } from "../../src/spec/index.ts";
+import type { RolloutSpec } from "../../src/model/spec/index.ts";
+import type { Task } from "../../src/model/state/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { World, type WorldOptions, web } from "./world.ts";
 

@@ -1,4 +1,4 @@
-import type { RolloutSpec, ServiceSpec } from "../../src/spec/index.ts";
+import type { RolloutSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { serviceSpec } from "../builders.ts";
 
 const base: RolloutSpec = { ...serviceSpec().update, failureAction: "rollback", monitorMs: 2_000 };

@@ -1,5 +1,5 @@
 import t from "tap";
-import { randomBelow, seededRandom, taskId } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom, taskId } from "../../src/lib/index.ts";
 import { type Candidate, chooseVictims } from "../../src/scheduler/victims.ts";
 import { task } from "../builders.ts";
 

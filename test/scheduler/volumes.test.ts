@@ -1,8 +1,8 @@
 import t from "tap";
-import { apply } from "../../src/cluster/apply.ts";
-import { decodeState, encodeState } from "../../src/cluster/snapshot.ts";
-import { nodeId } from "../../src/kernel/index.ts";
-import type { MountSpec } from "../../src/spec/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import type { MountSpec } from "../../src/model/spec/index.ts";
+import { apply } from "../../src/model/state/fsm/apply.ts";
+import { decodeState, encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import { template } from "../builders.ts";
 import { lost, type Nodes, notOn, stepsOf } from "./scene.ts";
 import { World } from "./world.ts";

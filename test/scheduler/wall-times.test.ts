@@ -1,6 +1,6 @@
 import t from "tap";
-import type { Observations } from "../../src/cluster/index.ts";
-import { nodeId } from "../../src/kernel/index.ts";
+import { nodeId } from "../../src/lib/index.ts";
+import type { Observations } from "../../src/model/state/index.ts";
 import { WallTimes } from "../../src/scheduler/wall-times.ts";
 import { clusterOf, task } from "../builders.ts";
 

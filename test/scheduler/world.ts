@@ -1,4 +1,16 @@
 import {
+  type NodeId,
+  nodeId,
+  type Random,
+  randomBelow,
+  type ServiceKey,
+  seededRandom,
+  serviceKey,
+  type TaskId,
+  taskId,
+} from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import {
   apply,
   type ClusterState,
   type Command,
@@ -12,23 +24,11 @@ import {
   type Task,
   type TaskStatus,
   tasksOf,
-} from "../../src/cluster/index.ts";
-import {
-  type NodeId,
-  nodeId,
-  type Random,
-  randomBelow,
-  type ServiceKey,
-  seededRandom,
-  serviceKey,
-  type TaskId,
-  taskId,
-} from "../../src/kernel/index.ts";
+} from "../../src/model/state/index.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
 import { SilenceWatch } from "../../src/scheduler/silence-watch.ts";
 import { StopWatch } from "../../src/scheduler/stop-watch.ts";
 import { WallTimes } from "../../src/scheduler/wall-times.ts";
-import type { ServiceSpec } from "../../src/spec/index.ts";
 import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
 
 export const web = serviceKey("shop", "web");

@@ -1,9 +1,9 @@
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import t from "tap";
-import { taskId } from "../../src/kernel/index.ts";
-import { filesOf, withNamedFiles } from "../../src/secrets/index.ts";
-import { isInMemory, MemoryFiles } from "../../src/secrets/io/memory-files.ts";
-import { templateFacts } from "../../src/spec/index.ts";
+import { filesOf, withNamedFiles } from "../../src/features/secrets/index.ts";
+import { isInMemory, MemoryFiles } from "../../src/features/secrets/io/memory-files.ts";
+import { taskId } from "../../src/lib/index.ts";
+import { templateFacts } from "../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 
 function filled(kind: "config" | "secret", text: string | Uint8Array): string {

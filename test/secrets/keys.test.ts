@@ -1,12 +1,12 @@
 import { generateKeyPairSync } from "node:crypto";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import type { ClusterState, Task } from "../../src/cluster/index.ts";
-import { GrantedKeys } from "../../src/daemon/secrets/granted-keys.ts";
-import { KeyDesk } from "../../src/daemon/secrets/key-desk.ts";
-import { Cell, nodeId, silentLogger, taskId } from "../../src/kernel/index.ts";
-import { createMemoryNetwork } from "../../src/network/index.ts";
-import { closeEnvelope, openEnvelope } from "../../src/secrets/io/envelope.ts";
+import { closeEnvelope, openEnvelope } from "../../src/features/secrets/io/envelope.ts";
+import { GrantedKeys } from "../../src/features/secrets/io/granted-keys.ts";
+import { KeyDesk } from "../../src/features/secrets/io/key-desk.ts";
+import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
+import type { ClusterState, Task } from "../../src/model/state/index.ts";
+import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { template } from "../builders.ts";
 import { put, stateAfter, web } from "../cluster/states.ts";
 import { shortDirectory } from "../e2e/directory.ts";

@@ -2,7 +2,7 @@ import t from "tap";
 import { Ring } from "../../sim/ring/ring.ts";
 import { drawSwarm } from "../../sim/ring/swarm.ts";
 import { deploy, formCluster } from "../../sim/ring/world.ts";
-import { seededRandom } from "../../src/kernel/index.ts";
+import { seededRandom } from "../../src/lib/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { isLong } from "../long.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
 import { checkRegister, type Operation } from "../../sim/raft/linearizability.ts";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 
 /** `w1 0-2`: a write of 1 from 0 to 2. `r1 3-4`: a read of 1. `w2 5-?`: never answered. */
 function history(text: string): readonly Operation[] {

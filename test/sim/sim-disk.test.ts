@@ -1,6 +1,6 @@
 import t from "tap";
 import { SimDisk } from "../../sim/raft/sim-disk.ts";
-import { seededRandom } from "../../src/kernel/index.ts";
+import { seededRandom } from "../../src/lib/index.ts";
 
 /** A disk whose work is done when the test says so. */
 function makeDisk(seed: number) {

@@ -1,5 +1,5 @@
 import t from "tap";
-import { renderManifestText } from "../../src/spec/index.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
 import { problemsOf, valid, web, webFile } from "./parse.ts";
 
 /** Spellings that Compose or Swarm take, each beside the plain one that means the same. */

@@ -1,6 +1,7 @@
 import t from "tap";
-import { buildCall } from "../../src/cli/images/build-call.ts";
-import { refreshAfterMs, renderManifestText } from "../../src/spec/index.ts";
+import { buildCall } from "../../src/cli/deploy/images/build-call.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
+import { refreshAfterMs } from "../../src/model/spec/index.ts";
 import { problemsOf, valid, web, webFile } from "./parse.ts";
 
 const project = `

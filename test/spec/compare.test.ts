@@ -1,5 +1,9 @@
 import t from "tap";
-import { describeDifference, sameTemplate, specRevisionFingerprint } from "../../src/spec/index.ts";
+import {
+  describeDifference,
+  sameTemplate,
+  specRevisionFingerprint,
+} from "../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { valid, web } from "./parse.ts";
 

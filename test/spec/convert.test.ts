@@ -1,5 +1,5 @@
 import t from "tap";
-import { convertManifest } from "../../src/spec/index.ts";
+import { convertManifest } from "../../src/compose/traefik/convert.ts";
 import { valid, webFile, web as webOf } from "./parse.ts";
 
 const hash = "$apr1$WwleYl8i$acWLCmQnDAzJjbx.1OV2j/";

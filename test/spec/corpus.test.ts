@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
-import { parseManifest, renderManifestText } from "../../src/spec/index.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
 import { refusedByMatrix } from "./matrix.ts";
 import { valid } from "./parse.ts";
 

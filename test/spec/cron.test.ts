@@ -1,6 +1,6 @@
 import t from "tap";
-import { parseCron } from "../../src/spec/cron.ts";
-import { isTimeZone, lastDueMs, nextDueMs } from "../../src/spec/cron-time.ts";
+import { parseCron } from "../../src/model/spec/cron.ts";
+import { isTimeZone, lastDueMs, nextDueMs } from "../../src/model/spec/cron-time.ts";
 
 function cronOf(text: string) {
   const parsed = parseCron(text);

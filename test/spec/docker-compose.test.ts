@@ -3,12 +3,10 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import t from "tap";
 import { z } from "zod";
-import {
-  formatProblem,
-  parseManifest,
-  renderManifestText,
-  type ServiceSpec,
-} from "../../src/spec/index.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { projects } from "./projects.ts";
 
 /** Against `docker-compose` 1.29, as Debian ships it, where this machine has it. */

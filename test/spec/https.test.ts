@@ -1,5 +1,5 @@
 import t from "tap";
-import { renderManifest } from "../../src/spec/index.ts";
+import { renderManifest } from "../../src/compose/render/render-manifest.ts";
 import { matchWhole } from "../match-whole.ts";
 import { problemsOf, valid, web, webFile } from "./parse.ts";
 

@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the syntax under test looks like that of templates.
 import t from "tap";
-import { interpolate } from "../../src/spec/interpolate.ts";
+import { interpolate } from "../../src/compose/load/interpolate.ts";
 import { matchWhole } from "../match-whole.ts";
 
 const environment = { SET: "set", EMPTY: "", OTHER: "other" };

@@ -1,5 +1,7 @@
 import t from "tap";
-import { formatProblem, parseManifest, type ServiceSpec } from "../../src/spec/index.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 
 function parse(service: string) {
   const text = `services:\n  web:\n    image: web\n    ${service}\n`;

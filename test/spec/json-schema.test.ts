@@ -1,8 +1,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
 import { parse } from "yaml";
-import { formatProblem, type Json, manifestSchema, parseManifest } from "../../src/spec/index.ts";
-import { keyTable } from "../../src/spec/key-table.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { manifestSchema } from "../../src/compose/schema/json-schema.ts";
+import { keyTable } from "../../src/compose/schema/key-table.ts";
+import type { Json } from "../../src/model/spec/index.ts";
 
 type Schema = Readonly<Record<string, Json>>;
 

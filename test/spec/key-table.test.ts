@@ -1,8 +1,10 @@
 import t from "tap";
 import { parse } from "yaml";
-import { formatProblem, type ParsedManifest, parseManifest } from "../../src/spec/index.ts";
-import type { SectionName } from "../../src/spec/key-rule.ts";
-import { keyTable } from "../../src/spec/key-table.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import type { SectionName } from "../../src/compose/schema/key-rule.ts";
+import { keyTable } from "../../src/compose/schema/key-table.ts";
+import type { ParsedManifest } from "../../src/model/spec/index.ts";
 
 type Values = Readonly<Record<string, unknown>>;
 

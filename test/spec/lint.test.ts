@@ -1,6 +1,7 @@
 import { globSync, readFileSync } from "node:fs";
 import t from "tap";
-import { formatProblem, lintManifest } from "../../src/spec/index.ts";
+import { lintManifest } from "../../src/compose/lint.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
 import { matchWhole } from "../match-whole.ts";
 import { webFile } from "./parse.ts";
 

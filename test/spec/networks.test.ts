@@ -1,6 +1,7 @@
 import { deepStrictEqual } from "node:assert";
 import t from "tap";
-import { containersOf, describeDifference, renderManifestText } from "../../src/spec/index.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
+import { containersOf, describeDifference } from "../../src/model/spec/index.ts";
 import { valid, web, webFile } from "./parse.ts";
 
 /** The services of a file by name, once it is seen that their export means the same. */

@@ -1,6 +1,7 @@
 import t from "tap";
-import { containersOf, oneOffOf, originOf, parseManifest } from "../../src/spec/index.ts";
-import { submittedServiceSchema } from "../../src/spec/service-spec.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { containersOf, oneOffOf, originOf } from "../../src/model/spec/index.ts";
+import { submittedServiceSchema } from "../../src/model/spec/service-spec.ts";
 import { matchWhole } from "../match-whole.ts";
 
 const text = `

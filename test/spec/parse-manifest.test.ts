@@ -1,5 +1,5 @@
 import t from "tap";
-import { serviceSpecSchema } from "../../src/spec/service-spec.ts";
+import { serviceSpecSchema } from "../../src/model/spec/service-spec.ts";
 import { matchWhole } from "../match-whole.ts";
 import { problemsOf, valid, web, webFile } from "./parse.ts";
 

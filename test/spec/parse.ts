@@ -1,9 +1,6 @@
-import {
-  formatProblem,
-  type ParseManifestOptions,
-  parseManifest,
-  type ServiceSpec,
-} from "../../src/spec/index.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
+import { type ParseManifestOptions, parseManifest } from "../../src/compose/parse-manifest.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 
 type Overrides = Partial<ParseManifestOptions>;
 

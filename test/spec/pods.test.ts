@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { renderManifestText } from "../../src/spec/index.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
 import { matchWhole } from "../match-whole.ts";
 import { problemsOf, valid } from "./parse.ts";
 

@@ -1,5 +1,6 @@
 import t from "tap";
-import { portText, renderManifestText } from "../../src/spec/index.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
+import { portText } from "../../src/model/spec/index.ts";
 import { problemsOf, valid, web, webFile } from "./parse.ts";
 
 t.test("ports mean what they do in Compose, and read the same when rendered", async (t) => {

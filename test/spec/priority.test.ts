@@ -1,5 +1,7 @@
 import t from "tap";
-import { formatProblem, parseManifest, renderManifest } from "../../src/spec/index.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { renderManifest } from "../../src/compose/render/render-manifest.ts";
 import { matchWhole } from "../match-whole.ts";
 
 function parse(key: string) {

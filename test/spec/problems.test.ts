@@ -1,5 +1,5 @@
 import t from "tap";
-import { Diagnostics } from "../../src/spec/diagnostics.ts";
+import { Diagnostics } from "../../src/compose/load/diagnostics.ts";
 import { problemsOf, valid, webFile } from "./parse.ts";
 
 /** What stands under `web:` from line 4, column 5 on, and the problems it must have. */

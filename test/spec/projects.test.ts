@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { readTextFile, requireText } from "../../src/cli/text-file.ts";
-import { renderManifestText } from "../../src/spec/index.ts";
+import { readTextFile, requireText } from "../../src/cli/session/text-file.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
 import { problemsOf, valid } from "./parse.ts";
 import { projects } from "./projects.ts";
 

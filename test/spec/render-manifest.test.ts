@@ -1,7 +1,8 @@
 import t from "tap";
 import { parse, stringify } from "yaml";
-import { parseManifest, renderManifestText } from "../../src/spec/index.ts";
-import { keyTable } from "../../src/spec/key-table.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
+import { keyTable } from "../../src/compose/schema/key-table.ts";
 import { valid } from "./parse.ts";
 
 function rendered(text: string) {

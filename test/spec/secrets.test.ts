@@ -1,5 +1,6 @@
 import t from "tap";
-import { formatProblem, parseManifest } from "../../src/spec/index.ts";
+import { formatProblem } from "../../src/compose/load/diagnostics.ts";
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
 
 /** Wherever a value may be secret there is this one. */
 const secret = "hunter2";

@@ -1,6 +1,7 @@
 import t from "tap";
-import { boundVolumes } from "../../src/cluster/index.ts";
-import { filledIn, fillTemplate, renderManifestText, templateFacts } from "../../src/spec/index.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
+import { filledIn, fillTemplate, templateFacts } from "../../src/model/spec/index.ts";
+import { boundVolumes } from "../../src/model/state/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { problemsOf, valid, web, webFile } from "./parse.ts";
 

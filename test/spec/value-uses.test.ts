@@ -1,5 +1,6 @@
 import t from "tap";
-import { mapValueUses, renderManifestText, valueUsesOf } from "../../src/spec/index.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
+import { mapValueUses, valueUsesOf } from "../../src/model/spec/index.ts";
 import { problemsOf, valid, webFile } from "./parse.ts";
 
 const declared = `name: shop

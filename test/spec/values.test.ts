@@ -1,5 +1,5 @@
 import t from "tap";
-import { nearest } from "../../src/spec/nearest.ts";
+import { nearest } from "../../src/lib/nearest.ts";
 import {
   readBytes,
   readCpuMillis,
@@ -8,7 +8,7 @@ import {
   readNumber,
   readPortRange,
   splitWords,
-} from "../../src/spec/values.ts";
+} from "../../src/model/spec/values.ts";
 
 function table<Value>(
   name: string,

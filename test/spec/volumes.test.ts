@@ -1,12 +1,12 @@
 import t from "tap";
-import { withSecretsHidden } from "../../src/api/hidden-values.ts";
+import { withSecretsHidden } from "../../src/api/views/hidden-values.ts";
+import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
 import {
   describeDifference,
   newerSetting,
-  renderManifestText,
   shownOptions,
   withoutStorageHints,
-} from "../../src/spec/index.ts";
+} from "../../src/model/spec/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { problemsOf, valid, webFile } from "./parse.ts";
 

@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
-import { ApiError } from "../../src/api/index.ts";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
-import type { AppOptions } from "../../src/terminal/app.ts";
-import { lengthOf } from "../../src/terminal/line.ts";
+import { ApiError } from "../../src/api/contract/index.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
+import type { AppOptions } from "../../src/ui/tui/app.ts";
+import { lengthOf } from "../../src/ui/tui/line.ts";
 import {
   ago,
   attention,

@@ -1,6 +1,6 @@
 import t from "tap";
-import { ApiError } from "../../src/api/index.ts";
-import { type Display, runView } from "../../src/terminal/run.ts";
+import { ApiError } from "../../src/api/contract/index.ts";
+import { type Display, runView } from "../../src/ui/tui/run.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { document, now, put, ScriptedDaemon, service } from "../views/rows.ts";
 

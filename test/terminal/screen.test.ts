@@ -1,9 +1,9 @@
 import t from "tap";
-import { sparkline } from "../../src/terminal/glyphs.ts";
-import { abilitiesOf } from "../../src/terminal/io/tty.ts";
-import { KeyReader } from "../../src/terminal/key-reader.ts";
-import { cut, lengthOf, span, textOf } from "../../src/terminal/line.ts";
-import { Screen } from "../../src/terminal/screen.ts";
+import { sparkline } from "../../src/ui/tui/glyphs.ts";
+import { abilitiesOf } from "../../src/ui/tui/io/tty.ts";
+import { KeyReader } from "../../src/ui/tui/key-reader.ts";
+import { cut, lengthOf, span, textOf } from "../../src/ui/tui/line.ts";
+import { Screen } from "../../src/ui/tui/screen.ts";
 
 const size = { columns: 20, rows: 2 };
 const able = { hasColour: true, hasUnicode: true };

@@ -1,10 +1,10 @@
 import type { Test } from "tap";
-import type { WatchDocument } from "../../src/api/index.ts";
-import { App, type AppOptions } from "../../src/terminal/app.ts";
-import { KeyReader } from "../../src/terminal/key-reader.ts";
-import { type Line, textOf } from "../../src/terminal/line.ts";
-import type { ShellTarget } from "../../src/terminal/sheet.ts";
-import { Live } from "../../src/views/index.ts";
+import type { WatchDocument } from "../../src/api/contract/index.ts";
+import { Live } from "../../src/ui/model/index.ts";
+import { App, type AppOptions } from "../../src/ui/tui/app.ts";
+import { KeyReader } from "../../src/ui/tui/key-reader.ts";
+import { type Line, textOf } from "../../src/ui/tui/line.ts";
+import type { ShellTarget } from "../../src/ui/tui/sheet.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { document, now, ScriptedDaemon } from "../views/rows.ts";
 

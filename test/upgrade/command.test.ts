@@ -1,7 +1,7 @@
 import t from "tap";
+import type { Question, Standing } from "../../src/api/contract/questions.ts";
 import { upgrade } from "../../src/cli/commands/upgrade.ts";
-import type { Session } from "../../src/cli/session.ts";
-import type { Question, Standing } from "../../src/upgrade/index.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { nodeDetail, quietSession, statusWith } from "../cli/views.ts";
 
 const back = { rollback: true, watch: "0s" };

@@ -17,9 +17,9 @@ import { gzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { pack } from "tar-stream";
 import { root } from "../../scripts/run.ts";
-import { Desk } from "../../src/upgrade/io/desk.ts";
-import { chooseVersion } from "../../src/upgrade/io/launch.ts";
-import { Versions } from "../../src/upgrade/io/versions.ts";
+import { Desk } from "../../src/features/upgrade/io/desk.ts";
+import { chooseVersion } from "../../src/features/upgrade/io/launch.ts";
+import { Versions } from "../../src/features/upgrade/io/versions.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 
@@ -157,7 +157,7 @@ t.test("nor is a daemon launched from one, until it is closed", async (t) => {
   const { data, installed, versions, launch, offer } = machine(t);
   await offer("2", `[ -z "$SKEIN_TRIAL_1" ] && exec echo brought\n${saysWell}`);
   await launch();
-  const module = JSON.stringify(join(root, "src/daemon/upgrade/launch-daemon.ts"));
+  const module = JSON.stringify(join(root, "src/features/upgrade/io/launch-daemon.ts"));
   const code = `await (await import(${module})).launchDaemon(process.argv[1], ["daemon"])`;
   const env = { ...process.env, SKEIN_DATA_DIR: data };
   const start = () =>

@@ -1,16 +1,16 @@
 import t from "tap";
 import { root } from "../../scripts/run.ts";
-import { knownRules } from "../../src/cluster/index.ts";
+import type { Standing } from "../../src/api/contract/questions.ts";
 import {
   inTurn,
   type Machine,
   type Move,
   planRollback,
   planUpgrade,
-  type Standing,
   whyUnwell,
-} from "../../src/upgrade/index.ts";
-import { versionIn } from "../../src/upgrade/io/versions.ts";
+} from "../../src/features/upgrade/index.ts";
+import { versionIn } from "../../src/features/upgrade/io/versions.ts";
+import { knownRules } from "../../src/model/state/index.ts";
 
 const version = (name: string, rules = 3) => ({ name, rules });
 const told = (moves: readonly Move<Machine>[]) =>

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Session } from "../../src/cli/session.ts";
+import type { Session } from "../../src/cli/session/session.ts";
 import { whenWell } from "../../src/cli/upgrade/turns.ts";
 import { nodeDetail, quietSession } from "../cli/views.ts";
 import { matchWhole } from "../match-whole.ts";

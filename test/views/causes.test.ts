@@ -1,7 +1,7 @@
 import t from "tap";
-import type { Attention } from "../../src/api/index.ts";
-import { scale } from "../../src/attention/actions.ts";
-import { asRemedied, mergedFindings, needsOf, shownState } from "../../src/views/index.ts";
+import type { Attention } from "../../src/api/contract/index.ts";
+import { scale } from "../../src/features/alerts/actions.ts";
+import { asRemedied, mergedFindings, needsOf, shownState } from "../../src/ui/model/index.ts";
 import { attention, mirrorOf, put, task } from "./rows.ts";
 
 t.test(

@@ -4,7 +4,7 @@ import {
   type FiguresView,
   type LogEntry,
   type WatchDocument,
-} from "../../src/api/index.ts";
+} from "../../src/api/contract/index.ts";
 import {
   followLogs,
   Live,
@@ -13,7 +13,7 @@ import {
   linkText,
   pollFigures,
   titleOf,
-} from "../../src/views/index.ts";
+} from "../../src/ui/model/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { ago, attention, cluster, document, logged, now, Pipe, put, service } from "./rows.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
-import type { LiveTask } from "../../src/api/index.ts";
-import { randomBelow, seededRandom } from "../../src/kernel/index.ts";
+import type { LiveTask } from "../../src/api/contract/index.ts";
+import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { attention, document, mirrorOf, node, put, service, task } from "./rows.ts";
 
 t.test("after any changes a mirror is that of a snapshot of their outcome", async (t) => {

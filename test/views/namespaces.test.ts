@@ -1,5 +1,5 @@
 import t from "tap";
-import { namespaceRows } from "../../src/views/index.ts";
+import { namespaceRows } from "../../src/ui/model/index.ts";
 import { attention, mirrorOf, put, service } from "./rows.ts";
 
 t.test("a namespace counts its own services, tasks and needs", async (t) => {

@@ -1,6 +1,6 @@
 import t from "tap";
-import { ApiError } from "../../src/api/index.ts";
-import { type Change, questionOf } from "../../src/views/index.ts";
+import { ApiError } from "../../src/api/contract/index.ts";
+import { type Change, questionOf } from "../../src/ui/model/index.ts";
 import {
   mirrorOf,
   node,

@@ -1,14 +1,14 @@
+import type { ApiClient } from "../../src/api/client/client.ts";
 import type {
-  ApiClient,
   Attention,
   LiveNode,
   LiveService,
   LiveTask,
   LogEntry,
   WatchDocument,
-} from "../../src/api/index.ts";
-import { Wakeup } from "../../src/kernel/index.ts";
-import { Mirror } from "../../src/views/index.ts";
+} from "../../src/api/contract/index.ts";
+import { Wakeup } from "../../src/lib/index.ts";
+import { Mirror } from "../../src/ui/model/index.ts";
 
 /** Rows of the watch with good defaults, and a daemon that says what a test gives it. */
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { LiveService, LiveTask } from "../../src/api/index.ts";
+import type { LiveService, LiveTask } from "../../src/api/contract/index.ts";
 import {
   bindings,
   cpuText,
@@ -20,7 +20,7 @@ import {
   totalsOf,
   troubleFirst,
   verbOf,
-} from "../../src/views/index.ts";
+} from "../../src/ui/model/index.ts";
 import { attention, mirrorOf, node, put, service, task } from "./rows.ts";
 
 t.test("figures are short, and what is not known is a dash", async (t) => {

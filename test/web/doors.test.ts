@@ -8,15 +8,15 @@ import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { WebSocket } from "ws";
-import { decodeConsoleFrame, encodeConsoleFrame } from "../../src/api/console.ts";
-import type { Handlers } from "../../src/api/index.ts";
-import { socketTransport } from "../../src/api/io/http-transport.ts";
-import { startApiServer } from "../../src/api/io/server.ts";
-import type { Surroundings } from "../../src/api/roles/guard.ts";
-import { silentLogger, taskId } from "../../src/kernel/index.ts";
-import { systemClock as clock } from "../../src/kernel/io/system.ts";
-import { BrowserDoor } from "../../src/web/io/browser-door.ts";
-import { startRelay } from "../../src/web/io/relay.ts";
+import { socketTransport } from "../../src/api/client/io/http-transport.ts";
+import { decodeConsoleFrame, encodeConsoleFrame } from "../../src/api/contract/console.ts";
+import type { Handlers } from "../../src/api/contract/index.ts";
+import { startApiServer } from "../../src/api/server/io/server.ts";
+import type { Surroundings } from "../../src/api/server/rbac/guard.ts";
+import { silentLogger, taskId } from "../../src/lib/index.ts";
+import { systemClock as clock } from "../../src/lib/io/system.ts";
+import { BrowserDoor } from "../../src/ui/server/io/browser-door.ts";
+import { startRelay } from "../../src/ui/server/io/relay.ts";
 
 type Headers = Readonly<Record<string, string>>;
 

@@ -1,11 +1,11 @@
 import { Session } from "node:inspector/promises";
 import { join } from "node:path";
-import { OwnLog } from "../../../src/daemon/log-output.ts";
-import { readSettings } from "../../../src/daemon/settings.ts";
+import { MemoryMachine, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { startDaemon } from "../../../src/daemon/start-daemon.ts";
-import { messageOf, silentLogger } from "../../../src/kernel/index.ts";
-import { systemClock } from "../../../src/kernel/io/system.ts";
-import { MemoryMachine, MemoryRuntime } from "../../../src/runtime/index.ts";
+import { messageOf, silentLogger } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import { OwnLog } from "../../../src/node/log-output.ts";
+import { readSettings } from "../../../src/node/settings.ts";
 import { root } from "../../run.ts";
 import { type CrowdSize, Players } from "./players.ts";
 import { watchShareOf } from "./profile.ts";

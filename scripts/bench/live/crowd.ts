@@ -1,8 +1,8 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { ApiClient } from "../../../src/api/index.ts";
-import { socketTransport } from "../../../src/api/io/http-transport.ts";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { Done, Order, Orders } from "./crowd-daemon.ts";
 import type { CrowdSize } from "./players.ts";
 

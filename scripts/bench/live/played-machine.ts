@@ -1,16 +1,20 @@
+import { eventOf } from "../../../src/features/events/event.ts";
+import {
+  aboutTask,
+  type ClusterEvent,
+  taskStatusEvents,
+} from "../../../src/features/events/index.ts";
+import { EventExchange } from "../../../src/features/events/io/event-exchange.ts";
+import type { EventJournal } from "../../../src/features/events/io/event-journal.ts";
+import { Cell, type NodeId, type TaskId } from "../../../src/lib/index.ts";
 import {
   type ClusterState,
   encodeReport,
   knownRules,
   type Task,
   type TaskStatus,
-} from "../../../src/cluster/index.ts";
-import { EventExchange } from "../../../src/daemon/history/event-exchange.ts";
-import { eventOf } from "../../../src/events/event.ts";
-import { aboutTask, type ClusterEvent, taskStatusEvents } from "../../../src/events/index.ts";
-import type { EventJournal } from "../../../src/events/io/event-journal.ts";
-import { Cell, type NodeId, type TaskId } from "../../../src/kernel/index.ts";
-import type { PeerNetwork } from "../../../src/network/index.ts";
+} from "../../../src/model/state/index.ts";
+import type { PeerNetwork } from "../../../src/transport/index.ts";
 
 const GiB = 2 ** 30;
 const maxEvents = 20;

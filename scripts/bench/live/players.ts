@@ -1,6 +1,6 @@
 import { generateKeyPair } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
-import type { ClusterStore, Command, CommandLog, Task } from "../../../src/cluster/index.ts";
+import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import type { Gossip, GossipOptions, KnownMember, StateRecord } from "../../../src/gossip/index.ts";
 import {
   Cell,
@@ -9,9 +9,9 @@ import {
   randomBelow,
   seededRandom,
   whenCell,
-} from "../../../src/kernel/index.ts";
-import { createMemoryNetwork } from "../../../src/network/index.ts";
-import { parseManifest } from "../../../src/spec/index.ts";
+} from "../../../src/lib/index.ts";
+import type { ClusterStore, Command, CommandLog, Task } from "../../../src/model/state/index.ts";
+import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { PlayedMachine } from "./played-machine.ts";
 
 export type CrowdSize = {

@@ -1,6 +1,6 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { z } from "zod";
-import { codeOf, type Logger, messageOf } from "../../kernel/index.ts";
+import { codeOf, type Logger, messageOf } from "../../lib/index.ts";
 import type { Notes } from "../notes.ts";
 
 const fileSchema = z.object({ version: z.literal(1), notes: z.record(z.string(), z.number()) });

@@ -1,6 +1,6 @@
 import { connect } from "node:net";
-import { messageOf } from "../../kernel/index.ts";
-import { http } from "../../kernel/io/http.ts";
+import { messageOf } from "../../lib/index.ts";
+import { http } from "../../lib/io/http.ts";
 import type { ProbeResult, Probes } from "../index.ts";
 
 const passed: ProbeResult = { kind: "passed" };

@@ -1,7 +1,7 @@
 import { readlinkSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { codeOf } from "../../kernel/index.ts";
+import { codeOf } from "../../lib/index.ts";
 import type { Listener, SocketLook, SocketOwner } from "../index.ts";
 import { countSockets, type KernelListener, readListeners, readSmall } from "./socket-tables.ts";
 

@@ -1,10 +1,10 @@
-import type { AuditRecord } from "../../api/index.ts";
-import { askerText } from "../asker-text.ts";
-import { CliError } from "../cli-error.ts";
-import { clockText, parseSinceMs } from "../clock-text.ts";
-import { type Session, show, warnWithoutQuorum } from "../session.ts";
-import { table } from "../table.ts";
-import { refuseOldDaemon } from "../too-old.ts";
+import type { AuditRecord } from "../../api/contract/index.ts";
+import { askerText } from "../output/asker-text.ts";
+import { clockText, parseSinceMs } from "../output/clock-text.ts";
+import { table } from "../output/table.ts";
+import { CliError } from "../session/cli-error.ts";
+import { type Session, show, warnWithoutQuorum } from "../session/session.ts";
+import { refuseOldDaemon } from "../session/too-old.ts";
 
 type AuditOptions = {
   readonly since?: string;

@@ -1,23 +1,23 @@
 import { resolve } from "node:path";
-import type { Change, NamespaceView } from "../../api/index.ts";
-import { voterCounts } from "../../cluster/voter-counts.ts";
-import { counted } from "../../kernel/index.ts";
-import type { ServiceSpec } from "../../spec/index.ts";
-import { checkPieces, savePieces } from "../backup-deliveries.ts";
+import type { Change, NamespaceView } from "../../api/contract/index.ts";
+import { counted } from "../../lib/index.ts";
+import type { ServiceSpec } from "../../model/spec/index.ts";
+import { voterCounts } from "../../model/state/voter-counts.ts";
+import { checkPieces, savePieces } from "../backup/backup-deliveries.ts";
 import {
   type BackupContent,
   backupText,
   isLasting,
   readBackup,
   writeBackup,
-} from "../backup-file.ts";
-import { type PassphraseFlags, type SavedValues, saveValues } from "../backup-values.ts";
-import { describeChanges } from "../changes-text.ts";
-import { CliError } from "../cli-error.ts";
-import { followNamespaces } from "../follow-namespaces.ts";
-import { checkValues } from "../restore-values.ts";
-import type { Session } from "../session.ts";
-import { visible } from "../visible.ts";
+} from "../backup/backup-file.ts";
+import { type PassphraseFlags, type SavedValues, saveValues } from "../backup/backup-values.ts";
+import { checkValues } from "../backup/restore-values.ts";
+import { describeChanges } from "../output/changes-text.ts";
+import { visible } from "../output/visible.ts";
+import { followNamespaces } from "../rollout/follow-namespaces.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
 
 /** Of the services in one request, well below what one entry of the log takes. */
 const maxBatchBytes = 512 * 1024;

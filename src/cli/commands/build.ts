@@ -1,9 +1,9 @@
-import { type BuildSpec, pinnedByContent, serviceOfContext } from "../../spec/index.ts";
-import { CliError } from "../cli-error.ts";
-import { Builder } from "../images/builder.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
-import { type Session, show } from "../session.ts";
-import { shortImage } from "../table.ts";
+import { type BuildSpec, pinnedByContent, serviceOfContext } from "../../model/spec/index.ts";
+import { Builder } from "../deploy/images/builder.ts";
+import { shortImage } from "../output/table.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../project/manifest-files.ts";
+import { CliError } from "../session/cli-error.ts";
+import { type Session, show } from "../session/session.ts";
 
 type BuildFlags = ManifestFlags & {
   readonly buildArg?: readonly string[];

@@ -1,5 +1,5 @@
-import { type Session, show } from "../session.ts";
-import { remaining, table } from "../table.ts";
+import { remaining, table } from "../output/table.ts";
+import { type Session, show } from "../session/session.ts";
 
 /** `skein certificate ls` */
 export async function listCertificates(session: Session): Promise<void> {

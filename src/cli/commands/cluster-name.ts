@@ -1,7 +1,7 @@
-import { contextName, contextNameRule } from "../../spec/service-name.ts";
-import { CliError } from "../cli-error.ts";
-import { type Session, show } from "../session.ts";
-import { refuseOldDaemon } from "../too-old.ts";
+import { contextName, contextNameRule } from "../../model/spec/service-name.ts";
+import { CliError } from "../session/cli-error.ts";
+import { type Session, show } from "../session/session.ts";
+import { refuseOldDaemon } from "../session/too-old.ts";
 
 /** `skein cluster-name [NAME]` */
 export async function clusterName(session: Session, name: string | undefined): Promise<void> {

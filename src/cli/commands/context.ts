@@ -1,13 +1,13 @@
-import { decodeToken } from "../../network/token.ts";
-import { contextName, contextNameRule } from "../../spec/service-name.ts";
-import { checkedNamespace } from "../checked-namespace.ts";
-import { CliError } from "../cli-error.ts";
-import { hostAndPort, readToken, socketPathOf } from "../connection.ts";
-import { chosenContext, findContext, localContext } from "../contexts/chosen-context.ts";
-import { changeContexts, readContexts } from "../contexts/context-file.ts";
-import type { Shared } from "../process-session.ts";
-import { type Session, show } from "../session.ts";
-import { remaining, table } from "../table.ts";
+import { contextName, contextNameRule } from "../../model/spec/service-name.ts";
+import { decodeToken } from "../../transport/token.ts";
+import { remaining, table } from "../output/table.ts";
+import type { Shared } from "../project/process-session.ts";
+import { checkedNamespace } from "../session/checked-namespace.ts";
+import { CliError } from "../session/cli-error.ts";
+import { hostAndPort, readToken, socketPathOf } from "../session/connection.ts";
+import { chosenContext, findContext, localContext } from "../session/contexts/chosen-context.ts";
+import { changeContexts, readContexts } from "../session/contexts/context-file.ts";
+import { type Session, show } from "../session/session.ts";
 
 /** None of these asks a daemon. */
 

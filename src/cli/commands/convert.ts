@@ -1,15 +1,12 @@
 import { realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { assert, messageOf } from "../../kernel/index.ts";
-import {
-  type Conversion,
-  convertManifest,
-  formatProblem,
-  parseManifest,
-} from "../../spec/index.ts";
-import { CliError } from "../cli-error.ts";
-import { type ManifestFlags, manifestOptions } from "../manifest-files.ts";
-import type { Session } from "../session.ts";
+import { formatProblem } from "../../compose/load/diagnostics.ts";
+import { parseManifest } from "../../compose/parse-manifest.ts";
+import { type Conversion, convertManifest } from "../../compose/traefik/convert.ts";
+import { assert, messageOf } from "../../lib/index.ts";
+import { type ManifestFlags, manifestOptions } from "../project/manifest-files.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
 
 /** `skein convert`: the first file with `x-ingress` for Traefik's labels, and what is left. */
 export async function convert(

@@ -2,15 +2,15 @@ import { lstat, realpath } from "node:fs/promises";
 import { isAbsolute, posix, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { isatty } from "node:tty";
-import type { TaskView } from "../../api/index.ts";
-import { codeOf, counted } from "../../kernel/index.ts";
-import { CliError } from "../cli-error.ts";
-import { type End, landingOf, nameOf, namesFolder } from "../copying/landing.ts";
-import { packed } from "../copying/pack.ts";
-import { TaskFiles } from "../copying/task-files.ts";
-import { unpack } from "../copying/unpack.ts";
-import { findNamed, tasksOf } from "../find-task.ts";
-import { type Session, show } from "../session.ts";
+import type { TaskView } from "../../api/contract/index.ts";
+import { codeOf, counted } from "../../lib/index.ts";
+import { type End, landingOf, nameOf, namesFolder } from "../exec/cp/landing.ts";
+import { packed } from "../exec/cp/pack.ts";
+import { TaskFiles } from "../exec/cp/task-files.ts";
+import { unpack } from "../exec/cp/unpack.ts";
+import { CliError } from "../session/cli-error.ts";
+import { findNamed, tasksOf } from "../session/find-task.ts";
+import { type Session, show } from "../session/session.ts";
 
 type Flags = {
   readonly archive?: boolean;

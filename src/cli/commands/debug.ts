@@ -1,14 +1,14 @@
 import { pack } from "tar-stream";
-import type { BundleFile, LogLevelsView } from "../../api/index.ts";
-import { logLevels } from "../../kernel/index.ts";
-import { CliError } from "../cli-error.ts";
-import { clockText } from "../clock-text.ts";
-import { parseDurationMs } from "../duration.ts";
-import { exitCode } from "../exit-code.ts";
-import { type Session, show } from "../session.ts";
-import { table } from "../table.ts";
-import { refuseOldDaemon } from "../too-old.ts";
-import { saveArchive } from "../whole-file.ts";
+import type { BundleFile, LogLevelsView } from "../../api/contract/index.ts";
+import { logLevels } from "../../lib/index.ts";
+import { clockText } from "../output/clock-text.ts";
+import { table } from "../output/table.ts";
+import { CliError } from "../session/cli-error.ts";
+import { parseDurationMs } from "../session/duration.ts";
+import { exitCode } from "../session/exit-code.ts";
+import { type Session, show } from "../session/session.ts";
+import { refuseOldDaemon } from "../session/too-old.ts";
+import { saveArchive } from "../session/whole-file.ts";
 
 const weekMs = 7 * 86_400_000;
 

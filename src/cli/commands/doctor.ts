@@ -1,7 +1,7 @@
-import type { DoctorNode, DoctorView } from "../../api/index.ts";
-import { exitCode } from "../exit-code.ts";
-import { type Session, show } from "../session.ts";
-import { bytes, table } from "../table.ts";
+import type { DoctorNode, DoctorView } from "../../api/contract/index.ts";
+import { bytes, table } from "../output/table.ts";
+import { exitCode } from "../session/exit-code.ts";
+import { type Session, show } from "../session/session.ts";
 
 /** `skein doctor`: tests the links between the nodes; ends with 1 when something is broken. */
 export async function doctor(session: Session): Promise<void> {

@@ -1,17 +1,17 @@
-import type { Removed, ServiceView, VolumeView } from "../../api/index.ts";
-import { originOf, type ServiceSpec } from "../../spec/index.ts";
-import { namedServices } from "../chosen-services.ts";
-import { CliError } from "../cli-error.ts";
-import type { YesFlag } from "../confirm.ts";
-import { confirmHarm, serviceLoss } from "../harm.ts";
-import { noteLeftOver } from "../left-over.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
-import { isOfAFile, orphansAmong } from "../orphans.ts";
-import { otherNameText } from "../other-name.ts";
-import { checkClusterOfProject } from "../project.ts";
-import type { Session } from "../session.ts";
-import { type Stopped, warnOfSilentNodes } from "../silent-nodes.ts";
-import { tellWhereabouts } from "../whereabouts.ts";
+import type { Removed, ServiceView, VolumeView } from "../../api/contract/index.ts";
+import { originOf, type ServiceSpec } from "../../model/spec/index.ts";
+import { namedServices } from "../project/chosen-services.ts";
+import { noteLeftOver } from "../project/left-over.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../project/manifest-files.ts";
+import { isOfAFile, orphansAmong } from "../project/orphans.ts";
+import { otherNameText } from "../project/other-name.ts";
+import { checkClusterOfProject } from "../project/project.ts";
+import { tellWhereabouts } from "../project/whereabouts.ts";
+import { type Stopped, warnOfSilentNodes } from "../rollout/silent-nodes.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { YesFlag } from "../session/confirm.ts";
+import { confirmHarm, serviceLoss } from "../session/harm.ts";
+import type { Session } from "../session/session.ts";
 import { emptyNamespace, removeNamespace, showRemoved } from "./namespace.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 import { waitUntilGone } from "./wait-until-gone.ts";
@@ -57,7 +57,11 @@ export async function down(
     ? await ofFile(session, options, names)
     : await ofNamespace(session, whole);
   const volumes = options.volumes
-    ? await (await import("../project-volumes.ts")).volumesGoingWith(session, specs, orphans)
+    ? await (await import("../project/project-volumes.ts")).volumesGoingWith(
+        session,
+        specs,
+        orphans,
+      )
     : [];
   if (present.length === 0 && volumes.length === 0) {
     if (options.ifDeployed) return await showNothing(session, specs);

@@ -1,11 +1,11 @@
-import type { EventsView, EventView } from "../../api/index.ts";
-import { askerText } from "../asker-text.ts";
-import { objectInProject } from "../bare-names.ts";
-import { CliError } from "../cli-error.ts";
-import { clockText, parseSinceMs } from "../clock-text.ts";
-import { exitCode } from "../exit-code.ts";
-import type { Session } from "../session.ts";
-import { table } from "../table.ts";
+import type { EventsView, EventView } from "../../api/contract/index.ts";
+import { askerText } from "../output/asker-text.ts";
+import { clockText, parseSinceMs } from "../output/clock-text.ts";
+import { table } from "../output/table.ts";
+import { objectInProject } from "../session/bare-names.ts";
+import { CliError } from "../session/cli-error.ts";
+import { exitCode } from "../session/exit-code.ts";
+import type { Session } from "../session/session.ts";
 import { noteMissing } from "./past.ts";
 
 type EventsOptions = {

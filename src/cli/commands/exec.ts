@@ -1,10 +1,10 @@
 import { isatty } from "node:tty";
-import type { TaskView } from "../../api/index.ts";
-import { taskId } from "../../kernel/index.ts";
-import { noteUnreadInput, passExitCode, requireTerminal, runConsole } from "../console.ts";
-import { findNamed, taskOf } from "../find-task.ts";
-import type { Session } from "../session.ts";
-import { variablesOf } from "../variables.ts";
+import type { TaskView } from "../../api/contract/index.ts";
+import { taskId } from "../../lib/index.ts";
+import { noteUnreadInput, passExitCode, requireTerminal, runConsole } from "../exec/console.ts";
+import { findNamed, taskOf } from "../session/find-task.ts";
+import type { Session } from "../session/session.ts";
+import { variablesOf } from "../session/variables.ts";
 
 /** `skein exec [-it] SERVICE[/TASK] CMD...` */
 export async function exec(

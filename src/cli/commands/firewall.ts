@@ -1,7 +1,7 @@
-import type { FirewallView } from "../../api/index.ts";
-import { atAddress, portsText } from "../../spec/port-address.ts";
-import { type Session, show } from "../session.ts";
-import { table } from "../table.ts";
+import type { FirewallView } from "../../api/contract/index.ts";
+import { atAddress, portsText } from "../../model/spec/port-address.ts";
+import { table } from "../output/table.ts";
+import { type Session, show } from "../session/session.ts";
 
 /** `skein firewall status`, `confirm` and `disable` */
 export async function askFirewall(

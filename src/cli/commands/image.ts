@@ -1,12 +1,12 @@
-import { isImageName, isPinned, pinnedByContent, withoutPin } from "../../spec/index.ts";
-import { CliError } from "../cli-error.ts";
-import type { YesFlag } from "../confirm.ts";
-import { confirmHarm } from "../harm.ts";
-import { deliverImage } from "../images/deliver-image.ts";
-import { findLocalImage } from "../images/docker-command.ts";
-import { watchTransfers } from "../images/transfer-watch.ts";
-import { type Session, show } from "../session.ts";
-import { bytes, shortImage, table } from "../table.ts";
+import { isImageName, isPinned, pinnedByContent, withoutPin } from "../../model/spec/index.ts";
+import { deliverImage } from "../deploy/images/deliver-image.ts";
+import { findLocalImage } from "../deploy/images/docker-command.ts";
+import { bytes, shortImage, table } from "../output/table.ts";
+import { watchTransfers } from "../output/transfer-watch.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { YesFlag } from "../session/confirm.ts";
+import { confirmHarm } from "../session/harm.ts";
+import { type Session, show } from "../session/session.ts";
 
 /** `skein image ls`: those that services use or Skein has brought, and where they are. */
 export async function listImages(session: Session): Promise<void> {

@@ -1,15 +1,15 @@
-import type { NetworkView, ServiceView, TaskView } from "../../api/index.ts";
-import { codeOf } from "../../kernel/index.ts";
-import { shortEndpoints } from "../addresses-text.ts";
-import { findNamed, findTask } from "../find-task.ts";
-import { transferText } from "../images/transfer-watch.ts";
-import { reasonsOf } from "../reasons.ts";
-import { recentEvents, recentText } from "../recent-events.ts";
-import { type Session, show, warnWithoutQuorum } from "../session.ts";
-import { specFacts } from "../spec-facts.ts";
-import { type Facts, factsText, shortImage, table } from "../table.ts";
-import { statusWord, transfersFor } from "../task-table.ts";
+import type { NetworkView, ServiceView, TaskView } from "../../api/contract/index.ts";
+import { codeOf } from "../../lib/index.ts";
+import { shortEndpoints } from "../output/addresses-text.ts";
+import { specFacts } from "../output/spec-facts.ts";
+import { type Facts, factsText, shortImage, table } from "../output/table.ts";
+import { statusWord, transfersFor } from "../output/task-table.ts";
+import { transferText } from "../output/transfer-watch.ts";
+import { reasonsOf } from "../rollout/reasons.ts";
+import { findNamed, findTask } from "../session/find-task.ts";
+import { type Session, show, warnWithoutQuorum } from "../session/session.ts";
 import { inspectNode } from "./node.ts";
+import { recentEvents, recentText } from "./recent-events.ts";
 import { replicasText } from "./see.ts";
 
 type Inspected = {

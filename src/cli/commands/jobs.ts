@@ -1,8 +1,8 @@
-import type { JobView, RunView, ServiceView } from "../../api/index.ts";
-import { CliError } from "../cli-error.ts";
-import { followRollout } from "../follow.ts";
-import { findService, type Session, show, warnWithoutQuorum } from "../session.ts";
-import { age, table } from "../table.ts";
+import type { JobView, RunView, ServiceView } from "../../api/contract/index.ts";
+import { age, table } from "../output/table.ts";
+import { followRollout } from "../rollout/follow.ts";
+import { CliError } from "../session/cli-error.ts";
+import { findService, type Session, show, warnWithoutQuorum } from "../session/session.ts";
 
 type Job = ServiceView & { readonly job: JobView };
 

@@ -1,11 +1,11 @@
-import { type LogEntry, lineMatcher, maxMatchLength } from "../../api/index.ts";
-import { CliError } from "../cli-error.ts";
-import { parseSinceMs } from "../clock-text.ts";
-import { exitCode } from "../exit-code.ts";
-import { type Asked, askedFor, together } from "../log-sources.ts";
-import { refuseMixUp } from "../logs-mix-up.ts";
-import type { Session } from "../session.ts";
-import { projectAtTerminal } from "../whole-project.ts";
+import { type LogEntry, lineMatcher, maxMatchLength } from "../../api/contract/index.ts";
+import { parseSinceMs } from "../output/clock-text.ts";
+import { projectAtTerminal } from "../project/whole-project.ts";
+import { CliError } from "../session/cli-error.ts";
+import { exitCode } from "../session/exit-code.ts";
+import type { Session } from "../session/session.ts";
+import { type Asked, askedFor, together } from "./log-sources.ts";
+import { refuseMixUp } from "./logs-mix-up.ts";
 
 type LogsOptions = {
   readonly follow?: boolean;

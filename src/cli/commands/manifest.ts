@@ -1,20 +1,20 @@
+import { lintManifest } from "../../compose/lint.ts";
+import { formatProblem } from "../../compose/load/diagnostics.ts";
 import {
-  formatProblem,
-  lintManifest,
-  manifestSchema,
   type RenderedManifest,
   renderManifest,
   renderManifestText,
-} from "../../spec/index.ts";
-import { CliError } from "../cli-error.ts";
+} from "../../compose/render/render-manifest.ts";
+import { manifestSchema } from "../../compose/schema/json-schema.ts";
 import {
   type ManifestFlags,
   manifestOptions,
   noticeLines,
   readManifest,
-} from "../manifest-files.ts";
-import { type Session, warnWithoutQuorum } from "../session.ts";
-import { projectWords, typedHere } from "../typed-here.ts";
+} from "../project/manifest-files.ts";
+import { CliError } from "../session/cli-error.ts";
+import { type Session, warnWithoutQuorum } from "../session/session.ts";
+import { projectWords, typedHere } from "../session/typed-here.ts";
 
 type ConfigFlags = ManifestFlags & {
   readonly format?: string;

@@ -1,11 +1,11 @@
-import type { NamespaceView, Removed } from "../../api/index.ts";
-import { readBytes, readCpuMillis } from "../../spec/values.ts";
-import { CliError } from "../cli-error.ts";
-import type { YesFlag } from "../confirm.ts";
-import { confirmHarm, serviceLoss } from "../harm.ts";
-import { type Session, show } from "../session.ts";
-import { warnOfSilentNodes } from "../silent-nodes.ts";
-import { bytes, exactCores, table } from "../table.ts";
+import type { NamespaceView, Removed } from "../../api/contract/index.ts";
+import { readBytes, readCpuMillis } from "../../model/spec/values.ts";
+import { bytes, exactCores, table } from "../output/table.ts";
+import { warnOfSilentNodes } from "../rollout/silent-nodes.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { YesFlag } from "../session/confirm.ts";
+import { confirmHarm, serviceLoss } from "../session/harm.ts";
+import { type Session, show } from "../session/session.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 import { waitUntilGone } from "./wait-until-gone.ts";
 

@@ -1,11 +1,11 @@
-import type { NodeDetail } from "../../api/index.ts";
-import { counted } from "../../kernel/index.ts";
-import { CliError } from "../cli-error.ts";
-import { wayOut } from "../drain-way-out.ts";
-import { parseDurationMs } from "../duration.ts";
-import { recentEvents, recentText } from "../recent-events.ts";
-import { type Session, show } from "../session.ts";
-import { age, bytes, cores, exactCores, type Facts, factsText, table } from "../table.ts";
+import type { NodeDetail } from "../../api/contract/index.ts";
+import { counted } from "../../lib/index.ts";
+import { age, bytes, cores, exactCores, type Facts, factsText, table } from "../output/table.ts";
+import { CliError } from "../session/cli-error.ts";
+import { parseDurationMs } from "../session/duration.ts";
+import { type Session, show } from "../session/session.ts";
+import { wayOut } from "./drain-way-out.ts";
+import { recentEvents, recentText } from "./recent-events.ts";
 
 /** `skein node inspect NAME` */
 export async function inspectNode(session: Session, name: string): Promise<void> {

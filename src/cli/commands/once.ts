@@ -1,31 +1,31 @@
 import { randomBytes } from "node:crypto";
 import { relative, resolve } from "node:path";
 import { isatty } from "node:tty";
-import type { ServiceView } from "../../api/index.ts";
-import { serviceNameProblem } from "../../cluster/names.ts";
+import type { ServiceView } from "../../api/contract/index.ts";
+import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import {
   containersOf,
   type Manifest,
   oneOffOf,
-  type ParseManifestOptions,
   runsPerNode,
   type ServiceSpec,
   splitWords,
   type TaskTemplate,
-} from "../../spec/index.ts";
-import { namedServices, withDependencies } from "../chosen-services.ts";
-import { CliError } from "../cli-error.ts";
-import { confirm, type YesFlag } from "../confirm.ts";
-import { requireTerminal } from "../console.ts";
-import { followRollout } from "../follow.ts";
-import { launch } from "../launch.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
-import { madeUpFile, namedVolumes } from "../one-off.ts";
-import { checkOutdated } from "../outdated.ts";
-import type { Session } from "../session.ts";
-import { servicesToSubmit } from "../submission.ts";
-import { variablesOf } from "../variables.ts";
-import { tellWhereabouts } from "../whereabouts.ts";
+} from "../../model/spec/index.ts";
+import { serviceNameProblem } from "../../model/state/names.ts";
+import { madeUpFile, namedVolumes } from "../deploy/one-off.ts";
+import { checkOutdated } from "../deploy/outdated.ts";
+import { servicesToSubmit } from "../deploy/submission.ts";
+import { requireTerminal } from "../exec/console.ts";
+import { launch } from "../exec/launch.ts";
+import { namedServices, withDependencies } from "../project/chosen-services.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../project/manifest-files.ts";
+import { tellWhereabouts } from "../project/whereabouts.ts";
+import { followRollout } from "../rollout/follow.ts";
+import { CliError } from "../session/cli-error.ts";
+import { confirm, type YesFlag } from "../session/confirm.ts";
+import type { Session } from "../session/session.ts";
+import { variablesOf } from "../session/variables.ts";
 
 type OnceOptions = ManifestFlags &
   YesFlag & {

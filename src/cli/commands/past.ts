@@ -1,9 +1,9 @@
-import type { EventView, PastTaskView, PastView } from "../../api/index.ts";
-import { objectInProject } from "../bare-names.ts";
-import { CliError } from "../cli-error.ts";
-import { clockText, parseTimeMs } from "../clock-text.ts";
-import { type Session, show } from "../session.ts";
-import { age } from "../table.ts";
+import type { EventView, PastTaskView, PastView } from "../../api/contract/index.ts";
+import { clockText, parseTimeMs } from "../output/clock-text.ts";
+import { age } from "../output/table.ts";
+import { objectInProject } from "../session/bare-names.ts";
+import { CliError } from "../session/cli-error.ts";
+import { type Session, show } from "../session/session.ts";
 
 /** `skein why NAME[.SLOT] --at TIME`: out of the history, as it was kept. */
 export async function whyThen(session: Session, name: string, at: string): Promise<void> {

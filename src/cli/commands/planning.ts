@@ -5,14 +5,14 @@ import type {
   ServiceView,
   TaskView,
   WhyView,
-} from "../../api/index.ts";
-import { counted } from "../../kernel/index.ts";
-import { CliError } from "../cli-error.ts";
-import { clockText } from "../clock-text.ts";
-import { findNamed } from "../find-task.ts";
-import { keptAs } from "../kept-revision.ts";
-import { findService, type Session, show, warnWithoutQuorum } from "../session.ts";
-import { age, remaining, shortImage, table } from "../table.ts";
+} from "../../api/contract/index.ts";
+import { counted } from "../../lib/index.ts";
+import { clockText } from "../output/clock-text.ts";
+import { age, remaining, shortImage, table } from "../output/table.ts";
+import { keptAs } from "../rollout/kept-revision.ts";
+import { CliError } from "../session/cli-error.ts";
+import { findNamed } from "../session/find-task.ts";
+import { findService, type Session, show, warnWithoutQuorum } from "../session/session.ts";
 import { historyLines, noteMissing } from "./past.ts";
 
 /** `skein why NAME[.SLOT]` */

@@ -1,13 +1,18 @@
 import { once, setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
-import { messageOf } from "../../kernel/index.ts";
-import { CliError } from "../cli-error.ts";
-import { exitCode } from "../exit-code.ts";
-import { findTask, splitTaskName } from "../find-task.ts";
-import { addressesOf, type Forward, LocalPorts, placeText } from "../forwarding/local-ports.ts";
-import { portPairOf } from "../forwarding/port-pairs.ts";
-import { Target } from "../forwarding/target.ts";
-import type { Session } from "../session.ts";
+import { messageOf } from "../../lib/index.ts";
+import {
+  addressesOf,
+  type Forward,
+  LocalPorts,
+  placeText,
+} from "../exec/port-forward/local-ports.ts";
+import { portPairOf } from "../exec/port-forward/port-pairs.ts";
+import { Target } from "../exec/port-forward/target.ts";
+import { CliError } from "../session/cli-error.ts";
+import { exitCode } from "../session/exit-code.ts";
+import { findTask, splitTaskName } from "../session/find-task.ts";
+import type { Session } from "../session/session.ts";
 
 /** Each is a console, of which a daemon serves 256: some are left for other people. */
 const maxConnections = 200;

@@ -1,11 +1,11 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { metricsPaths } from "../../api/index.ts";
-import { proveForMetrics } from "../../api/io/token-proof.ts";
-import { messageOf } from "../../kernel/index.ts";
-import { decodeToken } from "../../network/token.ts";
-import { CliError } from "../cli-error.ts";
-import { type Session, show } from "../session.ts";
+import { proveForMetrics } from "../../api/client/io/token-proof.ts";
+import { metricsPaths } from "../../api/contract/index.ts";
+import { messageOf } from "../../lib/index.ts";
+import { decodeToken } from "../../transport/token.ts";
+import { CliError } from "../session/cli-error.ts";
+import { type Session, show } from "../session/session.ts";
 import { ttlOf } from "./token.ts";
 
 /** Any one of them tells of all machines. */

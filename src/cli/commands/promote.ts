@@ -1,10 +1,10 @@
-import { codeOf, messageOf } from "../../kernel/index.ts";
-import { describeChanges } from "../changes-text.ts";
-import { CliError } from "../cli-error.ts";
-import { confirm } from "../confirm.ts";
-import { followRollout } from "../follow.ts";
-import { findService, type Session } from "../session.ts";
-import { shortImage } from "../table.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
+import { describeChanges } from "../output/changes-text.ts";
+import { shortImage } from "../output/table.ts";
+import { followRollout } from "../rollout/follow.ts";
+import { CliError } from "../session/cli-error.ts";
+import { confirm } from "../session/confirm.ts";
+import { findService, type Session } from "../session/session.ts";
 
 type PromoteOptions = {
   readonly from?: string;

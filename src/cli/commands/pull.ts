@@ -1,11 +1,11 @@
-import { quoted } from "../../kernel/index.ts";
-import { namedServices } from "../chosen-services.ts";
-import { CliError } from "../cli-error.ts";
-import { exitCode } from "../exit-code.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
-import { type Session, show } from "../session.ts";
-import { servicesToSubmit } from "../submission.ts";
-import { projectWords } from "../typed-here.ts";
+import { quoted } from "../../lib/index.ts";
+import { servicesToSubmit } from "../deploy/submission.ts";
+import { namedServices } from "../project/chosen-services.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../project/manifest-files.ts";
+import { CliError } from "../session/cli-error.ts";
+import { exitCode } from "../session/exit-code.ts";
+import { type Session, show } from "../session/session.ts";
+import { projectWords } from "../session/typed-here.ts";
 
 /**
  * `skein pull [SERVICE…]`: which tags have moved. A service keeps its digest until it is told

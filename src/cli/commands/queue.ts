@@ -1,9 +1,9 @@
-import { ApiError, type IntentView } from "../../api/index.ts";
-import { codeOf, messageOf } from "../../kernel/index.ts";
-import { CliError } from "../cli-error.ts";
-import { exitCode } from "../exit-code.ts";
-import { type Session, show } from "../session.ts";
-import { age, table } from "../table.ts";
+import { ApiError, type IntentView } from "../../api/contract/index.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
+import { age, table } from "../output/table.ts";
+import { CliError } from "../session/cli-error.ts";
+import { exitCode } from "../session/exit-code.ts";
+import { type Session, show } from "../session/session.ts";
 
 /** `--no-queue`: fail at once where there is no quorum. */
 export type QueueFlags = { readonly queue?: boolean };

@@ -1,9 +1,9 @@
-import type { ReachView, Target } from "../../api/index.ts";
-import { codeOf } from "../../kernel/index.ts";
-import { CliError } from "../cli-error.ts";
-import { exitCode } from "../exit-code.ts";
-import { findNamed, findTask } from "../find-task.ts";
-import { type Session, show, warnWithoutQuorum } from "../session.ts";
+import type { ReachView, Target } from "../../api/contract/index.ts";
+import { codeOf } from "../../lib/index.ts";
+import { CliError } from "../session/cli-error.ts";
+import { exitCode } from "../session/exit-code.ts";
+import { findNamed, findTask } from "../session/find-task.ts";
+import { type Session, show, warnWithoutQuorum } from "../session/session.ts";
 
 /** `skein why SERVICE[.SLOT] --to NAME[:PORT][/udp]`: ends with 1 when a call does not get through. */
 export async function whyTo(session: Session, from: string, to: string): Promise<void> {

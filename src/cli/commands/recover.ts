@@ -1,7 +1,7 @@
-import type { RecoveryView } from "../../api/index.ts";
-import { CliError } from "../cli-error.ts";
-import { confirm } from "../confirm.ts";
-import type { Session } from "../session.ts";
+import type { RecoveryView } from "../../api/contract/index.ts";
+import { CliError } from "../session/cli-error.ts";
+import { confirm } from "../session/confirm.ts";
+import type { Session } from "../session/session.ts";
 
 type RecoverOptions = { readonly yes?: boolean };
 

@@ -4,14 +4,14 @@ import {
   type RegistryLogin,
   registryAt,
   registryOf,
-} from "../../spec/registry-login.ts";
-import { maxValueBytes } from "../../spec/value-spec.ts";
-import { CliError } from "../cli-error.ts";
-import { dockerLoginFor } from "../registries/docker-logins.ts";
-import { storeLogin } from "../registries/store-login.ts";
-import { type Session, show } from "../session.ts";
-import { age, table } from "../table.ts";
-import { readValueBytes } from "../value-bytes.ts";
+} from "../../model/spec/registry-login.ts";
+import { maxValueBytes } from "../../model/spec/value-spec.ts";
+import { dockerLoginFor } from "../deploy/registries/docker-logins.ts";
+import { storeLogin } from "../deploy/registries/store-login.ts";
+import { age, table } from "../output/table.ts";
+import { CliError } from "../session/cli-error.ts";
+import { type Session, show } from "../session/session.ts";
+import { readValueBytes } from "../session/value-bytes.ts";
 
 type LoginOptions = { readonly username?: string; readonly passwordStdin?: boolean };
 

@@ -1,12 +1,12 @@
-import type { ServiceView } from "../../api/index.ts";
-import { codeOf, messageOf } from "../../kernel/index.ts";
-import { describeChanges } from "../changes-text.ts";
-import { CliError } from "../cli-error.ts";
-import { confirm } from "../confirm.ts";
-import { doubtAbout, revisionBefore } from "../doubtful-revision.ts";
-import { followRollout } from "../follow.ts";
-import { keptAs } from "../kept-revision.ts";
-import { findService, type Session, show } from "../session.ts";
+import type { ServiceView } from "../../api/contract/index.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
+import { describeChanges } from "../output/changes-text.ts";
+import { doubtAbout, revisionBefore } from "../rollout/doubtful-revision.ts";
+import { followRollout } from "../rollout/follow.ts";
+import { keptAs } from "../rollout/kept-revision.ts";
+import { CliError } from "../session/cli-error.ts";
+import { confirm } from "../session/confirm.ts";
+import { findService, type Session, show } from "../session/session.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
 
 type Options = QueueFlags & {

@@ -1,13 +1,13 @@
-import type { Change, ServiceView } from "../../api/index.ts";
-import { codeOf } from "../../kernel/index.ts";
-import { originOf } from "../../spec/index.ts";
-import { CliError } from "../cli-error.ts";
-import { parseDurationMs } from "../duration.ts";
-import { followRollout } from "../follow.ts";
-import { withKind } from "../kinds.ts";
-import { findService, type Session, show } from "../session.ts";
-import { servicesOfProject } from "../whole-project.ts";
-import { within } from "../within.ts";
+import type { Change, ServiceView } from "../../api/contract/index.ts";
+import { codeOf } from "../../lib/index.ts";
+import { originOf } from "../../model/spec/index.ts";
+import { servicesOfProject } from "../project/whole-project.ts";
+import { followRollout } from "../rollout/follow.ts";
+import { CliError } from "../session/cli-error.ts";
+import { parseDurationMs } from "../session/duration.ts";
+import { withKind } from "../session/kinds.ts";
+import { findService, type Session, show } from "../session/session.ts";
+import { within } from "../session/within.ts";
 
 /** `skein rollout status [NAME …]`: ends as the `up` that began it would have. */
 export async function awaitRollout(

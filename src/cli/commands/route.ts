@@ -1,8 +1,8 @@
-import type { RouteView, UrlView } from "../../api/index.ts";
-import { CliError } from "../cli-error.ts";
-import { exitCode } from "../exit-code.ts";
-import { type Session, show, warnWithoutQuorum } from "../session.ts";
-import { remaining, table } from "../table.ts";
+import type { RouteView, UrlView } from "../../api/contract/index.ts";
+import { remaining, table } from "../output/table.ts";
+import { CliError } from "../session/cli-error.ts";
+import { exitCode } from "../session/exit-code.ts";
+import { type Session, show, warnWithoutQuorum } from "../session/session.ts";
 
 const maxValueLength = 400;
 

@@ -1,10 +1,10 @@
 import { randomBytes } from "node:crypto";
-import { noteUnreadInput, requireTerminal } from "../console.ts";
-import { launch } from "../launch.ts";
-import { oneOffSpec, type RunOptions } from "../one-off.ts";
-import { handOverLogins } from "../registries/hand-over.ts";
-import type { Session } from "../session.ts";
-import { noteServiceAsImage } from "../whole-project.ts";
+import { oneOffSpec, type RunOptions } from "../deploy/one-off.ts";
+import { handOverLogins } from "../deploy/registries/hand-over.ts";
+import { noteUnreadInput, requireTerminal } from "../exec/console.ts";
+import { launch } from "../exec/launch.ts";
+import { noteServiceAsImage } from "../project/whole-project.ts";
+import type { Session } from "../session/session.ts";
 
 const defaultNamespace = "default";
 const maxNameLength = 50;

@@ -1,8 +1,8 @@
-import type { NodeView, ServiceView, TaskView } from "../../api/index.ts";
-import { shortEndpoints } from "../addresses-text.ts";
-import { findService, type Session, show, warnWithoutQuorum } from "../session.ts";
-import { age, bytes, cores, exactCores, shortImage, table } from "../table.ts";
-import { taskTable, transfersFor } from "../task-table.ts";
+import type { NodeView, ServiceView, TaskView } from "../../api/contract/index.ts";
+import { shortEndpoints } from "../output/addresses-text.ts";
+import { age, bytes, cores, exactCores, shortImage, table } from "../output/table.ts";
+import { taskTable, transfersFor } from "../output/task-table.ts";
+import { findService, type Session, show, warnWithoutQuorum } from "../session/session.ts";
 import { showQueued } from "./queue.ts";
 
 /** `skein node ls` */
@@ -152,6 +152,6 @@ function noteStopped({ note }: Session, services: readonly ServiceView[]): void 
 
 async function noteEmpty(session: Session): Promise<void> {
   if (session.namespace === undefined || session.output === "json") return;
-  const { noteNearNamespaces } = await import("../near-names.ts");
+  const { noteNearNamespaces } = await import("../hints/near-names.ts");
   await noteNearNamespaces(session, session.namespace);
 }

@@ -1,10 +1,10 @@
-import type { StatusView } from "../../api/index.ts";
-import { counted } from "../../kernel/index.ts";
-import { timeoutSignal } from "../../kernel/io/system.ts";
-import { attentionText } from "../attention-text.ts";
-import { transfersNow, transferText } from "../images/transfer-watch.ts";
-import { type Session, show, withoutQuorum } from "../session.ts";
-import { type Facts, factsText } from "../table.ts";
+import type { StatusView } from "../../api/contract/index.ts";
+import { counted } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
+import { attentionText } from "../output/attention-text.ts";
+import { type Facts, factsText } from "../output/table.ts";
+import { transfersNow, transferText } from "../output/transfer-watch.ts";
+import { type Session, show, withoutQuorum } from "../session/session.ts";
 
 /** They come from all machines, and a silent one must not hold up the news of it. */
 const figuresMs = 1_000;
@@ -31,7 +31,7 @@ async function failingServices(session: Session): Promise<Failing> {
     .call("listFigures", { query: { of: "services" }, signal })
     .catch(() => undefined);
   if (!figures?.rows.some(({ failuresPerSecond }) => failuresPerSecond)) return [];
-  const { FigureIndex } = await import("../../views/index.ts");
+  const { FigureIndex } = await import("../../ui/model/index.ts");
   return [...new FigureIndex(figures).failing];
 }
 

@@ -1,11 +1,11 @@
-import type { CreatedToken, TokenView } from "../../api/index.ts";
-import { codeOf, counted, messageOf } from "../../kernel/index.ts";
-import { checkedNamespace } from "../checked-namespace.ts";
-import { CliError } from "../cli-error.ts";
-import { parseDurationMs } from "../duration.ts";
-import { type Session, show } from "../session.ts";
-import { type Facts, factsText, remaining, table } from "../table.ts";
-import { refuseOldDaemon } from "../too-old.ts";
+import type { CreatedToken, TokenView } from "../../api/contract/index.ts";
+import { codeOf, counted, messageOf } from "../../lib/index.ts";
+import { type Facts, factsText, remaining, table } from "../output/table.ts";
+import { checkedNamespace } from "../session/checked-namespace.ts";
+import { CliError } from "../session/cli-error.ts";
+import { parseDurationMs } from "../session/duration.ts";
+import { type Session, show } from "../session/session.ts";
+import { refuseOldDaemon } from "../session/too-old.ts";
 
 type TokenOptions = {
   readonly role: string;

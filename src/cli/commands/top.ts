@@ -1,11 +1,11 @@
-import { codeOf, messageOf } from "../../kernel/index.ts";
-import { systemClock } from "../../kernel/io/system.ts";
-import { wrapped } from "../../terminal/text-width.ts";
-import { clockText } from "../../views/index.ts";
-import { CliError } from "../cli-error.ts";
-import { type Session, show } from "../session.ts";
-import { type Choice, choiceOf } from "../top/choice.ts";
-import { nameOf, type Row, sorted, topTable } from "../top/columns.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
+import { systemClock } from "../../lib/io/system.ts";
+import { clockText } from "../../ui/model/index.ts";
+import { wrapped } from "../../ui/tui/text-width.ts";
+import { CliError } from "../session/cli-error.ts";
+import { type Session, show } from "../session/session.ts";
+import { type Choice, choiceOf } from "./top/choice.ts";
+import { nameOf, type Row, sorted, topTable } from "./top/columns.ts";
 
 /** Figures are renewed every ten seconds; this is how late that may show. */
 const everyMs = 2_500;

@@ -1,8 +1,8 @@
 import { once } from "node:events";
-import { codeOf } from "../../kernel/index.ts";
-import { startRelay } from "../../web/io/relay.ts";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
+import { codeOf } from "../../lib/index.ts";
+import { startRelay } from "../../ui/server/io/relay.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
 
 type WebFlags = { readonly web?: boolean; readonly port?: string; readonly readOnly?: boolean };
 

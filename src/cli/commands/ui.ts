@@ -1,11 +1,11 @@
 import { constants } from "node:os";
 import { isatty } from "node:tty";
-import { systemClock } from "../../kernel/io/system.ts";
-import { type Report, runView } from "../../terminal/index.ts";
-import { Tty } from "../../terminal/io/tty.ts";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
-import { type Asked, typedHere } from "../typed-here.ts";
+import { systemClock } from "../../lib/io/system.ts";
+import { type Report, runView } from "../../ui/tui/index.ts";
+import { Tty } from "../../ui/tui/io/tty.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
+import { type Asked, typedHere } from "../session/typed-here.ts";
 
 /** `skein ui [PLACE]` */
 export async function ui(
@@ -28,7 +28,7 @@ export async function ui(
       typedHere: (text) => typedHere(text, asked),
       report: (report, signal) => printedBy(report, { ...session, signal }),
       shell: async (target, signal) =>
-        (await import("../ui-shell.ts")).openShell(target, { client, tty, signal }),
+        (await import("../exec/ui-shell.ts")).openShell(target, { client, tty, signal }),
       signal: AbortSignal.any([session.signal, tty.ended]),
     });
   } finally {

@@ -1,25 +1,26 @@
-import { codeOf } from "../../kernel/index.ts";
-import type { ParseManifestOptions, ServiceSpec } from "../../spec/index.ts";
-import { describeAddresses, portWarnings } from "../addresses-text.ts";
-import { withAwaitedUrls } from "../awaited-urls.ts";
-import { describeChanges } from "../changes-text.ts";
-import { namedServices, withDependencies } from "../chosen-services.ts";
-import { confirm, type YesFlag } from "../confirm.ts";
-import { followRollout } from "../follow.ts";
-import { noteHaltedUpdates } from "../halted-updates.ts";
-import { confirmHarm, serviceLoss } from "../harm.ts";
-import { noteLeftOver } from "../left-over.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../manifest-files.ts";
-import { orphansAmong, withRenameHint } from "../orphans.ts";
-import { refusedStarts } from "../refused-starts.ts";
-import type { Session } from "../session.ts";
-import { warnOfSilentNodes } from "../silent-nodes.ts";
-import { servicesToSubmit } from "../submission.ts";
-import type { SubmissionOptions } from "../submission-step.ts";
-import { withRestarts, withScales } from "../up-flags.ts";
-import { tellWhereabouts } from "../whereabouts.ts";
-import { within } from "../within.ts";
+import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
+import { codeOf } from "../../lib/index.ts";
+import type { ServiceSpec } from "../../model/spec/index.ts";
+import { servicesToSubmit } from "../deploy/submission.ts";
+import type { SubmissionOptions } from "../deploy/submission-step.ts";
+import { describeAddresses, portWarnings } from "../output/addresses-text.ts";
+import { describeChanges } from "../output/changes-text.ts";
+import { namedServices, withDependencies } from "../project/chosen-services.ts";
+import { noteLeftOver } from "../project/left-over.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../project/manifest-files.ts";
+import { orphansAmong, withRenameHint } from "../project/orphans.ts";
+import { tellWhereabouts } from "../project/whereabouts.ts";
+import { withAwaitedUrls } from "../rollout/awaited-urls.ts";
+import { followRollout } from "../rollout/follow.ts";
+import { noteHaltedUpdates } from "../rollout/halted-updates.ts";
+import { refusedStarts } from "../rollout/refused-starts.ts";
+import { warnOfSilentNodes } from "../rollout/silent-nodes.ts";
+import { confirm, type YesFlag } from "../session/confirm.ts";
+import { confirmHarm, serviceLoss } from "../session/harm.ts";
+import type { Session } from "../session/session.ts";
+import { within } from "../session/within.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
+import { withRestarts, withScales } from "./up-flags.ts";
 
 type UpOptions = ManifestFlags &
   Pick<SubmissionOptions, "onConflict" | "registryAuth"> &

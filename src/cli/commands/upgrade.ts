@@ -1,20 +1,19 @@
-import type { NodeView } from "../../api/index.ts";
-import { CodedError, codeOf, counted, messageOf } from "../../kernel/index.ts";
+import type { NodeView } from "../../api/contract/index.ts";
+import { startWithinMs, watchMaxMs } from "../../api/contract/questions.ts";
 import {
   inTurn,
   leftBehind,
   type Move,
   planRollback,
   planUpgrade,
-  startWithinMs,
-  watchMaxMs,
-} from "../../upgrade/index.ts";
-import { CliError } from "../cli-error.ts";
-import { confirm, type YesFlag } from "../confirm.ts";
-import { parseDurationMs } from "../duration.ts";
-import { clusterText } from "../harm.ts";
-import { type Session, show } from "../session.ts";
-import { table } from "../table.ts";
+} from "../../features/upgrade/index.ts";
+import { CodedError, codeOf, counted, messageOf } from "../../lib/index.ts";
+import { table } from "../output/table.ts";
+import { CliError } from "../session/cli-error.ts";
+import { confirm, type YesFlag } from "../session/confirm.ts";
+import { parseDurationMs } from "../session/duration.ts";
+import { clusterText } from "../session/harm.ts";
+import { type Session, show } from "../session/session.ts";
 import { type Claim, claim, type Reached, reach } from "../upgrade/fleet.ts";
 import { followWithCommand } from "../upgrade/own-command.ts";
 import { loadPackage, type Package } from "../upgrade/packages.ts";

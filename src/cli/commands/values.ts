@@ -1,17 +1,17 @@
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
-import type { ValueView } from "../../api/index.ts";
-import type { ValueName } from "../../cluster/index.ts";
-import { maxValueBytes, type ValueKind } from "../../spec/value-spec.ts";
-import { nameInProject, nameToFill } from "../bare-names.ts";
-import { describeChanges } from "../changes-text.ts";
-import { CliError } from "../cli-error.ts";
-import type { YesFlag } from "../confirm.ts";
-import { followNamespaces } from "../follow-namespaces.ts";
-import { confirmHarm } from "../harm.ts";
-import { type Session, show, warnWithoutQuorum } from "../session.ts";
-import { age, bytes, table } from "../table.ts";
-import { readValueBytes } from "../value-bytes.ts";
+import type { ValueView } from "../../api/contract/index.ts";
+import { maxValueBytes, type ValueKind } from "../../model/spec/value-spec.ts";
+import type { ValueName } from "../../model/state/index.ts";
+import { describeChanges } from "../output/changes-text.ts";
+import { age, bytes, table } from "../output/table.ts";
+import { followNamespaces } from "../rollout/follow-namespaces.ts";
+import { nameInProject, nameToFill } from "../session/bare-names.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { YesFlag } from "../session/confirm.ts";
+import { confirmHarm } from "../session/harm.ts";
+import { type Session, show, warnWithoutQuorum } from "../session/session.ts";
+import { readValueBytes } from "../session/value-bytes.ts";
 
 type SetOptions = {
   readonly file: string | undefined;
@@ -73,7 +73,7 @@ export async function setValue(
 
 /** Half of a certificate is stored like any secret, and not served before the other half fits. */
 async function noteCertificate({ client, signal, note }: Session, name: string): Promise<void> {
-  const { certificateSecretsOf } = await import("../../spec/index.ts");
+  const { certificateSecretsOf } = await import("../../model/spec/index.ts");
   const rule = (await client.call("listServices", { signal }))
     .flatMap(({ spec }) => spec.ingress)
     .find((each) => certificateSecretsOf(each).includes(name));

@@ -1,12 +1,12 @@
-import type { VolumeList, VolumeView } from "../../api/index.ts";
-import { nameInProject } from "../bare-names.ts";
-import { CliError } from "../cli-error.ts";
-import type { YesFlag } from "../confirm.ts";
-import { confirmHarm } from "../harm.ts";
-import { isOfCluster } from "../is-of-cluster.ts";
-import { saveCommand } from "../save-volume.ts";
-import { type Session, show } from "../session.ts";
-import { bytes, table } from "../table.ts";
+import type { VolumeList, VolumeView } from "../../api/contract/index.ts";
+import { saveCommand } from "../output/save-volume.ts";
+import { bytes, table } from "../output/table.ts";
+import { nameInProject } from "../session/bare-names.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { YesFlag } from "../session/confirm.ts";
+import { confirmHarm } from "../session/harm.ts";
+import { type Session, show } from "../session/session.ts";
+import { isOfCluster } from "./is-of-cluster.ts";
 
 const byName = "one: skein volume rm VOLUME --node NODE";
 

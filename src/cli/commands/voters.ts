@@ -1,7 +1,7 @@
-import { voterCounts } from "../../cluster/voter-counts.ts";
-import { counted } from "../../kernel/index.ts";
-import { CliError } from "../cli-error.ts";
-import { type Session, show } from "../session.ts";
+import { counted } from "../../lib/index.ts";
+import { voterCounts } from "../../model/state/voter-counts.ts";
+import { CliError } from "../session/cli-error.ts";
+import { type Session, show } from "../session/session.ts";
 
 /** `skein voters [COUNT]`: how many nodes vote, and how many of them may fail. */
 export async function voters(session: Session, count: string | undefined): Promise<void> {

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { codeOf, counted } from "../../kernel/index.ts";
-import { afterAccepted } from "../accepted.ts";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
+import { codeOf, counted } from "../../lib/index.ts";
+import { afterAccepted } from "../session/accepted.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
 
 const pollMs = 250;
 const hasEnded = new Set(["completed", "failed"]);

@@ -1,9 +1,9 @@
 import { type Argument, type Command, Option } from "commander";
-import { optionOf } from "../command-tree.ts";
-import { localContext } from "../contexts/chosen-context.ts";
-import { readContexts } from "../contexts/context-file.ts";
-import type { Shared } from "../process-session.ts";
-import type { Session } from "../session.ts";
+import type { Shared } from "../project/process-session.ts";
+import { optionOf } from "../session/command-tree.ts";
+import { localContext } from "../session/contexts/chosen-context.ts";
+import { readContexts } from "../session/contexts/context-file.ts";
+import type { Session } from "../session/session.ts";
 import { liveNames } from "./live-names.ts";
 import { type Place, placeAfter } from "./place.ts";
 
@@ -64,7 +64,7 @@ async function namesFor(
   const options = optionsOf(given);
   const session = { ...sessionOf(options), note: () => undefined };
   if (kinds.includes("SERVICE") && optionOf(command, "--file") !== undefined) {
-    const { manifestOptions, readManifest } = await import("../manifest-files.ts");
+    const { manifestOptions, readManifest } = await import("../project/manifest-files.ts");
     const flags = { ...options, profile: ["*"], allowIgnored: true };
     const { services } = readManifest(session, flags, await manifestOptions(session, flags));
     return services.map(({ name }) => name);

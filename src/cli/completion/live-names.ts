@@ -1,5 +1,5 @@
-import { isOfCluster } from "../is-of-cluster.ts";
-import type { Session } from "../session.ts";
+import { isOfCluster } from "../commands/is-of-cluster.ts";
+import type { Session } from "../session/session.ts";
 
 type Names = (session: Session, typed: string) => Promise<readonly string[]>;
 

@@ -1,5 +1,5 @@
 import type { Argument, Command, Option } from "commander";
-import { optionOf, subcommandOf } from "../command-tree.ts";
+import { optionOf, subcommandOf } from "../session/command-tree.ts";
 
 /** Where the next word stands on a command line. */
 export type Place = {

@@ -1,5 +1,5 @@
 import { Argument, type Command } from "commander";
-import { makeSession } from "../process-session.ts";
+import { makeSession } from "../project/process-session.ts";
 
 /** Somebody has pressed Tab and can type nothing meanwhile. */
 const patienceMs = 1_000;
@@ -25,7 +25,7 @@ In ~/.config/fish/config.fish   skein completion fish | source`,
     .argument("[WORD...]")
     .action(async (words: readonly string[]) => {
       const { complete } = await import("../completion/complete.ts");
-      const { chosenContext, connect } = await import("../connection.ts");
+      const { chosenContext, connect } = await import("../session/connection.ts");
       const lines = await complete(program, words, (options) => {
         const context = chosenContext(options, process.env);
         const client = () => connect(options, process.env, context);

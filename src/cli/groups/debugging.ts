@@ -1,5 +1,5 @@
 import { Argument, type Command } from "commander";
-import { logLevels } from "../../kernel/index.ts";
+import { logLevels } from "../../lib/index.ts";
 import { client } from "../client-command.ts";
 import { collect, text } from "./arguments.ts";
 

@@ -1,9 +1,9 @@
 /** What `import … from "skein"` gives: the command line's own way to a daemon, for programs. */
 
-import { type RouteName, routeNames } from "../../api/index.ts";
-import { CodedError } from "../../kernel/index.ts";
-import { CliError } from "../cli-error.ts";
-import { chosenContext, connect as connectCommand } from "../connection.ts";
+import { type RouteName, routeNames } from "../../api/contract/index.ts";
+import { CodedError } from "../../lib/index.ts";
+import { CliError } from "../session/cli-error.ts";
+import { chosenContext, connect as connectCommand } from "../session/connection.ts";
 import type { Client, Connect, SkeinErrorClass } from "./types.ts";
 
 export const SkeinError: SkeinErrorClass = CodedError;

@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import type { RouteName, RouteResponse, routes } from "../../api/index.ts";
+import type { RouteName, RouteResponse, routes } from "../../api/contract/index.ts";
 
 type Input<Schema> = Schema extends z.ZodType ? z.input<Schema> : undefined;
 

@@ -1,13 +1,14 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
-import type { NodeView } from "../../api/index.ts";
-import type { LoadedPiece } from "../../deliveries/io/parcel.ts";
-import { CodedError, codeOf, messageOf } from "../../kernel/index.ts";
-import { systemClock as clock } from "../../kernel/io/system.ts";
-import { claimMs, type Machine, startWithinMs } from "../../upgrade/index.ts";
-import { CliError } from "../cli-error.ts";
-import { upload } from "../deliveries/upload.ts";
-import type { Session } from "../session.ts";
+import type { NodeView } from "../../api/contract/index.ts";
+import { claimMs, startWithinMs } from "../../api/contract/questions.ts";
+import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
+import type { Machine } from "../../features/upgrade/index.ts";
+import { CodedError, codeOf, messageOf } from "../../lib/index.ts";
+import { systemClock as clock } from "../../lib/io/system.ts";
+import { upload } from "../deploy/files/upload.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
 import { patiently } from "./patiently.ts";
 import { type Ask, enter } from "./remote-shell.ts";
 

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { manifestIn, pinnedNode } from "../../upgrade/io/package.ts";
-import { stage, versionOf } from "../../upgrade/io/stage.ts";
-import { leadCommand } from "../../upgrade/io/versions.ts";
-import type { Session } from "../session.ts";
+import { manifestIn, pinnedNode } from "../../features/upgrade/io/package.ts";
+import { stage, versionOf } from "../../features/upgrade/io/stage.ts";
+import { leadCommand } from "../../features/upgrade/io/versions.ts";
+import type { Session } from "../session/session.ts";
 import type { Package } from "./packages.ts";
 
 /**

@@ -6,13 +6,13 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
-import type { LoadedPiece } from "../../deliveries/io/parcel.ts";
-import { codeOf, messageOf } from "../../kernel/index.ts";
-import type { Parcel, Standing, Version } from "../../upgrade/index.ts";
-import { nodePackage, parseManifest, pinnedNode } from "../../upgrade/io/package.ts";
-import { filesOf } from "../../upgrade/io/tarball.ts";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
+import type { Parcel, Standing, Version } from "../../api/contract/questions.ts";
+import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
+import { nodePackage, parseManifest, pinnedNode } from "../../features/upgrade/io/package.ts";
+import { filesOf } from "../../features/upgrade/io/tarball.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
 
 /** A parcel with its bytes, the package's first. */
 export type Shipment = { readonly parcel: Parcel; readonly pieces: readonly LoadedPiece[] };

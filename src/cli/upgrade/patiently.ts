@@ -1,6 +1,6 @@
-import { codeOf } from "../../kernel/index.ts";
-import { systemClock as clock } from "../../kernel/io/system.ts";
-import type { Session } from "../session.ts";
+import { codeOf } from "../../lib/index.ts";
+import { systemClock as clock } from "../../lib/io/system.ts";
+import type { Session } from "../session/session.ts";
 
 export const pollMs = { cluster: 250, ssh: 2_000 };
 const answerTimeoutMs = 15_000;

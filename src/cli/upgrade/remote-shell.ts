@@ -1,10 +1,10 @@
 import { execFile } from "node:child_process";
-import type { NodeView } from "../../api/index.ts";
-import type { LoadedPiece } from "../../deliveries/io/parcel.ts";
-import { shellWord } from "../../kernel/index.ts";
-import { type Question, type Standing, standingSchema } from "../../upgrade/index.ts";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
+import type { NodeView } from "../../api/contract/index.ts";
+import { type Question, type Standing, standingSchema } from "../../api/contract/questions.ts";
+import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
+import { shellWord } from "../../lib/index.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
 
 export type Ask = (
   question: Question,

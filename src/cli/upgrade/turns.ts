@@ -1,15 +1,14 @@
-import type { NodeView } from "../../api/index.ts";
-import { codeOf, messageOf } from "../../kernel/index.ts";
+import type { NodeView } from "../../api/contract/index.ts";
 import {
-  type Move,
   type Question,
   type Standing,
   startWithinMs,
   trialMs,
-  whyUnwell,
-} from "../../upgrade/index.ts";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
+} from "../../api/contract/questions.ts";
+import { type Move, whyUnwell } from "../../features/upgrade/index.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
 import type { Reached } from "./fleet.ts";
 import { patiently, pollMs } from "./patiently.ts";
 

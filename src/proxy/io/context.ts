@@ -1,9 +1,9 @@
-import type { Dialer } from "./dialer.ts";
 import type { FailureLog } from "./failure-log.ts";
-import type { KeyRing } from "./key-ring.ts";
-import type { LocalUsage } from "./local-usage.ts";
+import type { KeyRing } from "./listeners/key-ring.ts";
 import type { Quota } from "./quota.ts";
 import type { Gate } from "./rules/gate.ts";
+import type { Dialer } from "./upstream/dialer.ts";
+import type { LocalUsage } from "./upstream/local-usage.ts";
 
 /** What the proxy has done since it started. */
 export type Counters = { requests: number; retries: number; refusals: number };

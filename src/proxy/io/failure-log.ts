@@ -1,4 +1,4 @@
-import type { Logger } from "../../kernel/index.ts";
+import type { Logger } from "../../lib/index.ts";
 import { failureKindsMax, failureLogIntervalMs } from "./limits.ts";
 
 type Kind = { readonly sinceMs: number; repeats: number };

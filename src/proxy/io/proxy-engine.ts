@@ -6,37 +6,37 @@ import {
   type Random,
   silentLogger,
   type TaskId,
-} from "../../kernel/index.ts";
+} from "../../lib/index.ts";
 import type {
   CountedTraffic,
   PortProblem,
   ProxyConfiguration,
   ProxyStats,
 } from "../control-protocol.ts";
+import { hostName } from "../http/server-name.ts";
 import { emptyRouteTable, type RouteTable, withoutNodes } from "../route-table.ts";
-import { hostName } from "../server-name.ts";
 import type { ServingKeys } from "../serving-keys.ts";
-import { bindingOf } from "./bindings.ts";
-import { ConnectionLimit } from "./connection-limit.ts";
 import type { Counters, ProxyContext } from "./context.ts";
-import { tlsIdentity } from "./data-path.ts";
-import { Demands } from "./demands.ts";
-import { Dialer } from "./dialer.ts";
-import { Edge } from "./edge.ts";
-import { Entrances } from "./entrances.ts";
 import { FailureLog } from "./failure-log.ts";
-import { HttpsPort } from "./https-port.ts";
-import type { InheritedPort } from "./inherited-ports.ts";
-import { KeyRing } from "./key-ring.ts";
 import { retiredMaxMs, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
-import { ListenerSet, type WantedListener } from "./listener-set.ts";
-import { LiveBackends } from "./live-backends.ts";
-import { LocalUsage } from "./local-usage.ts";
+import { bindingOf } from "./listeners/bindings.ts";
+import { ConnectionLimit } from "./listeners/connection-limit.ts";
+import { Edge } from "./listeners/edge.ts";
+import { Entrances } from "./listeners/entrances.ts";
+import { HttpsPort } from "./listeners/https-port.ts";
+import type { InheritedPort } from "./listeners/inherited-ports.ts";
+import { KeyRing } from "./listeners/key-ring.ts";
+import { ListenerSet, type WantedListener } from "./listeners/listener-set.ts";
+import { tlsIdentity } from "./mesh/data-path.ts";
+import { RemovalTeller } from "./mesh/removal-teller.ts";
+import { ServiceCalls } from "./mesh/service-calls.ts";
 import { Quota } from "./quota.ts";
-import { RemovalTeller } from "./removal-teller.ts";
 import { Gate } from "./rules/gate.ts";
-import { ServiceCalls } from "./service-calls.ts";
-import { turn } from "./turn.ts";
+import { turn } from "./sockets/turn.ts";
+import { Demands } from "./upstream/demands.ts";
+import { Dialer } from "./upstream/dialer.ts";
+import { LiveBackends } from "./upstream/live-backends.ts";
+import { LocalUsage } from "./upstream/local-usage.ts";
 import type { Team } from "./workers/team.ts";
 
 /** Whether another proxy is going to be started, or serves already. */

@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import { pino } from "pino";
-import { type Logger, messageOf } from "../../kernel/index.ts";
-import { logDestination } from "../../kernel/io/log-destination.ts";
-import { LevelSwitch } from "../../kernel/io/log-level.ts";
-import { keepToolShells } from "../../kernel/io/run-tool.ts";
-import { outliveHabitualSignals } from "../../kernel/io/signals.ts";
-import { systemRandom } from "../../kernel/io/system.ts";
+import { type Logger, messageOf } from "../../lib/index.ts";
+import { logDestination } from "../../lib/io/log-destination.ts";
+import { LevelSwitch } from "../../lib/io/log-level.ts";
+import { keepToolShells } from "../../lib/io/run-tool.ts";
+import { outliveHabitualSignals } from "../../lib/io/signals.ts";
+import { systemRandom } from "../../lib/io/system.ts";
 import {
   type ControlAnswer,
   type ControlRequest,
@@ -13,9 +13,9 @@ import {
   proxyRevision,
 } from "../control-protocol.ts";
 import type { RouteTable } from "../route-table.ts";
-import { ControlSocket } from "./control-socket.ts";
-import { type InheritedPort, inheritPorts } from "./inherited-ports.ts";
-import { isSuccessor, startSuccessor, succeed } from "./succession.ts";
+import { ControlSocket } from "./control/control-socket.ts";
+import { isSuccessor, startSuccessor, succeed } from "./control/succession.ts";
+import { type InheritedPort, inheritPorts } from "./listeners/inherited-ports.ts";
 import { Crew } from "./workers/crew.ts";
 
 /** How often a proxy without a daemon looks whether one could still find it. */

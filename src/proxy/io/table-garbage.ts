@@ -1,4 +1,4 @@
-import type { NameTable } from "../../names/index.ts";
+import type { NameTable } from "../discovery/index.ts";
 
 /** Tables with so many tasks in all leave some ten megabytes. */
 const tasksWorthAPause = 3_000;

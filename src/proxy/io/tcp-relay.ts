@@ -1,12 +1,17 @@
 import type { Socket } from "node:net";
-import { writeProxyHeader } from "../proxy-header.ts";
+import { writeProxyHeader } from "../http/proxy-header.ts";
 import type { ProxyContext } from "./context.ts";
-import { endWhenSilent } from "./end-when-silent.ts";
-import type { EndpointUse } from "./exchange.ts";
-import { type FoundEndpoint, findEndpoint, type LiveBackend, searchFor } from "./find-endpoint.ts";
-import { endsOf } from "./origin.ts";
-import { relay } from "./relay.ts";
-import type { ServedConnection } from "./tcp-listener.ts";
+import { endsOf } from "./http1/origin.ts";
+import type { ServedConnection } from "./listeners/tcp-listener.ts";
+import { endWhenSilent } from "./sockets/end-when-silent.ts";
+import { relay } from "./sockets/relay.ts";
+import type { EndpointUse } from "./upstream/exchange.ts";
+import {
+  type FoundEndpoint,
+  findEndpoint,
+  type LiveBackend,
+  searchFor,
+} from "./upstream/find-endpoint.ts";
 
 type RelayOptions = {
   readonly context: ProxyContext;

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { codeOf, messageOf } from "../../kernel/index.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
 import { StorageError } from "./storage-error.ts";
 
 const lockFile = "lock";

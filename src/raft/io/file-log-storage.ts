@@ -1,4 +1,4 @@
-import { assert, messageOf } from "../../kernel/index.ts";
+import { assert, messageOf } from "../../lib/index.ts";
 import type { Entry, HardState, LogStorage, SnapshotMeta } from "../log-storage.ts";
 import { sizeOf } from "../raft-log.ts";
 import { type Disk, nodeDisk } from "./disk.ts";

@@ -1,4 +1,4 @@
-import { assertNever } from "../../kernel/index.ts";
+import { assertNever } from "../../lib/index.ts";
 import type { EntryId, HardState, SnapshotMeta } from "../log-storage.ts";
 import type { Snapshot } from "../raft-log.ts";
 import type { Disk } from "./disk.ts";

@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import { assert, assertNever, nodeId } from "../../kernel/index.ts";
+import { assert, assertNever, nodeId } from "../../lib/index.ts";
 import type { Entry, EntryId, HardState } from "../log-storage.ts";
 import { wordBytes } from "./mask.ts";
 

@@ -1,4 +1,4 @@
-import { assert } from "../../kernel/index.ts";
+import { assert } from "../../lib/index.ts";
 import { type Disk, readFully, writeFully } from "./disk.ts";
 import { applyMask } from "./mask.ts";
 import type { Segment } from "./segment-files.ts";

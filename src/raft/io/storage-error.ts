@@ -1,4 +1,4 @@
-import { CodedError } from "../../kernel/index.ts";
+import { CodedError } from "../../lib/index.ts";
 
 /**
  * - `corrupt_log`: acknowledged data on disk is damaged or missing. Starting would break promises

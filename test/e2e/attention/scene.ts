@@ -3,8 +3,9 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
-import { ApiClient, type Attention, type StatusView } from "../../../src/api/index.ts";
-import { socketTransport } from "../../../src/api/io/http-transport.ts";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import type { Attention, StatusView } from "../../../src/api/contract/index.ts";
 import { Mirror } from "../../live/mirror.ts";
 
 const patienceMs = 150_000;

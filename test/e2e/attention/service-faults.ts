@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { machine } from "node:os";
 import { join } from "node:path";
 import type { Test } from "tap";
-import { mint } from "../../../src/certificates/io/mint.ts";
+import { mint } from "../../../src/features/certificates/io/mint.ts";
 import { program, rests, type Scene } from "./scene.ts";
 
 /** Each has a namespace of its own, so that they are made side by side on three machines. */

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { ApiClient } from "../../../src/api/index.ts";
+import type { ApiClient } from "../../../src/api/client/client.ts";
 import { collect, type Machines, neighbour } from "../machines.ts";
 import type { Tally } from "./clients.ts";
 

@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
-import type { TaskView } from "../../../src/api/index.ts";
+import type { TaskView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
 import { type CommandResult, Machines, machinesUnavailable, neighbour } from "../machines.ts";
 import { Watch } from "../watch.ts";

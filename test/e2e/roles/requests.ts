@@ -1,6 +1,6 @@
-import type { RouteRequest } from "../../../src/api/contract.ts";
-import type { RouteName } from "../../../src/api/endpoints.ts";
-import type { ServiceSpec } from "../../../src/spec/index.ts";
+import type { RouteRequest } from "../../../src/api/contract/contract.ts";
+import type { RouteName } from "../../../src/api/contract/endpoints.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 
 /** What is in one namespace. */
 export type Place = {

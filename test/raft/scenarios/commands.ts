@@ -1,4 +1,4 @@
-import { nodeId } from "../../../src/kernel/index.ts";
+import { nodeId } from "../../../src/lib/index.ts";
 import type { RaftLimits } from "../../../src/raft/timing.ts";
 import { type Envelope, ScenarioCluster } from "./scenario-cluster.ts";
 import { type Block, type Command, listOf } from "./script.ts";

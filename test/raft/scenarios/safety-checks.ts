@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../src/kernel/index.ts";
+import type { NodeId } from "../../../src/lib/index.ts";
 import type { Entry, MemberProgress } from "../../../src/raft/index.ts";
 import { showEntry } from "./trace.ts";
 

@@ -1,4 +1,4 @@
-import { type NodeId, nodeId, type Random } from "../../../src/kernel/index.ts";
+import { type NodeId, nodeId, type Random } from "../../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../../src/raft/configuration.ts";
 import { type Entry, MemoryLogStorage, Raft } from "../../../src/raft/index.ts";
 import type { Message } from "../../../src/raft/message.ts";

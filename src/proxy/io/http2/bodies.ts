@@ -1,7 +1,7 @@
 import type { Http2Stream } from "node:http2";
-import { ChunkedScanner } from "../../chunked.ts";
-import { byName, type FieldList, linesOf, readLines } from "../../http2-fields.ts";
-import { mayTrail } from "../../known-fields.ts";
+import { ChunkedScanner } from "../../http/chunked.ts";
+import { byName, type FieldList, linesOf, readLines } from "../../http/http2-fields.ts";
+import { mayTrail } from "../../http/known-fields.ts";
 
 const lineEnd = Buffer.from("\r\n");
 

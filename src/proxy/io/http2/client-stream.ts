@@ -1,17 +1,17 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
-import { parseRequestHead, type RequestHead } from "../../http-head.ts";
-import type { Conduct } from "../../http2-conduct.ts";
-import { type FieldList, isGrpcType } from "../../http2-fields.ts";
-import { requestHeadText } from "../../http2-request.ts";
-import { type Arrival, dispatch } from "../dispatch.ts";
-import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../exchange.ts";
+import { parseRequestHead, type RequestHead } from "../../http/http-head.ts";
+import type { Conduct } from "../../http/http2-conduct.ts";
+import { type FieldList, isGrpcType } from "../../http/http2-fields.ts";
+import { requestHeadText } from "../../http/http2-request.ts";
+import { type Arrival, dispatch } from "../http1/dispatch.ts";
 import {
   bodyStallTimeoutMs,
   lingerTimeoutMs,
   singleWriteMaxBytes,
   slowReaderTimeoutMs,
 } from "../limits.ts";
+import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../upstream/exchange.ts";
 import { chunkOf, lastChunk } from "./bodies.ts";
 import { breakOff, dismiss } from "./resets.ts";
 import { StreamAnswer, type StreamKind } from "./stream-answer.ts";

@@ -1,5 +1,5 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
-import { readLines } from "../../http2-fields.ts";
+import { readLines } from "../../http/http2-fields.ts";
 import { replayMaxBytes } from "../limits.ts";
 import { BodyWriter } from "./bodies.ts";
 

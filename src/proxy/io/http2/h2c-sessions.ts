@@ -1,6 +1,6 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
-import { responseFieldsMax } from "../../header-fields.ts";
+import { responseFieldsMax } from "../../http/header-fields.ts";
 import {
   lingerTimeoutMs,
   slowAnswerMs,

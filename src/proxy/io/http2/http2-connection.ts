@@ -1,11 +1,9 @@
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
-import { requestHeadMaxBytes } from "../../http-head.ts";
-import { Conduct, vainBurst, vainPerSecond } from "../../http2-conduct.ts";
-import type { FieldList } from "../../http2-fields.ts";
+import { requestHeadMaxBytes } from "../../http/http-head.ts";
+import { Conduct, vainBurst, vainPerSecond } from "../../http/http2-conduct.ts";
+import type { FieldList } from "../../http/http2-fields.ts";
 import { Roster } from "../../roster.ts";
-import { absorbErrors } from "../connect-tcp.ts";
-import { stopReading } from "../direct-io.ts";
 import {
   clientIdleTimeoutMs,
   fairStreams,
@@ -15,7 +13,9 @@ import {
   streamsPerSessionMax,
   streamWindowBytes,
 } from "../limits.ts";
-import type { ServedConnection } from "../tcp-listener.ts";
+import type { ServedConnection } from "../listeners/tcp-listener.ts";
+import { absorbErrors } from "../sockets/connect-tcp.ts";
+import { stopReading } from "../sockets/direct-io.ts";
 import { ClientStream, type Http2Arrival } from "./client-stream.ts";
 import { refuse } from "./resets.ts";
 import { http2, sessionOptions, setUp } from "./sessions.ts";

@@ -1,7 +1,7 @@
 import type { Http2Session } from "node:http2";
 import type { Socket } from "node:net";
-import { absorbErrors } from "../connect-tcp.ts";
 import { sessionWindowBytes } from "../limits.ts";
+import { absorbErrors } from "../sockets/connect-tcp.ts";
 
 /** Loaded by the first who speaks it: the daemon and many proxies never do. */
 export function http2(): typeof import("node:http2") {

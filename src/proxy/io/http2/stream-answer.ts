@@ -1,6 +1,6 @@
 import type { ServerHttp2Stream } from "node:http2";
-import { byName, readLines } from "../../http2-fields.ts";
-import { answerText } from "../answers.ts";
+import { byName, readLines } from "../../http/http2-fields.ts";
+import { answerText } from "../http1/answers.ts";
 import { BodyWriter } from "./bodies.ts";
 import { breakOff } from "./resets.ts";
 

@@ -1,6 +1,6 @@
 import type { Transform } from "node:stream";
 import { constants, createBrotliCompress, createGzip } from "node:zlib";
-import { ChunkedScanner } from "../../chunked.ts";
+import { ChunkedScanner } from "../../http/chunked.ts";
 import type { Coding } from "../../rules/compression.ts";
 
 /** Each flushes what it is given, so that nothing waits for what the replica says next. */

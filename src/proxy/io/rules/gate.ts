@@ -1,4 +1,4 @@
-import { AddressRanges } from "../../../spec/index.ts";
+import { AddressRanges } from "../../../model/spec/index.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import type { Buckets } from "../../rules/rate-limiter.ts";
 import { Quota } from "../quota.ts";

@@ -1,5 +1,5 @@
-import type { RouteOptions } from "../../../spec/ingress-spec.ts";
-import type { OwnAnswer } from "../answers.ts";
+import type { RouteOptions } from "../../../model/spec/ingress-spec.ts";
+import type { OwnAnswer } from "../http1/answers.ts";
 
 /** What rules say in the place of a replica. */
 

@@ -1,12 +1,12 @@
 import type { Reading } from "../../host-router.ts";
-import { keptFields, type RequestHead } from "../../http-head.ts";
+import { keptFields, type RequestHead } from "../../http/http-head.ts";
+import { hostName } from "../../http/server-name.ts";
 import { acceptedCoding, type Coding } from "../../rules/compression.ts";
 import { type Caller, callerBehind } from "../../rules/forwarded.ts";
 import { isChallenge, RouteRules } from "../../rules/route-rules.ts";
-import { hostName } from "../../server-name.ts";
-import type { OwnAnswer } from "../answers.ts";
 import type { ProxyContext } from "../context.ts";
-import type { Origin } from "../origin.ts";
+import type { OwnAnswer } from "../http1/answers.ts";
+import type { Origin } from "../http1/origin.ts";
 import { maintenance, notAdmitted, redirect, tooLarge, tooMany } from "./own-answers.ts";
 import type { Verdict } from "./passwords.ts";
 

@@ -1,10 +1,10 @@
-import { longestTimerMs } from "../../../kernel/io/system.ts";
-import { ChunkedScanner } from "../../chunked.ts";
+import { longestTimerMs } from "../../../lib/io/system.ts";
+import { ChunkedScanner } from "../../http/chunked.ts";
 import { compressedHead, isCompressible, withVary } from "../../rules/compression.ts";
-import { type OwnAnswer, ownAnswerText } from "../answers.ts";
 import type { ProxyContext } from "../context.ts";
-import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../exchange.ts";
-import type { ForwardedRequest } from "../http-exchange.ts";
+import { type OwnAnswer, ownAnswerText } from "../http1/answers.ts";
+import type { ForwardedRequest } from "../http1/http-exchange.ts";
+import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../upstream/exchange.ts";
 import { Compressor } from "./compressor.ts";
 import { maintenance, tooLarge, tooLate } from "./own-answers.ts";
 import type { RuledRequest } from "./ruled-request.ts";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { type Logger, messageOf, type ServiceKey, type TaskId } from "../../../kernel/index.ts";
+import { type Logger, messageOf, type ServiceKey, type TaskId } from "../../../lib/index.ts";
 import {
   type ControlRequest,
   type CountedTraffic,
@@ -11,7 +11,7 @@ import {
 import type { RouteTable } from "../../route-table.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 import { busyShare, sharedPortsMax, workerRetryMs } from "../limits.ts";
-import type { SharedPorts, WantedListener } from "../listener-set.ts";
+import type { SharedPorts, WantedListener } from "../listeners/listener-set.ts";
 import { type Closing, ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
 import type { Team } from "./team.ts";

@@ -1,7 +1,7 @@
 import type { RouteTable } from "../../route-table.ts";
 import type { Buckets } from "../../rules/rate-limiter.ts";
-import type { Census } from "../connection-limit.ts";
-import type { PortSharer, WantedListener } from "../listener-set.ts";
+import type { Census } from "../listeners/connection-limit.ts";
+import type { PortSharer, WantedListener } from "../listeners/listener-set.ts";
 
 /** What an engine knows of the other workers of its process. */
 export interface Team extends PortSharer {

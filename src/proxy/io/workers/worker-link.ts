@@ -1,5 +1,5 @@
 import type { Worker } from "node:worker_threads";
-import type { Logger } from "../../../kernel/index.ts";
+import type { Logger } from "../../../lib/index.ts";
 import type { Orders, Report } from "./worker-thread.ts";
 
 type Result<Name extends keyof Orders> = Awaited<ReturnType<Orders[Name]>>;

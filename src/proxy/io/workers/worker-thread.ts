@@ -1,11 +1,11 @@
 import { type MessagePort, parentPort, Worker, workerData } from "node:worker_threads";
-import { type ServiceKey, silentLogger, type TaskId } from "../../../kernel/index.ts";
-import { systemRandom } from "../../../kernel/io/system.ts";
+import { type ServiceKey, silentLogger, type TaskId } from "../../../lib/index.ts";
+import { systemRandom } from "../../../lib/io/system.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import type { RouteTable } from "../../route-table.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
-import { keyOfPort } from "../bindings.ts";
-import type { SharedPorts } from "../listener-set.ts";
+import { keyOfPort } from "../listeners/bindings.ts";
+import type { SharedPorts } from "../listeners/listener-set.ts";
 import { type Closing, ProxyEngine } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
 import type { Team } from "./team.ts";

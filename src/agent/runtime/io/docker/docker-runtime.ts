@@ -1,0 +1,325 @@
+import { join } from "node:path";
+import type { Clock, Logger, NodeId, TaskId } from "../../../../lib/index.ts";
+import type { RegistryLogin } from "../../../../model/spec/registry-login.ts";
+import { AttachDesk } from "../../attach-desk.ts";
+import type { ContainerConsole, ExecRequest } from "../../container-console.ts";
+import { containerLabels } from "../../container-labels.ts";
+import type {
+  Container,
+  ContainerRequest,
+  ContainerRuntime,
+  LoginCheck,
+  LogLine,
+  LogOptions,
+  MemoryAlarm,
+  PullOptions,
+  RemoveOptions,
+  RunOptions,
+  RuntimeInfo,
+} from "../../container-runtime.ts";
+import { RuntimeError } from "../../errors.ts";
+import { settleIn, showLife } from "../data-home.ts";
+import { attachToDocker } from "./docker-attach.ts";
+import { openDockerExec } from "./docker-console.ts";
+import { DockerEngine, engineSocketPath } from "./docker-engine.ts";
+import { equipmentOf } from "./docker-equipment.ts";
+import { followEvents } from "./docker-events.ts";
+import { execInDocker } from "./docker-exec.ts";
+import { DockerFiles } from "./docker-files.ts";
+import { DockerImageStore } from "./docker-image-store.ts";
+import { DockerImages } from "./docker-images.ts";
+import { InspectionCache } from "./docker-inspections.ts";
+import { DockerLeftovers, nameOf } from "./docker-leftovers.ts";
+import { OwnDockerContainers } from "./docker-lifecycle.ts";
+import { DockerListings } from "./docker-listings.ts";
+import { checkDockerLogin } from "./docker-login.ts";
+import { openLogStream, readFrames, readLogLines } from "./docker-logs.ts";
+import { isMadeOfImage, pinDockerImage } from "./docker-pins.ts";
+import { DockerStarts } from "./docker-start.ts";
+import { DockerVolumeStore } from "./docker-volume-store.ts";
+import { LeftVolumes } from "./docker-volumes.ts";
+import { EngineLife } from "./engine-life.ts";
+
+export type DockerRuntimeOptions = {
+  readonly nodeId: NodeId;
+  readonly clusterId: string;
+  /** Default: from `DOCKER_HOST`, else `/var/run/docker.sock`. */
+  readonly socketPath?: string;
+  /** The engine's network that tasks attach to; default: the engine's default bridge. */
+  readonly network?: string;
+  /** The machine's address on which ports of mode `host` are bound; default: all. */
+  readonly hostAddress?: string;
+  /** Where this machine's notes on its containers are kept; default: nowhere. */
+  readonly dataDir?: string;
+  readonly logger: Logger;
+  readonly clock: Clock;
+};
+
+/**
+ * Runs containers with this machine's Docker engine (or Podman behind the same socket).
+ *
+ * It opens whether the engine answers or not: calls fail with `engine_unreachable` until
+ * it does, and the subscribers are told when it does.
+ */
+export async function openDockerRuntime(options: DockerRuntimeOptions): Promise<ContainerRuntime> {
+  const socketPath = options.socketPath ?? engineSocketPath(process.env["DOCKER_HOST"]);
+  const { nodeId, dataDir } = options;
+  const home = dataDir === undefined ? undefined : await settleIn(dataDir, nodeId);
+  const sign = await showLife(nodeId);
+  return new DockerRuntime(await DockerEngine.open(socketPath), { ...options, home, sign });
+}
+
+type Settled = {
+  /** Where its data lies. */
+  readonly home: string | undefined;
+  /** Of life, for other daemons. */
+  readonly sign: Disposable;
+};
+
+class DockerRuntime implements ContainerRuntime {
+  readonly volumes: DockerVolumeStore;
+  readonly files: DockerFiles;
+  readonly images: DockerImageStore;
+  readonly #engine: DockerEngine;
+  readonly #containers: OwnDockerContainers;
+  readonly #desk = new AttachDesk();
+  readonly #inspections = new InspectionCache();
+  readonly #life: EngineLife;
+  readonly #images: DockerImages;
+  readonly #leftovers: DockerLeftovers;
+  readonly #starts: DockerStarts;
+  readonly #sign: Disposable;
+  readonly #listings: DockerListings;
+  readonly #listeners = new Set<(alarm?: MemoryAlarm) => void>();
+  readonly #closing = new AbortController();
+  readonly #following: Promise<void>;
+
+  constructor(engine: DockerEngine, options: DockerRuntimeOptions & Settled) {
+    const { nodeId, clusterId, network = "bridge", hostAddress = "" } = options;
+    const { dataDir, home, logger, clock } = options;
+    this.#engine = engine;
+    this.#life = new EngineLife({
+      socketPath: engine.socketPath,
+      file: dataDir === undefined ? undefined : join(dataDir, "engine.json"),
+      logger,
+    });
+    this.#images = new DockerImages(engine, options.clock);
+    this.images = new DockerImageStore(engine, (name) => this.#images.forget(name));
+    this.#containers = new OwnDockerContainers(engine, { nodeId, clusterId });
+    this.files = new DockerFiles(engine, this.#containers);
+    this.#sign = options.sign;
+    const owner = { nodeId, clusterId };
+    this.volumes = new DockerVolumeStore(engine, owner);
+    this.#leftovers = new DockerLeftovers({ engine, owner, clock, logger });
+    this.#starts = new DockerStarts({
+      engine,
+      containers: this.#containers,
+      images: this.#images,
+      leftovers: this.#leftovers,
+      leftVolumes: new LeftVolumes(dataDir && join(dataDir, "volumes.json"), logger),
+      desk: this.#desk,
+      placement: { nodeId, clusterId, network, hostAddress, home },
+      logger: options.logger,
+    });
+    const labels = [
+      `${containerLabels.nodeId}=${nodeId}`,
+      `${containerLabels.clusterId}=${clusterId}`,
+    ];
+    this.#listings = new DockerListings({
+      engine,
+      labels,
+      containers: this.#containers,
+      inspections: this.#inspections,
+      life: this.#life,
+      clock,
+    });
+    this.#following = followEvents(engine, {
+      labels,
+      listener: {
+        onConnect: () => {
+          this.#inspections.setHearing(true);
+          void this.#leftovers.report({ signal: this.#closing.signal });
+          this.#changed();
+        },
+        onEvent: (containerId, alarm) => {
+          this.#inspections.hear(containerId);
+          this.#changed(alarm);
+        },
+        onDisconnect: () => {
+          this.#inspections.setHearing(false);
+          this.#life.doubt();
+          // Else nobody would look, and miss the engine, for half a minute.
+          this.#changed();
+        },
+      },
+      clock: options.clock,
+      logger: options.logger,
+      signal: this.#closing.signal,
+    });
+  }
+
+  async info({ signal }: { readonly signal: AbortSignal }): Promise<RuntimeInfo> {
+    const info = await this.#engine.call(
+      "The engine cannot be asked about itself",
+      () => this.#engine.docker.info(),
+      { signal },
+    );
+    const equipment = equipmentOf(info);
+    return {
+      kind: "docker",
+      version: String(info.ServerVersion),
+      os: String(info.OSType),
+      arch: platformArchitecture(String(info.Architecture)),
+      cpuMillis: Number(info.NCPU) * 1000,
+      memoryBytes: Number(info.MemTotal),
+      ...(equipment && { equipment }),
+    };
+  }
+
+  async list(options: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
+    return await this.#listings.list(options);
+  }
+
+  async pinImage(
+    image: string,
+    options: PullOptions & { readonly isFresh?: boolean },
+  ): Promise<string | undefined> {
+    return await pinDockerImage(this.#engine, image, options);
+  }
+
+  async isMadeOf(
+    containerId: string,
+    image: string,
+    options: { readonly signal: AbortSignal },
+  ): Promise<boolean> {
+    return await isMadeOfImage(this.#engine, { containerId, image }, options);
+  }
+
+  async checkLogin(
+    registry: string,
+    options: { readonly login: RegistryLogin; readonly signal: AbortSignal },
+  ): Promise<LoginCheck> {
+    return await checkDockerLogin(this.#engine, registry, options);
+  }
+
+  async ensureImage(image: string, options: PullOptions): Promise<void> {
+    await this.#answered(this.#images.ensure(image, options), options.signal);
+  }
+
+  async run(request: ContainerRequest, options: RunOptions): Promise<string> {
+    using _deed = this.#listings.deed();
+    return await this.#answered(this.#starts.run(request, options), options.signal);
+  }
+
+  async leftovers(options: { readonly signal: AbortSignal }): Promise<readonly string[]> {
+    return (await this.#leftovers.find(options)).map(nameOf);
+  }
+
+  async stop(
+    containerId: string,
+    options: {
+      readonly graceMs: number;
+      readonly stopSignal?: string;
+      readonly signal: AbortSignal;
+    },
+  ): Promise<void> {
+    using _deed = this.#listings.deed();
+    await this.#containers.stop(containerId, options);
+  }
+
+  async remove(containerId: string, options: RemoveOptions): Promise<void> {
+    using _deed = this.#listings.deed();
+    const inspected = await this.#containers.inspect(containerId, options);
+    if (inspected === undefined) return;
+    const { volumeOwner } = options;
+    if (volumeOwner !== undefined) {
+      await this.#starts.leftVolumes.leave(volumeOwner, inspected.mounts);
+    }
+    await this.#containers.remove(containerId, options);
+  }
+
+  async exec(
+    containerId: string,
+    argv: readonly string[],
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<{ readonly exitCode: number; readonly output: string }> {
+    const where = { containers: this.#containers, containerId };
+    return await execInDocker(this.#engine, where, argv, { signal });
+  }
+
+  async openExec(
+    containerId: string,
+    request: ExecRequest,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<ContainerConsole> {
+    await this.#containers.requireOwn(containerId, { signal });
+    return await openDockerExec(this.#engine, containerId, request, { signal });
+  }
+
+  async attach(
+    taskId: TaskId,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<ContainerConsole> {
+    // Looked at first: one that waits for its client cannot start in between.
+    const known = (await this.list({ signal })).find((each) => each.taskId === taskId);
+    if (known === undefined || known.state.kind === "created") {
+      return await this.#desk.join(taskId, { signal });
+    }
+    if (known.state.kind === "exited") {
+      throw new RuntimeError("invalid_request", `The container of task ${taskId} has ended.`);
+    }
+    const inspected = await this.#containers.inspect(known.id, { signal });
+    return await attachToDocker(this.#engine, known.id, { tty: inspected?.tty ?? false, signal });
+  }
+
+  async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {
+    const { signal } = options;
+    try {
+      await this.#containers.requireOwn(containerId, { signal });
+      const stream = await openLogStream(this.#engine, containerId, options);
+      try {
+        yield* readLogLines(readFrames(stream));
+      } finally {
+        stream.destroy();
+      }
+    } catch (error) {
+      if (signal.aborted || this.#closing.signal.aborted) return; // The end that was asked for.
+      if (error instanceof RuntimeError) throw error;
+      const message = `The logs of the container ${containerId} broke off before their end.`;
+      throw new RuntimeError("engine_unreachable", message, { cause: error });
+    }
+  }
+
+  subscribe(listener: (alarm?: MemoryAlarm) => void): () => void {
+    this.#listeners.add(listener);
+    return () => {
+      this.#listeners.delete(listener);
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#listeners.clear();
+    this.#closing.abort();
+    this.#engine[Symbol.dispose]();
+    this.#sign[Symbol.dispose]();
+    await this.#following;
+  }
+
+  /** Only what the engine says while it works is an answer. */
+  async #answered<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      throw await this.#life.explain(error, { signal });
+    }
+  }
+
+  #changed(alarm?: MemoryAlarm): void {
+    for (const listener of [...this.#listeners]) listener(alarm);
+  }
+}
+
+function platformArchitecture(name: string): string {
+  if (name === "x86_64") return "amd64";
+  return name === "aarch64" ? "arm64" : name;
+}

@@ -1,0 +1,125 @@
+import { readdir, readFile, readlink } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import type { Clock, Logger } from "../../../../lib/index.ts";
+import { containerLabels } from "../../container-labels.ts";
+import type { ContainerRequest } from "../../container-runtime.ts";
+import { lives } from "../data-home.ts";
+import { containerIdPattern, readRecord } from "./process-record.ts";
+import {
+  isAlive,
+  type ProcessIdentity,
+  parseStat,
+  readIfPresent,
+  signalGroup,
+  supervisedBy,
+} from "./process-supervisor.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+
+/** A machine that was found without any is not searched again for so long. */
+const noneForMs = 10_000;
+const graceMs = 10_000;
+const lookMs = 100;
+
+type Leftover = {
+  readonly program: ProcessIdentity;
+  readonly service: string;
+  readonly ports: readonly number[];
+};
+
+/**
+ * Programs that a former identity of this machine has left running: the folder from which the next
+ * daemon would have found them is gone. One that lies elsewhere now is its daemon's, if that runs.
+ */
+export class ProcessLeftovers {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  #noneAtMs: number | undefined;
+
+  constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** Ends those that hold a port that is needed, or do the same work. */
+  async makeRoom({ template, labels, name }: ContainerRequest, { signal }: Wanted): Promise<void> {
+    const { monotonic } = this.#clock;
+    if (this.#noneAtMs !== undefined && monotonic() - this.#noneAtMs < noneForMs) return;
+    const found = await this.find();
+    const service = labels[containerLabels.service];
+    const wanted = new Set(template.hostPorts.map(({ published }) => published));
+    const inTheWay = found.filter(
+      (each) => each.service === service || each.ports.some((port) => wanted.has(port)),
+    );
+    await Promise.all(inTheWay.map((each) => this.#stop(each, name, { signal })));
+  }
+
+  async find(): Promise<readonly Leftover[]> {
+    const processes = (await readdir("/proc")).filter((entry) => /^\d+$/.test(entry));
+    const supervisors = await Promise.all(processes.map(lostSupervisor));
+    const lost = new Map(supervisors.flatMap((each) => (each === undefined ? [] : [each])));
+    if (lost.size === 0) {
+      this.#noneAtMs = this.#clock.monotonic();
+      return [];
+    }
+    const programs = await Promise.all(processes.map((id) => leftoverOf(id, lost)));
+    return programs.flatMap((each) => each ?? []);
+  }
+
+  async #stop({ program, service }: Leftover, name: string, { signal }: Wanted): Promise<void> {
+    const { processId } = program;
+    this.#logger.warn(
+      { processId, service, for: name },
+      "stopping a program of a former identity of this machine",
+    );
+    await signalGroup(program, "SIGTERM");
+    const deadlineMs = this.#clock.monotonic() + graceMs;
+    while (await isAlive(program)) {
+      if (this.#clock.monotonic() >= deadlineMs) await signalGroup(program, "SIGKILL");
+      await this.#clock.sleep(lookMs, { signal });
+    }
+  }
+}
+
+/** The process id of a supervisor whose container's folder is gone, and the service. */
+async function lostSupervisor(id: string): Promise<readonly [number, string] | undefined> {
+  const line = await readIfPresent(`/proc/${id}/cmdline`).catch(() => undefined);
+  const supervised = supervisedBy(line?.split("\0") ?? []);
+  if (supervised === undefined || !containerIdPattern.test(basename(supervised.folder))) return;
+  // As the process sees it, which may be in a container.
+  const record = await readRecord(`/proc/${id}/root${supervised.folder}`).catch(() => "unknown");
+  return record === undefined ? [Number(id), supervised.service] : undefined;
+}
+
+async function leftoverOf(
+  id: string,
+  supervisors: ReadonlyMap<number, string>,
+): Promise<Leftover | undefined> {
+  const stat = parseStat(await readIfPresent(`/proc/${id}/stat`).catch(() => undefined));
+  const service = stat === undefined ? undefined : supervisors.get(stat.parentId);
+  if (stat === undefined || service === undefined) return;
+  const record = await movedRecord(id);
+  const owner = record?.labels[containerLabels.nodeId];
+  if (owner !== undefined && (await lives(owner))) return;
+  const environment = await readFile(`/proc/${id}/environ`, "utf8").catch(() => "");
+  const ports = [...environment.matchAll(/(?:^|\0)SKEIN_PORT_\d+=(\d+)/g)].map(([, port]) =>
+    Number(port),
+  );
+  return {
+    program: stat.identity,
+    service: record?.labels[containerLabels.service] ?? service,
+    ports,
+  };
+}
+
+/** Of a container whose folder was moved: what the program writes to, or works in, tells where. */
+async function movedRecord(id: string) {
+  for (const link of ["fd/1", "fd/2", "cwd"]) {
+    const path = await readlink(`/proc/${id}/${link}`).catch(() => "");
+    const folder = dirname(path);
+    if (!containerIdPattern.test(basename(folder))) continue;
+    const record = await readRecord(join(`/proc/${id}/root`, folder)).catch(() => undefined);
+    if (record !== undefined) return record;
+  }
+  return undefined;
+}

@@ -1,0 +1,376 @@
+import { randomBytes } from "node:crypto";
+import { mkdir, readFile, rm } from "node:fs/promises";
+import { availableParallelism, release, totalmem } from "node:os";
+import { join, resolve } from "node:path";
+import { type Clock, type Logger, type NodeId, Wakeup } from "../../../../lib/index.ts";
+import type { ContainerConsole, ExecRequest } from "../../container-console.ts";
+import { containerLabels } from "../../container-labels.ts";
+import type {
+  Container,
+  ContainerRequest,
+  ContainerRuntime,
+  LogLine,
+  LogOptions,
+  RemoveOptions,
+  RunOptions,
+  RuntimeInfo,
+} from "../../container-runtime.ts";
+import { RuntimeError, stillRunning } from "../../errors.ts";
+import { showLife } from "../data-home.ts";
+import {
+  changedAtMs,
+  findOnPath,
+  launchOf,
+  resolveImage,
+  whyNotAttached,
+} from "./process-command.ts";
+import { openProcessExec } from "./process-console.ts";
+import { ProcessContainers } from "./process-containers.ts";
+import { execBeside } from "./process-exec.ts";
+import { ProcessLeftovers } from "./process-leftovers.ts";
+import type { ProcessMonitor } from "./process-monitor.ts";
+import { withNamesOf } from "./process-names.ts";
+import { type AssignedPorts, PortBook } from "./process-ports.ts";
+import { prepareContainer } from "./process-prepare.ts";
+import {
+  containerOf,
+  listContainerIds,
+  noteNotStarted,
+  type ProcessRecord,
+  readRecord,
+  recordFile,
+} from "./process-record.ts";
+import { spawnSupervisor } from "./process-supervisor.ts";
+
+const startTimeoutMs = 10_000;
+const killWaitMs = 10_000;
+
+export type ProcessRuntimeOptions = {
+  readonly nodeId: NodeId;
+  readonly clusterId: string;
+  /** Containers live in `<dataDir>/containers/`. Only one runtime may use it at a time. */
+  readonly dataDir: string;
+  /** Where programs are told to listen, and where endpoints are; default: 127.0.0.1. */
+  readonly address?: string;
+  /** The machine's address on which ports of mode `host` are bound; default: all. */
+  readonly hostAddress?: string;
+  readonly logger: Logger;
+  readonly clock: Clock;
+};
+
+/**
+ * Runs programs of this machine as if they were containers, where no engine answers (Linux).
+ *
+ * `image` is the absolute path of a folder (whose executable `run` or `start` is the
+ * program) or of a program, or a command on PATH; `command` is what follows it, `entrypoint`
+ * replaces it. A program runs in a folder of its own, or in `workingDirectory` (relative to
+ * the image's folder). For each exposed port it finds a free one in `SKEIN_PORT_<target>`
+ * and must listen there, on `SKEIN_ADDRESS`; the first is in `PORT` as well.
+ *
+ * What it is not: there is no isolation of files, network, users, processes or memory.
+ * Limits, reservations, capabilities, hostname, init and a read-only root are not enforced;
+ * mounts and other users are refused. A program that leaves its session escapes a stop.
+ *
+ * Programs outlive the daemon and are found again by the next one with the same ids. A
+ * service manager must therefore end the daemon alone (systemd: `KillMode=process`).
+ */
+export async function openProcessRuntime(
+  options: ProcessRuntimeOptions,
+): Promise<ContainerRuntime> {
+  const setsidPath =
+    process.platform === "linux"
+      ? await findOnPath("setsid", process.env["PATH"] ?? "")
+      : undefined;
+  if (setsidPath === undefined) {
+    throw new RuntimeError(
+      "engine_unreachable",
+      "The process runtime needs Linux and the command setsid (package util-linux): install it, or run a container engine.",
+    );
+  }
+  const containersFolder = resolve(options.dataDir, "containers");
+  await mkdir(containersFolder, { recursive: true, mode: 0o700 });
+  const bootId = (await readFile("/proc/sys/kernel/random/boot_id", "utf8")).trim();
+  for (const id of await listContainerIds(containersFolder)) {
+    // Half made or half removed when the daemon ended.
+    const folder = join(containersFolder, id);
+    if ((await readRecord(folder)) === undefined) await rm(folder, { recursive: true });
+  }
+  const sign = await showLife(options.nodeId);
+  const runtime = new ProcessRuntime(options, { setsidPath, containersFolder, bootId, sign });
+  await runtime.list({ signal: new AbortController().signal });
+  return runtime;
+}
+
+class ProcessRuntime implements ContainerRuntime {
+  readonly #options: ProcessRuntimeOptions;
+  readonly #setsidPath: string;
+  readonly #ports: PortBook;
+  readonly #containers: ProcessContainers;
+  readonly #leftovers: ProcessLeftovers;
+  readonly #sign: Disposable;
+  readonly #listeners = new Set<() => void>();
+
+  constructor(
+    options: ProcessRuntimeOptions,
+    of: {
+      readonly setsidPath: string;
+      readonly containersFolder: string;
+      readonly bootId: string;
+      /** Of life, for other daemons. */
+      readonly sign: Disposable;
+    },
+  ) {
+    const { nodeId, clusterId, clock, logger } = options;
+    const { address = "127.0.0.1", hostAddress = "0.0.0.0" } = options;
+    this.#options = options;
+    this.#setsidPath = of.setsidPath;
+    this.#sign = of.sign;
+    this.#leftovers = new ProcessLeftovers({ clock, logger });
+    this.#ports = new PortBook({ address, hostAddress });
+    this.#containers = new ProcessContainers({
+      folder: of.containersFolder,
+      bootId: of.bootId,
+      owner: { nodeId, clusterId },
+      ports: this.#ports,
+      clock,
+      logger,
+      onChange: () => {
+        for (const listener of [...this.#listeners]) listener();
+      },
+    });
+  }
+
+  async info({ signal }: { readonly signal: AbortSignal }): Promise<RuntimeInfo> {
+    signal.throwIfAborted();
+    const constrained = process.constrainedMemory();
+    return {
+      kind: "process",
+      version: release(),
+      os: "linux",
+      arch: process.arch === "x64" ? "amd64" : process.arch,
+      cpuMillis: availableParallelism() * 1000,
+      memoryBytes: constrained > 0 ? Math.min(constrained, totalmem()) : totalmem(),
+    };
+  }
+
+  async list({ signal }: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
+    signal.throwIfAborted();
+    await this.#containers.refresh();
+    const { monitors } = this.#containers;
+    const containers = await Promise.all(
+      monitors.map(async (monitor) => containerOf(await monitor.check(), monitor)),
+    );
+    return containers.toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  async isMadeOf(containerId: string, image: string): Promise<boolean> {
+    const state = await this.#containers.find(containerId)?.check();
+    return state?.kind !== "running" || (await changedAtMs(image)) <= state.startedAtMs;
+  }
+
+  async ensureImage(image: string, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+    signal.throwIfAborted();
+    await resolveImage(image);
+  }
+
+  async run(request: ContainerRequest, { mayStart, signal }: RunOptions): Promise<string> {
+    await mayStart?.();
+    signal.throwIfAborted();
+    await this.#leftovers.makeRoom(request, { signal });
+    const ended = request.again === undefined ? undefined : this.#containers.find(request.again);
+    if (ended !== undefined) return await this.#startAgain(request, ended, signal);
+    this.#refuseTakenName(request.name);
+    const id = randomBytes(8).toString("hex");
+    try {
+      const record = await this.#prepare(request, id);
+      signal.throwIfAborted();
+      await this.#start(this.#containers.adopt(record), signal); // Adopted first, to miss no event.
+      return id;
+    } catch (error) {
+      await this.#discard(id);
+      throw error;
+    }
+  }
+
+  async #startAgain(
+    request: ContainerRequest,
+    ended: ProcessMonitor,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { id } = ended.record;
+    if ((await ended.check()).kind === "running") {
+      const { name, labels } = request;
+      await this.#containers.relabel(ended, {
+        name,
+        labels: { ...ended.record.labels, ...labels },
+      });
+      return id;
+    }
+    await ended.preventStart();
+    try {
+      const monitor = await this.#containers.renew(id, () => this.#prepare(request, id));
+      await this.#start(monitor, signal);
+      return id;
+    } catch (error) {
+      await this.#containers.find(id)?.preventStart();
+      await noteNotStarted(ended.folder);
+      throw error;
+    }
+  }
+
+  async #prepare(request: ContainerRequest, id: string): Promise<ProcessRecord> {
+    const { nodeId, clusterId, logger } = this.#options;
+    const { bootId, folder } = this.#containers;
+    const sharedPorts = await this.#sharedPorts(request);
+    const of = { id, folder: join(folder, id), bootId, nodeId, clusterId, logger };
+    return await prepareContainer(request, { ...of, ports: this.#ports, sharedPorts });
+  }
+
+  async #start(monitor: ProcessMonitor, signal: AbortSignal): Promise<void> {
+    const { record, folder } = monitor;
+    const { workingDirectory } = record;
+    const launch = launchOf(record, join(folder, recordFile));
+    const service = record.labels[containerLabels.service] ?? "";
+    const how = { setsidPath: this.#setsidPath, folder, service, workingDirectory };
+    await spawnSupervisor({ ...how, ...launch, wrapper: record.names?.create ?? [] });
+    if (await monitor.whenStarted({ atMostMs: startTimeoutMs, signal })) return;
+    throw new RuntimeError(
+      "engine_failed",
+      `The container ${record.name} was not started within ${startTimeoutMs / 1000} s.`,
+    );
+  }
+
+  async leftovers(): Promise<readonly string[]> {
+    const found = await this.#leftovers.find();
+    return found.map(({ program }) => String(program.processId));
+  }
+
+  async stop(
+    containerId: string,
+    options: {
+      readonly graceMs: number;
+      readonly stopSignal?: string;
+      readonly signal: AbortSignal;
+    },
+  ): Promise<void> {
+    const { graceMs, signal } = options;
+    signal.throwIfAborted();
+    const monitor = this.#containers.find(containerId);
+    if (monitor === undefined || (await monitor.check()).kind !== "running") return;
+    const stopSignal = options.stopSignal ?? monitor.record.stopSignal ?? "SIGTERM";
+    await monitor.signal(signalName(stopSignal));
+    if (await monitor.whenEnded({ atMostMs: graceMs, signal })) return;
+    await this.#kill(monitor, { signal });
+  }
+
+  async remove(containerId: string, { isEnded = false, signal }: RemoveOptions): Promise<void> {
+    signal.throwIfAborted();
+    const monitor = this.#containers.find(containerId);
+    if (monitor === undefined) return;
+    if ((await monitor.check()).kind !== "running") await monitor.preventStart();
+    else if (isEnded) throw stillRunning(containerId);
+    else await this.#kill(monitor, { signal });
+    await this.#containers.remove(containerId);
+  }
+
+  async exec(
+    containerId: string,
+    argv: readonly string[],
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<{ readonly exitCode: number; readonly output: string }> {
+    const monitor = this.#require(containerId);
+    if ((await monitor.check()).kind === "running") {
+      return await execBeside(await withNamesOf(monitor, argv), monitor.record, { signal });
+    }
+    throw new RuntimeError("invalid_request", `The container ${containerId} does not run.`);
+  }
+
+  async openExec(
+    containerId: string,
+    request: ExecRequest,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<ContainerConsole> {
+    const monitor = this.#require(containerId);
+    if ((await monitor.check()).kind === "running") {
+      const argv = await withNamesOf(monitor, request.argv, request.workingDirectory);
+      return await openProcessExec({ ...request, argv }, monitor.record, {
+        signal,
+        endSignal: monitor.endSignal,
+      });
+    }
+    throw new RuntimeError("invalid_request", `The container ${containerId} does not run.`);
+  }
+
+  attach(): Promise<never> {
+    return Promise.reject(new RuntimeError("invalid_request", whyNotAttached));
+  }
+
+  async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {
+    const monitor = this.#require(containerId);
+    const signal = AbortSignal.any([options.signal, this.#containers.closingSignal]);
+    yield* monitor.log.read({ ...options, signal }, () => new Wakeup());
+  }
+
+  subscribe(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => {
+      this.#listeners.delete(listener);
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#listeners.clear();
+    this.#sign[Symbol.dispose]();
+    await this.#containers[Symbol.asyncDispose]();
+  }
+
+  #refuseTakenName(name: string): void {
+    const owner = this.#containers.monitors.find(({ record }) => record.name === name);
+    if (owner === undefined) return;
+    throw new RuntimeError(
+      "invalid_request",
+      `The name ${name} is taken by the container ${owner.record.id}.`,
+    );
+  }
+
+  /** All programs share the machine's network; of another one it has to know the ports. */
+  async #sharedPorts({ name, networkOf }: ContainerRequest): Promise<AssignedPorts | undefined> {
+    if (networkOf === undefined) return undefined;
+    const owner = this.#containers.find(networkOf);
+    if (owner !== undefined && (await owner.check()).kind === "running") return owner.record;
+    throw new RuntimeError(
+      "invalid_request",
+      `The container ${name} cannot share the network of ${networkOf}, which does not run.`,
+    );
+  }
+
+  /** After a failed run; what failed is the better thing to report. */
+  async #discard(containerId: string): Promise<void> {
+    const signal = this.#containers.closingSignal;
+    await this.remove(containerId, { signal }).catch(() => undefined);
+    await this.#containers.remove(containerId).catch(() => undefined);
+  }
+
+  async #kill(
+    monitor: ProcessMonitor,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<void> {
+    await monitor.signal("SIGKILL");
+    if (await monitor.whenEnded({ atMostMs: killWaitMs, signal })) return;
+    throw new RuntimeError(
+      "engine_failed",
+      `The container ${monitor.record.id} still runs ${killWaitMs / 1000} s after it was killed.`,
+    );
+  }
+
+  #require(containerId: string): ProcessMonitor {
+    const monitor = this.#containers.find(containerId);
+    if (monitor !== undefined) return monitor;
+    throw new RuntimeError("not_found", `There is no container ${containerId} on this node.`);
+  }
+}
+
+/** Compose allows `TERM` for `SIGTERM`. */
+function signalName(name: string): string {
+  return name.startsWith("SIG") ? name : `SIG${name}`;
+}

@@ -1,0 +1,187 @@
+import type { Bytes, Piece } from "../../lib/piece.ts";
+import type { RouteResponse } from "../contract/answers.ts";
+import type { ConsoleStream } from "../contract/console-link.ts";
+import type { PlainRouteName, RouteRequest, StreamRouteName } from "../contract/contract.ts";
+import { endpointOf, maxRequestBytes, piecesPath, type RouteName } from "../contract/endpoints.ts";
+import { ApiError, isProblem, problemFrom, problemStatus } from "../contract/problem.ts";
+
+/** Carries one request to a daemon. Throws a CodedError `unreachable` when none answers. */
+export interface ApiTransport {
+  send(request: {
+    readonly method: string;
+    /** With the query. */
+    readonly path: string;
+    /** JSON, or the bytes of a piece. */
+    readonly body: string | Bytes | undefined;
+    readonly signal: AbortSignal;
+    /** Is answered as a viewer would be, whatever the connection allows. */
+    readonly isAsViewer?: boolean;
+    /** Called when the request has left. */
+    readonly onSent: () => void;
+  }): Promise<Answer>;
+  /** A connection for the frames of a console. @throws ApiError where the daemon refuses it. */
+  openConsole?(options: { readonly signal: AbortSignal }): Promise<ConsoleStream>;
+}
+
+/** Its body is read once, in one of the two forms. */
+export type Answer = {
+  readonly status: number;
+  readonly lines: AsyncIterable<string>;
+  /** Absent where a transport carries text only. */
+  readonly bytes?: AsyncIterable<Uint8Array>;
+};
+
+type Wanted<Name extends RouteName> = Partial<
+  Pick<RouteRequest<Name>, "params" | "query" | "body">
+> & {
+  readonly signal: AbortSignal;
+};
+
+/** Characters of an answer from which on it is checked sooner by a parser that is compiled first. */
+const worthCompilingFor = 100_000;
+
+/** What an answer has to pass. */
+type Check = { parse(document: unknown, how?: { readonly jitless: boolean }): unknown };
+
+/**
+ * The API as typed functions, which take answers as they come: for the page, to which the schemas
+ * would weigh more than all else. Everybody else uses {@link ApiClient}.
+ */
+export class BareClient {
+  readonly transport: ApiTransport;
+  readonly #checkOf: (name: RouteName) => Promise<Check>;
+
+  constructor(
+    transport: ApiTransport,
+    checkOf: (name: RouteName) => Promise<Check> = async () => ({ parse: (document) => document }),
+  ) {
+    this.transport = transport;
+    this.#checkOf = checkOf;
+  }
+
+  /** @throws ApiError with the problem's code, or what the transport throws. */
+  async call<Name extends PlainRouteName>(
+    name: Name,
+    wanted: Wanted<Name>,
+  ): Promise<RouteResponse<Name>> {
+    const { lines, schema } = await this.#open(name, wanted);
+    const text = await joined(lines);
+    const jitless = text.length < worthCompilingFor;
+    return schema.parse(JSON.parse(text), { jitless }) as RouteResponse<Name>;
+  }
+
+  /** One document after the other, until the server ends or `signal` aborts. */
+  async *stream<Name extends StreamRouteName>(
+    name: Name,
+    wanted: Wanted<Name>,
+  ): AsyncIterable<RouteResponse<Name>> {
+    const { lines, schema } = await this.#open(name, wanted);
+    for await (const line of lines) {
+      if (line === "") continue;
+      const document: unknown = JSON.parse(line);
+      if (isProblem(document)) throw problemFrom(0, line);
+      yield schema.parse(document) as RouteResponse<Name>;
+    }
+  }
+
+  /** A connection for the frames of a console. @throws ApiError, or what the transport throws. */
+  async openConsole(options: { readonly signal: AbortSignal }): Promise<ConsoleStream> {
+    const stream = await this.transport.openConsole?.(options);
+    if (stream === undefined) throw new ApiError("internal", "There is no way to open a console.");
+    return stream;
+  }
+
+  /** Hands a piece to the machine that is asked, which checks it. */
+  async upload(
+    piece: Piece,
+    body: Bytes,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<void> {
+    await joined((await this.#carry(piece, { method: "PUT", body, signal })).lines);
+  }
+
+  /** The bytes of a piece that some machine of the cluster has. */
+  async *download(
+    piece: Piece,
+    { signal }: { readonly signal: AbortSignal },
+  ): AsyncIterable<Uint8Array> {
+    const { bytes } = await this.#carry(piece, { method: "GET", body: undefined, signal });
+    if (bytes === undefined) throw new ApiError("internal", "There is no way to get bytes.");
+    yield* bytes;
+  }
+
+  async #carry(
+    { digest, size }: Piece,
+    request: Omit<Parameters<ApiTransport["send"]>[0], "path" | "onSent">,
+  ): Promise<Answer> {
+    const path = pathOf(`${piecesPath}/:digest`, { digest }, { size });
+    const answer = await this.transport.send({ ...request, path, onSent: () => undefined });
+    if (answer.status !== 200) throw problemFrom(answer.status, await joined(answer.lines));
+    return answer;
+  }
+
+  async #open<Name extends RouteName>(
+    name: Name,
+    { params, query, body, signal }: Wanted<Name>,
+  ): Promise<{ readonly lines: AsyncIterable<string>; readonly schema: Check }> {
+    const { method, path } = endpointOf(name);
+    const text = body === undefined ? undefined : JSON.stringify(body);
+    // A daemon hangs up on a body that is too large, which would look as if there were none.
+    const size = text === undefined ? 0 : new TextEncoder().encode(text).byteLength;
+    if (size > maxRequestBytes) {
+      throw new ApiError(
+        "too_large",
+        `The request has ${size} bytes; a daemon takes at most ${maxRequestBytes}. Split it into several projects.`,
+      );
+    }
+    let loading: Promise<Check> | undefined;
+    const loadSchema = () => {
+      loading ??= this.#checkOf(name);
+      return loading;
+    };
+    const { status, lines } = await this.transport.send({
+      method,
+      path: pathOf(path, params ?? {}, query ?? {}),
+      body: text,
+      signal,
+      // While the daemon works: before, it would delay the request, and after, the answer.
+      onSent: () => void loadSchema().catch(() => undefined),
+    });
+    if (status >= 200 && status < 300 && status !== problemStatus.queued) {
+      return { lines, schema: await loadSchema() };
+    }
+    throw problemFrom(status, await joined(lines));
+  }
+}
+
+/** The API as typed functions. Answers are checked against the same schemas that the server uses. */
+export class ApiClient extends BareClient {
+  constructor(transport: ApiTransport) {
+    super(transport, responseSchema);
+  }
+}
+
+/** Only what this answer needs: see `answers`. */
+async function responseSchema(name: RouteName): Promise<Check> {
+  const { answers } = await import("../contract/answers.ts");
+  return await answers[name]();
+}
+
+function pathOf(pattern: string, params: object, query: object): string {
+  const values = new Map<string, unknown>(Object.entries(params));
+  const path = pattern.replace(/:(\w+)/g, (_, name: string) => {
+    const value = values.get(name);
+    // Only a program without types comes here.
+    if (value === undefined) throw new ApiError("invalid", `${pattern} needs params.${name}.`);
+    return encodeURIComponent(String(value));
+  });
+  const pairs = Object.entries(query).filter(([, value]) => value !== undefined);
+  if (pairs.length === 0) return path;
+  return `${path}?${pairs.map(([key, value]) => `${key}=${encodeURIComponent(String(value))}`).join("&")}`;
+}
+
+async function joined(lines: AsyncIterable<string>): Promise<string> {
+  const parts: string[] = [];
+  for await (const line of lines) parts.push(line);
+  return parts.join("\n");
+}

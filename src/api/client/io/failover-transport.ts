@@ -1,0 +1,100 @@
+import { codeOf, messageOf } from "../../../lib/index.ts";
+import { endpointOf } from "../../contract/endpoints.ts";
+import { problemStatus } from "../../contract/problem.ts";
+import type { HttpTransport } from "./http-transport.ts";
+import { TransportError } from "./transport-error.ts";
+
+export type Host = {
+  /** For people. */
+  readonly name: string;
+  /** Called anew after a failure. */
+  readonly open: () => HttpTransport;
+};
+
+type Wanted = { readonly signal: AbortSignal };
+
+const usualPatienceMs = 5_000;
+
+/**
+ * The API of the first of several machines that answers. Which one that is, is found out by a
+ * question that changes nothing, so that a change is sent once, to one machine: where its answer is
+ * lost, it may have been taken. The choice stays, since a machine keeps what was uploaded to it.
+ */
+export function failoverTransport(
+  hosts: readonly Host[],
+  { patienceMs = usualPatienceMs }: { readonly patienceMs?: number } = {},
+): HttpTransport {
+  let chosen: { readonly host: Host; readonly transport: HttpTransport } | undefined;
+
+  async function choose({ signal }: Wanted): Promise<HttpTransport> {
+    const failures: unknown[] = [];
+    const last = chosen;
+    for (const host of new Set([...(last ? [last.host] : []), ...hosts])) {
+      const transport = host === last?.host ? last.transport : host.open();
+      try {
+        await probe(host, transport, { signal, patienceMs });
+        chosen = { host, transport };
+        return transport;
+      } catch (error) {
+        signal.throwIfAborted();
+        failures.push(error);
+      }
+    }
+    chosen = undefined;
+    const isStrange = failures.every((error) => codeOf(error) === "not_trusted");
+    throw new TransportError(
+      isStrange ? "not_trusted" : "unreachable",
+      ["None of the hosts can be asked:", ...failures.map(messageOf)].join("\n  "),
+    );
+  }
+
+  return {
+    openConsole: async (wanted) => await (await choose(wanted)).openConsole(wanted),
+    send: async (request) => {
+      if (request.method === "GET" && chosen !== undefined) {
+        const { host, transport } = chosen;
+        const answer = await transport.send(request).catch((error: unknown) => {
+          if (codeOf(error) !== "unreachable") throw error;
+          return undefined;
+        });
+        if (answer !== undefined && answer.status !== problemStatus.unreachable) return answer;
+        const next = await choose(request);
+        // A daemon that answers has its own reason for that status.
+        if (answer !== undefined && chosen?.host === host) return answer;
+        if (answer !== undefined) await Array.fromAsync(answer.lines).catch(() => undefined);
+        return await next.send(request);
+      }
+      const isUpload = typeof request.body === "object";
+      const transport = (isUpload ? chosen?.transport : undefined) ?? (await choose(request));
+      return await transport.send(request).catch((error: unknown) => {
+        if (request.method === "GET" || isUpload || codeOf(error) !== "unreachable") throw error;
+        const doubt =
+          "The change may have been taken, and was not sent again. Look before you repeat it.";
+        throw new TransportError("unreachable", `${messageOf(error)}\n${doubt}`, { cause: error });
+      });
+    },
+  };
+}
+
+/** Any answer will do, also that of a daemon which knows neither the route nor the token. */
+async function probe(
+  { name }: Host,
+  transport: HttpTransport,
+  { signal, patienceMs }: Wanted & { readonly patienceMs: number },
+): Promise<void> {
+  const late = AbortSignal.timeout(patienceMs);
+  try {
+    const { status, lines } = await transport.send({
+      ...endpointOf("whoami"),
+      body: undefined,
+      signal: AbortSignal.any([signal, late]),
+      onSent: () => undefined,
+    });
+    await Array.fromAsync(lines);
+    if (status !== problemStatus.unreachable) return;
+    throw new TransportError("unreachable", `${name} is there, and its daemon takes no requests.`);
+  } catch (error) {
+    if (!late.aborted) throw error;
+    throw new TransportError("unreachable", `${name} did not answer in ${patienceMs / 1_000} s.`);
+  }
+}

@@ -1,0 +1,105 @@
+import { CodedError } from "../../lib/index.ts";
+
+/** Every failure that the API can answer with, its HTTP status, and what `type` points to. */
+export const problemStatus = {
+  /** No failure: taken, and not agreed yet. */
+  queued: 202,
+  invalid: 400,
+  unauthorized: 401,
+  forbidden: 403,
+  not_found: 404,
+  conflict: 409,
+  port_taken: 409,
+  quota_exceeded: 403,
+  name_taken: 409,
+  too_large: 413,
+  busy: 429,
+  internal: 500,
+  no_quorum: 503,
+  unreachable: 503,
+  timed_out: 504,
+} as const;
+
+export type ProblemCode = keyof typeof problemStatus;
+
+export class ApiError extends CodedError<ProblemCode> {}
+
+/** `application/problem+json` (RFC 9457) with our code beside the standard members. */
+type Problem = {
+  readonly type: string;
+  readonly title: string;
+  readonly status: number;
+  readonly detail: string;
+  readonly code: ProblemCode;
+};
+
+const titles: Readonly<Record<ProblemCode, string>> = {
+  queued: "Kept until there is a quorum",
+  invalid: "The request is not valid",
+  unauthorized: "No valid token was given",
+  forbidden: "The token does not allow this",
+  not_found: "No such object",
+  conflict: "The object has changed or exists already",
+  port_taken: "The address belongs to another service",
+  quota_exceeded: "The namespace may not have so much",
+  name_taken: "The name belongs to another node",
+  too_large: "The request is too large",
+  busy: "Too much of this is going on",
+  internal: "The daemon failed",
+  no_quorum: "The cluster cannot decide now",
+  unreachable: "The node cannot be reached",
+  timed_out: "The cluster did not answer in time",
+};
+
+/** The failure that a daemon's answer tells of. */
+export function problemFrom(status: number, text: string): ApiError {
+  const unknown = withoutProblem(status, text);
+  try {
+    const { code, detail } = Object(JSON.parse(text)) as Readonly<Record<string, unknown>>;
+    if (typeof code !== "string" || typeof detail !== "string") return unknown;
+    return isProblemCode(code) ? new ApiError(code, detail) : unknown;
+  } catch {
+    return unknown;
+  }
+}
+
+/** A machine's proxy answers in its daemon's place with 503, and its reason in a second line. */
+function withoutProblem(status: number, text: string): ApiError {
+  if (status !== problemStatus.unreachable) {
+    return new ApiError("internal", `The daemon answered with status ${status}.`);
+  }
+  const reason = /^503 Service Unavailable\n([ -~]{1,200})\n?$/.exec(text)?.[1];
+  return new ApiError("unreachable", reason ?? "The daemon does not answer: status 503.");
+}
+
+/** What the agreed state makes impossible; what only nodes are told apart is a conflict here. */
+export function rejectionError(rejected: {
+  readonly code: string;
+  readonly message: string;
+}): ApiError {
+  const { code, message } = rejected;
+  if (code === "token_invalid") return new ApiError("unauthorized", message);
+  return new ApiError(isProblemCode(code) ? code : "conflict", message);
+}
+
+export function isProblemCode(code: string | undefined): code is ProblemCode {
+  return code !== undefined && Object.hasOwn(problemStatus, code);
+}
+
+const typePrefix = "urn:skein:problem:";
+
+/** Whether a document of a stream is the word on why no more of them come. */
+export function isProblem(document: unknown): boolean {
+  const { type } = Object(document) as { readonly type?: unknown };
+  return typeof type === "string" && type.startsWith(typePrefix);
+}
+
+export function problemOf(code: ProblemCode, detail: string): Problem {
+  return {
+    type: `${typePrefix}${code}`,
+    title: titles[code],
+    status: problemStatus[code],
+    detail,
+    code,
+  };
+}

@@ -1,0 +1,36 @@
+import type { IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import { FrameSocket } from "../../client/io/frame-socket.ts";
+import type { ConsoleStream } from "../../contract/console-link.ts";
+import { consolePath, consoleProtocol } from "../../contract/endpoints.ts";
+import { type ProblemCode, problemOf, problemStatus } from "../../contract/problem.ts";
+
+/** Programs ask for our own protocol; browsers can ask for a WebSocket only. */
+export function isConsoleUpgrade({ url, headers }: IncomingMessage): boolean {
+  const protocol = headers.upgrade?.toLowerCase();
+  return url === consolePath && (protocol === consoleProtocol || protocol === "websocket");
+}
+
+/** Agrees to the upgrade. Rejects where the client has gone, or was refused for a bad handshake. */
+export async function acceptConsole(
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+): Promise<ConsoleStream> {
+  if (request.headers.upgrade?.toLowerCase() !== consoleProtocol) {
+    const { acceptWebSocket } = await import("./frame-web-socket.ts");
+    return await acceptWebSocket(request, socket, head);
+  }
+  if (head.byteLength > 0) socket.unshift(head);
+  socket.write(
+    `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${consoleProtocol}\r\n\r\n`,
+  );
+  return new FrameSocket(socket);
+}
+
+export function refuseUpgrade(socket: Duplex, code: ProblemCode, detail: string): void {
+  const body = JSON.stringify(problemOf(code, detail));
+  socket.end(
+    `HTTP/1.1 ${problemStatus[code]} Refused\r\nContent-Type: application/problem+json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
+  );
+}

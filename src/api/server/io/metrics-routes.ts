@@ -1,0 +1,22 @@
+import type { FastifyInstance } from "fastify";
+import { metricsPaths } from "../../contract/endpoints.ts";
+import type { LifeOf } from "./console-upgrade.ts";
+
+/** What Prometheus is told, in its own formats. */
+export interface Metrics {
+  scrape(options: {
+    readonly signal: AbortSignal;
+  }): Promise<{ readonly type: string; readonly text: string }>;
+  /** All machines, as its `http_sd_configs` wants them. */
+  targets(): Promise<unknown>;
+}
+
+export function serveMetrics(app: FastifyInstance, metrics: Metrics, lifeOf: LifeOf): void {
+  const route = { config: { way: "metrics" } } as const;
+  app.get(metricsPaths.own, route, async (request, reply) => {
+    const { type, text } = await metrics.scrape({ signal: lifeOf(request.raw, reply.raw) });
+    reply.type(type);
+    return text;
+  });
+  app.get(metricsPaths.targets, route, async () => await metrics.targets());
+}

@@ -1,0 +1,34 @@
+import { Readable } from "node:stream";
+import type { FastifyInstance } from "fastify";
+import { z } from "zod";
+import { digestSchema } from "../../../lib/piece.ts";
+import type { Content } from "../../../transport/blobs/index.ts";
+import { piecesPath } from "../../contract/endpoints.ts";
+import type { LifeOf } from "./console-upgrade.ts";
+
+const params = z.object({ digest: digestSchema });
+const query = z.object({ size: z.coerce.number().int().nonnegative() });
+
+/** Takes and gives the bytes of pieces, of any size, without holding them in memory. */
+export function servePieceRoutes(app: FastifyInstance, content: Content, lifeOf: LifeOf): void {
+  const url = `${piecesPath}/:digest`;
+  app.register((scope, _, done) => {
+    scope.removeAllContentTypeParsers();
+    scope.addContentTypeParser("*", async () => undefined);
+    scope.put(url, { config: { way: "putPiece" } }, async (request, reply) => {
+      const expected = { ...params.parse(request.params), ...query.parse(request.query) };
+      const signal = lifeOf(request.raw, reply.raw);
+      // A refusal has to reach a client that is still sending.
+      const bytes = request.raw.iterator({ destroyOnReturn: false });
+      return await content.put(bytes, { expected, signal }).finally(() => request.raw.resume());
+    });
+    scope.get(url, { config: { way: "getPiece" } }, async (request, reply) => {
+      const piece = { ...params.parse(request.params), ...query.parse(request.query) };
+      const signal = lifeOf(request.raw, reply.raw);
+      await content.fetch(piece, { signal });
+      reply.type("application/octet-stream");
+      return Readable.from(content.read(piece.digest), { objectMode: false, signal });
+    });
+    done();
+  });
+}

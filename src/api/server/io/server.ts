@@ -1,0 +1,282 @@
+import { rm } from "node:fs/promises";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
+import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
+import { z } from "zod";
+import { type Clock, codeOf, type Logger, messageOf } from "../../../lib/index.ts";
+import { listenPrivately } from "../../../lib/io/private-socket.ts";
+import { longestTimerMs } from "../../../lib/io/system.ts";
+import type { Content } from "../../../transport/blobs/index.ts";
+import { type Handlers, routes } from "../../contract/contract.ts";
+import {
+  endpointOf,
+  maxRequestBytes,
+  type RouteName,
+  routeNames,
+} from "../../contract/endpoints.ts";
+import {
+  ApiError,
+  isProblemCode,
+  type ProblemCode,
+  problemOf,
+  problemStatus,
+} from "../../contract/problem.ts";
+import { validationText } from "../../contract/validation-text.ts";
+import type { ApiAccess } from "../access.ts";
+import { forFirstClients } from "../first-clients.ts";
+import type { Surroundings } from "../rbac/guard.ts";
+import type { DoorName } from "../rbac/permissions.ts";
+import { serveAnnounced } from "./announced-clients.ts";
+import { type LifeOf, type OpenConsole, serveConsoles } from "./console-upgrade.ts";
+import { Gate } from "./gate.ts";
+import { type Metrics, serveMetrics } from "./metrics-routes.ts";
+import { servePieceRoutes } from "./piece-routes.ts";
+
+declare module "fastify" {
+  interface FastifyContextConfig {
+    /** Its line among the permissions. What has none is for admins. */
+    readonly way?: RouteName | DoorName;
+  }
+}
+
+/** For clients to take the word on why all ends. */
+const farewellMs = 1_000;
+
+/** Sees each request before its token is looked at: the door for browsers. */
+export interface Front {
+  /** Gives a request of a signed-in browser the `Authorization` with which that signed in. */
+  vouch(request: IncomingMessage): void;
+  /** Whether the request was its own, which it has answered then. */
+  answer(request: IncomingMessage, response: ServerResponse): Promise<boolean>;
+}
+
+type ServerOptions = {
+  readonly handlers: Handlers;
+  /** Unix socket to listen on; what stands there from an earlier run is removed. */
+  readonly socketPath: string;
+  /** One more, for connections that begin with a PROXY header. */
+  readonly clientsSocketPath?: string;
+  /** Absent on the local socket, whose file permissions are the check. */
+  readonly access?: ApiAccess;
+  /** What the requests of others than admins are judged by; without it they are refused. */
+  readonly surroundings?: Surroundings;
+  /** Ends whatever is open; clients are told its reason where that is an ApiError. */
+  readonly ending?: AbortSignal;
+  /** Absent where nothing runs that a console could be opened to. */
+  readonly consoles?: { readonly open: OpenConsole; readonly clock: Clock };
+  readonly content?: Content;
+  readonly metrics?: Metrics;
+  readonly front?: Front;
+  readonly logger: Logger;
+};
+
+/** Serves the API on a unix socket. Disposing it ends open streams. */
+export async function startApiServer(options: ServerOptions): Promise<AsyncDisposable> {
+  const { handlers, socketPath, access, consoles, logger } = options;
+  const app = fastify({
+    bodyLimit: maxRequestBytes,
+    // Without compilers of the caller's it loads its own, which every daemon would hold for nothing.
+    schemaController: {
+      compilersFactory: { buildValidator: refuseSchemas, buildSerializer: refuseSchemas },
+    },
+  });
+  if (options.front !== undefined) putInFront(app, options.front);
+  const closing = new AbortController();
+  const { signal } = closing;
+  const ending = options.ending === undefined ? signal : AbortSignal.any([signal, options.ending]);
+
+  const gate = new Gate(options);
+  const open = new Set<Promise<void>>();
+  const lifeOf: LifeOf = (request, connection) => {
+    const over = new AbortController();
+    const closed = Promise.withResolvers<void>();
+    open.add(closed.promise);
+    const tokenId = gate.tokenIdOf(request);
+    const stop =
+      tokenId === undefined
+        ? undefined
+        : access?.watch(tokenId, (reason) => over.abort(new ApiError("unauthorized", reason)));
+    connection.once("close", () => {
+      stop?.();
+      over.abort();
+      closed.resolve();
+      open.delete(closed.promise);
+    });
+    return AbortSignal.any([over.signal, ending]);
+  };
+  app.addHook("onRequest", async (request) => {
+    const { way } = request.routeOptions.config;
+    const refusal = gate.whyUnauthorized(request.raw, { isForMetrics: way === "metrics" });
+    if (refusal !== undefined) throw new ApiError("unauthorized", refusal);
+    if (!request.is404) (await gate.guardOf(request.raw))?.checkWay(way);
+  });
+  if (consoles !== undefined) {
+    serveConsoles(app.server, { ...consoles, gate, lifeOf, signal });
+  }
+  for (const name of routeNames) addRoute(app, name, { handlers, gate, lifeOf });
+  app.setNotFoundHandler((request, reply) =>
+    fail(reply, "not_found", `There is no ${request.method} ${request.url} in this API.`),
+  );
+  app.setErrorHandler(async (error, request, reply) => {
+    const code = problemCodeOf(error);
+    // What is given up because its client has gone did not fail.
+    if (code === "internal" && !reply.raw.destroyed) {
+      logger.error({ error: messageOf(error), url: request.url }, "request failed");
+    }
+    await fail(reply, code, error instanceof z.ZodError ? validationText(error) : messageOf(error));
+  });
+
+  if (options.content !== undefined) servePieceRoutes(app, options.content, lifeOf);
+  if (options.metrics !== undefined) serveMetrics(app, options.metrics, lifeOf);
+
+  await rm(socketPath, { force: true });
+  app.addHook("preClose", async () => app.server.closeAllConnections());
+  await app.ready();
+  await listenPrivately(app.server, socketPath);
+  const announced = serveAnnounced((socket, from) => {
+    gate.noteAddress(socket, from);
+    app.server.emit("connection", socket);
+  });
+  if (options.clientsSocketPath !== undefined) {
+    await rm(options.clientsSocketPath, { force: true });
+    await listenPrivately(announced, options.clientsSocketPath).catch(async (error: unknown) => {
+      await app.close();
+      throw error;
+    });
+  }
+  return {
+    [Symbol.asyncDispose]: async () => {
+      // Whoever is told why it ends hears it out.
+      if (options.ending?.aborted) await Promise.race([Promise.all(open), sleep(farewellMs)]);
+      closing.abort();
+      announced.close();
+      await app.close();
+    },
+  };
+}
+
+function putInFront(app: FastifyInstance, front: Front): void {
+  app.server.on("upgrade", (request: IncomingMessage) => front.vouch(request));
+  app.addHook("onRequest", async ({ raw }, reply) => {
+    if (await front.answer(raw, reply.raw)) reply.hijack();
+    else front.vouch(raw);
+  });
+}
+
+function addRoute(
+  app: FastifyInstance,
+  name: RouteName,
+  {
+    handlers,
+    gate,
+    lifeOf,
+  }: { readonly handlers: Handlers; readonly gate: Gate; readonly lifeOf: LifeOf },
+): void {
+  const route = routes[name];
+  const { method, path } = endpointOf(name);
+  app.route({
+    method,
+    url: path,
+    config: { way: name },
+    handler: async (request, reply) => {
+      const signal = lifeOf(request.raw, reply.raw);
+      const checked = {
+        params: route.params.parse(request.params),
+        query: route.query.parse(request.query),
+        body: bodyOf(route.body, request),
+        ...gate.whoAsks(request.raw),
+        signal,
+      };
+      // Clients of version 0.1 do not say what they are.
+      const own =
+        request.headers["user-agent"] === undefined ? forFirstClients(handlers) : handlers;
+      // The table ties each name to its own request type, which a loop over names cannot see.
+      const handler = own[name] as unknown as (request: typeof checked) => unknown;
+      const guard = await gate.guardOf(request.raw);
+      if (!("stream" in route)) {
+        const answer = async () => await (guard?.call(name, checked, handler) ?? handler(checked));
+        return await orEnded(answer, signal);
+      }
+      const documents = (guard?.stream(name, checked, handler) ??
+        handler(checked)) as AsyncIterable<unknown>;
+      reply.type("application/x-ndjson");
+      const all = linesOf(documents, signal);
+      const lines = "stalledMs" in route ? unlessStalled(all, reply.raw, route.stalledMs) : all;
+      return Readable.from(lines, { objectMode: false, highWaterMark: 64 * 1024 });
+    },
+  });
+}
+
+/** Where something was ended on purpose, that is why, and not what broke because of it. */
+async function orEnded<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+  try {
+    return await work();
+  } catch (error) {
+    throw signal.reason instanceof ApiError ? signal.reason : error;
+  }
+}
+
+function refuseSchemas(): never {
+  throw new Error("Routes are checked by the contract's schemas, not by those of the server.");
+}
+
+function bodyOf(schema: z.ZodType | undefined, request: FastifyRequest): unknown {
+  return schema === undefined ? undefined : schema.parse(request.body);
+}
+
+/** The last line is a problem where the stream was ended on purpose: no status can tell any more. */
+async function* linesOf(
+  documents: AsyncIterable<unknown>,
+  signal: AbortSignal,
+): AsyncIterable<string> {
+  let hasBegun = false;
+  let failure: ApiError | undefined;
+  try {
+    for await (const document of documents) {
+      hasBegun = true;
+      if (signal.reason instanceof ApiError) break;
+      yield `${JSON.stringify(document)}\n`;
+    }
+  } catch (error) {
+    if (error instanceof ApiError && hasBegun) failure = error;
+    else if (!(signal.reason instanceof ApiError)) throw error;
+  }
+  if (signal.reason instanceof ApiError) failure = signal.reason;
+  if (failure !== undefined) {
+    const { code, message } = failure;
+    yield `${JSON.stringify(problemOf(code, message))}\n`;
+  }
+}
+
+/** Hangs up on a client that leaves a line untaken for so long, once all buffers are full. */
+async function* unlessStalled(
+  lines: AsyncIterable<string>,
+  response: ServerResponse,
+  stalledMs: number,
+): AsyncIterable<string> {
+  for await (const line of lines) {
+    const timer = setTimeout(() => response.destroy(), Math.min(stalledMs, longestTimerMs));
+    try {
+      yield line;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+function problemCodeOf(error: unknown): ProblemCode {
+  if (error instanceof z.ZodError) return "invalid";
+  const code = codeOf(error);
+  if (isProblemCode(code)) return code;
+  if (code === "FST_ERR_CTP_BODY_TOO_LARGE") return "too_large";
+  if (code?.startsWith("FST_ERR_CTP") || error instanceof SyntaxError) return "invalid";
+  return "internal";
+}
+
+async function fail(reply: FastifyReply, code: ProblemCode, detail: string): Promise<void> {
+  await reply
+    .status(problemStatus[code])
+    .type("application/problem+json")
+    .send(JSON.stringify(problemOf(code, detail)));
+}

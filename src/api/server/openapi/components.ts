@@ -1,0 +1,109 @@
+import { z } from "zod";
+import { assert } from "../../../lib/index.ts";
+
+export type Schema = z.core.JSONSchema.JSONSchema;
+
+const prefix = "#/components/schemas/";
+/** What is shorter is read more easily where it stands. */
+const minSharedLength = 200;
+
+const anyJson: Schema = { description: "Any JSON value." };
+
+export function refTo(name: string): Schema {
+  return { $ref: `${prefix}${name}` };
+}
+
+/** A schema as it is on the wire: before its reader has filled in defaults, which may be missing. */
+export function jsonSchemaOf(schema: z.ZodType): Schema {
+  const { $schema: _, $defs = {}, ...rest } = z.toJSONSchema(schema, { io: "input" });
+  for (const [name, definition] of Object.entries($defs)) {
+    const isJson = JSON.stringify(definition).replaceAll(name, "") === jsonDefinition();
+    assert(isJson, "JSON is the only schema of the API that contains itself");
+  }
+  return plain(rest);
+}
+
+function jsonDefinition(): string {
+  const { $defs = {} } = z.toJSONSchema(z.array(z.json()), { io: "input" });
+  const [[name = "", definition] = []] = Object.entries($defs);
+  return JSON.stringify(definition).replaceAll(name, "");
+}
+
+/** Without what says nothing, or in OpenAPI something else: there `readOnly` is "never sent". */
+function plain(schema: Schema): Schema {
+  if (schema.$ref !== undefined) return { ...schema, ...refTo("Json") };
+  const isIdle = ([key, value]: [string, unknown]) =>
+    key === "readOnly" ||
+    (key === "pattern" && schema.format === "date-time") ||
+    (key === "propertyNames" && JSON.stringify(value) === '{"type":"string"}') ||
+    (["minimum", "maximum"].includes(key) && Math.abs(Number(value)) === Number.MAX_SAFE_INTEGER);
+  const kept = Object.entries(schema).filter((entry) => !isIdle(entry));
+  return mapParts(Object.fromEntries(kept), plain);
+}
+
+/** With each schema within it changed; `key` is the property that this describes, if one. */
+function mapParts(schema: Schema, change: (part: Schema, key: string) => Schema): Schema {
+  const part = (value: unknown, key = ""): unknown => {
+    if (Array.isArray(value)) return value.map((each) => part(each));
+    return typeof value === "object" ? change(value as Schema, key) : value;
+  };
+  const nested = ["items", "prefixItems", "additionalProperties", "anyOf", "oneOf", "allOf"];
+  const entries = Object.entries(schema).map(([keyword, value]) => {
+    if (keyword !== "properties") return [keyword, nested.includes(keyword) ? part(value) : value];
+    const properties = Object.entries(value as object).map(([key, each]) => [key, part(each, key)]);
+    return [keyword, Object.fromEntries(properties)];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Writes down once what several schemas have in common, and what has a name. */
+export class Components {
+  readonly schemas: Record<string, Schema> = { Json: anyJson };
+  /** All by their text. */
+  readonly #uses = new Map<string, number>();
+  readonly #names = new Map<string, string>();
+
+  constructor(all: readonly Schema[], named: Readonly<Record<string, Schema>>) {
+    for (const schema of all) this.#count(schema);
+    for (const [name, schema] of Object.entries(named)) this.#names.set(textOf(schema), name);
+    for (const [name, schema] of Object.entries(named)) this.shared(schema, name);
+  }
+
+  /** With references for its common parts. One without a name is called after where it is first. */
+  shared(schema: Schema, place: string): Schema {
+    const text = textOf(schema);
+    const isCommon = (this.#uses.get(text) ?? 0) > 1 && text.length >= minSharedLength;
+    const within = (name: string) => (part: Schema, key: string) =>
+      this.shared(part, name + pascalCase(key));
+    if (!this.#names.has(text) && !(isCommon && schema.properties !== undefined)) {
+      return mapParts(schema, within(place));
+    }
+    const name = this.#names.getOrInsertComputed(text, () => this.#unused(place));
+    const { default: usual, ...shape } = schema;
+    this.schemas[name] ??= mapParts(shape, within(name));
+    return { ...refTo(name), ...(usual !== undefined && { default: usual }) };
+  }
+
+  #count(schema: Schema): Schema {
+    const text = textOf(schema);
+    const uses = this.#uses.get(text) ?? 0;
+    this.#uses.set(text, uses + 1);
+    const isWrittenOnce = uses > 0 && schema.properties !== undefined;
+    return isWrittenOnce ? schema : mapParts(schema, (part) => this.#count(part));
+  }
+
+  #unused(place: string): string {
+    const taken = new Set(this.#names.values());
+    let name = place;
+    for (let number = 2; taken.has(name); number += 1) name = `${place}${number}`;
+    return name;
+  }
+}
+
+function textOf({ default: _, ...shape }: Schema): string {
+  return JSON.stringify(shape);
+}
+
+export function pascalCase(name: string): string {
+  return name.replace(/(?:^|[^A-Za-z0-9]+)(.?)/g, (_, letter: string) => letter.toUpperCase());
+}

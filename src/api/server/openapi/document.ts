@@ -1,0 +1,166 @@
+import type { z } from "zod";
+import { serviceSpecSchema, taskTemplateSchema } from "../../../model/spec/service-spec.ts";
+import { answers } from "../../contract/answers.ts";
+import { attentionSchema } from "../../contract/attention-views.ts";
+import { appliedSchema, decidedSchema } from "../../contract/change-views.ts";
+import { statusViewSchema } from "../../contract/cluster-views.ts";
+import { routes } from "../../contract/contract.ts";
+import { endpointOf, type RouteName, routeNames } from "../../contract/endpoints.ts";
+import { eventViewSchema } from "../../contract/event-views.ts";
+import { nodeDetailSchema, nodeViewSchema } from "../../contract/node-views.ts";
+import { problemStatus } from "../../contract/problem.ts";
+import { serviceViewSchema } from "../../contract/service-views.ts";
+import { logEntrySchema, taskViewSchema } from "../../contract/task-views.ts";
+import { watchDocumentSchema } from "../../contract/watch-views.ts";
+import { type DoorName, doors, permissions } from "../rbac/permissions.ts";
+import { Components, jsonSchemaOf, pascalCase, refTo, type Schema } from "./components.ts";
+import { doorOperations } from "./doors.ts";
+
+/** What people will want to call by a name. All else is found, and called after its place. */
+const named: Readonly<Record<string, z.ZodType>> = {
+  ServiceSpec: serviceSpecSchema,
+  TaskTemplate: taskTemplateSchema,
+  Service: serviceViewSchema,
+  Task: taskViewSchema,
+  Node: nodeViewSchema,
+  NodeDetail: nodeDetailSchema,
+  Status: statusViewSchema,
+  Attention: attentionSchema,
+  ClusterEvent: eventViewSchema,
+  LogEntry: logEntrySchema,
+  WatchDocument: watchDocumentSchema,
+  Applied: appliedSchema,
+  Decided: decidedSchema,
+};
+
+const problemSchema: Schema = {
+  description: "RFC 9457. Programs go by `code`; `detail` is a sentence for people.",
+  type: "object",
+  properties: {
+    type: { type: "string" },
+    title: { type: "string" },
+    status: { type: "integer" },
+    detail: { type: "string" },
+    code: { type: "string", examples: Object.keys(problemStatus) },
+  },
+  required: ["type", "title", "status", "detail", "code"],
+};
+
+/** One route in JSON Schema. */
+export type RouteShape = {
+  readonly name: RouteName;
+  readonly params: Schema;
+  readonly query: Schema;
+  readonly body: Schema | undefined;
+  readonly answer: Schema;
+  readonly isStream: boolean;
+};
+
+/** All routes, and the schemas to which theirs refer. */
+export async function describeRoutes(): Promise<{
+  readonly shapes: readonly RouteShape[];
+  readonly schemas: Readonly<Record<string, Schema>>;
+}> {
+  const whole = await Promise.all(routeNames.map(shapeOf));
+  const components = new Components(
+    whole.flatMap(({ body, answer }) => [body ?? {}, answer]),
+    Object.fromEntries(Object.entries(named).map(([name, each]) => [name, jsonSchemaOf(each)])),
+  );
+  const shapes = whole.map(({ body, answer, ...shape }) => ({
+    ...shape,
+    body: body && components.shared(body, `${pascalCase(shape.name)}Body`),
+    answer: components.shared(answer, `${pascalCase(shape.name)}Answer`),
+  }));
+  return { shapes, schemas: components.schemas };
+}
+
+async function shapeOf(name: RouteName): Promise<RouteShape> {
+  const route = routes[name];
+  return {
+    name,
+    params: jsonSchemaOf(route.params),
+    query: jsonSchemaOf(route.query),
+    body: route.body && jsonSchemaOf(route.body),
+    answer: jsonSchemaOf(await answers[name]()),
+    isStream: "stream" in route,
+  };
+}
+
+/** The API in OpenAPI 3.1, made of the schemas that daemon and client go by. */
+export async function openApiDocument(version: string) {
+  const { shapes, schemas } = await describeRoutes();
+  const paths: Record<string, Record<string, object>> = {};
+  const add = (method: string, path: string, { responses, ...operation }: Operation) => {
+    paths[path] ??= {};
+    paths[path][method.toLowerCase()] = {
+      tags: [path.replace(/^\/(?:v1\/)?(\w+).*/, "$1")],
+      ...operation,
+      responses: { ...responses, default: { $ref: "#/components/responses/Problem" } },
+    };
+  };
+  for (const shape of shapes) {
+    const { method, path } = endpointOf(shape.name);
+    add(method, path.replace(/:(\w+)/g, "{$1}"), operationOf(shape));
+  }
+  for (const [name, { method, path, operation }] of Object.entries(doorOperations)) {
+    add(method, path, { operationId: name, "x-role": doors[name as DoorName].role, ...operation });
+  }
+  const problem = (description: string) => ({
+    description,
+    content: { "application/problem+json": { schema: refTo("Problem") } },
+  });
+  return {
+    openapi: "3.1.0",
+    info: {
+      title: "Skein",
+      version,
+      description:
+        "Every daemon answers for the whole cluster. `x-role` is the least role that a token needs; on a machine's own socket none is needed. Readers ignore fields that they do not know.",
+      license: { name: "Apache-2.0", identifier: "Apache-2.0" },
+    },
+    security: [{ token: [] }, {}],
+    paths,
+    components: {
+      securitySchemes: { token: { type: "http", scheme: "bearer" } },
+      responses: {
+        Problem: problem("Why it was not done."),
+        Queued: problem("There is no quorum: the machine keeps the change until there is one."),
+      },
+      schemas: { ...schemas, Problem: problemSchema },
+    },
+  };
+}
+
+type Operation = { readonly responses?: object; readonly [key: string]: unknown };
+
+function operationOf({ name, params, query, body, answer, isStream }: RouteShape): Operation {
+  const parameters = [...parametersOf(params, "path"), ...parametersOf(query, "query")];
+  const answered = isStream
+    ? {
+        description: "One such document a line.",
+        content: { "application/x-ndjson": { schema: answer } },
+      }
+    : { description: "Done.", content: { "application/json": { schema: answer } } };
+  const mayQueue = query.properties?.["queue"] !== undefined;
+  return {
+    operationId: name,
+    "x-role": permissions[name].role,
+    ...(parameters.length > 0 && { parameters }),
+    ...(body && {
+      requestBody: { required: true, content: { "application/json": { schema: body } } },
+    }),
+    responses: {
+      200: answered,
+      ...(mayQueue && { [problemStatus.queued]: { $ref: "#/components/responses/Queued" } }),
+    },
+  };
+}
+
+function parametersOf({ properties = {}, required = [] }: Schema, place: "path" | "query") {
+  return Object.entries(properties).map(([name, schema]) => ({
+    name,
+    in: place,
+    ...(required.includes(name) && { required: true }),
+    schema,
+  }));
+}

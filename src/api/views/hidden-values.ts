@@ -1,0 +1,79 @@
+import { type ServiceSpec, shownOption } from "../../model/spec/index.ts";
+import { type ClusterState, keyOf } from "../../model/state/index.ts";
+import { ApiError } from "../contract/problem.ts";
+import { mask, shownText, shownValue } from "./secret-looks.ts";
+
+type Path = readonly string[];
+
+/** Where people write what they like. Names of things are never hidden: clients go by them. */
+const freeText = new Set([
+  ...["environment", "command", "entrypoint", "argv", "labels", "options"],
+  ...["extensions", "containerExtensions"],
+]);
+
+/** Views are made anew with every change of the cluster; specs seldom are. */
+const shown = new WeakMap<ServiceSpec, ServiceSpec>();
+
+/** A service as views show it: for a screen, a log or a bug report. */
+export function withSecretsHidden(spec: ServiceSpec): ServiceSpec {
+  const hidden = shown.get(spec) ?? mapTexts(spec, shownAt);
+  shown.set(spec, hidden);
+  return hidden;
+}
+
+/**
+ * Services that may have been read from a view: what that has hidden stays as it is stored.
+ * @throws ApiError `invalid` for a mask that stands for nothing, or whose surroundings were changed.
+ */
+export function withSecretsRestored(
+  specs: readonly ServiceSpec[],
+  { services }: ClusterState,
+): readonly ServiceSpec[] {
+  return specs.map((spec) => {
+    if (!JSON.stringify(spec).includes(mask)) return spec;
+    const stored = services.get(keyOf(spec))?.spec;
+    return mapTexts(spec, (text, path) => {
+      if (!text.includes(mask)) return text;
+      const before = path.reduce(partOf, stored);
+      if (typeof before === "string" && shownAt(before, path) === text) return before;
+      throw new ApiError(
+        "invalid",
+        `${path.join(".")} of service ${keyOf(spec)} holds "${mask}", which views show in the place of a secret. Write the value itself; this shows it: skein export ${spec.namespace}`,
+      );
+    });
+  });
+}
+
+function shownAt(text: string, path: Path): string {
+  if (path[0] === "ingress") return shownInRoute(text, path);
+  if (path.at(-3) === "driver") return shownOption(path.at(-1) ?? "", text, mask);
+  if (path.at(-2) === "environment") return shownValue(path.at(-1) ?? "", text);
+  return path.some((key) => freeText.has(key)) ? shownText(text) : text;
+}
+
+function shownInRoute(text: string, path: Path): string {
+  if (path.at(-1) === "hash") return mask;
+  if (path.at(-1) !== "value") return text;
+  return path.at(-3) === "requestHeaders" ? shownValue(path.at(-2) ?? "", text) : text;
+}
+
+/** Items of a list go by their name where they have one, as the containers of a pod do. */
+function partsOf(value: unknown): readonly (readonly [string, unknown])[] {
+  if (Array.isArray(value))
+    return value.map((item, i) => [typeof item?.name === "string" ? item.name : `${i}`, item]);
+  return typeof value === "object" && value !== null ? Object.entries(value) : [];
+}
+
+function partOf(value: unknown, wanted: string): unknown {
+  return partsOf(value).find(([key]) => key === wanted)?.[1];
+}
+
+function mapTexts(spec: ServiceSpec, change: (text: string, path: Path) => string): ServiceSpec {
+  const walk = (value: unknown, path: Path): unknown => {
+    if (typeof value === "string") return change(value, path);
+    if (typeof value !== "object" || value === null) return value;
+    const parts = partsOf(value).map(([key, part]) => [key, walk(part, [...path, key])] as const);
+    return Array.isArray(value) ? parts.map(([, part]) => part) : Object.fromEntries(parts);
+  };
+  return walk(spec, []) as ServiceSpec;
+}

@@ -1,0 +1,41 @@
+import { timeText } from "../../lib/time-text.ts";
+import { type DifferenceOptions, describeDifference } from "../../model/spec/index.ts";
+import type { Service } from "../../model/state/index.ts";
+import type { RevisionView } from "../contract/planning-views.ts";
+
+/** The revisions of a service, the newest first. */
+export function historyView(
+  { revision, revisions, templates, spec }: Service,
+  options: DifferenceOptions = {},
+): RevisionView[] {
+  const records = revisions ?? [...templates.keys()].map((each) => ({ revision: each, index: 0 }));
+  // What has come back is known under its newer number.
+  const known = new Map(templates);
+  for (const { revision: newer, source } of revisions?.toReversed() ?? []) {
+    const template = known.get(newer);
+    if (source !== undefined && template !== undefined) known.set(source, template);
+  }
+  return records.toReversed().map((record) => {
+    const template = known.get(record.revision);
+    const before = known.get(record.revision - 1);
+    const isKept = templates.has(record.revision);
+    const isCurrent = record.revision === revision;
+    const back = template && describeDifference(spec, { ...spec, template }, options);
+    return {
+      revision: record.revision,
+      createdAt: "atMs" in record && record.atMs !== undefined ? timeText(record.atMs) : null,
+      index: record.index,
+      by: "cause" in record ? record.cause : "submitted",
+      ...("source" in record && { source: record.source }),
+      image: template?.image ?? "",
+      changes:
+        template === undefined || before === undefined
+          ? []
+          : [...describeDifference({ ...spec, template: before }, { ...spec, template }, options)],
+      ...(isKept && back?.length ? { changesBack: [...back] } : {}),
+      status: isCurrent ? "current" : isKept ? "kept" : "forgotten",
+      hasFailed: "hasFailed" in record,
+      ...("hasNotRun" in record && { hasNotRun: true }),
+    };
+  });
+}

@@ -1,0 +1,43 @@
+import type { IngressRule } from "../../model/spec/index.ts";
+import { redirectsToHttps, servesHttps } from "../../model/state/certificates/views.ts";
+import { type ClusterState, memberStatus, type Observations } from "../../model/state/index.ts";
+
+type Known = {
+  readonly state: ClusterState;
+  readonly observations: Observations;
+  readonly nowMs?: number;
+};
+
+/** Of URLs that name none. */
+export const usualPorts = { http: 80, https: 443 } as const;
+type Scheme = keyof typeof usualPorts;
+
+/** Where a rule answers, and not only with a redirect to HTTPS. The best come last. */
+export function urlsOfRule(facts: Known, rule: IngressRule): string[] {
+  const { state, nowMs = 0 } = facts;
+  const urls = (scheme: Scheme) =>
+    servingPorts(facts, scheme).map((port) => {
+      const authority = port === usualPorts[scheme] ? rule.host : `${rule.host}:${port}`;
+      return `${scheme}://${authority}${rule.path === "/" ? "" : rule.path}`;
+    });
+  const secure = servesHttps(state, rule, nowMs) ? urls("https") : [];
+  return secure.length > 0 && redirectsToHttps(state, rule, nowMs)
+    ? secure
+    : [...urls("http"), ...secure];
+}
+
+/** Where the members serve host names: mostly one port, but each node may have its own. */
+export function servingPorts({ state, observations }: Known, scheme: Scheme): readonly number[] {
+  const ports = [...state.nodes.keys()].flatMap((id) => {
+    const status = memberStatus(observations, id);
+    const report = observations.reports.get(id);
+    if (status === "failed" || status === "left" || report === undefined) return [];
+    if (scheme === "http") return report.httpPort ?? [];
+    const isClosed = report.portProblems?.some(
+      ({ port, protocol, address }) => port === report.httpsPort && !protocol && !address,
+    );
+    return isClosed ? [] : (report.httpsPort ?? []);
+  });
+  if (ports.length === 0 && scheme === "http") return [usualPorts.http];
+  return [...new Set(ports)].sort((a, b) => a - b);
+}

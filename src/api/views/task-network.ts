@@ -1,0 +1,24 @@
+import {
+  type ClusterState,
+  type Task,
+  type TaskNetwork,
+  taskAddress,
+} from "../../model/state/index.ts";
+import type { TaskView } from "../contract/task-views.ts";
+
+export function taskNetworkView(
+  state: ClusterState,
+  task: Task,
+  network: TaskNetwork | undefined,
+): Pick<TaskView, "address" | "listens" | "hasNames"> {
+  const address = taskAddress(state, task);
+  return {
+    ...(address && { address }),
+    ...(network && { listens: portTexts(network), hasNames: network.hasNames === true }),
+  };
+}
+
+/** `80/tcp`, `53/udp`. */
+export function portTexts({ tcp, udp }: Pick<TaskNetwork, "tcp" | "udp">): string[] {
+  return [...tcp.map((port) => `${port}/tcp`), ...udp.map((port) => `${port}/udp`)];
+}

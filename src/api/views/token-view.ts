@@ -1,0 +1,17 @@
+import { timeText } from "../../lib/time-text.ts";
+import type { Token } from "../../model/state/index.ts";
+import type { TokenView } from "../contract/cluster-views.ts";
+
+export function tokenView(token: Token, nowMs: number): TokenView {
+  const { id, role, name, namespaces, expiresAtMs, usesLeft } = token;
+  const status = expiresAtMs <= nowMs ? "expired" : (usesLeft ?? 1) <= 0 ? "used_up" : "valid";
+  return {
+    id,
+    role,
+    ...(name !== undefined && { name }),
+    ...(namespaces && { namespaces: [...namespaces] }),
+    expiresAt: timeText(expiresAtMs),
+    usesLeft: usesLeft ?? null,
+    status,
+  };
+}

@@ -1,0 +1,292 @@
+import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
+import { timeText } from "../../lib/time-text.ts";
+import { endpointText, isJobMode } from "../../model/spec/index.ts";
+import {
+  type ClusterNode,
+  type ClusterState,
+  compareText,
+  containerNames,
+  failedPrefix,
+  getsTraffic,
+  isAlike,
+  isAsleep,
+  isServing,
+  isWithinReach,
+  type LogStatus,
+  memberStatus,
+  nodeName,
+  type Observations,
+  replicasOf,
+  type Service,
+  serviceAddress,
+  statusOf,
+  type Task,
+  type TaskStatus,
+  taskName,
+  tasksOf,
+  templateOf,
+  unmetConstraint,
+} from "../../model/state/index.ts";
+import type { ServiceView } from "../contract/service-views.ts";
+import type { TaskView } from "../contract/task-views.ts";
+import { withSecretsHidden } from "./hidden-values.ts";
+import { hostPortTexts } from "./host-ports.ts";
+import { urlsOfRule } from "./ingress-urls.ts";
+import { jobView } from "./job-view.ts";
+import { containerViews } from "./task-containers.ts";
+import { taskNetworkView } from "./task-network.ts";
+import { troublesOf } from "./troubles.ts";
+
+/** Everything that a view is made from, at one moment. */
+export type Facts = {
+  readonly self: NodeId;
+  readonly version: string;
+  readonly state: ClusterState;
+  readonly observations: Observations;
+  readonly log: LogStatus;
+  /** Sentences of the scheduler about what it could not place; empty on other nodes than the leader. */
+  readonly pending: ReadonlyMap<ServiceKey, readonly string[]>;
+  /** Sentences about what a person has to look at. */
+  readonly warnings?: readonly string[];
+  /** Wall clock, ms; tells when a schedule is due next. */
+  readonly nowMs?: number;
+  /** Wall clock, ms: when the own certificate ends. */
+  readonly certificateExpiresAtMs?: number;
+};
+
+export function serviceViews(facts: Facts, namespace?: string): ServiceView[] {
+  return [...facts.state.services]
+    .filter(([, { spec }]) => namespace === undefined || spec.namespace === namespace)
+    .sort(([a], [b]) => compareText(a, b))
+    .map(([key, service]) => serviceView(facts, key, service));
+}
+
+export function serviceView(
+  facts: Facts,
+  key: ServiceKey,
+  service: Service,
+  tasks: readonly Task[] = tasksOf(facts.state, key),
+): ServiceView {
+  const { state, observations } = facts;
+  const { spec } = service;
+  const wanted = tasks.filter(isWanted);
+  const able = wanted.filter((task) => isServingNow(facts, task));
+  const serving = able.filter((task) => getsTraffic(service, task.revision));
+  const address = serviceAddress(state, key);
+  const isJob = isJobMode(spec.mode);
+  const completed = wanted.filter(
+    (task) => hasCompleted(facts, task) && isAlike(service, task.revision, service.revision),
+  ).length;
+  return {
+    namespace: spec.namespace,
+    name: spec.name,
+    mode: spec.mode.kind,
+    desired: isJob ? wanted.length : Math.max(0, desiredCount(facts, service) - completed),
+    ...(isAsleep(service) && { isAsleep: true }),
+    running: serving.length,
+    // By what it is made of: after a roll-back the old tasks are up to date again.
+    updated: serving.filter((task) => isAlike(service, task.revision, service.revision)).length,
+    standby: able.length - serving.length,
+    completed: isJob ? 0 : completed,
+    stopping: tasks.filter((task) => task.desired === "stopped" && hasContainer(observations, task))
+      .length,
+    revision: service.revision,
+    version: service.version,
+    rollout: service.rollout,
+    pauseCause: service.rollout === "paused" ? (service.pauseCause ?? "failed") : null,
+    image: spec.template.image,
+    ...(address && { address }),
+    endpoints: endpointsOf(facts, service),
+    pending: [...(facts.pending.get(key) ?? [])],
+    ...troublesOf(facts, service, tasks),
+    createdAt: timeText(service.createdAtMs),
+    updatedAt: timeText(service.updatedAtMs),
+    job: jobView(service, tasks, facts.nowMs ?? 0),
+    spec: withSecretsHidden(spec),
+  };
+}
+
+function desiredCount({ state, observations }: Facts, service: Service): number {
+  const { spec } = service;
+  if (spec.isStopped === true) return 0;
+  if (spec.mode.kind === "replicated") return replicasOf(service);
+  const isHost = (node: ClusterNode) =>
+    memberStatus(observations, node.id) !== "failed" &&
+    node.eligibility === "active" &&
+    unmetConstraint(spec, { node, report: observations.reports.get(node.id) }) === undefined;
+  return [...state.nodes.values()].filter(isHost).length;
+}
+
+function endpointsOf(facts: Facts, { spec }: Service): string[] {
+  const ports = spec.ports.map(endpointText);
+  return [...ports, ...spec.ingress.flatMap((rule) => urlsOfRule(facts, rule))];
+}
+
+export function taskViews(
+  facts: Facts,
+  filter: { readonly namespace?: string | undefined; readonly service?: string | undefined },
+): TaskView[] {
+  const views: TaskView[] = [];
+  for (const task of facts.state.tasks.values()) {
+    const { namespace, name } = splitServiceKey(task.service);
+    if (filter.namespace !== undefined && filter.namespace !== namespace) continue;
+    if (filter.service !== undefined && filter.service !== name) continue;
+    views.push(taskView(facts, task));
+  }
+  return views.sort(
+    (a, b) =>
+      compareText(a.namespace, b.namespace) ||
+      compareText(a.service, b.service) ||
+      a.slot - b.slot ||
+      compareText(a.createdAt, b.createdAt) ||
+      compareText(a.id, b.id),
+  );
+}
+
+export function taskView(facts: Facts, task: Task): TaskView {
+  const { state, observations } = facts;
+  const { namespace, name } = splitServiceKey(task.service);
+  const service = state.services.get(task.service);
+  const status = statusOf(observations, task);
+  const isReachable = isWithinReach(facts.observations, task.nodeId, facts.nowMs ?? 0);
+  const shown = statusText(task, isReachable, status);
+  return {
+    id: task.id,
+    name: taskName(state, task),
+    ...(service?.spec.network?.aliases && { containerNames: containerNames(state, task) }),
+    namespace,
+    service: name,
+    slot: task.slot,
+    revision: task.revision,
+    desired: task.desired,
+    status: shown,
+    ...(shown === "stopping" && isGone(observations, task, status) && { hasStopped: true }),
+    phase: phaseText(task, isReachable, status),
+    run: task.run ?? null,
+    placement: task.placement ?? "",
+    createdAtIndex: task.createdAtIndex ?? null,
+    health: status?.health ?? "none",
+    isStandby: service !== undefined && !getsTraffic(service, task.revision),
+    hasUnnamedVolumes: status?.holdsVolumes === true,
+    ...(isReachable && hindrancesOf(status)),
+    restarts: status?.restarts ?? 0,
+    node: nodeName(state, task.nodeId),
+    nodeId: task.nodeId,
+    image: templateOf(state, task)?.image ?? "",
+    containerId: status?.containerId ?? null,
+    containers: containerViews(templateOf(state, task), status),
+    ...taskNetworkView(state, task, isReachable ? status?.network : undefined),
+    ports: hostPortTexts(
+      templateOf(state, task),
+      status,
+      facts.observations.reports.get(task.nodeId),
+    ),
+    exitCode: task.result?.exitCode ?? status?.exitCode ?? null,
+    message: messageText(facts, task, isReachable ? status : undefined),
+    reason: task.reason,
+    createdAt: timeText(task.createdAtMs),
+  };
+}
+
+/** Whether its node, knowing that it is to stop, has nothing of it any more. */
+function isGone(
+  { reports }: Observations,
+  { nodeId, stoppedAtIndex }: Task,
+  status: TaskStatus | undefined,
+): boolean {
+  if (status !== undefined || stoppedAtIndex === undefined) return false;
+  return (reports.get(nodeId)?.appliedIndex ?? 0) >= stoppedAtIndex;
+}
+
+function hindrancesOf({
+  isPaused,
+  throttledPercent,
+}: Partial<TaskStatus> = {}): Pick<TaskView, "isPaused" | "throttledPercent"> {
+  return {
+    ...(isPaused && { isPaused }),
+    ...(throttledPercent !== undefined && { throttledPercent }),
+  };
+}
+
+/** Why it is as it is. What a node said that is silent since may have ended long ago. */
+function messageText(
+  { state, observations }: Facts,
+  { nodeId, stopReason, result }: Task,
+  status: TaskStatus | undefined,
+): string {
+  const known = status?.message || stopReason || result?.message;
+  if (known) return known;
+  const node = nodeName(state, nodeId);
+  if (memberStatus(observations, nodeId) !== "alive") return `${node} does not answer`;
+  const isEngineSilent = observations.reports.get(nodeId)?.isEngineSilent === true;
+  return isEngineSilent ? `the container engine of ${node} does not answer` : "";
+}
+
+/**
+ * What has ended has ended, whether its node can be reached or not. Whether what was to be removed
+ * is gone, only the node can say.
+ */
+function statusText(
+  { result, desired, stopReason }: Task,
+  isReachable: boolean,
+  status: TaskStatus | undefined,
+): TaskView["status"] {
+  const isKnown = result !== undefined && (desired === "running" || isReachable);
+  if (isKnown) return result.outcome === "succeeded" ? "completed" : "failed";
+  if (!isReachable) return "unknown";
+  // It is kept for a while, to tell why.
+  if (stopReason?.startsWith(failedPrefix) && status?.containerId === undefined) return "failed";
+  // One that is to stop, and whose container is gone, does not wait for anything.
+  return status?.phase ?? (desired === "running" ? "pending" : "stopping");
+}
+
+/** In the five words that orchestrators have for it. */
+function phaseText(
+  task: Task,
+  isReachable: boolean,
+  status: TaskStatus | undefined,
+): TaskView["phase"] {
+  switch (statusText(task, isReachable, status)) {
+    case "running":
+    case "stopping":
+      return "Running";
+    case "completed":
+      return "Succeeded";
+    case "failed":
+      return "Failed";
+    case "unknown":
+      return "Unknown";
+    default:
+      return "Pending";
+  }
+}
+
+/** Whether it should be running now; a job's task that has ended should not. */
+export function isWanted({ desired, run, result }: Task): boolean {
+  return desired === "running" && (run === undefined || result === undefined);
+}
+
+/** A task that is shown as unknown is not counted as running either. */
+export function isServingNow(facts: Facts, task: Task): boolean {
+  const status = statusOf(facts.observations, task);
+  return (
+    status !== undefined &&
+    isServing(status) &&
+    isWithinReach(facts.observations, task.nodeId, facts.nowMs ?? 0)
+  );
+}
+
+/** Whether it ended well, and its restart policy leaves it so. */
+export function hasCompleted({ observations }: Facts, task: Task): boolean {
+  return statusOf(observations, task)?.phase === "completed";
+}
+
+function hasContainer(observations: Observations, task: Task): boolean {
+  const status = statusOf(observations, task);
+  return (
+    status !== undefined &&
+    status.phase !== "completed" &&
+    status.phase !== "failed" &&
+    memberStatus(observations, task.nodeId) !== "failed"
+  );
+}

@@ -1,0 +1,180 @@
+import { createHash } from "node:crypto";
+import {
+  closeSync,
+  fsyncSync,
+  lstatSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, resolve } from "node:path";
+import { z } from "zod";
+import type { Backup } from "../../api/contract/index.ts";
+import { quotaSchema } from "../../api/contract/quota.ts";
+import { messageOf } from "../../lib/index.ts";
+import { newerSetting } from "../../model/spec/index.ts";
+import { type ServiceSpec, serviceSpecSchema } from "../../model/spec/service-spec.ts";
+import { voterCounts } from "../../model/state/voter-counts.ts";
+import { CliError } from "../session/cli-error.ts";
+import { openPipe, readPipe } from "../session/pipe.ts";
+import type { Session } from "../session/session.ts";
+import { type SavedPieces, savedPiecesSchema } from "./backup-deliveries.ts";
+import { type SavedValues, savedValuesSchema } from "./backup-values.ts";
+
+/** The first format had no settings, the second no configs, secrets and delivered files. */
+const newestFormat = 3;
+/** Far above any real cluster's. */
+const maxFileBytes = 256 * 1024 * 1024;
+
+const fileSchema = z.object({
+  skeinBackup: z.int().positive(),
+  checksum: z.string(),
+});
+const contentSchema = savedValuesSchema.extend({
+  ...savedPiecesSchema.shape,
+  services: z.array(z.unknown()),
+  maxVoters: z.literal(voterCounts).nullable().default(null),
+  quotas: z.record(z.string(), quotaSchema).default({}),
+});
+
+/** What a backup brings back. */
+export type BackupContent = Omit<z.infer<typeof contentSchema>, "services"> & {
+  readonly services: readonly ServiceSpec[];
+};
+
+/**
+ * Whether a service is one to bring back: a run that waits for its client would wait in vain, and
+ * one that is removed at its end is not meant to stay.
+ */
+export function isLasting({ removedAtEnd, template }: ServiceSpec): boolean {
+  return removedAtEnd === undefined && template.startsAttached === undefined;
+}
+
+/** The text of a backup file. */
+export function backupText(backup: Backup & SavedValues & SavedPieces): string {
+  const { clusterId, index, takenAt, services, maxVoters, quotas } = backup;
+  const { values, lock, pieces, https } = backup;
+  // Older versions go on reading what has nothing that they would miss.
+  const isPlain = values === undefined && newerSetting(services) === undefined;
+  const about = { skeinBackup: isPlain ? 2 : newestFormat, clusterId, index, takenAt };
+  const content = { ...about, services, maxVoters, quotas, values, lock, pieces, https };
+  return `${JSON.stringify({ ...content, checksum: checksumOf(content) }, undefined, 2)}\n`;
+}
+
+/**
+ * Reads a backup, whole and unchanged; from a pipe, too, as of `-`. @throws CliError with the
+ * reason.
+ */
+export async function readBackup(session: Session, name: string): Promise<BackupContent> {
+  const value = await readJson(session, name);
+  const file = fileSchema.safeParse(value);
+  if (!file.success || typeof value !== "object") throw unusable(name, "it is no backup");
+  const { checksum, ...content } = value as Record<string, unknown>;
+  if (checksumOf(content) !== checksum) {
+    throw unusable(name, "it is damaged or was changed: its checksum does not match");
+  }
+  const { skeinBackup } = file.data;
+  if (skeinBackup > newestFormat) {
+    const why = `it is of a newer version of Skein (format ${skeinBackup}; this one reads up to ${newestFormat})`;
+    throw unusable(name, why, "Use that version.");
+  }
+  const parsed = contentSchema.safeParse(content);
+  const services = z.array(serviceSpecSchema).safeParse(content["services"]);
+  const problem = (parsed.error ?? services.error)?.issues[0];
+  if (!parsed.success || !services.success) {
+    const where = problem === undefined ? "" : ` at ${problem.path.join(".")}: ${problem.message}`;
+    throw unusable(name, `this version does not understand it${where}`);
+  }
+  // Earlier versions kept all of them.
+  return { ...parsed.data, services: services.data.filter(isLasting) };
+}
+
+/**
+ * Whole and durable under its name, or not there: a backup that is cut off is worse than none,
+ * and so is one that the next loss of power takes away. A device or a pipe is written to as it
+ * is: to replace it would break it for everybody else.
+ */
+export function writeBackup(path: string, text: string): void {
+  try {
+    const there = statSync(path, { throwIfNoEntry: false });
+    if (there === undefined || there.isFile()) replaceDurably(linkedFrom(path), text);
+    else writeFileSync(path, text);
+  } catch (error) {
+    throw new CliError("failed", `Cannot write ${path}: ${messageOf(error)}`, { cause: error });
+  }
+}
+
+/** What a path means behind its symbolic links, also where it is still to be made. */
+function linkedFrom(path: string): string {
+  if (statSync(path, { throwIfNoEntry: false }) !== undefined) return realpathSync(path);
+  const link = lstatSync(path, { throwIfNoEntry: false });
+  if (!link?.isSymbolicLink()) return path;
+  return linkedFrom(resolve(realpathSync(dirname(path)), readlinkSync(path)));
+}
+
+function replaceDurably(path: string, text: string): void {
+  const temporary = `${path}.part`;
+  try {
+    const descriptor = openSync(temporary, "w", 0o600);
+    try {
+      writeFileSync(descriptor, text);
+      fsyncSync(descriptor);
+    } finally {
+      closeSync(descriptor);
+    }
+    renameSync(temporary, path);
+    syncDirectory(dirname(path));
+  } catch (error) {
+    rmSync(temporary, { force: true });
+    throw error;
+  }
+}
+
+function syncDirectory(directory: string): void {
+  const descriptor = openSync(directory, "r");
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Over the content's compact JSON, so that a reformatted file still matches. */
+function checksumOf(content: object): string {
+  return `sha256:${createHash("sha256").update(JSON.stringify(content)).digest("hex")}`;
+}
+
+async function readJson({ workingDirectory, signal }: Session, name: string): Promise<unknown> {
+  const path = resolve(workingDirectory, name);
+  let bytes: Buffer;
+  try {
+    const pipe = openPipe(path, name);
+    if (pipe !== undefined) bytes = await readPipe(pipe, { signal, maxBytes: maxFileBytes });
+    else if (statSync(path).size > maxFileBytes) throw tooLarge(name);
+    else bytes = readFileSync(path);
+  } catch (error) {
+    if (error instanceof CliError) throw error;
+    throw unusable(name, messageOf(error), "");
+  }
+  if (bytes.length === 0) throw unusable(name, "it is empty");
+  if (bytes.length > maxFileBytes) throw tooLarge(name);
+  try {
+    return JSON.parse(bytes.toString("utf8"));
+  } catch {
+    throw unusable(name, "it is cut off or damaged, or no backup at all");
+  }
+}
+
+function tooLarge(name: string): CliError {
+  return unusable(name, `it is larger than ${maxFileBytes / 2 ** 20} MiB`);
+}
+
+function unusable(name: string, why: string, remedy = "Use another backup."): CliError {
+  const text = `Cannot restore ${name}: ${why}. ${remedy}`;
+  return new CliError("usage", `${text.trimEnd()} Nothing was changed.`);
+}

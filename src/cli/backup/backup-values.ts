@@ -1,0 +1,102 @@
+import { isUtf8 } from "node:buffer";
+import { buffer } from "node:stream/consumers";
+import { z } from "zod";
+import type { ValueView } from "../../api/contract/index.ts";
+import { savedHttpsSchema } from "../../api/contract/saved-https.ts";
+import { keysOfPassphrase, type Lock } from "../../features/secrets/io/passphrase.ts";
+import { codeOf } from "../../lib/index.ts";
+import { type ServiceSpec, valueUsesOf } from "../../model/spec/index.ts";
+import { valueKinds } from "../../model/spec/value-spec.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
+import { readValueBytes } from "../session/value-bytes.ts";
+import { hasHttpsKeys, httpsKeysText, saveHttps } from "./backup-https.ts";
+
+const savedValueSchema = z.object({
+  kind: z.enum(valueKinds),
+  name: z.string(),
+  version: z.int().positive(),
+  isCurrent: z.boolean(),
+  isTemplate: z.boolean(),
+  goesWithUsers: z.boolean(),
+  labels: z.record(z.string(), z.string()),
+  /** A config in base64; else an envelope that the passphrase opens. */
+  body: z.union([z.string(), z.object({ key: z.string(), box: z.string() })]),
+});
+
+/** What a backup holds of configs, secrets and logins: of each the current version comes first. */
+export const savedValuesSchema = savedHttpsSchema.extend({
+  values: z.array(savedValueSchema).optional(),
+  lock: z.object({ salt: z.string(), publicKey: z.string() }).optional(),
+});
+
+export type SavedValue = z.infer<typeof savedValueSchema>;
+export type SavedValues = z.infer<typeof savedValuesSchema>;
+export type PassphraseFlags = { readonly passphraseFile?: string };
+
+export const passphraseRemedy = "--passphrase-file FILE or SKEIN_BACKUP_PASSPHRASE";
+
+/** The current versions and those that these services name; sealed ones only with a passphrase. */
+export async function saveValues(
+  session: Session,
+  services: readonly ServiceSpec[],
+  flags: PassphraseFlags,
+): Promise<SavedValues> {
+  const passphrase = await readPassphrase(session, flags);
+  const lock = passphrase === undefined ? undefined : keysOfPassphrase(passphrase).lock;
+  const uses = services.flatMap(({ template }) => valueUsesOf(template));
+  const named = new Set(uses.map(({ kind, name, version }) => `${kind} ${name} ${version}`));
+  const values: SavedValue[] = [];
+  const leftOut = new Set<string>();
+  for (const view of await allValues(session)) {
+    const { kind, name, labels, goesWithUsers } = view;
+    for (const each of view.versions.toReversed()) {
+      const { version, isTemplate } = each;
+      const isCurrent = version === view.version;
+      if (!isCurrent && !named.has(`${kind} ${name} ${version}`)) continue;
+      const body = await bodyOf(session, { ...view, ...each }, lock);
+      if (body === undefined) leftOut.add(`${kind} ${name}`);
+      else values.push({ kind, name, version, isCurrent, isTemplate, goesWithUsers, labels, body });
+    }
+  }
+  const { isLeftOut, ...https } = await saveHttps(session, lock);
+  if (isLeftOut) leftOut.add(httpsKeysText);
+  if (leftOut.size > 0) {
+    const names = [...leftOut].join(", ");
+    session.note(`warning: left out without a passphrase (${passphraseRemedy}): ${names}\n`);
+  }
+  return values.length === 0 && !hasHttpsKeys(https)
+    ? https
+    : { ...https, values, ...(lock && { lock }) };
+}
+
+async function bodyOf(
+  { client, signal }: Session,
+  { kind, name, version, piece }: ValueView & ValueView["versions"][number],
+  lock: Lock | undefined,
+): Promise<SavedValue["body"] | undefined> {
+  if (piece) return (await buffer(client.download(piece, { signal }))).toString("base64");
+  if (lock === undefined) return undefined;
+  const body = { version, publicKey: lock.publicKey };
+  return await client.call("backupValue", { params: { kind, name }, body, signal });
+}
+
+export async function allValues({ client, signal }: Session): Promise<readonly ValueView[]> {
+  return await client.call("listValues", { signal }).catch((error: unknown) => {
+    // An older daemon knows none.
+    if (codeOf(error) === "not_found") return [];
+    throw error;
+  });
+}
+
+export async function readPassphrase(
+  session: Session,
+  { passphraseFile: file }: PassphraseFlags,
+): Promise<string | undefined> {
+  if (file === undefined) return session.environment["SKEIN_BACKUP_PASSPHRASE"] || undefined;
+  const bytes = await readValueBytes(session, file, { what: "the passphrase", maxBytes: 4_096 });
+  // Other bytes would all be read as one and the same character.
+  const passphrase = isUtf8(bytes) ? bytes.toString().replace(/\r?\n$/, "") : bytes.toString("hex");
+  if (passphrase !== "") return passphrase;
+  throw new CliError("usage", `There is no passphrase in ${file}: it is empty.`);
+}

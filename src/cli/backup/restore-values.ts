@@ -1,0 +1,103 @@
+import { openEnvelope } from "../../features/secrets/io/envelope.ts";
+import { keysOfPassphrase } from "../../features/secrets/io/passphrase.ts";
+import {
+  ingressValuesOf,
+  mapValueUses,
+  type ServiceSpec,
+  valueUsesOf,
+} from "../../model/spec/index.ts";
+import { type ValueUse, valueKey } from "../../model/spec/value-spec.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
+import { hasHttpsKeys, httpsKeysText, restoreHttps } from "./backup-https.ts";
+import {
+  allValues,
+  type PassphraseFlags,
+  passphraseRemedy,
+  readPassphrase,
+  type SavedValue,
+  type SavedValues,
+} from "./backup-values.ts";
+
+type OpenedValue = Omit<SavedValue, "body"> & { readonly data: string };
+
+/**
+ * Looks at the values of a backup, and changes nothing until `store` is called. For a secret that
+ * the backup does not give, the services take the one of that name in this cluster.
+ */
+export async function checkValues(
+  session: Session,
+  backup: SavedValues & { readonly services: readonly ServiceSpec[] },
+  flags: PassphraseFlags,
+): Promise<{ readonly services: readonly ServiceSpec[]; store(): Promise<void> }> {
+  const seed = seedOf(backup, await readPassphrase(session, flags));
+  const opened = openValues(backup, seed);
+  const given = new Set(opened.map(valueKey));
+  const uses = backup.services.flatMap((spec) => [
+    ...valueUsesOf(spec.template),
+    ...ingressValuesOf(spec),
+  ]);
+  const locked = new Set(backup.values?.map(valueKey)).difference(given);
+  await requireHere(session, new Set(uses.map(valueKey)).difference(given), locked);
+  if (seed === undefined && hasHttpsKeys(backup)) locked.add(httpsKeysText);
+  if (locked.size > 0) {
+    const names = [...locked].join(", ");
+    session.note(`warning: not restored without the passphrase (${passphraseRemedy}): ${names}\n`);
+  }
+  await putValues(session, opened, { dryRun: true });
+  const fitted = (use: ValueUse) => {
+    const { version: _version, ...current } = use;
+    return given.has(valueKey(use)) ? use : current;
+  };
+  return {
+    services: backup.services.map((spec) => mapValueUses(spec, fitted)),
+    store: async () => {
+      await putValues(session, opened, { dryRun: false });
+      await restoreHttps(session, backup, seed);
+    },
+  };
+}
+
+function seedOf({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
+  const keys = lock && passphrase ? keysOfPassphrase(passphrase, lock.salt) : undefined;
+  if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
+    throw new CliError("usage", "That is not the passphrase of this backup. Nothing was changed.");
+  }
+  return keys?.seed;
+}
+
+function openValues({ values = [] }: SavedValues, seed?: Uint8Array): OpenedValue[] {
+  return values.flatMap(({ body, ...value }) => {
+    if (typeof body === "string") return { ...value, data: body };
+    return seed ? { ...value, data: openEnvelope(value, body, seed).toString("base64") } : [];
+  });
+}
+
+async function requireHere(
+  session: Session,
+  needed: ReadonlySet<string>,
+  locked: ReadonlySet<string>,
+): Promise<void> {
+  if (needed.size === 0) return;
+  const missing = needed.difference(new Set((await allValues(session)).map(valueKey)));
+  if (missing.size === 0) return;
+  const remedy = missing.isSubsetOf(locked)
+    ? `Give its passphrase (${passphraseRemedy}), or make them`
+    : "It was taken without a passphrase, so make them";
+  throw new CliError(
+    "usage",
+    `The services of the backup need: ${[...missing].join(", ")}. ${remedy} first (skein secret set NAME FILE). Nothing was changed.`,
+  );
+}
+
+async function putValues(
+  { client, signal, output, print }: Session,
+  values: readonly OpenedValue[],
+  { dryRun }: { readonly dryRun: boolean },
+): Promise<void> {
+  for (const { kind, name, isCurrent, ...rest } of values) {
+    const body = { ...rest, isStaged: !isCurrent, dryRun };
+    const { isNew } = await client.call("putValue", { params: { kind, name }, body, signal });
+    if (isNew && isCurrent && !dryRun && output !== "json") print(`+ ${kind} ${name}\n`);
+  }
+}

@@ -1,0 +1,58 @@
+import { findsManifest, type ManifestFlags } from "../project/manifest-files.ts";
+import { findProject } from "../project/project.ts";
+import { pathOf } from "../session/command-tree.ts";
+import { withKind } from "../session/kinds.ts";
+import { type Session, servicesCalled } from "../session/session.ts";
+import { type Offer, offerText } from "./translate.ts";
+
+const noFile = "No Compose file was found here: name yours, and its stack with -n if it is one.";
+const noProject = "No Compose file was found here: name the namespace.";
+
+/** The offer of a command that reads a Compose file, where the right one does not lie here. */
+export async function offerWithFile(
+  session: Session,
+  offer: Offer,
+  flags: ManifestFlags,
+): Promise<string | undefined> {
+  if (flags.file !== undefined) return undefined;
+  const isChange = pathOf(offer.command).join(" ") === "up";
+  const stack = isChange ? await otherStack(session, offer, flags) : undefined;
+  if (stack === undefined)
+    return findsManifest(session) ? undefined : extended(offer, noFile, "-f FILE");
+  const note = `This one is of ${stack}, not of this folder's project: name the file that describes it.`;
+  return extended(offer, note, session.namespace === undefined ? `-f FILE -n ${stack}` : "-f FILE");
+}
+
+/** The offer of a command for the whole project, where there is none. */
+export async function offerWithNamespace(
+  session: Session,
+  offer: Offer,
+): Promise<string | undefined> {
+  const project = await session.project?.();
+  return project === undefined ? extended(offer, noProject, "-n NAMESPACE") : undefined;
+}
+
+function extended({ notes, line }: Offer, note: string, flags: string): string {
+  return offerText([...notes, note], [`${line} ${flags}`]);
+}
+
+/** The namespace that a habit is about, where the file that lies here is of another. */
+async function otherStack(
+  session: Session,
+  offer: Offer,
+  flags: ManifestFlags,
+): Promise<string | undefined> {
+  const stack = session.namespace ?? (await namespaceOfNamed(session, offer));
+  if (stack === undefined) return undefined;
+  const own = await findProject({ ...session, namespace: undefined }, flags);
+  return stack === own ? undefined : stack;
+}
+
+async function namespaceOfNamed({ client, signal }: Session, { dropped }: Offer) {
+  if (dropped.length === 0) return undefined;
+  const services = await client.call("listServices", { query: {}, signal }).catch(() => []);
+  const named = dropped
+    .map((word) => servicesCalled(services, word.replace(withKind, "$2")))
+    .findLast((found) => found.length > 0);
+  return named?.length === 1 ? named[0]?.namespace : undefined;
+}

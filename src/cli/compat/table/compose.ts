@@ -1,0 +1,64 @@
+import { ofContainers, untilNow } from "../../hints/alike.ts";
+import { near, same, type Tool } from "../../hints/habit.ts";
+
+const removesRunning =
+  "Stopped containers go by themselves. Here rm takes the names of services, and removes also those that run.";
+
+export const compose: Tool = {
+  title: "Docker Compose",
+  names: ["docker compose", "docker-compose", "compose"],
+  habits: [
+    same("up [SERVICE...]"),
+    same("down [SERVICE...]", "down --if-deployed [SERVICE...]"),
+    near(
+      "ps --services",
+      "config --services",
+      "Services are listed from the file here, whether they run or not.",
+    ),
+    same("ps [SERVICE...]", "ps --here [SERVICE...]"),
+    same("logs --index=N SERVICE", "logs SERVICE.N"),
+    same("logs [SERVICE...]", "logs --here [SERVICE...]"),
+    same("exec --index=N SERVICE COMMAND...", "exec -i SERVICE.N COMMAND..."),
+    same("exec SERVICE COMMAND...", "exec -i SERVICE COMMAND..."),
+    same("cp --index=N SERVICE:PATH TO", "cp --here SERVICE.N:PATH TO"),
+    same("cp --index=N FROM SERVICE:PATH", "cp --here FROM SERVICE.N:PATH"),
+    same("cp FROM TO", "cp --here --all FROM TO"),
+    same("run SERVICE [COMMAND...]", "once SERVICE [COMMAND...]"),
+    same("restart [SERVICE...]"),
+    same("stop [SERVICE...]"),
+    same("start [SERVICE...]"),
+    same("scale SERVICE=N"),
+    same("build [SERVICE...]"),
+    same("pull [SERVICE...]"),
+    same("config|convert", "config"),
+    same("events [SERVICE...]", "events -f [SERVICE...]"),
+    near("events --until=TIME [SERVICE...]", "events [SERVICE...]", untilNow),
+    near(
+      "images [SERVICE...]",
+      "image ls",
+      "There is one list for the images of all projects, with the services that use them.",
+    ),
+    same("volumes", "volume ls"),
+    same("ls", "ns ls"),
+    same("version"),
+    near("rm SERVICE...", "rm SERVICE...", removesRunning),
+    near("rm -f|--force", "ls", removesRunning),
+    near("rm", "ls", removesRunning),
+    near(
+      "create [SERVICE...]",
+      "up --dry-run [SERVICE...]",
+      "Containers are made when they start.",
+    ),
+    near(
+      "push [SERVICE...]",
+      "up --build [SERVICE...]",
+      "What is built reaches the machines without a registry.",
+    ),
+    near(
+      "watch [SERVICE...]",
+      "up --build [SERVICE...]",
+      "Files are not watched: submit them after a change.",
+    ),
+    ...ofContainers,
+  ],
+};

@@ -1,0 +1,355 @@
+import { byHost } from "../../hints/alike.ts";
+import { type FlagHabits, near, none, same } from "../../hints/habit.ts";
+
+const inFile = "That is said in a Compose file, by the key of much the same name.";
+const noTraffic = "Ports and names stay with the service: a one-off gets none of its traffic.";
+const lists = [
+  "ps",
+  "ls",
+  "node ls",
+  "ns ls",
+  "image ls",
+  "volume ls",
+  "secret ls",
+  "config-file ls",
+  "job ls",
+  "cron ls",
+  "route ls",
+];
+const listsBut = (...others: readonly string[]) => lists.filter((list) => !others.includes(list));
+
+/**
+ * An empty right side: the flag is left out. A flag that our command has keeps its meaning, except
+ * with a value that is spelt out here.
+ */
+export const flagHabits: readonly FlagHabits[] = [
+  {
+    commands: ["up", "down", "plan", "config"],
+    habits: [
+      same("-c|--compose-file|--filename=FILE", "-f FILE"),
+      none(
+        "-k|--kustomize=DIR",
+        "Compose files are laid over each other by giving -f several times.",
+      ),
+    ],
+  },
+  {
+    commands: ["up"],
+    habits: [
+      same("--prune", "--remove-orphans"),
+      same("--resolve-image=always", "--pull always"),
+      same("--resolve-image=changed", ""),
+      near(
+        "--resolve-image=never",
+        "",
+        "A tag is pinned to the image that it means now, wherever that can be found out.",
+      ),
+      same("--dry-run=client|server", "--dry-run"),
+      same("--quiet-pull|--quiet-build|--no-log-prefix", ""),
+      near("--no-start", "--dry-run", "Containers are made when they start."),
+      near(
+        "--no-recreate|--always-recreate-deps",
+        "",
+        "What has changed is replaced, and nothing else.",
+      ),
+      near(
+        "-V|--renew-anon-volumes",
+        "--force-recreate",
+        "Volumes without a name are not renewed: new containers keep them.",
+      ),
+      near("-w|--watch", "--build", "Files are not watched: submit them after a change."),
+      near(
+        "--abort-on-container-exit|--abort-on-container-failure|--attach-dependencies",
+        "",
+        "It returns once the services run, and they go on without it.",
+      ),
+      none("--exit-code", "Only plan ends with 10 on a change, and that is for the whole file."),
+      none(
+        "--exit-code-from=SERVICE",
+        "That service needs a profile in the file, such as `profiles: [ci]`, or up keeps it running. Then `skein up --build` deploys the others, and `skein once --build SERVICE` runs it and ends with its status.",
+      ),
+      near(
+        "--attach|--no-attach=SERVICE",
+        "",
+        "It returns once the services run, and they go on without it.",
+      ),
+    ],
+  },
+  {
+    commands: ["up", "down", "stop", "restart", "rm"],
+    habits: [
+      near(
+        "-t|--timeout|--time|--grace-period=N",
+        "",
+        "The time to stop is `stop_grace_period` in the Compose file.",
+      ),
+    ],
+  },
+  {
+    commands: ["down"],
+    habits: [
+      same("--detach=false", ""),
+      near("--rmi=WHICH", "", "Images go by themselves once no service or rollback needs them."),
+    ],
+  },
+  {
+    commands: ["start", "restart", "scale", "rollback", "rm", "down"],
+    habits: [same("--wait", "")],
+  },
+  { commands: ["rm", "volume rm", "image prune"], habits: [same("-f|--force", "--yes")] },
+  { commands: ["node rm"], habits: [same("-f", "--force")] },
+  {
+    commands: ["rm"],
+    habits: [
+      same("-s|--stop", ""),
+      none("-k|--kustomize=DIR", "What a Compose file has deployed is removed with down."),
+      near("-v|--volumes", "", "Volumes stay until they are removed by name."),
+    ],
+  },
+  {
+    commands: ["volume prune"],
+    habits: [
+      near(
+        "-f|--force",
+        "",
+        "It covers volumes that have a name too, of all projects and machines, and lists them first.",
+      ),
+    ],
+  },
+  {
+    commands: ["image prune", "volume prune"],
+    habits: [none("--filter=WHAT", "There are no filters; what would go is listed first.")],
+  },
+  {
+    commands: [...listsBut("volume ls"), "image prune", "volume prune"],
+    habits: [same("-a|--all", "")],
+  },
+  {
+    commands: lists,
+    habits: [
+      near("-w|--watch", "", "A list is printed once; events can be followed, with -f."),
+      near(
+        "-f|--filter|--status|--field-selector|--sort-by=WHAT",
+        "--json",
+        "Lists are filtered and sorted as JSON, by jq for one.",
+      ),
+      near("--no-headers|--show-labels", "--json", "Scripts read JSON."),
+    ],
+  },
+  { commands: listsBut("ps", "ls"), habits: [near("-q|--quiet", "--json", "Scripts read JSON.")] },
+  { commands: ["ps", "ls"], habits: [same("-o|--output=name", "-q")] },
+  {
+    commands: ["top"],
+    habits: [
+      same("--no-stream", "--once"),
+      same("--sort-by=cpu", "--sort cpu"),
+      same("--sort-by=memory", "--sort memory"),
+      same("-a|--all|--show-capacity", ""),
+      near("--containers", "", "The containers of a pod are shown together."),
+      near("--no-headers", "--json", "Scripts read JSON."),
+    ],
+  },
+  {
+    commands: ["logs"],
+    habits: [
+      same("--since-time=TIME", "--since TIME"),
+      same("--prefix|--job|--no-task-ids", ""),
+      same("--raw", "--no-log-prefix"),
+      near(
+        "--previous",
+        "",
+        "A container that is started again keeps what it printed. Of tasks that are gone, as after a roll-back, `events` has the last words.",
+      ),
+      near("--stderr|--stdout", "--json", "In JSON each line names its stream."),
+      near("--details", "", "Lines carry no labels and no variables."),
+    ],
+  },
+  { commands: ["cp"], habits: [same("--no-preserve", ""), same("--retries=N", "")] },
+  { commands: ["port-forward"], habits: [same("--pod-running-timeout=TIME", "")] },
+  {
+    commands: ["events"],
+    habits: [
+      same("-w|--watch", "-f"),
+      near(
+        "--sort-by|--filter|--field-selector|--until=WHAT",
+        "",
+        "Events come in the order of time, and are chosen by name, --type, --reason and --since.",
+      ),
+    ],
+  },
+  {
+    commands: ["exec"],
+    habits: [
+      same("--stdin", "-i"),
+      same("--no-tty|--no-TTY", "-T"),
+      same("--task=NAME", "-c NAME"),
+      same("--job", ""),
+      near(
+        "-d|--detach|--privileged",
+        "",
+        "A command runs with this terminal, and with the rights of its container.",
+      ),
+    ],
+  },
+  {
+    commands: ["run"],
+    habits: [
+      same("--net=NAME", "--network NAME"),
+      same("--restart=Never", ""),
+      none(
+        "-T|--no-deps|--service-ports|--build",
+        "Here run takes an image. A service of the file is run by once.",
+      ),
+      none("-P|--publish-all", "Name each port with -p."),
+      none(
+        "-c|--cpu-shares|--cpuset-cpus|--memory-swap|--memory-reservation|--runtime=VALUE",
+        inFile,
+      ),
+      none("--privileged|--init|--read-only|--no-healthcheck", inFile),
+      none(
+        "--cap-add|--cap-drop|--security-opt|--device|--gpus|--group-add|--pid|--ipc=VALUE",
+        inFile,
+      ),
+      none("--hostname|--add-host|--dns|--link|--network-alias|--expose=VALUE", inFile),
+      none("--ip=ADDRESS", "No container gets an address of one's choice: call it by its name."),
+      none(
+        "--mount|--tmpfs|--volumes-from|--shm-size|--ulimit|--sysctl|--pids-limit=VALUE",
+        inFile,
+      ),
+      none(
+        "-l|--label|--platform|--pull|--log-driver|--log-opt|--health-cmd|--stop-signal=VALUE",
+        inFile,
+      ),
+    ],
+  },
+  {
+    commands: ["once"],
+    habits: [
+      same("-i|--interactive|-q|--quiet|--quiet-pull|--quiet-build", ""),
+      same("--interactive=false", "--no-stdin"),
+      same("--no-tty|--no-TTY", "-T"),
+      near("-p|--publish=PORT", "", noTraffic),
+      near("-P|--service-ports|--use-aliases", "", noTraffic),
+      near("--remove-orphans", "", "Give that to up or down."),
+      none("-l|--label|--pull|--cap-add|--cap-drop|--env-from-file=VALUE", inFile),
+    ],
+  },
+  {
+    commands: ["build"],
+    habits: [
+      same("--parallel|--force-rm", ""),
+      near("--push", "", "What is built reaches the machines without a registry."),
+      none(
+        "-t|--tag|--target|--platform=VALUE",
+        "What is built, and its name, stand under `build` and `image` in the Compose file.",
+      ),
+    ],
+  },
+  {
+    commands: ["config"],
+    habits: [
+      near(
+        "--volumes|--profiles|--networks|--no-interpolate",
+        "",
+        "The project is shown whole, as it would be submitted.",
+      ),
+    ],
+  },
+  { commands: ["config", "export"], habits: [same("-o|--output=yaml", "")] },
+  {
+    commands: ["inspect", "node inspect"],
+    habits: [
+      same("--pretty|--verbose", ""),
+      near("-f=TEMPLATE", "--json", "Output is a table or JSON."),
+    ],
+  },
+  {
+    commands: ["pull"],
+    habits: [same("-q|--quiet|--ignore-buildable", "")],
+  },
+  {
+    commands: ["plan"],
+    habits: [
+      none("--remove-orphans|--prune", "What that would remove, up shows with --dry-run."),
+      none("--build", "A plan compares images as they were last built. Run `skein build` first."),
+    ],
+  },
+  {
+    commands: ["rollout status"],
+    habits: [
+      same("-w|--watch", ""),
+      same("--timeout=TIME", "--wait TIME"),
+      none("--watch=false", "It always waits. For how things stand now, take inspect."),
+      none("--revision=N", "It follows the newest revision, and fails if another takes its place."),
+    ],
+  },
+  {
+    commands: ["rollback"],
+    habits: [same("--to-revision=0", ""), same("--to-revision=N", "--to N")],
+  },
+  {
+    commands: ["node drain"],
+    habits: [
+      same("--ignore-daemonsets|--delete-emptydir-data", ""),
+      same("--timeout=TIME", "--wait TIME"),
+    ],
+  },
+  { commands: ["node drain", "node resume"], habits: [same("--yes", "")] },
+  {
+    commands: ["node drain"],
+    habits: [
+      near("--force", "", "Tasks are always moved as an update moves them."),
+      none("--dry-run", "Where its tasks would go, plan shows with --kill and the machine's name."),
+    ],
+  },
+  {
+    commands: ["ps"],
+    habits: [
+      near("-s|--size|--latest", "", "There is one list of all tasks, and it has no sizes."),
+    ],
+  },
+  {
+    commands: ["restart", "rm"],
+    habits: [none("-A|--all-namespaces", "That is done in one namespace at a time.")],
+  },
+  { commands: ["node label"], habits: [same("--overwrite", "")] },
+  {
+    commands: ["registry login"],
+    habits: [
+      near(
+        "-p|--password=PASSWORD",
+        "--password-stdin",
+        "Every user of the machine can read a command's arguments.",
+      ),
+    ],
+  },
+  {
+    commands: ["version"],
+    habits: [same("--client", ""), near("--short", "--json", "Scripts read JSON.")],
+  },
+  {
+    habits: [
+      same("--format=json", "--json"),
+      same("--format=table", ""),
+      same("--no-color|--no-ansi|--no-trunc|--compatibility", ""),
+      same("--ansi|--progress=WHEN", ""),
+      near("--format=TEMPLATE", "--json", "Output is a table or JSON."),
+      near(
+        "-o|--output=yaml|name|jsonpath=PATH|go-template=TEXT|custom-columns=LIST",
+        "--json",
+        "Output is a table or JSON.",
+      ),
+      none(
+        "--dry-run",
+        "This command cannot be tried out. What deletes services or data asks first, on a terminal.",
+      ),
+      none("-l|--selector=LABEL", "Services are chosen by name or by namespace, not by label."),
+      none("-c=CONTEXT", "Where it means Docker's context, write --context."),
+      none("-H|--kubeconfig|--server|--address=WHERE", byHost),
+      none(
+        "--project-directory=DIR",
+        "The project's folder is that of the first file, which -f names.",
+      ),
+    ],
+  },
+];

@@ -1,0 +1,199 @@
+import {
+  attaching,
+  byContext,
+  byFile,
+  noCordon,
+  untilUp,
+  wholeService,
+} from "../../hints/alike.ts";
+import { near, none, same, type Tool } from "../../hints/habit.ts";
+
+const pods = "pods|pod|po";
+const workloads =
+  "deployment|deployments|deploy|statefulset|statefulsets|sts|daemonset|daemonsets|ds|replicaset|replicasets|rs";
+const services = "service|services|svc";
+const jobs = "jobs|job";
+const cronJobs = "cronjobs|cronjob|cj";
+const nodes = "nodes|node|no";
+const namespaces = "namespace|namespaces|ns";
+const secrets = "secret|secrets";
+const configs = "configmap|configmaps|cm";
+const volumes = "pvc|pv|persistentvolumeclaims|persistentvolumes|volumes";
+
+const waits = "What changes a service waits for it. After -d, rollout status does, also for a job.";
+const oneValue = "It holds one value, which comes from a file or standard input.";
+
+export const kubectl: Tool = {
+  title: "kubectl",
+  names: ["kubectl"],
+  habits: [
+    same("apply", "up"),
+    same("diff", "plan --exit-code"),
+    near(
+      "create|replace -f|--filename=FILE",
+      "up -f FILE",
+      "One command makes and changes services, from a Compose file.",
+    ),
+    same(`get ${pods} SERVICE.N`, "inspect SERVICE.N"),
+    same(`get ${pods}|tasks [SERVICE...]`, "ps [SERVICE...]"),
+    same(`get ${workloads}|${services}|endpoints|ep|all`, "ls"),
+    same(`get ${nodes}`, "node ls"),
+    same(`get ${namespaces}`, "ns ls"),
+    same("get events|event|ev", "events"),
+    same(`get ${jobs}`, "job ls"),
+    same(`get ${cronJobs}`, "cron ls"),
+    same(`get ${secrets}`, "secret ls"),
+    same(`get ${configs}`, "config-file ls"),
+    same(`get ${volumes}`, "volume ls"),
+    same("get ingress|ingresses|ing|routes", "route ls"),
+    same("get certificates|certificate|cert", "certificate ls"),
+    same("get quota|resourcequota|resourcequotas", "ns ls"),
+    same("get hpa", "ls"),
+    same(
+      `describe|get ${workloads}|${services}|${pods}|${jobs}|${cronJobs} SERVICE`,
+      "inspect SERVICE",
+    ),
+    same(`describe|get ${nodes} NODE`, "node inspect NODE"),
+    same(`describe|get ${secrets} NAME`, "secret inspect NAME"),
+    same(`describe|get ${configs} NAME`, "config-file inspect NAME"),
+    same(`describe|get ${volumes} VOLUME`, "volume inspect VOLUME"),
+    same(`describe|get ${namespaces} NAME`, "ns ls -n NAME"),
+    near("describe|get ingress|ingresses|ing NAME", "route ls", "Routes belong to their services."),
+    near("get KIND,KINDS", "ls", "One kind is listed at a time."),
+    same("events --for=node/NODE", "events node/NODE"),
+    same("events --for=KIND/NAME", "events NAME"),
+    same("logs SERVICE"),
+    same("exec SERVICE COMMAND..."),
+    same("cluster-info", "status"),
+    same(`scale ${workloads} SERVICE --replicas=N`, "scale SERVICE=N"),
+    same("scale SERVICE --replicas=N", "scale SERVICE=N"),
+    same(`rollout restart [${workloads}] SERVICE`, "restart SERVICE"),
+    same(`[rollout] undo [${workloads}] SERVICE`, "rollback --unless-undone SERVICE"),
+    same(`rollout history [${workloads}] SERVICE`, "history SERVICE"),
+    same(`rollout pause [${workloads}] SERVICE`, "rollout pause SERVICE"),
+    same(`rollout resume [${workloads}] SERVICE`, "rollout resume SERVICE"),
+    same(`rollout status [${workloads}] SERVICE`, "rollout status SERVICE"),
+    near("rollout promote SERVICE", "rollout resume SERVICE", "A canary that waits is let go on."),
+    near(
+      "rollout abort SERVICE",
+      "rollback --unless-undone SERVICE",
+      "An update is ended by going back.",
+    ),
+    near(`wait --for=condition=available ${workloads} SERVICE`, "rollout status SERVICE", untilUp),
+    near(`wait --for=condition=complete ${jobs} SERVICE`, "rollout status SERVICE", untilUp),
+    none("wait --for=CONDITION [ARGS...]", waits),
+    same("delete -f|--filename=FILE", "down -f FILE"),
+    same(`delete ${workloads}|${jobs}|${cronJobs} SERVICE...`, "rm SERVICE..."),
+    same(`delete ${namespaces} NAME`, "ns rm NAME"),
+    same(`delete ${secrets} NAME...`, "secret rm NAME..."),
+    same(`delete ${configs} NAME...`, "config-file rm NAME..."),
+    near(
+      `delete ${services} SERVICE...`,
+      "rm SERVICE...",
+      "A service goes together with its containers.",
+    ),
+    none(
+      `delete ${workloads}|${services}|all --all`,
+      "All services of a namespace go with: `skein down -n NAMESPACE`",
+    ),
+    none(
+      `delete ${secrets}|${configs}|${volumes}|${jobs}|${cronJobs}|${nodes}|${namespaces} --all`,
+      "These are removed by their names only.",
+    ),
+    near(`delete ${pods} --all`, "restart", wholeService),
+    none(`delete ${pods}`, wholeService),
+    near(`delete ${pods} SERVICE.N`, "restart SERVICE", wholeService),
+    near(`delete ${pods} SERVICE`, "restart SERVICE", wholeService),
+    near(
+      `delete ${volumes} VOLUME...`,
+      "volume rm VOLUME...",
+      "A volume goes together with its data.",
+    ),
+    near(
+      `delete ${nodes} NODE...`,
+      "node rm NODE...",
+      "A machine that is removed returns only by joining with a token.",
+    ),
+    near("delete SERVICE", "rm SERVICE", "A service goes together with its containers."),
+    same("drain NODE", "node drain NODE"),
+    same("[node] uncordon NODE", "node resume NODE"),
+    near("[node] cordon NODE", "node drain NODE", noCordon),
+    same(`label ${nodes} NODE LABEL...`, "node label NODE LABEL..."),
+    none(
+      "taint [ARGS...]",
+      "Label the machine, and keep services off it by `deploy.placement.constraints`.",
+    ),
+    same(`top ${nodes} [NODE]`, "top --once nodes [NODE]"),
+    same(`top ${pods} [SERVICE]`, "top --once tasks [SERVICE]"),
+    near(
+      "run NAME --image=IMAGE [ARGS...]",
+      "run --name NAME IMAGE [ARGS...]",
+      "An image runs once, with this terminal unless -d is given.",
+    ),
+    same("create job [NAME] --from=cronjob/JOB", "cron trigger JOB"),
+    same("create job [NAME] --from=job/JOB", "job run JOB"),
+    near(
+      `create ${namespaces} NAME`,
+      "ns ls",
+      "A namespace is there once something runs in it, by a file's `name` or by `-n`.",
+    ),
+    near(
+      "create secret docker-registry [ARGS...]",
+      "registry login --help",
+      "Logins are kept apart from secrets.",
+    ),
+    near("create secret generic NAME --from-file=KEY=FILE", "secret create NAME FILE", oneValue),
+    near("create secret generic NAME --from-file=FILE", "secret create NAME FILE", oneValue),
+    near("create secret [ARGS...]", "secret create --help", oneValue),
+    near(`create ${configs} NAME --from-file=KEY=FILE`, "config-file create NAME FILE", oneValue),
+    near(`create ${configs} NAME --from-file=FILE`, "config-file create NAME FILE", oneValue),
+    near(`create ${configs} [ARGS...]`, "config-file create --help", oneValue),
+    near(
+      `create ${workloads}|${services}|${jobs}|${cronJobs}|ingress [ARGS...]`,
+      "up",
+      "A service is described in a Compose file.",
+    ),
+    near("edit|set|patch|annotate|label [ARGS...]", "up", byFile),
+    near("expose [ARGS...]", "up", "Write `ports` or `x-ingress` in the Compose file."),
+    near("autoscale [ARGS...]", "up", "Write `x-autoscale` in the Compose file."),
+    same("port-forward SERVICE PORT..."),
+    near(
+      "debug SERVICE [ARGS...]",
+      "exec SERVICE sh",
+      "No container is added to a task that runs.",
+    ),
+    near(
+      "explain|api-resources|api-versions [ARGS...]",
+      "config --schema",
+      "Manifests are Compose files.",
+    ),
+    near(
+      "kustomize [ARGS...]",
+      "config",
+      "Compose files are laid over each other by giving -f several times.",
+    ),
+    same("auth whoami", "whoami"),
+    near(
+      "auth [ARGS...]",
+      "whoami",
+      "What somebody may do follows from his token's role and namespaces.",
+    ),
+    same("config get-contexts", "ctx ls"),
+    same("config current-context", "ctx show"),
+    same("config use-context|use NAME", "ctx use NAME"),
+    same("config delete-context NAME", "ctx rm NAME"),
+    near(
+      "config view [ARGS...]",
+      "ctx ls",
+      "The file of contexts holds tokens, and is not printed.",
+    ),
+    near("config view --minify [ARGS...]", "ctx ls", "The context in use is marked."),
+    none(
+      "config set-context --current [ARGS...]",
+      "The namespace is that of the folder's project, of SKEIN_NAMESPACE, or of the context: ctx add takes -n.",
+    ),
+    near("config set-context|set-cluster|set-credentials [ARGS...]", "ctx add --help", byContext),
+    attaching,
+    same("cp FROM TO"),
+  ],
+};

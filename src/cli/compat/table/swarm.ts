@@ -1,0 +1,78 @@
+import { byFile, byToken, noCordon } from "../../hints/alike.ts";
+import { near, none, same, type Tool } from "../../hints/habit.ts";
+
+const noManagers = "There are no managers: the cluster chooses which machines vote.";
+
+export const swarm: Tool = {
+  title: "Docker Swarm",
+  names: ["docker"],
+  habits: [
+    same("stack deploy|up STACK", "up -n STACK"),
+    near(
+      "stack deploy|up FILE STACK",
+      "up -f FILE -n STACK",
+      "As in Swarm, the file takes a flag.",
+    ),
+    near(
+      "stack deploy|up",
+      "up",
+      "A stack without a name is called as its file or its folder says.",
+    ),
+    same("stack rm|remove|down STACK", "down -n STACK"),
+    same("stack ls|list", "ns ls"),
+    same("stack ps STACK", "ps -n STACK"),
+    same("stack services STACK", "ls -n STACK"),
+    same("stack config", "config"),
+    same("deploy STACK", "up -n STACK"),
+    same("deploy", "up"),
+    same("services", "ls"),
+    same("service ls|list", "ls"),
+    same("service ps SERVICE...", "ps SERVICE..."),
+    same("service logs SERVICE", "logs SERVICE"),
+    same("service inspect SERVICE", "inspect SERVICE"),
+    same("service scale PAIRS...", "scale PAIRS..."),
+    same("service rollback SERVICE", "rollback --unless-undone SERVICE"),
+    same("service rm|remove SERVICE...", "rm SERVICE..."),
+    same("service update --replicas=N SERVICE", "scale SERVICE=N"),
+    same("service update --force SERVICE", "restart SERVICE"),
+    same("service update --rollback SERVICE", "rollback --unless-undone SERVICE"),
+    near("service update [ARGS...]", "up", byFile),
+    near("service create [ARGS...]", "up", "A service is described in a Compose file."),
+    same("node ls|list", "node ls"),
+    same("node rm|remove NODE...", "node rm NODE..."),
+    same("node update --availability=drain NODE", "node drain NODE"),
+    same("node update --availability=active NODE", "node resume NODE"),
+    near("node update --availability=pause NODE", "node drain NODE", noCordon),
+    same("node update --label-add=LABEL NODE", "node label NODE LABEL..."),
+    same("node update --label-rm=KEY NODE", "node label NODE KEY-"),
+    near("node update --role=ROLE NODE", "voters", noManagers),
+    near("node promote|demote NODE...", "voters", noManagers),
+    same("node ps NODE", "inspect node/NODE"),
+    near("node ps", "ps", "The list of all tasks names their machines."),
+    same("secret create NAME [FILE]"),
+    same("secret ls|list", "secret ls"),
+    same("secret rm|remove NAME...", "secret rm NAME..."),
+    same("config create NAME [FILE]", "config-file create NAME [FILE]"),
+    same("config ls|list", "config-file ls"),
+    same("config inspect NAME", "config-file inspect NAME"),
+    same("config rm|remove NAME...", "config-file rm NAME..."),
+    near(
+      "swarm init --force-new-cluster",
+      "recover",
+      "The survivors of a lost majority go on together.",
+    ),
+    none(
+      "swarm init [ARGS...]",
+      "A daemon that joins no cluster begins one. Where none runs yet: `sudo skein install`",
+    ),
+    near("swarm join|join-token [ARGS...]", "token create", byToken),
+    none(
+      "swarm leave [ARGS...]",
+      "A machine leaves when Skein is taken off it: `sudo skein uninstall`",
+    ),
+    none(
+      "swarm ca|unlock|unlock-key|update [ARGS...]",
+      "Machines renew their certificates by themselves, and there is no lock.",
+    ),
+  ],
+};

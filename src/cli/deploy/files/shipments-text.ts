@@ -1,0 +1,66 @@
+import type { DeliveriesView } from "../../../api/contract/index.ts";
+import { below } from "../../../features/file-sync/index.ts";
+import { counted } from "../../../lib/index.ts";
+import { runsPerNode } from "../../../model/spec/index.ts";
+import { bytes } from "../../output/table.ts";
+import type { Shipment } from "./shipments.ts";
+
+const maxNamed = 3;
+
+/** A line for each path: what lies there, and what becomes of it. */
+export function describeShipments(
+  all: readonly Shipment[],
+  changed: readonly Shipment[],
+  known: DeliveriesView,
+): readonly string[] {
+  return [...Map.groupBy(all, ({ place }) => place.path)].flatMap(([path, alike]) => {
+    const [first] = alike;
+    if (first === undefined) return [];
+    const isKnown = known.mounts.some(({ mount }) => mount.delivery?.path === path);
+    const isChanged = alike.some((each) => changed.includes(each));
+    const news =
+      isKnown && first.place.kind !== "missing" ? `, ${isChanged ? "changed" : "unchanged"}` : "";
+    // Nobody means to serve nothing: most likely the path is mistyped.
+    const isEmpty = first.place.kind === "missing" && first.load && first.mount.kind !== "volume";
+    return `${isEmpty ? "warning" : "files"}: ${path} (${contentOf(first)}${news}): ${fateOf(first, alike, known)}${leftOutOf(first)}`;
+  });
+}
+
+function contentOf({ place, load }: Shipment): string {
+  if (place.kind === "missing" || load === undefined) return "missing here";
+  const files = load.entries.filter(({ kind }) => kind !== "directory");
+  const size = bytes(files.reduce((sum, each) => sum + each.size, 0));
+  return place.kind === "file" ? size : `${counted(files.length, "file")}, ${size}`;
+}
+
+function fateOf(
+  first: Shipment,
+  alike: readonly Shipment[],
+  { volumes, mounts }: DeliveriesView,
+): string {
+  const { kind, source, delivery } = first.mount;
+  if (kind !== "volume") {
+    if (first.place.kind !== "missing") return "a read-only copy wherever it is needed";
+    return first.load === undefined
+      ? "what was delivered earlier stays"
+      : "an empty read-only directory";
+  }
+  const volume = `${delivery.within === undefined ? "" : "in "}volume ${source}`;
+  const isSeveral = alike.some(
+    ({ spec: { mode, autoscale } }) =>
+      runsPerNode(mode) || (mode.kind === "replicated" && (autoscale?.max ?? mode.replicas) > 1),
+  );
+  const apart = isSeveral ? "; each machine has its own" : "";
+  const nodes = volumes.find(({ name }) => name === source)?.nodes;
+  if (nodes !== undefined) return `${volume}, whose data is on ${nodes.join(", ")}${apart}`;
+  const start = delivery.pieces.length === 0 ? "empty" : "with this content";
+  const when = delivery.isRoaming ? " once it is written to" : "";
+  const starts = mounts.some(({ mount }) => mount.source === source) ? "" : `starts ${start} and `;
+  return `${volume}, which ${starts}stays on its machine${when}${apart}`;
+}
+
+function leftOutOf({ place, load }: Shipment): string {
+  const paths = load?.leftOut.map((path) => below(place.path, path)) ?? [];
+  const more = paths.length > maxNamed ? ` and ${paths.length - maxNamed} more` : "";
+  return paths.length === 0 ? "" : `; without ${paths.slice(0, maxNamed).join(", ")}${more}`;
+}

@@ -1,0 +1,199 @@
+import type { DeliveriesView } from "../../../api/contract/index.ts";
+import {
+  Layout,
+  mountPointsOf,
+  type Place,
+  placeIn,
+  sharersOf,
+  type Use,
+} from "../../../features/file-sync/index.ts";
+import { volumeNameOf } from "../../../features/file-sync/io/digest.ts";
+import {
+  findPlace,
+  type LocalFiles,
+  listLocalFiles,
+  type Origin,
+} from "../../../features/file-sync/io/local-files.ts";
+import { type LoadedPiece, makeParcel } from "../../../features/file-sync/io/parcel.ts";
+import { messageOf } from "../../../lib/index.ts";
+import {
+  containersOf,
+  isLocalMount,
+  type Manifest,
+  type MountSpec,
+  mountsOf,
+  runsPerNode,
+  type ServiceSpec,
+} from "../../../model/spec/index.ts";
+import { CliError } from "../../session/cli-error.ts";
+
+type Delivery = NonNullable<MountSpec["delivery"]>;
+type Load = LocalFiles & { readonly pieces: readonly LoadedPiece[] };
+
+/** What one container gets at one target. */
+export type Shipment = {
+  readonly spec: ServiceSpec;
+  readonly container: string;
+  readonly place: Place;
+  readonly mount: MountSpec & { readonly source: string; readonly delivery: Delivery };
+  /** Absent where nothing lies there, and nothing is sent. */
+  readonly load: Load | undefined;
+};
+
+type Project = Pick<Manifest, "namespace" | "services">;
+
+/** These may be written by way of memory, which no node would notice. */
+const databaseName = /\.(?:db|sqlite3?|mdb|bolt)$/;
+
+/** Reads all that the services mount from here, and decides what becomes of each path. */
+export function shipmentsOf(
+  project: Project,
+  origin: Origin,
+  known: DeliveriesView,
+): readonly Shipment[] {
+  const { namespace, services } = project;
+  const others = known.mounts.filter(
+    ({ service }) => !services.some(({ name }) => name === service),
+  );
+  const layout = layoutOf(project, origin, { ...known, others });
+  const uses = services.flatMap((spec) =>
+    containersOf(spec.template).flatMap(({ name, template }) =>
+      layout.usesOf(template).map((use) => ({ ...use, spec, container: name })),
+    ),
+  );
+  const loads = new Map<string, Load>();
+  return uses.map((use): Shipment => {
+    const { spec, container, place, root } = use;
+    const source = root === undefined ? place.path : volumeNameOf(namespace, root.path);
+    const shipment = (delivery: Delivery, load?: Load) => ({
+      spec,
+      container,
+      place,
+      load,
+      mount: mountOf(use, source, delivery),
+    });
+    const earlier = standingDelivery(use, source, known);
+    if (earlier !== undefined) return shipment(earlier);
+    const within = root === undefined ? "" : placeIn(root, place);
+    const where = { path: place.path, ...(within !== "" && { within }) };
+    if (place.kind === "missing" && root !== undefined) return shipment({ ...where, pieces: [] });
+    const sharers = sharersOf(use, uses);
+    const mountPoints = mountPointsOf(use, sharers);
+    const load = loads.getOrInsertComputed(JSON.stringify([place.real, mountPoints]), () =>
+      explained(`${place.path} of ${spec.name}`, () => {
+        const files = listLocalFiles(place, { mountPoints, project: origin.project });
+        return { ...files, pieces: makeParcel(place.real, files.entries) };
+      }),
+    );
+    const isFile = (root ?? place).kind === "file";
+    const isShared =
+      sharers.some((each) => each.spec !== spec) ||
+      others.some(({ mount }) => mount.source === source);
+    // Who shares a directory, or reads another's file, has to be there before the first write.
+    const isTied = isShared && (!isFile || sharers.some(({ readOnly }) => readOnly));
+    const isRoaming = root !== undefined && !isTied && mayBeSettings(place, load);
+    const pieces = load.pieces.map(({ digest, size }) => ({ digest, size }));
+    return shipment(
+      { ...where, pieces, ...(isFile && { isFile }), ...(isRoaming && { isRoaming }) },
+      load,
+    );
+  });
+}
+
+/** The service with these in place of its mounts of local paths. */
+export function withShipments(spec: ServiceSpec, all: readonly Shipment[]): ServiceSpec {
+  return withMounts(spec, (mounts, name) => {
+    const own = all.filter((each) => each.spec === spec && each.container === name);
+    return [...mounts.filter((each) => !isLocalMount(each)), ...own.map(({ mount }) => mount)].sort(
+      (left, right) => (left.target < right.target ? -1 : 1),
+    );
+  });
+}
+
+export function withMounts(
+  spec: ServiceSpec,
+  change: (mounts: readonly MountSpec[], container: string) => MountSpec[],
+): ServiceSpec {
+  const { pod, mounts } = spec.template;
+  const template = { ...spec.template, mounts: change(mounts, pod?.main ?? "") };
+  if (pod === undefined) return { ...spec, template };
+  const others = pod.others.map((each) => ({ ...each, mounts: change(each.mounts, each.name) }));
+  return { ...spec, template: { ...template, pod: { ...pod, others } } };
+}
+
+/** `others`: of the namespace's services that are not submitted now. */
+function layoutOf(
+  { namespace, services }: Project,
+  origin: Origin,
+  known: DeliveriesView & { readonly others: DeliveriesView["mounts"] },
+): Layout {
+  const own = services.flatMap(({ template }) => mountsOf(template)).filter(isLocalMount);
+  const writable = [...own, ...known.others.map(({ mount }) => mount)]
+    .filter(({ readOnly }) => !readOnly)
+    .map(({ delivery, source = "" }) => delivery?.path ?? source);
+  // The volumes of a service on every node have no homes to tell that they hold data.
+  const isSettings = ({ service, mount }: DeliveriesView["mounts"][number]) =>
+    mount.delivery?.isRoaming &&
+    !writable.includes(mount.delivery.path) &&
+    services.some(({ name, mode }) => name === service && !runsPerNode(mode));
+  const volumes = new Set([
+    ...known.volumes.map(({ name }) => name),
+    ...known.mounts.filter((each) => !isSettings(each)).map(({ mount }) => mount.source),
+  ]);
+  const places = new Map<string, Place>();
+  return new Layout({
+    placeOf: (path) =>
+      places.getOrInsertComputed(path, () => explained(path, () => findPlace(path, origin))),
+    writable,
+    hasVolume: (path) => volumes.has(volumeNameOf(namespace, path)),
+  });
+}
+
+/** A path that this checkout lacks, as one that Git ignores, stays as the cluster has it. */
+function standingDelivery(
+  { place, root = place, spec }: Use & Pick<Shipment, "spec">,
+  source: string,
+  { mounts }: DeliveriesView,
+): Delivery | undefined {
+  if (root.kind !== "missing") return undefined;
+  const alike = mounts.filter(
+    ({ mount }) => mount.source === source && mount.delivery?.path === place.path,
+  );
+  const { kind, delivery } =
+    (alike.find(({ service }) => service === spec.name) ?? alike[0])?.mount ?? {};
+  // A read-only directory without files is made of its mount points, which may be others now.
+  return kind === "bind" && delivery?.pieces.length === 1 && !delivery.isFile
+    ? undefined
+    : delivery;
+}
+
+function mountOf(
+  { root, target, readOnly, isImplied }: Use,
+  source: string,
+  { isImplied: _earlier, ...delivery }: Delivery,
+): Shipment["mount"] {
+  const kind = root === undefined ? "bind" : "volume";
+  return {
+    kind,
+    source,
+    target,
+    readOnly,
+    delivery: { ...delivery, ...(isImplied && { isImplied }) },
+  };
+}
+
+/** What is empty, but for files that make Git keep it, is there to be filled. */
+function mayBeSettings(place: Place, { entries }: LocalFiles): boolean {
+  return (
+    entries.some(({ path, size }) => size > 0 && !/(?:^|\/)\.git\w+$/.test(path)) &&
+    !entries.some(({ path }) => databaseName.test(path || place.path))
+  );
+}
+
+function explained<T>(what: string, read: () => T): T {
+  try {
+    return read();
+  } catch (cause) {
+    throw new CliError("usage", `${what} cannot be delivered: ${messageOf(cause)}`, { cause });
+  }
+}

@@ -1,0 +1,102 @@
+import { isAbsolute, resolve } from "node:path";
+import { type BuildSpec, isLocalContext, serviceOfContext } from "../../../model/spec/index.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { DockerCall } from "./docker-command.ts";
+
+export type BuildSurroundings = {
+  readonly hasBuildx: boolean;
+  /** The one that is built; absent: the engine's own. */
+  readonly platform: string | undefined;
+  /** Makes a path absolute, so that it cannot be taken for a flag. */
+  readonly locate: (path: string) => string;
+  readonly imageOf: (service: string) => string;
+  readonly secretOf: (key: string) => { readonly path: string } | { readonly value: string };
+};
+
+/** The `docker build` that a `build` stands for. */
+export function buildCall(
+  { service, image, keys }: BuildSpec,
+  around: BuildSurroundings,
+): DockerCall {
+  const { hasBuildx, locate } = around;
+  const beyond = (["additional_contexts", "entitlements", "no_cache_filter"] as const).find(
+    (key) => Object.keys(keys[key]).length > 0,
+  );
+  if (!hasBuildx && beyond !== undefined) {
+    throw new CliError(
+      "failed",
+      `The build of ${service} has \`${beyond}\`, for which \`docker\` needs its buildx plugin. Install that on this machine.`,
+    );
+  }
+  const contextOf = (text: string) => {
+    const base = serviceOfContext(text);
+    if (base !== undefined) return `docker-image://${around.imageOf(base)}`;
+    return isLocalContext(text) ? locate(text) : text;
+  };
+  const context = contextOf(keys.context);
+  const file =
+    keys.dockerfile && isAbsolute(context) ? resolve(context, keys.dockerfile) : keys.dockerfile;
+  const { secrets, variables } = secretsOf(keys, around);
+  const flags = {
+    tag: [image, ...keys.tags],
+    file: keys.dockerfile_inline === undefined ? file : "-",
+    "build-arg": pairs(keys.args, String),
+    label: pairs(keys.labels, String),
+    target: keys.target,
+    platform: around.platform,
+    pull: keys.pull,
+    "no-cache": keys.no_cache,
+    "cache-from": keys.cache_from,
+    secret: secrets,
+    ssh: keys.ssh.map((each) => each.replace(/(?<==).*/s, locate)),
+    network: keys.network,
+    "add-host": keys.extra_hosts,
+    "shm-size": keys.shm_size,
+    ulimit: pairs(keys.ulimits, ({ soft, hard }) => `${soft}:${hard}`),
+    isolation: keys.isolation,
+    ...(hasBuildx
+      ? {
+          // A builder in a container would keep the result to itself.
+          load: true,
+          "build-context": pairs(keys.additional_contexts, contextOf),
+          "no-cache-filter": keys.no_cache_filter,
+          "cache-to": keys.cache_to,
+          allow: keys.entitlements,
+          provenance: keys.provenance,
+          sbom: keys.sbom,
+        }
+      : { "force-rm": true }),
+  };
+  const args = Object.entries(flags).flatMap(([flag, values]) =>
+    [values ?? []].flat().map((value) => `--${flag}=${value}`),
+  );
+  // Commands before version 23 have BuildKit built in, and use it when they are told to.
+  const needsBuildKit = secrets.length + keys.ssh.length > 0;
+  return {
+    args: [...(hasBuildx ? ["buildx"] : []), "build", ...args, context],
+    input: keys.dockerfile_inline,
+    variables: { ...variables, ...(needsBuildKit && { DOCKER_BUILDKIT: "1" }) },
+  };
+}
+
+/** Values go by the environment: arguments are there for every user of the machine to read. */
+function secretsOf(keys: BuildSpec["keys"], { secretOf }: BuildSurroundings) {
+  const variables: Record<string, string> = {};
+  const field = (text: string) => `"${text.replaceAll('"', '""')}"`;
+  const secrets = keys.secrets.map(({ source, target }, index) => {
+    const secret = secretOf(source);
+    const variable = `SKEIN_BUILD_SECRET_${index}`;
+    if ("value" in secret) variables[variable] = secret.value;
+    return [`id=${target}`, "path" in secret ? `src=${secret.path}` : `env=${variable}`]
+      .map(field)
+      .join(",");
+  });
+  return { secrets, variables };
+}
+
+function pairs<Value>(
+  values: Readonly<Record<string, Value>>,
+  show: (value: Value) => string,
+): string[] {
+  return Object.entries(values).map(([name, value]) => `${name}=${show(value)}`);
+}

@@ -1,0 +1,98 @@
+import { existsSync } from "node:fs";
+import { homedir } from "node:os";
+import { resolve } from "node:path";
+import { text } from "node:stream/consumers";
+import { stripVTControlCharacters } from "node:util";
+import type { ImageFacts } from "../../../agent/runtime/image-store.ts";
+import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
+import { type BuildSpec, isLocalContext, type Manifest } from "../../../model/spec/index.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { Session } from "../../session/session.ts";
+import { buildCall } from "./build-call.ts";
+import { findLocalImage, readDocker, remedyFor, runDocker } from "./docker-command.ts";
+
+/** Of a quiet build that has failed. */
+const maxKeptOutput = 16_384;
+
+/** Builds the images of one project on this machine. */
+export class Builder {
+  readonly #session: Session;
+  readonly #manifest: Manifest;
+  readonly #files: ParseManifestOptions;
+  #hasBuildx: boolean | undefined;
+
+  constructor(session: Session, manifest: Manifest, files: ParseManifestOptions) {
+    this.#session = session;
+    this.#manifest = manifest;
+    this.#files = files;
+  }
+
+  async build(build: BuildSpec, { isQuiet = false } = {}): Promise<ImageFacts> {
+    const session = this.#session;
+    const { service, image, keys } = build;
+    if (isLocalContext(keys.context) && !existsSync(this.#locate(keys.context))) {
+      throw new CliError(
+        "usage",
+        `${service} is built from ${this.#locate(keys.context)}, which is not there. Mend \`build.context\`.`,
+      );
+    }
+    this.#hasBuildx ??=
+      session.environment["DOCKER_BUILDKIT"] !== "0" &&
+      (await runDocker(session, { args: ["buildx", "version"] }, () => undefined));
+    const call = buildCall(build, {
+      hasBuildx: this.#hasBuildx,
+      platform: await this.#platformOf(build),
+      locate: (path) => this.#locate(path),
+      imageOf: (name) =>
+        this.#manifest.builds?.find((each) => each.service === name)?.image ?? name,
+      secretOf: (key) => this.#secretOf(key),
+    });
+    let kept = "";
+    const say = (output: string) => {
+      const plain = stripVTControlCharacters(output).replace(/\r+\n?/g, "\n");
+      kept = (kept + plain).slice(-maxKeptOutput);
+      if (!isQuiet) session.note(plain);
+    };
+    say(`${service}: building ${image}\n`);
+    const built = (await runDocker(session, call, say)) && (await findLocalImage(session, image));
+    if (built) return built;
+    if (isQuiet) session.note(kept);
+    throw new CliError(
+      "failed",
+      `The build of ${service} has failed, as \`docker\` says above.${remedyFor(kept)}`,
+    );
+  }
+
+  async #platformOf({ service, keys: { platforms } }: BuildSpec): Promise<string | undefined> {
+    if (platforms.length <= 1) return platforms[0];
+    const format = "--format={{.Server.Os}}/{{.Server.Arch}}";
+    const own = (await readDocker(this.#session, ["version", format], text)).trim();
+    const chosen = platforms.find((each) => `${each}/`.startsWith(`${own}/`)) ?? platforms[0];
+    this.#session.note(
+      `notice: ${service} is built for ${chosen} only; \`platform\` chooses another\n`,
+    );
+    return chosen;
+  }
+
+  #secretOf(key: string): { readonly path: string } | { readonly value: string } {
+    const { environment } = this.#files;
+    const source = this.#manifest.secrets.find((each) => each.key === key)?.source;
+    if (source?.kind === "file") return { path: this.#locate(source.path) };
+    const { variable, read } = source?.kind === "environment" ? source : { variable: key };
+    const value = read?.() ?? environment[variable];
+    if (value !== undefined) return { value };
+    throw new CliError(
+      "usage",
+      `A build needs the secret \`${key}\`. Set the variable ${variable}.`,
+    );
+  }
+
+  #locate(path: string): string {
+    const { projectPath = "" } = this.#files;
+    return resolve(
+      this.#session.workingDirectory,
+      projectPath,
+      path.replace(/^~(?=\/|$)/, homedir),
+    );
+  }
+}

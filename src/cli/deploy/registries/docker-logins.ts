@@ -1,0 +1,109 @@
+import { readFile } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { codeOf } from "../../../lib/index.ts";
+import {
+  type RegistryLogin,
+  registryAt,
+  serverAddressOf,
+} from "../../../model/spec/registry-login.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { Session } from "../../session/session.ts";
+
+type Here = Pick<Session, "environment" | "workingDirectory" | "signal">;
+
+/** A helper may ask its user to unlock a key ring. */
+const helperTimeoutMs = 60_000;
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/**
+ * What `docker pull` would use here: of the registry's own helper, else of the helper for all,
+ * else of the file. No error quotes the file or a helper, as either may hold a password.
+ */
+export async function dockerLoginFor(
+  here: Here,
+  registry: string,
+): Promise<RegistryLogin | undefined> {
+  const config = await readConfig(here);
+  const [auths, helpers] = [fieldsOf(config["auths"]), fieldsOf(config["credHelpers"])];
+  const usual = serverAddressOf(registry);
+  const keyIn = (map: object) =>
+    Object.hasOwn(map, usual)
+      ? usual
+      : (Object.keys(map).find((key) => registryAt(key) === registry) ?? usual);
+  const address = keyIn(auths);
+  const helper = helpers[keyIn(helpers)] ?? config["credsStore"];
+  return isText(helper)
+    ? await askHelper(here, helper, address)
+    : loginOfEntry(fieldsOf(auths[address]));
+}
+
+async function readConfig({ environment, workingDirectory }: Here): Promise<Fields> {
+  const { DOCKER_CONFIG, HOME } = environment;
+  const folder = DOCKER_CONFIG || (HOME && join(HOME, ".docker"));
+  if (!folder) return {};
+  const file = resolve(workingDirectory, folder, "config.json");
+  try {
+    return fieldsOf(JSON.parse((await readFile(file, "utf8")).trim() || "{}"));
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return {};
+    throw new CliError(
+      "usage",
+      `${file} cannot be read (${codeOf(error) ?? "not as Docker writes it"}).`,
+    );
+  }
+}
+
+function loginOfEntry({
+  auth,
+  identitytoken,
+  username,
+  password,
+}: Fields): RegistryLogin | undefined {
+  if (isText(identitytoken)) return { identitytoken };
+  if (!isText(auth))
+    return isText(username) && isText(password) ? { username, password } : undefined;
+  const [name, ...rest] = Buffer.from(auth, "base64").toString().split(":");
+  return loginOfEntry({ username: name, password: rest.join(":") });
+}
+
+async function askHelper(
+  { environment: env, signal }: Here,
+  helper: string,
+  address: string,
+): Promise<RegistryLogin | undefined> {
+  const program = `docker-credential-${helper}`;
+  const { execFile } = await import("node:child_process");
+  const ended = Promise.withResolvers<{ readonly error: unknown; readonly output: string }>();
+  const how = { env, signal, timeout: helperTimeoutMs, killSignal: "SIGKILL" } as const;
+  const { stdin } = execFile(program, ["get"], how, (error, output) =>
+    ended.resolve({ error, output }),
+  );
+  // One that ends without reading says so by its status.
+  stdin?.on("error", () => undefined).end(address);
+  const { error, output } = await ended.promise;
+  signal.throwIfAborted();
+  if (codeOf(error) === "ENOENT")
+    throw new CliError("usage", `${program}, which Docker's config.json names, is not installed.`);
+  if (output.startsWith("credentials not found")) return undefined;
+  try {
+    const { Username: username, Secret: secret } = fieldsOf(JSON.parse(output));
+    return loginOfEntry(
+      username === "<token>" ? { identitytoken: secret } : { username, password: secret },
+    );
+  } catch {
+    throw new CliError(
+      "failed",
+      `${program} gave no login. To see why: echo ${address} | ${program} get`,
+    );
+  }
+}
+
+/** In place of a schema, whose library every `up` would have to load before its first request. */
+function fieldsOf(value: unknown): Fields {
+  return typeof value === "object" ? { ...value } : {};
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === "string" && value !== "";
+}

@@ -1,0 +1,42 @@
+import { messageOf } from "../../../lib/index.ts";
+import {
+  containersOf,
+  fingerprintIn,
+  imagesOfContainer,
+  type Manifest,
+  neverPulls,
+} from "../../../model/spec/index.ts";
+import { loginName, registryOf } from "../../../model/spec/registry-login.ts";
+import type { Session } from "../../session/session.ts";
+import { dockerLoginFor } from "./docker-logins.ts";
+import { storeLogin } from "./store-login.ts";
+
+/**
+ * Gives the cluster this user's logins to the registries that these services pull from, and to no
+ * others. What goes wrong is a warning: their images may well be had without.
+ */
+export async function handOverLogins(
+  session: Session,
+  { namespace, services }: Pick<Manifest, "namespace" | "services">,
+): Promise<void> {
+  const pulled = services
+    .flatMap(({ template }) => containersOf(template))
+    .flatMap(({ template }) => (neverPulls(template.pullPolicy) ? [] : imagesOfContainer(template)))
+    .filter((image) => !image.startsWith("/") && fingerprintIn(image) === undefined);
+  for (const registry of new Set(pulled.map(registryOf))) {
+    try {
+      const login = await dockerLoginFor(session, registry);
+      if (login === undefined) continue;
+      const { isNew } = await storeLogin(session, loginName(registry, namespace), login, {
+        goesWithUsers: true,
+      });
+      if (isNew)
+        session.note(
+          `Your login to ${registry} is kept, sealed, while services of ${namespace} use it.\n`,
+        );
+    } catch (error) {
+      session.signal.throwIfAborted();
+      session.note(`warning: no login to ${registry} is handed over: ${messageOf(error)}\n`);
+    }
+  }
+}

@@ -1,0 +1,17 @@
+import type { RegistryLogin } from "../../../model/spec/registry-login.ts";
+import type { Session } from "../../session/session.ts";
+
+/** The user's name is sealed with the rest: some registries take a token in its place. */
+export async function storeLogin(
+  { client, signal }: Session,
+  name: string,
+  login: RegistryLogin,
+  how: { readonly goesWithUsers?: true } = {},
+) {
+  const data = Buffer.from(JSON.stringify(login)).toString("base64");
+  return await client.call("putValue", {
+    params: { kind: "login", name },
+    body: { data, ...how },
+    signal,
+  });
+}

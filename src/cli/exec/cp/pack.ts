@@ -1,0 +1,99 @@
+import { isUtf8 } from "node:buffer";
+import { once } from "node:events";
+import type { BigIntStats } from "node:fs";
+import { lstat, open, readdir, readlink } from "node:fs/promises";
+import { join, posix } from "node:path";
+import { type Header, type Pack, pack } from "tar-stream";
+import { CliError } from "../../session/cli-error.ts";
+
+export type Packing = {
+  /** In the archive; `.` for only what the folder holds. */
+  readonly name: string;
+  /** Else all is root's. */
+  readonly keepsOwners: boolean;
+  /** Of a device, pipe or socket. */
+  readonly onLeftOut: (path: string) => void;
+};
+
+/** What lies at a path of this machine as a tar archive. Links stay links. Reads as it is read. */
+export async function* packed(path: string, packing: Packing): AsyncIterable<Uint8Array> {
+  const archive = pack();
+  const filling = new Packer(archive, packing).add(path, packing.name).then(
+    () => archive.finalize(),
+    (error: Error) => archive.destroy(error),
+  );
+  try {
+    yield* archive as AsyncIterable<Uint8Array>;
+  } finally {
+    archive.destroy();
+    await filling;
+  }
+}
+
+class Packer {
+  readonly #archive: Pack;
+  readonly #packing: Packing;
+  /** Files with several names, by device and inode: the first of these. */
+  readonly #firstNames = new Map<string, string>();
+
+  constructor(archive: Pack, packing: Packing) {
+    this.#archive = archive;
+    this.#packing = packing;
+  }
+
+  async add(path: string, name: string): Promise<void> {
+    const stats = await lstat(path, { bigint: true });
+    const header = this.#headerOf(name, stats);
+    if (stats.isDirectory()) {
+      if (name !== ".") this.#archive.entry({ ...header, type: "directory" });
+      for (const bytes of (await readdir(path, "buffer")).sort(Buffer.compare)) {
+        const child = textOf(bytes, path);
+        await this.add(join(path, child), posix.join(name, child));
+      }
+    } else if (stats.isSymbolicLink()) {
+      const linkname = textOf(await readlink(path, "buffer"), path);
+      this.#archive.entry({ ...header, type: "symlink", linkname });
+    } else if (stats.isFile()) {
+      const key = `${stats.dev} ${stats.ino}`;
+      const first = stats.nlink > 1 ? this.#firstNames.getOrInsert(key, name) : name;
+      if (first === name) await this.#addFile(path, { ...header, size: Number(stats.size) });
+      else this.#archive.entry({ ...header, type: "link", linkname: first });
+    } else this.#packing.onLeftOut(path);
+  }
+
+  /** Of a file that grows, as a log does, what it had when it was looked at. */
+  async #addFile(path: string, header: Partial<Header> & { name: string; size: number }) {
+    await using file = await open(path);
+    const done = Promise.withResolvers<unknown>();
+    const entry = this.#archive.entry({ ...header, type: "file" }, done.resolve);
+    entry.on("error", () => undefined);
+    let size = 0;
+    const chunks =
+      header.size === 0 ? [] : file.createReadStream({ end: header.size - 1, autoClose: false });
+    for await (const chunk of chunks) {
+      size += chunk.length;
+      if (!entry.write(chunk)) await Promise.race([once(entry, "drain"), done.promise]);
+      if (entry.destroyed) return;
+    }
+    if (size < header.size)
+      throw new CliError("failed", `${path} became shorter while it was read.`);
+    entry.end(undefined);
+    await done.promise;
+  }
+
+  #headerOf(name: string, stats: BigIntStats) {
+    const header = { name, mode: Number(stats.mode), mtime: stats.mtime };
+    if (!this.#packing.keepsOwners) return header;
+    // The header's own fields are too short for the ids of directories and user namespaces.
+    const pax = { uid: String(stats.uid), gid: String(stats.gid) };
+    return { ...header, uid: Number(stats.uid), gid: Number(stats.gid), pax };
+  }
+}
+
+function textOf(name: Buffer, where: string): string {
+  if (isUtf8(name)) return name.toString();
+  throw new CliError(
+    "failed",
+    `The name "${name}" at ${where} is not UTF-8. Rename it, or make the archive with tar and copy from -`,
+  );
+}

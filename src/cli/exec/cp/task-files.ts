@@ -1,0 +1,53 @@
+import { posix } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { pathFactsSchema } from "../../../api/contract/console.ts";
+import type { TaskView } from "../../../api/contract/index.ts";
+import { taskId } from "../../../lib/index.ts";
+import type { Session } from "../../session/session.ts";
+import { ByteConsole } from "../byte-console.ts";
+import type { End } from "./landing.ts";
+
+/** The files of one container, wherever it is. */
+export class TaskFiles {
+  readonly task: TaskView;
+  readonly #session: Session;
+  readonly #container: string | undefined;
+
+  constructor(session: Session, task: TaskView, container: string | undefined) {
+    this.task = task;
+    this.#session = session;
+    this.#container = container;
+  }
+
+  /** What lies at a path, or with `follows` at the end of the link that lies there. */
+  async look(typed: string, { follows }: { readonly follows: boolean }): Promise<End> {
+    const text = `${this.task.name}:${typed}`;
+    const path = posix.resolve("/", typed);
+    const facts = await this.#stat(path);
+    if (!follows || facts?.target === undefined) return { text, path, kind: facts?.kind };
+    return { text, path: facts.target, kind: (await this.#stat(facts.target))?.kind };
+  }
+
+  async *read(path: string): AsyncIterable<Uint8Array> {
+    await using console = await this.#open("download", path);
+    yield* console.output();
+  }
+
+  async write(folder: string, archive: AsyncIterable<Uint8Array>): Promise<void> {
+    await using console = await this.#open("upload", folder);
+    const ended = console.ended();
+    // An engine may be done, or refuse, before all is sent.
+    await Promise.race([ended, console.send(archive).then(() => ended)]);
+  }
+
+  async #stat(path: string) {
+    await using console = await this.#open("stat", path);
+    return pathFactsSchema.parse(JSON.parse(String(await buffer(console.output()))));
+  }
+
+  #open(kind: "stat" | "download" | "upload", path: string): Promise<ByteConsole> {
+    const { client, signal } = this.#session;
+    const where = { taskId: taskId(this.task.id), container: this.#container, path };
+    return ByteConsole.open(client, { kind, ...where, stdin: kind === "upload" }, { signal });
+  }
+}

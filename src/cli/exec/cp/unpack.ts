@@ -1,0 +1,155 @@
+import { randomBytes } from "node:crypto";
+import { createWriteStream } from "node:fs";
+import { chmod, lchown, link, lstat, lutimes, mkdir, rename, rm, symlink } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { extract, type Header } from "tar-stream";
+import { codeOf } from "../../../lib/index.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { Landing } from "./landing.ts";
+
+export type Unpacking = Landing & {
+  /** What the copied thing is called in the archive; `.` where that has only what a folder holds. */
+  readonly root: string;
+  /** Else all is this user's, and no program runs as its owner. */
+  readonly keepsOwners: boolean;
+  /** Of a device, pipe or socket. */
+  readonly onLeftOut: (path: string) => void;
+};
+
+/**
+ * Writes an archive that nobody vouches for, and nothing outside its landing: no name leads up, no
+ * link is ever followed, and a file takes the place of another whole or not at all.
+ */
+export async function unpack(
+  archive: AsyncIterable<Uint8Array>,
+  unpacking: Unpacking,
+): Promise<void> {
+  const unpacker = new Unpacker(unpacking);
+  const entries = extract();
+  const feeding = pipeline(archive, entries as unknown as NodeJS.WritableStream);
+  feeding.catch(() => undefined); // The reader of the entries gets the failure.
+  for await (const entry of entries) {
+    await unpacker.add(entry.header, entry as AsyncIterable<Uint8Array>);
+    entry.resume();
+  }
+  await feeding;
+  await unpacker.finish();
+}
+
+class Unpacker {
+  readonly #unpacking: Unpacking;
+  /** Of the copied thing. */
+  readonly #path: string;
+  /** Known to be no links. Nothing ever takes the place of a folder, so that stays true. */
+  readonly #folders: Set<string>;
+  /** Folders get their modes and times last: one may forbid writing, and writing changes times. */
+  readonly #unfinished: (readonly [string, Header])[] = [];
+
+  constructor(unpacking: Unpacking) {
+    this.#unpacking = unpacking;
+    this.#path = join(unpacking.folder, unpacking.name);
+    this.#folders = new Set([join(unpacking.folder)]);
+  }
+
+  async add(header: Header, body: AsyncIterable<Uint8Array>): Promise<void> {
+    const path = this.#pathOf(header.name);
+    switch (header.type) {
+      case "directory":
+        // The folder that was named for the contents keeps its mode.
+        if (path === join(this.#unpacking.folder)) return;
+        await this.#makeFolder(path, 0o700);
+        this.#unfinished.push([path, header]);
+        return;
+      case "file":
+      case "contiguous-file":
+        return await this.#put(path, async (part) => {
+          await pipeline(body, createWriteStream(part, { flags: "wx", mode: 0o600 }));
+          await this.#dress(part, header);
+        });
+      case "symlink":
+        return await this.#put(path, async (part) => {
+          await symlink(header.linkname ?? "", part);
+          await this.#dress(part, header);
+        });
+      case "link": {
+        const first = this.#pathOf(header.linkname ?? "");
+        if (!this.#folders.has(dirname(first))) throw leadsOut(header.name);
+        return await this.#put(path, async (part) => {
+          // Some systems would follow a link here.
+          if ((await lstat(first)).isSymbolicLink()) throw leadsOut(header.name);
+          await link(first, part);
+        });
+      }
+      default:
+        this.#unpacking.onLeftOut(path);
+    }
+  }
+
+  async finish(): Promise<void> {
+    for (const [path, header] of this.#unfinished.toReversed()) await this.#dress(path, header);
+  }
+
+  #pathOf(name: string): string {
+    const { root } = this.#unpacking;
+    const parts = name.split("/").filter((part) => part !== "" && part !== ".");
+    if (parts.includes("..") || (root !== "." && parts.shift() !== root)) throw leadsOut(name);
+    // What the library makes of other bytes: two names could become one.
+    if (name.includes("\ufffd")) {
+      throw new CliError(
+        "failed",
+        `The name "${name}" is not UTF-8. Copy to - and unpack that with tar.`,
+      );
+    }
+    return join(this.#path, ...parts);
+  }
+
+  async #makeFolder(path: string, mode: number): Promise<void> {
+    if (this.#folders.has(path)) return;
+    await this.#makeFolder(dirname(path), 0o777);
+    await mkdir(path, mode).catch(async (error: unknown) => {
+      if (codeOf(error) !== "EEXIST") throw error;
+      if ((await lstat(path)).isDirectory()) return;
+      throw new CliError(
+        "conflict",
+        `${path} is a file or a link, and a folder cannot take its place.`,
+      );
+    });
+    this.#folders.add(path);
+  }
+
+  async #put(path: string, make: (part: string) => Promise<void>): Promise<void> {
+    const taken = () =>
+      new CliError("conflict", `${path} is a folder, and a file cannot take its place.`);
+    if (this.#folders.has(path)) throw taken();
+    await this.#makeFolder(dirname(path), 0o777);
+    const part = join(dirname(path), `.skein-${randomBytes(8).toString("hex")}.part`);
+    try {
+      await make(part);
+      await rename(part, path);
+    } catch (error) {
+      if (codeOf(error) === "EISDIR") throw taken();
+      // Nobody knows the file by the name of its part.
+      throw error instanceof Error && "path" in error ? Object.assign(error, { path }) : error;
+    } finally {
+      await rm(part, { force: true });
+    }
+  }
+
+  async #dress(path: string, header: Header): Promise<void> {
+    const { keepsOwners } = this.#unpacking;
+    const { type, mode, mtime } = header;
+    const { uid = header.uid, gid = header.gid } = (header.pax ?? {}) as Record<string, string>;
+    if (keepsOwners) await lchown(path, Number(uid), Number(gid));
+    const allowed = keepsOwners || type === "directory" ? 0o7777 : 0o777;
+    if (type !== "symlink") await chmod(path, mode & allowed);
+    await lutimes(path, mtime, mtime);
+  }
+}
+
+function leadsOut(name: string): CliError {
+  return new CliError(
+    "failed",
+    `The container's archive has "${name}", which leads out of the destination.`,
+  );
+}

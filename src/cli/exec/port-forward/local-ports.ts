@@ -1,0 +1,72 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer, isIP, type Server, type Socket } from "node:net";
+import { codeOf, messageOf } from "../../../lib/index.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { PortPair } from "./port-pairs.ts";
+
+/** An address of this machine; one that it need not have is left out where it does not. */
+type Address = { readonly host: string; readonly isOptional?: true };
+
+export type Forward = PortPair & { readonly address: string };
+
+/** `localhost,10.0.0.5` */
+export function addressesOf(text: string): readonly Address[] {
+  return [...new Set(text.split(","))].flatMap((host): readonly Address[] => {
+    if (host === "localhost") return [{ host: "127.0.0.1" }, { host: "::1", isOptional: true }];
+    if (isIP(host) !== 0) return [{ host }];
+    throw new CliError("usage", `--address takes IP addresses and localhost, not "${host}"`);
+  });
+}
+
+/** Listens until it is disposed of. Connections come paused, and each direction ends by itself. */
+export class LocalPorts implements Disposable {
+  readonly forwards: Forward[] = [];
+  readonly #servers: Server[] = [];
+  readonly #onConnection: (socket: Socket, remote: number) => void;
+
+  constructor(onConnection: (socket: Socket, remote: number) => void) {
+    this.#onConnection = onConnection;
+  }
+
+  async listen({ local, remote }: PortPair, addresses: readonly Address[]): Promise<void> {
+    let port = local;
+    for (const { host, isOptional } of addresses) {
+      const how = { allowHalfOpen: true, pauseOnConnect: true, noDelay: true };
+      const server = createServer(how, (socket) => this.#onConnection(socket, remote));
+      try {
+        await once(server.listen({ host, port, ipv6Only: true }), "listening");
+      } catch (error) {
+        const isLacking = ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(codeOf(error) ?? "");
+        if (isOptional && isLacking) continue;
+        throw refusal(error, { address: host, local: port, remote });
+      }
+      this.#servers.push(server);
+      // The same on all addresses, or `localhost` would mean two things.
+      port = (server.address() as AddressInfo).port;
+      this.forwards.push({ address: host, local: port, remote });
+    }
+  }
+
+  [Symbol.dispose](): void {
+    for (const server of this.#servers) server.close();
+  }
+}
+
+export function placeText({ address, local }: Forward): string {
+  return `${isIP(address) === 6 ? `[${address}]` : address}:${local}`;
+}
+
+function refusal(error: unknown, forward: Forward): CliError {
+  const place = placeText(forward);
+  const remedy = `Name another port, or let one be chosen with :${forward.remote}`;
+  switch (codeOf(error)) {
+    case "EADDRINUSE":
+      return new CliError("conflict", `${place} is taken on this machine. ${remedy}`);
+    case "EACCES":
+      return new CliError("usage", `Only root may listen on ${place}. ${remedy}`);
+    case "EADDRNOTAVAIL":
+      return new CliError("usage", `--address: this machine does not have ${forward.address}`);
+    default:
+      return new CliError("failed", `Nothing can listen on ${place}: ${messageOf(error)}`);
+  }
+}

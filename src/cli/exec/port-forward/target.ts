@@ -1,0 +1,71 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { TaskView } from "../../../api/contract/index.ts";
+import { codeOf, taskId } from "../../../lib/index.ts";
+import { findTask } from "../../session/find-task.ts";
+import type { Session } from "../../session/session.ts";
+import { ByteConsole } from "../byte-console.ts";
+
+/** How long a connection waits for a task that is being replaced, or starts again. */
+const patienceMs = 30_000;
+const pauseMinMs = 100;
+const pauseMaxMs = 2_000;
+
+/** The task that connections go to: the same as long as it serves, then what its name means now. */
+export class Target {
+  readonly #session: Session;
+  readonly #name: string;
+  #task: TaskView;
+  /** Connections that fail together ask once. */
+  #seeking: Promise<TaskView | undefined> | undefined;
+
+  constructor(
+    session: Session,
+    task: TaskView,
+    { isOfService }: { readonly isOfService: boolean },
+  ) {
+    this.#session = session;
+    this.#task = task;
+    // With its namespace, so that no namesake that is deployed later is taken for it.
+    this.#name = `${task.namespace}/${task.service}${isOfService ? "" : `/${task.name}`}`;
+  }
+
+  async connect(port: number, { signal }: { readonly signal: AbortSignal }): Promise<ByteConsole> {
+    const { client, now } = this.#session;
+    const untilMs = now() + patienceMs;
+    for (let pauseMs = pauseMinMs; ; pauseMs *= 2) {
+      const { id } = this.#task;
+      try {
+        const request = { kind: "connect", taskId: taskId(id), port, stdin: true } as const;
+        return await ByteConsole.open(client, request, { signal });
+      } catch (error) {
+        const code = codeOf(error) ?? "";
+        if (!["not_found", "conflict", "unreachable"].includes(code) || now() > untilMs)
+          throw error;
+        const found = await this.#seek();
+        if (found !== undefined && found.id !== id) continue;
+        // It runs, and it is its port that does not answer.
+        if (found !== undefined && code === "unreachable") throw error;
+        await sleep(Math.min(pauseMs, pauseMaxMs), undefined, { signal });
+      }
+    }
+  }
+
+  /** Undefined while none runs. */
+  #seek(): Promise<TaskView | undefined> {
+    this.#seeking ??= this.#find().finally(() => {
+      this.#seeking = undefined;
+    });
+    return this.#seeking;
+  }
+
+  async #find(): Promise<TaskView | undefined> {
+    const found = await findTask(this.#session, this.#name).catch((error: unknown) => {
+      if (codeOf(error) !== "not_found") throw error;
+    });
+    if (found?.status !== "running") return undefined;
+    if (found.id !== this.#task.id)
+      this.#session.note(`going on with ${found.name} on ${found.node}\n`);
+    this.#task = found;
+    return found;
+  }
+}

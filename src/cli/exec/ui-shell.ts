@@ -1,0 +1,58 @@
+import type { ApiClient } from "../../api/client/client.ts";
+import { taskId } from "../../lib/index.ts";
+import type { ShellTarget } from "../../ui/tui/index.ts";
+import type { Tty } from "../../ui/tui/io/tty.ts";
+import { visible } from "../output/visible.ts";
+import { makeRaw, runConsole } from "./console.ts";
+
+const bestShell = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
+const ctrlC = 0x03;
+
+/** A shell on the ordinary screen. Resolves with why there was none, or why it broke off. */
+export async function openShell(
+  { title, container, ...target }: ShellTarget,
+  {
+    client,
+    tty,
+    signal,
+  }: { readonly client: ApiClient; readonly tty: Tty; readonly signal: AbortSignal },
+): Promise<string | undefined> {
+  return await tty.lend(async (keys) => {
+    const { stdin, stdout, stderr } = process;
+    stdout.write(visible(`A shell in ${title}. When it ends, the view comes back.\n`));
+    const restore = makeRaw(stdin);
+    // Until a shell is there to take it, Ctrl-C gives up waiting.
+    const givenUp = new AbortController();
+    const giveUp = (bytes: Buffer) => bytes.includes(ctrlC) && givenUp.abort();
+    stdin.on("data", giveUp);
+    let hasTyped = false;
+    stdin.once("data", () => {
+      hasTyped = true;
+    });
+    try {
+      const end = await runConsole(
+        client,
+        {
+          ...{ kind: "exec", taskId: taskId(target.taskId), command: bestShell, environment: {} },
+          ...{ tty: true, stdin: true, ...(container === undefined ? {} : { container }) },
+        },
+        {
+          terminal: { stdin: keys, stdout, stderr },
+          tty: true,
+          signal: AbortSignal.any([signal, givenUp.signal]),
+          onStart: () => stdin.off("data", giveUp),
+        },
+      );
+      if (end.kind === "error") return end.message;
+      // After a command, these are that command's.
+      const isMissing = end.kind === "exited" && [126, 127].includes(end.exitCode) && !hasTyped;
+      return isMissing ? `The image of ${title} has no shell.` : undefined;
+    } catch (error) {
+      if (givenUp.signal.aborted) return undefined;
+      throw error;
+    } finally {
+      stdin.off("data", giveUp);
+      restore();
+    }
+  });
+}

@@ -1,0 +1,194 @@
+import type { Command } from "commander";
+import { messageOf } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
+import { nearest, slips } from "../../lib/nearest.ts";
+import { otherNameText } from "../project/other-name.ts";
+import type { Shared } from "../project/process-session.ts";
+import { CliError } from "../session/cli-error.ts";
+import { namesOf } from "../session/companions.ts";
+import type { Session } from "../session/session.ts";
+import { aboutTask, takesTasks } from "./task-for-service.ts";
+
+const maxNear = 5;
+/** The error is known already, and is not to wait long for a hint. */
+const answerMs = 3_000;
+
+type Lister = (cluster: Pick<Session, "client" | "signal">) => Promise<readonly string[]>;
+
+const nameOf = ({ name }: { readonly name: string }) => name;
+const keyOf = (each: { readonly namespace: string; readonly name: string }) =>
+  `${each.namespace}/${each.name}`;
+
+const services: Lister = async ({ client, signal }) =>
+  (await client.call("listServices", { query: {}, signal })).flatMap((service) =>
+    namesOf(service).map((name) => keyOf({ ...service, name })),
+  );
+const tasks: Lister = async ({ client, signal }) =>
+  (await client.call("listTasks", { query: {}, signal })).map(keyOf);
+const nodes: Lister = async ({ client, signal }) =>
+  (await client.call("listNodes", { signal })).map(nameOf);
+const namespaces: Lister = async ({ client, signal }) =>
+  (await client.call("listNamespaces", { signal })).map(({ namespace }) => namespace);
+const volumes: Lister = async ({ client, signal }) =>
+  (await client.call("listVolumes", { signal })).volumes.map(nameOf);
+const images: Lister = async ({ client, signal }) =>
+  (await client.call("listImages", { signal })).images.map(({ image }) => image.replace(/@.*/, ""));
+const hosts: Lister = async ({ client, signal }) =>
+  (await client.call("listCertificates", { signal })).map(({ host }) => host);
+const tokens: Lister = async ({ client, signal }) =>
+  (await client.call("listTokens", { signal })).map(({ id }) => id);
+const values =
+  (kind: "secret" | "config" | "login"): Lister =>
+  async ({ client, signal }) =>
+    (await client.call("listValues", { query: { kind }, signal })).map(({ name }) =>
+      name.replace(/.*@/, ""),
+    );
+
+/** By what the help calls an argument; where that is just `NAME`, by its group. */
+const listers: Readonly<Record<string, readonly Lister[]>> = {
+  SERVICE: [services, tasks],
+  OBJECT: [services, tasks, nodes],
+  NODE: [nodes],
+  NAMESPACE: [namespaces],
+  NS: [namespaces],
+  "-n": [namespaces],
+  VOLUME: [volumes],
+  IMAGE: [images],
+  HOST: [hosts],
+  REGISTRY: [values("login")],
+  ID: [tokens],
+  job: [services],
+  cron: [services],
+  secret: [values("secret")],
+  "config-file": [values("config")],
+};
+
+type Typed = { readonly kind: string; readonly text: string };
+
+/** The error of a command that has not found something, with the names near to what was typed. */
+export async function withNearNames(
+  session: Session,
+  command: Command,
+  error: unknown,
+): Promise<unknown> {
+  const message = messageOf(error);
+  if (/did you mean/i.test(message)) return error;
+  const said = new Set(message.split(/[\s"/,]+|[.:](?:\s|$)/));
+  const typed = [{ kind: "-n", text: typedNamespace(session, command) }, ...typedNames(command)];
+  const isBlamed = ({ text }: Typed) =>
+    [...text.split("/"), text.replace(/\.[^.]*$/, "")].some(
+      (part) => part !== "" && said.has(part),
+    );
+  const blamed = typed.filter(isBlamed);
+  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  for (const { text } of blamed.filter(({ kind }) => listers[kind]?.includes(tasks))) {
+    const asking = { ...session, signal };
+    const better = await aboutTask(asking, command, { text, message }).catch(() => undefined);
+    if (better !== undefined) return new CliError("not_found", better, { cause: error });
+  }
+  const found = await nearTo(session, blamed);
+  const isForServices = !takesTasks(command) && blamed.some(({ kind }) => kind === "SERVICE");
+  const near = isForServices
+    ? [...new Set(found.map((name) => name.replace(/\.\d+$/, "")))]
+    : found;
+  // What a file lacks, it lacks under any name.
+  const isOfServices =
+    command.registeredArguments[0]?.name().startsWith("SERVICE") &&
+    !["up", "once", "build"].includes(command.name());
+  const whole = blamed.find(({ text }) => near.some((name) => name.startsWith(`${text}/`)));
+  const more =
+    (whole && forNamespace(command.name(), whole.text)) ??
+    didYouMean(near) ??
+    (isOfServices ? await otherName(session) : undefined);
+  if (more === undefined) return error;
+  return new CliError("not_found", `${message}\n${more}`, { cause: error });
+}
+
+/** Of the commands that are about a whole namespace where no service is named. */
+function forNamespace(verb: string, namespace: string): string | undefined {
+  if (["ps", "logs"].includes(verb)) return `For the namespace, write -n ${namespace}`;
+  if (!["stop", "start", "restart"].includes(verb)) return undefined;
+  return `For all of the namespace: skein ${verb} -n ${namespace}`;
+}
+
+/** For a list that is empty, which is no error. */
+export async function noteNearNamespaces(session: Session, text: string): Promise<void> {
+  const next =
+    (await otherName(session)) ??
+    didYouMean(await nearTo(session, [{ kind: "-n", text }])) ??
+    "See: skein ns ls";
+  session.note(`There is nothing in namespace "${text}". ${next}\n`);
+}
+
+function didYouMean(near: readonly string[]): string | undefined {
+  return near.length === 0 ? undefined : `Did you mean ${near.join(", ")}?`;
+}
+
+function otherName(session: Session): Promise<string | undefined> {
+  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  return otherNameText({ ...session, signal }).catch(() => undefined);
+}
+
+/** Empty where it comes from a folder or a file: that is no slip of the fingers. */
+function typedNamespace({ namespace = "" }: Session, command: Command): string {
+  const given = command.optsWithGlobals<Shared>();
+  return given.namespace === undefined && (given.here || given.file) ? "" : namespace;
+}
+
+function typedNames(command: Command): readonly Typed[] {
+  const given = [
+    ...command.registeredArguments.map((argument, index) => ({
+      placeholder: argument.name() === "NAME" ? (command.parent?.name() ?? "") : argument.name(),
+      value: command.processedArgs[index],
+    })),
+    ...command.options.map((option) => ({
+      placeholder: option.flags.split("<")[1] ?? "",
+      value: command.getOptionValue(option.attributeName()),
+    })),
+  ];
+  return given.flatMap(({ placeholder, value }) =>
+    [value ?? []].flat().map((text) => {
+      // `web:/etc`, of `cp`.
+      const service = /^(?:FROM|TO)$/.test(placeholder) && /^([^:]+):/.exec(String(text))?.[1];
+      if (service) return { kind: "SERVICE", text: service };
+      const kind = /^[\w-]*/.exec(placeholder)?.[0] ?? "";
+      return { kind, text: String(text).replace(/=.*/, "") };
+    }),
+  );
+}
+
+/** Of the first one that does not exist and has neighbours. */
+async function nearTo(session: Session, typed: readonly Typed[]): Promise<readonly string[]> {
+  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  for (const { kind, text } of typed) {
+    const lists = (listers[kind] ?? [])
+      .filter((list) => list !== tasks || text.includes("."))
+      .map((list) => list({ client: session.client, signal }).catch(() => []));
+    const known = (await Promise.all(lists)).flat();
+    const isIt = (name: string) =>
+      name === text ||
+      (session.namespace === undefined
+        ? name.endsWith(`/${text}`)
+        : name === `${session.namespace}/${text}`);
+    const near = known.some(isIt) ? [] : nearNames(text, known);
+    if (near.length > 0) return kind === "-n" ? near.map((name) => `-n ${name}`) : near;
+  }
+  return [];
+}
+
+/** The nearest first. What a namespace puts before a name may be wrong, or left out. */
+function nearNames(text: string, known: readonly string[]): readonly string[] {
+  const bare = (name: string) => name.slice(name.lastIndexOf("/") + 1);
+  const word = bare(text);
+  const scored = [...new Set(known)].flatMap((name) => {
+    const forms = [bare(name), name.slice(name.indexOf("_") + 1)];
+    const form =
+      nearest(word, forms) ?? forms.find((each) => word.length >= 3 && each.startsWith(word));
+    if (form === undefined) return [];
+    return [{ name, distance: slips(text, word === text ? form : name, Number.POSITIVE_INFINITY) }];
+  });
+  return scored
+    .sort((a, b) => a.distance - b.distance)
+    .slice(0, maxNear)
+    .map(nameOf);
+}

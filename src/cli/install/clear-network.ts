@@ -1,0 +1,40 @@
+import { existsSync } from "node:fs";
+import { firewallTableName } from "../../features/firewall/firewall-rules.ts";
+import { isInRange, rangeOf } from "../../model/state/index.ts";
+import type { Paths } from "../../node/paths.ts";
+import { removalOf } from "../../proxy/discovery/index.ts";
+import { removeOtherWays, resolversWithRules } from "../../proxy/discovery/io/choose-way.ts";
+import { permitInput } from "../../proxy/discovery/io/input-permit.ts";
+import { unrouteRange } from "../../proxy/discovery/io/local-range.ts";
+import { nft } from "../../proxy/discovery/io/nftables.ts";
+import { notedResolver } from "../../proxy/discovery/io/seat.ts";
+import { run, succeeds } from "./system.ts";
+
+/** Removes the rules and the route that outlive a daemon and its proxy; those of others stay. */
+export async function clearNetwork(paths: Paths): Promise<void> {
+  // The table may be that of a former data directory.
+  const hasTable = await succeeds("nft", "list", "table", ...firewallTableName.split(" "));
+  if (hasTable || existsSync(paths.firewall)) await nft(removalOf(firewallTableName));
+  const resolver = await notedResolver(paths.resolver);
+  if (resolver === undefined) return;
+  await removeOtherWays("off", resolver);
+  const routes = await run(
+    "ip",
+    "-4",
+    "route",
+    "show",
+    "table",
+    "local",
+    "dev",
+    "lo",
+    "proto",
+    "boot",
+  );
+  const range = routes.match(/[\d.]+\/\d+/g)?.find((each) => isInRange(rangeOf(each), resolver));
+  if (range === undefined) return;
+  if ((await resolversWithRules(resolver)).some((other) => isInRange(rangeOf(range), other)))
+    return;
+  // A machine without iptables has no such rule.
+  await permitInput(range, []).catch(() => undefined);
+  await unrouteRange(range);
+}

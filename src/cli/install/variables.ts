@@ -1,0 +1,63 @@
+import { resolve } from "node:path";
+import type { Option } from "commander";
+import { type DaemonFlags, SettingsError } from "../../node/settings.ts";
+
+/** The environment of the installed daemon, in which each of its flags has a variable. */
+export type Variables = Readonly<Record<string, string>>;
+
+function variableOf(option: Option): string {
+  const name = option.name() === "label" ? "labels" : option.name();
+  return `SKEIN_${name.toUpperCase().replaceAll("-", "_")}`;
+}
+
+/** What `skein daemon` would go by if it were started so: a flag, else its variable. */
+export function variablesOf(
+  options: readonly Option[],
+  flags: DaemonFlags,
+  environment: NodeJS.ProcessEnv,
+): Variables {
+  const divided = flags.label?.find((label) => label.includes(","));
+  if (divided !== undefined) {
+    throw new SettingsError("usage", `--label: "${divided}" has a comma. Give each by itself`);
+  }
+  const given = new Map(Object.entries(flags));
+  const pairs = options.flatMap((option) => {
+    const name = variableOf(option);
+    const value = given.get(option.attributeName())?.toString() ?? environment[name];
+    if (value === undefined) return [];
+    if (/\p{Cc}/u.test(value)) {
+      throw new SettingsError("usage", `${option.long}: the value has to be one line of text`);
+    }
+    // A service starts in another directory.
+    const isPath = name.endsWith("_DIR")
+      ? value !== ""
+      : name.endsWith("_HOOK") && value.includes("/");
+    return [[name, isPath ? resolve(value) : value]];
+  });
+  return Object.fromEntries(pairs);
+}
+
+/** As `EnvironmentFile=` of systemd.exec(5) takes it. An empty value is none. */
+export function variablesText(variables: Variables): string {
+  const lines = Object.entries(variables)
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => `${name}="${value.replace(/["\\`$]/g, "\\$&")}"\n`);
+  return `# Settings of the daemon. Change them with: sudo skein install\n${lines.sort().join("")}`;
+}
+
+export function readVariables(text: string): Variables {
+  const lines = text.replaceAll("\\\n", "").matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm);
+  return Object.fromEntries(lines.map(([, name, value = ""]) => [name, wordsOf(value).join(" ")]));
+}
+
+/** Divided at blanks, but for those within quotes or behind a backslash. */
+export function wordsOf(text: string): readonly string[] {
+  const words = text.match(/(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|\S)+/g) ?? [];
+  return words.map((word) =>
+    word.replace(
+      /"((?:\\.|[^"\\])*)"|'([^']*)'|\\(.)/g,
+      (_, double?: string, single?: string, escaped?: string) =>
+        double?.replace(/\\(["\\`$])/g, "$1") ?? single ?? escaped ?? "",
+    ),
+  );
+}

@@ -1,0 +1,23 @@
+import type { AppliedChanges } from "../../api/contract/index.ts";
+import { shortImage } from "./table.ts";
+
+/** What an accepted change does to each service, a line for each. */
+export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean): string {
+  if (changes.every((change) => change.action === "none")) return "no changes\n";
+  const marks = { create: "+", update: "~", none: "=" };
+  const lines = changes.map(({ action, namespace, name, details, source }) => {
+    const back = source === undefined ? "" : ` (back to revision ${source})`;
+    const detail =
+      details.length === 0
+        ? ""
+        : `  ${(action === "create" ? details.map(shortImage) : details.map(spoken)).join(", ")}`;
+    return `${marks[action]} ${namespace}/${name}${action === "none" ? "  unchanged" : detail}${back}\n`;
+  });
+  return lines.join("") + (isDryRun ? "nothing was changed (dry run)\n" : "");
+}
+
+/** In a difference, being stopped is a fact like any other. */
+function spoken(detail: string): string {
+  if (detail === "stopped added: true") return "stopping";
+  return detail === "stopped removed (was true)" ? "starting again" : detail;
+}

@@ -1,0 +1,33 @@
+import { renderManifest } from "../../compose/render/render-manifest.ts";
+import type { ServiceSpec } from "../../model/spec/index.ts";
+import type { Facts } from "./table.ts";
+
+/** Who inspects a service is told these by how they stand now. */
+const toldElsewhere = new Set(["image", "replicas", "networks", "depends_on"]);
+
+/** A service in the words of a Compose file, a line for each key that is not as by default. */
+export function specFacts(spec: ServiceSpec): Facts {
+  const { services } = renderManifest({ namespace: spec.namespace, services: [spec] });
+  return entriesOf(services).flatMap(([name, keys]): Facts => {
+    if (name !== spec.name) return [["in its pod", `${name}: ${lineOf(name, keys)}`]];
+    return entriesOf(keys)
+      .flatMap((entry) => (entry[0] === "deploy" ? entriesOf(entry[1]) : [entry]))
+      .filter(([key]) => !toldElsewhere.has(key))
+      .map(([key, value]) => [key, lineOf(key, value)]);
+  });
+}
+
+function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
+  return typeof value === "object" && value !== null ? Object.entries(value) : [];
+}
+
+/** Of variables only the names: others may see the screen. */
+function lineOf(key: string, value: unknown): string {
+  if (typeof value !== "object") return String(value).replaceAll("$$", "$");
+  const parts = entriesOf(value).map(([name, part]) => {
+    if (key === "environment") return name;
+    const text = typeof part === "object" ? `(${lineOf(name, part)})` : lineOf(name, part);
+    return Array.isArray(value) ? text : `${name}: ${text}`;
+  });
+  return parts.join(", ");
+}

@@ -1,0 +1,110 @@
+/** With a digest shortened to what tells it apart. */
+export function shortImage(image: string): string {
+  return image.replace(/(@(?:sha256|content):[a-f0-9]{12})[a-f0-9]+$/, "$1");
+}
+
+type Rows = readonly (readonly string[])[];
+type Fitting = (rows: Rows, spare: readonly string[]) => string;
+
+type OnTerminal = {
+  /** Headings of the columns that a narrow one goes without, the least needed first. */
+  readonly spare?: readonly string[];
+  /** For a part of one screen: how many rows it has, and the command that shows all. */
+  readonly cut?: { readonly after: number; readonly see: string };
+};
+
+let fitting: Fitting | undefined;
+
+/**
+ * From now on tables fit the terminal, of which a process has one. `shown` is what becomes of a
+ * text on its way there.
+ */
+export async function fitTablesTo(
+  terminal: { readonly columns: number },
+  shown: (text: string) => string,
+): Promise<void> {
+  const { fitTable } = await import("./fit-table.ts");
+  fitting = (rows, spare) =>
+    fitTable(
+      rows.map((row) => row.map((cell) => shown(cell).replaceAll("\t", " "))),
+      // A terminal that was never given a size says 0.
+      { width: terminal.columns || 80, spare },
+    );
+}
+
+/**
+ * Lays out rows under headings, two spaces between columns and none at the end. For a pipe, cells
+ * keep their text whole, on one line.
+ */
+export function table(
+  headings: readonly string[],
+  rows: Rows,
+  { spare = [], cut }: OnTerminal = {},
+): string {
+  const all = [headings, ...rows].map((row) => row.map(oneLine));
+  if (fitting !== undefined) {
+    if (cut === undefined || rows.length <= cut.after) return fitting(all, spare);
+    return `${fitting(all.slice(0, cut.after + 1), spare)}and ${rows.length - cut.after} more: ${cut.see}\n`;
+  }
+  const widths = headings.map((_, column) =>
+    Math.max(...all.map((row) => (row[column] ?? "").length)),
+  );
+  return all
+    .map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join("  "))
+    .map((line) => `${line.trimEnd()}\n`)
+    .join("");
+}
+
+export type Facts = readonly (readonly [name: string, value: string])[];
+
+/** Names with their values, which for a pipe begin at `indent` or later. Empty ones are left out. */
+export function factsText(facts: Facts, indent: number): string {
+  const told = facts.filter(([, value]) => value !== "");
+  const width = Math.max(indent, ...told.map(([name]) => name.length + 1));
+  return fitting === undefined
+    ? told.map(([name, value]) => `${name.padEnd(width)}${oneLine(value)}\n`).join("")
+    : fitting(
+        told.map(([name, value]) => [name, oneLine(value)]),
+        [],
+      );
+}
+
+function oneLine(text: string): string {
+  return text.replace(/\s*[\r\n]\s*/g, " ");
+}
+
+/** `1.5` for 1500 thousandths of a core. */
+export function cores(millis: number): string {
+  return String(Math.round(millis / 100) / 10);
+}
+
+/** Of what somebody has written, such as a reservation of `0.25`, no digit is lost. */
+export function exactCores(millis: number): string {
+  return String(millis / 1_000);
+}
+
+/** Binary units with one digit: `1.5G`. */
+export function bytes(count: number): string {
+  const units = ["B", "K", "M", "G", "T"];
+  let value = count;
+  let unit = 0;
+  while (value >= 1024 && unit < units.length - 1) {
+    value /= 1024;
+    unit += 1;
+  }
+  return `${unit === 0 ? value : Math.round(value * 10) / 10}${units[unit]}`;
+}
+
+/** How long until then, in the units of {@link age}. */
+export function remaining(until: string, nowMs: number): string {
+  return age(new Date(nowMs).toISOString(), Date.parse(until));
+}
+
+/** How long ago, in the one or two units that matter: `3m`, `2h`, `5d`. */
+export function age(since: string, nowMs: number): string {
+  const seconds = Math.max(0, Math.round((nowMs - Date.parse(since)) / 1_000));
+  if (seconds < 120) return `${seconds}s`;
+  if (seconds < 7_200) return `${Math.floor(seconds / 60)}m`;
+  if (seconds < 172_800) return `${Math.floor(seconds / 3_600)}h`;
+  return `${Math.floor(seconds / 86_400)}d`;
+}

@@ -1,0 +1,64 @@
+import type { ImageTransfer } from "../../api/contract/index.ts";
+import { systemClock, timeoutSignal } from "../../lib/io/system.ts";
+import type { Session } from "../session/session.ts";
+import { bytes, shortImage } from "./table.ts";
+
+const lookEveryMs = 1_500;
+/** The longer it takes, the fewer lines there are. */
+const lookAtLeastEveryMs = 6_000;
+const answerMs = 2_500;
+
+/** Says how far images have come on their way to machines, until it is disposed of. */
+export function watchTransfers(
+  session: Pick<Session, "client" | "signal" | "now" | "note">,
+  of: { readonly namespace?: string; readonly image?: string },
+): Disposable {
+  const done = new AbortController();
+  const signal = AbortSignal.any([session.signal, done.signal]);
+  const startedAt = session.now();
+  let said = new Set<string>();
+  const look = async () => {
+    const all = await session.client.call("imageTransfers", {
+      query: { namespace: of.namespace },
+      signal,
+    });
+    signal.throwIfAborted();
+    const lines = new Set(
+      all.filter(({ image }) => image.startsWith(of.image ?? "")).map(transferText),
+    );
+    const seconds = ((session.now() - startedAt) / 1_000).toFixed(1);
+    for (const line of lines.difference(said)) session.note(`${seconds.padStart(6)}s  ${line}\n`);
+    said = lines;
+  };
+  const watch = async () => {
+    for (let pauseMs = lookEveryMs; ; pauseMs = Math.min(pauseMs * 1.1, lookAtLeastEveryMs)) {
+      await systemClock.sleep(pauseMs, { signal });
+      await look();
+    }
+  };
+  // An older daemon does not know the question, and of one that is gone the command itself tells.
+  watch().catch(() => undefined);
+  return { [Symbol.dispose]: () => done.abort() };
+}
+
+/** Those under way now. None where the daemon is too old or too slow to say: it is only an addition. */
+export async function transfersNow(
+  session: Session,
+  namespace?: string,
+): Promise<readonly ImageTransfer[]> {
+  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  return await session.client
+    .call("imageTransfers", { query: { namespace }, signal })
+    .catch(() => []);
+}
+
+export function transferText(transfer: ImageTransfer): string {
+  const { image, node, from } = transfer;
+  return `${shortImage(image)} from ${from ?? "its registry"} to ${node}: ${progressOf(transfer)}`;
+}
+
+function progressOf({ step, bytes: come, totalBytes, isTotalOpen }: ImageTransfer): string {
+  if (totalBytes === 0) return step;
+  if (step !== "fetching" && step !== "pulling") return `${step} ${bytes(totalBytes)}`;
+  return `${bytes(come)} of ${isTotalOpen ? "at least " : ""}${bytes(totalBytes)}`;
+}

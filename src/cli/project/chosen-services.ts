@@ -1,0 +1,68 @@
+import { nearest } from "../../lib/nearest.ts";
+import {
+  type BuildSpec,
+  containersOf,
+  type Manifest,
+  type ServiceSpec,
+  serviceOfContext,
+} from "../../model/spec/index.ts";
+import { CliError } from "../session/cli-error.ts";
+
+/**
+ * The services of the file that have these names; all where there are none. A container of a pod
+ * stands for the pod.
+ * @throws CliError `not_found`
+ */
+export function namedServices(
+  { namespace, services }: Manifest,
+  names: readonly string[],
+): readonly ServiceSpec[] {
+  if (names.length === 0) return services;
+  const found = names.map((name) => {
+    const spec = services.find(
+      (each) => namesOf(each).includes(name) || name === `${namespace}/${each.name}`,
+    );
+    if (spec !== undefined) return spec;
+    if (/\.ya?ml$/.test(name)) {
+      const what = `The Compose file has no service "${name}". A file is named with -f, as in -f ${name}`;
+      throw new CliError("not_found", what);
+    }
+    const known = services.map((each) => each.name);
+    const meant = nearest(name, known);
+    const remedy = meant === undefined ? `It has: ${known.join(", ")}` : `Did you mean "${meant}"?`;
+    throw new CliError("not_found", `The Compose file has no service "${name}". ${remedy}`);
+  });
+  return [...new Set(found)];
+}
+
+export function withDependencies(
+  { services }: Manifest,
+  chosen: readonly ServiceSpec[],
+): readonly ServiceSpec[] {
+  const all = new Set(chosen);
+  for (const { dependsOn = [] } of all) {
+    for (const spec of services)
+      if (dependsOn.some(({ service }) => service === spec.name)) all.add(spec);
+  }
+  return [...all];
+}
+
+/** Those of the images that these services run, and of what the images are made of. */
+export function buildsFor(
+  builds: readonly BuildSpec[],
+  chosen: readonly ServiceSpec[],
+): readonly BuildSpec[] {
+  const images = chosen.flatMap(({ template }) =>
+    containersOf(template).map((each) => each.template.image),
+  );
+  const needed = new Set(builds.filter(({ image }) => images.includes(image)));
+  for (const { keys } of needed) {
+    const bases = Object.values(keys.additional_contexts).map(serviceOfContext);
+    for (const build of builds) if (bases.includes(build.service)) needed.add(build);
+  }
+  return builds.filter((build) => needed.has(build));
+}
+
+function namesOf({ name, template }: ServiceSpec): readonly string[] {
+  return [name, ...containersOf(template).flatMap((each) => each.name || [])];
+}

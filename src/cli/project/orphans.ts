@@ -1,0 +1,78 @@
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import type { ServiceView } from "../../api/contract/index.ts";
+import { type ParseManifestOptions, parseManifest } from "../../compose/parse-manifest.ts";
+import { CodedError, codeOf, messageOf } from "../../lib/index.ts";
+import { isJobMode, type ServiceSpec } from "../../model/spec/index.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
+import { Deployments } from "./deployments.ts";
+
+/** What `--remove-orphans` takes of a namespace's services: those that no profile of the files has. */
+export function orphansAmong(
+  present: readonly ServiceView[],
+  files: ParseManifestOptions,
+): readonly ServiceView[] {
+  const whole = parseManifest({ ...files, profiles: ["*"] });
+  if (whole.kind === "invalid") {
+    throw new CliError(
+      "usage",
+      "The profiles of the file cannot be read together, so it is not known what is left over. Leave --remove-orphans out, and remove services by name.",
+    );
+  }
+  const known = new Set(whole.manifest.services.map(({ name }) => name));
+  return present.filter(({ name, spec }) => !known.has(name) && isOfAFile(spec));
+}
+
+/** A job that runs once, as `skein run` makes them, belongs to no file. */
+export function isOfAFile({ schedule, mode }: ServiceSpec): boolean {
+  return schedule !== undefined || !isJobMode(mode);
+}
+
+/** A service or a project that was renamed finds its address taken, by its own former name. */
+export async function withRenameHint(
+  session: Session,
+  error: unknown,
+  { namespace, files }: { readonly namespace: string; readonly files: ParseManifestOptions },
+): Promise<unknown> {
+  if (codeOf(error) !== "port_taken") return error;
+  const { client, signal } = session;
+  const message = messageOf(error);
+  const namesake = /^Service [^/]+\/(\S+) cannot have .*: service ([^/]+)\/\1 has it\. [^,]+/.exec(
+    message,
+  );
+  if (namesake !== null) {
+    // Most likely the same service, which is not to be removed for its copy.
+    const [cause, , stack = ""] = namesake;
+    const hint =
+      session.namespace === undefined && !(await isOfOtherFolder(session, stack, files))
+        ? ` If this very file was deployed as ${stack}, and that is to change, add -n ${stack} to this command.`
+        : "";
+    return new CodedError("port_taken", `${cause} for this one.${hint}`, { cause: error });
+  }
+  const orphans = await client
+    .call("listServices", { query: { namespace }, signal })
+    .then((present) => orphansAmong(present, files))
+    .catch(() => []);
+  const holder = orphans.find(({ name }) => message.endsWith(` ${namespace}/${name}`));
+  if (holder === undefined) return error;
+  const hint = `The file has no ${holder.name}. If it was renamed, add --remove-orphans to this command.`;
+  return new CodedError("port_taken", `${message}\n${hint}`, { cause: error });
+}
+
+/** Whether this user has deployed the namespace from another folder, which is still there. */
+async function isOfOtherFolder(
+  { client, signal, environment, workingDirectory }: Session,
+  namespace: string,
+  { projectPath = "." }: ParseManifestOptions,
+): Promise<boolean> {
+  const status = await client.call("status", { signal }).catch(() => undefined);
+  if (status === undefined) return false;
+  const here = {
+    folder: resolve(workingDirectory, projectPath),
+    namespace,
+    clusterId: status.clusterId,
+  };
+  const last = new Deployments(environment).lastFolder(here);
+  return last !== undefined && last !== here.folder && existsSync(last);
+}

@@ -1,0 +1,104 @@
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
+import { codeOf } from "../../lib/index.ts";
+import { refuseOtherCluster } from "../session/contexts/right-cluster.ts";
+import type { Session } from "../session/session.ts";
+import type { ManifestFlags } from "./manifest-files.ts";
+import { defaultFiles, defaultOverrides } from "./usual-files.ts";
+
+/**
+ * The namespace that `skein up` would use here. It takes the whole parser to say that exactly, so
+ * it is asked for only where a name is in doubt.
+ * @throws CliError `usage` for files that were named and cannot be read
+ */
+export async function findProject(
+  session: Session,
+  flags: ManifestFlags,
+): Promise<string | undefined> {
+  if (session.namespace !== undefined) return session.namespace;
+  return await unlessUnreadable(flags, async () => {
+    if (!mayHaveProject(session, flags)) return undefined;
+    const { namespaceHere } = await import("./manifest-files.ts");
+    return await namespaceHere(placeOf(session), flags);
+  });
+}
+
+/** See `Session.projectWith`. */
+export async function findProjectWith(
+  session: Session,
+  flags: ManifestFlags,
+  { service, besides }: { readonly service: string; readonly besides?: string | undefined },
+): Promise<string | undefined> {
+  return await unlessUnreadable(flags, async () => {
+    if (!mayHaveProject(session, flags)) return undefined;
+    if (besides !== undefined && plainName(session, flags) === besides) return undefined;
+    const { outlineHere } = await import("./manifest-files.ts");
+    const { namespace, services = [] } = (await outlineHere(placeOf(session), flags)) ?? {};
+    return namespace !== besides && services.includes(service) ? namespace : undefined;
+  });
+}
+
+/** For a command that reads no manifest itself, and yet keeps to the cluster of the project. */
+export async function checkClusterOfProject(session: Session, flags: ManifestFlags): Promise<void> {
+  const wanted = await unlessUnreadable(flags, async () => {
+    const { outlineHere } = await import("./manifest-files.ts");
+    return (await outlineHere(placeOf(session), flags))?.context;
+  });
+  await refuseOtherCluster(session, wanted);
+}
+
+/** What merely lies here must not keep anybody from looking at the cluster. */
+async function unlessUnreadable(
+  flags: ManifestFlags,
+  read: () => Promise<string | undefined>,
+): Promise<string | undefined> {
+  try {
+    return await read();
+  } catch (error) {
+    if (codeOf(error) === "usage" && flags.file === undefined) return undefined;
+    throw error;
+  }
+}
+
+function placeOf({ workingDirectory, environment, signal }: Session) {
+  return { workingDirectory, environment, signal, namespace: undefined, note: () => undefined };
+}
+
+function isNamed({ environment }: Session, { file, envFile }: ManifestFlags): boolean {
+  return Boolean(
+    file || envFile || environment["COMPOSE_FILE"] || environment["COMPOSE_PROJECT_NAME"],
+  );
+}
+
+function mayHaveProject(session: Session, flags: ManifestFlags): boolean {
+  const isHere = (name: string) => existsSync(join(session.workingDirectory, name));
+  return isNamed(session, flags) || [...defaultFiles, ".env"].some(isHere);
+}
+
+const nameLine = /^name: +(["']?)([a-z0-9][a-z0-9_-]*)\1\s*$/;
+/** At the margin: what says nothing of the project's name. */
+const otherLine =
+  /^(?:$|[\s#]|---\s*$|(?:services|volumes|networks|secrets|configs|version|include|x-(?!namespace)[\w-]+):)/;
+
+/** The project's name where it takes no parser to see it, as in most folders. */
+function plainName(session: Session, flags: ManifestFlags): string | undefined {
+  const { workingDirectory } = session;
+  const textOf = (names: readonly string[]) => {
+    const path = names.map((name) => join(workingDirectory, name)).find(existsSync);
+    if (path === undefined) return "";
+    if (!statSync(path).isFile()) throw new Error("It might never end.");
+    return readFileSync(path, "utf8");
+  };
+  try {
+    if (isNamed(session, flags) || textOf([".env"]).includes("COMPOSE_")) return undefined;
+    const texts = [textOf(defaultFiles), textOf(defaultOverrides)];
+    if (!texts.every((text) => text === "" || /^services:/m.test(text))) return undefined;
+    const last = texts
+      .flatMap((text) => text.split("\n"))
+      .findLast((line) => !otherLine.test(line));
+    return last === undefined ? basename(workingDirectory) : nameLine.exec(last)?.[2];
+  } catch {
+    // The parser knows what to make of a file that cannot be read.
+    return undefined;
+  }
+}

@@ -1,0 +1,97 @@
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import type { ServiceView } from "../../api/contract/index.ts";
+import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
+import type { Manifest } from "../../model/spec/index.ts";
+import { refuseOtherCluster } from "../session/contexts/right-cluster.ts";
+import { clusterText } from "../session/harm.ts";
+import type { Session } from "../session/session.ts";
+import { type Deployment, Deployments } from "./deployments.ts";
+
+type Whereabouts = {
+  /** The person at the terminal was warned of a wrong folder or cluster. */
+  readonly isInDoubt: boolean;
+  /** From where the namespace was deployed last, if that was another folder. */
+  readonly otherFolder: string | undefined;
+  /** To be called once the project is deployed. */
+  readonly remember: () => void;
+};
+
+/** Says which files, namespace and cluster a command acts on, and what speaks against them. */
+export async function tellWhereabouts(
+  session: Session,
+  { files, projectPath = "" }: ParseManifestOptions,
+  manifest: Manifest,
+): Promise<Whereabouts> {
+  const { client, signal, workingDirectory, note } = session;
+  const { namespace } = manifest;
+  await refuseOtherCluster(session, manifest.context);
+  const status = await client.call("status", { signal });
+  const cluster = clusterText(status);
+  const paths = files.map(({ name }) =>
+    name === "-" ? "standard input" : resolve(workingDirectory, name),
+  );
+  if (session.output === "table")
+    note(`${paths.join(", ")}: namespace ${namespace} in ${cluster}\n`);
+  const here = {
+    folder: resolve(workingDirectory, projectPath),
+    namespace,
+    clusterId: status.clusterId,
+  };
+  const deployments = new Deployments(session.environment);
+  const last = deployments.lastFolder(here);
+  const otherFolder = last === here.folder ? undefined : last;
+  // A pipeline deploys to one cluster after the other, and from a new folder each time: it is told
+  // only of a folder that is still there.
+  const isAtTerminal = session.ask !== undefined;
+  const doubts = isAtTerminal ? [...otherCluster(deployments, here)] : [];
+  if (isAtTerminal || (otherFolder !== undefined && existsSync(otherFolder))) {
+    const running = await client.call("listServices", { query: { namespace }, signal });
+    doubts.push(...otherProject(deployments, here, manifest, running));
+  }
+  for (const doubt of doubts) note(`warning: ${doubt}\n`);
+  return {
+    isInDoubt: isAtTerminal && doubts.length > 0,
+    otherFolder,
+    remember: () => deployments.remember(here, cluster),
+  };
+}
+
+function otherCluster(deployments: Deployments, here: Deployment): readonly string[] {
+  const last = deployments.lastCluster(here);
+  if (last === undefined || last.id === here.clusterId) return [];
+  return [`this project was last deployed to another cluster: ${last.text}`];
+}
+
+function otherProject(
+  deployments: Deployments,
+  here: Deployment,
+  { services }: Manifest,
+  running: readonly ServiceView[],
+): readonly string[] {
+  const folder = deployments.lastFolder(here);
+  if (folder === here.folder || running.length === 0) return [];
+  const images = new Map(
+    services.map(({ name, template }) => [name, repositoryOf(template.image)]),
+  );
+  const hit = running.filter(({ name }) => images.has(name));
+  const remedy = "If that is another project, give this one a `name:` of its own.";
+  if (folder !== undefined) {
+    const names = hit.map(({ name }) => name).join(", ");
+    return [
+      `namespace ${here.namespace}${names && `, which has ${names} too,`} was deployed from ${folder}. ${remedy}`,
+    ];
+  }
+  // Of what other people have deployed, only the services themselves can tell.
+  const strangers = hit
+    .filter(({ name, image }) => images.get(name) !== repositoryOf(image))
+    .map(({ name, image }) => `${name} runs ${repositoryOf(image)}, not ${images.get(name)}`);
+  if (strangers.length === 0) return [];
+  return [
+    `namespace ${here.namespace} was not deployed from here, and ${strangers.join("; ")}. ${remedy}`,
+  ];
+}
+
+function repositoryOf(image: string): string {
+  return image.replace(/(:[^/@]*)?(@.*)?$/, "");
+}

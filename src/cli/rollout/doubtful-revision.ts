@@ -1,0 +1,39 @@
+import type { RevisionView, ServiceView } from "../../api/contract/index.ts";
+import type { Session } from "../session/session.ts";
+
+/** Longer than any pause between the starts of a task that keeps failing. */
+const lastMomentsMs = 300_000;
+
+/**
+ * What speaks against going back to a revision, as the end of a sentence about it. Updates are
+ * judged by the cluster; of a first deployment only the events tell. `history` has the newest first.
+ */
+export async function doubtAbout(
+  { client, signal }: Session,
+  { namespace, name }: Pick<ServiceView, "namespace" | "name">,
+  history: readonly RevisionView[],
+  revision: number,
+): Promise<string | undefined> {
+  const at = history.findIndex((each) => each.revision === revision);
+  const { status, hasFailed, hasNotRun } = history[at] ?? {};
+  if (status !== "kept") return undefined;
+  if (hasFailed) return "has failed before";
+  if (hasNotRun) return "never ran";
+  const until = history[at - 1]?.createdAt;
+  if (!until || history.slice(at + 1).some(isSound)) return undefined;
+  const since = new Date(Date.parse(until) - lastMomentsMs).toISOString();
+  const reason = "Restarted,StartFailed,Unhealthy,Failed,Healthy,Completed";
+  const query = { namespace, object: name, reason, since, until, limit: 100 };
+  const { events } = await client.call("listEvents", { query, signal });
+  const last = events.findLast((event) => event.revision === revision);
+  return last?.type === "Warning" ? "was failing shortly before it was replaced" : undefined;
+}
+
+/** The one that the cluster goes back to where none is named. */
+export function revisionBefore(history: readonly RevisionView[]): number | undefined {
+  return history.find((each) => isSound(each) && each.changesBack?.length)?.revision;
+}
+
+function isSound({ hasFailed, hasNotRun }: RevisionView): boolean {
+  return !hasFailed && !hasNotRun;
+}

@@ -1,0 +1,21 @@
+import type { Change } from "../../api/contract/index.ts";
+import type { Session } from "../session/session.ts";
+
+/** "No changes" is about what was submitted last, which need not be what runs. */
+export async function noteHaltedUpdates(
+  { client, signal, note }: Session,
+  changes: readonly Change[],
+): Promise<void> {
+  const same = changes.filter(({ action }) => action === "none");
+  if (same[0] === undefined) return;
+  const query = { namespace: same[0].namespace };
+  const services = await client.call("listServices", { query, signal }).catch(() => []);
+  for (const { namespace, name, rollout, job } of services) {
+    if (!same.some((change) => change.name === name)) continue;
+    const key = `${namespace}/${name}`;
+    if (rollout === "paused")
+      note(`warning: the update of ${key} is paused. See: skein inspect ${key}\n`);
+    else if (job?.schedule === null && job.runs.at(-1)?.state === "failed")
+      note(`warning: the last run of ${key} has failed. See: skein inspect ${key}\n`);
+  }
+}

@@ -1,0 +1,37 @@
+import type { ServiceView } from "../../api/contract/index.ts";
+import type { Session } from "../session/session.ts";
+
+/** One machine that could not start a service, in the words of its last attempt. */
+export type RefusedStart = {
+  readonly node: string;
+  readonly service: string;
+  readonly message: string;
+};
+
+/**
+ * Machines that have failed to start a task of these services since then, and run none: others do
+ * it, so that nothing else would tell of a full disk or a missing driver.
+ */
+export async function refusedStarts(
+  { client, signal }: Session,
+  services: readonly ServiceView[],
+  since: Date,
+): Promise<readonly RefusedStart[]> {
+  const refused = new Map<string, RefusedStart>();
+  for (const { namespace, name: service } of services) {
+    const what = { type: "Warning", reason: "StartFailed" } as const;
+    const query = { namespace, object: service, ...what, since: since.toISOString(), limit: 100 };
+    const { events } = await client.call("listEvents", { query, signal });
+    if (events.length === 0) continue;
+    const tasks = await client.call("listTasks", { query: { namespace, service }, signal });
+    const running = new Set(
+      tasks.flatMap(({ status, node }) => (status === "running" && node !== null ? [node] : [])),
+    );
+    for (const { node, message } of events) {
+      if (node === null || running.has(node)) continue;
+      const why = message.replace(/ Attempt \d+, (?:at once|in [\d.]+ s)\.$/, "");
+      refused.set(`${service} ${node}`, { node, service, message: why });
+    }
+  }
+  return [...refused.values()];
+}

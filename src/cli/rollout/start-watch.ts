@@ -1,0 +1,107 @@
+import type { ServiceView, TaskView } from "../../api/contract/index.ts";
+import type { Session } from "../session/session.ts";
+import { hopelessRestarts, isWaitedFor, notStayingUp } from "./stalled.ts";
+
+const unnamedVolumes =
+  "has a volume without a name (by its image, or the file), which is empty on another machine; name it under `volumes` if its data counts";
+
+/** A version that has all of its tasks up, and since when. */
+type Started = {
+  readonly sinceMs: number;
+  /** For how long it is watched from then on; 0 where its tasks have run for long. */
+  readonly watchedMs: number;
+  /** How often each of its tasks had been started again by then. */
+  readonly restarts: ReadonlyMap<string, number>;
+};
+
+export type StartWatchOptions = {
+  readonly namespace: string;
+  /** Services of which nothing was changed. */
+  readonly unchanged: readonly string[];
+  /** A line of progress. */
+  readonly note: (service: string, text: string) => void;
+};
+
+/**
+ * Watches what was started for the time of `monitor`, as an update is watched: a process that dies
+ * after a second was running for a moment. Where older tasks run the same version, it has shown
+ * what it can.
+ */
+export class StartWatch {
+  readonly #session: Session;
+  readonly #options: StartWatchOptions;
+  readonly #started = new Map<string, Started>();
+  /** Unchanged, and all up whenever they were seen. */
+  readonly #untouched: Set<string>;
+
+  constructor(session: Session, options: StartWatchOptions) {
+    this.#session = session;
+    this.#options = options;
+    this.#untouched = new Set(options.unchanged);
+  }
+
+  /**
+   * Call it for all that is seen of the service. Whether nothing speaks against its new tasks.
+   * @throws ServiceError `failed` when they are started again and again.
+   */
+  async hasShown(service: ServiceView): Promise<boolean> {
+    const { name, updated, desired, job, rollout } = service;
+    if (job !== null || rollout === "paused") return true;
+    if (updated < desired) {
+      this.#untouched.delete(name);
+      this.#started.delete(name);
+      return false;
+    }
+    const known = this.#started.get(name) ?? (await this.#begin(service));
+    if (known.watchedMs === 0) return true;
+    if (this.#session.now() - known.sinceMs < known.watchedMs) return false;
+    const again = (await this.#tasksOf(service)).find(
+      ({ id, restarts }) => restarts > (known.restarts.get(id) ?? 0),
+    );
+    if (again === undefined) {
+      this.#started.set(name, { ...known, watchedMs: 0 });
+      return true;
+    }
+    if (again.restarts >= hopelessRestarts) throw notStayingUp(service, [again]);
+    const why = again.message === "" ? "" : `: ${again.message}`;
+    this.#options.note(name, `${again.name} on ${again.node} had to be started again${why}`);
+    this.#started.delete(name);
+    return false;
+  }
+
+  async #begin(service: ServiceView): Promise<Started> {
+    const { name, version, spec } = service;
+    const sinceMs = this.#session.now();
+    const tasks = await this.#tasksOf(service);
+    const isOld = ({ createdAtIndex, createdAt, restarts }: TaskView) =>
+      (createdAtIndex ?? 0) < version ||
+      (this.#untouched.has(name) &&
+        restarts === 0 &&
+        sinceMs - Date.parse(createdAt) >= spec.update.monitorMs);
+    const isProven = tasks.length === 0 || tasks.some((task) => isOld(task) && !isWaitedFor(task));
+    const isOver = tasks.every(({ status }) => status === "completed");
+    const watchedMs = isProven || isOver ? 0 : spec.update.monitorMs;
+    const restarts = new Map(tasks.map((task) => [task.id, task.restarts]));
+    const started = { sinceMs, watchedMs, restarts };
+    this.#started.set(name, started);
+    if (!isProven && tasks.some(({ hasUnnamedVolumes }) => hasUnnamedVolumes)) {
+      this.#options.note(name, unnamedVolumes);
+    }
+    if (watchedMs > 0 && service.troubles === undefined) {
+      const isRestarted = this.#untouched.has(name) && tasks.every(({ restarts }) => restarts > 0);
+      this.#options.note(
+        name,
+        `${isRestarted ? "has had restarts" : "started"}; watching for ${watchedMs / 1_000} s whether it stays up …`,
+      );
+    }
+    return started;
+  }
+
+  /** Those that should run, of the newest version. */
+  async #tasksOf({ name, revision }: ServiceView): Promise<readonly TaskView[]> {
+    const { client, signal } = this.#session;
+    const query = { namespace: this.#options.namespace, service: name };
+    const tasks = await client.call("listTasks", { query, signal });
+    return tasks.filter((task) => task.desired === "running" && task.revision === revision);
+  }
+}

@@ -1,0 +1,25 @@
+import { CodedError } from "../../lib/index.ts";
+
+/** What a command ends with when it is not the daemon that refuses. */
+export class CliError extends CodedError<
+  | "usage"
+  | "no_quorum"
+  | "forbidden"
+  | "not_found"
+  | "conflict"
+  | "not_placeable"
+  | "failed"
+  | "interrupted"
+  | "timed_out"
+  | "unreachable"
+> {}
+
+/** The failure of one service among those that are waited for. */
+export class ServiceError extends CliError {
+  readonly service: string;
+
+  constructor(service: string, code: CliError["code"], message: string) {
+    super(code, message);
+    this.service = service;
+  }
+}

@@ -1,0 +1,135 @@
+import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { ApiClient } from "../../api/client/client.ts";
+import {
+  type HttpTransport,
+  socketTransport,
+  tlsTransport,
+} from "../../api/client/io/http-transport.ts";
+import { messageOf } from "../../lib/index.ts";
+import { isInstalled } from "../../lib/io/service-unit.ts";
+import { CliError } from "./cli-error.ts";
+import type { ChosenContext } from "./contexts/chosen-context.ts";
+
+export { chosenContext } from "./contexts/chosen-context.ts";
+
+const defaultPort = 7946;
+const systemSocket = "/run/skein/skein.sock";
+const toStartService =
+  "Name another node with --host, or look after the service here: it may still be starting, as in an upgrade, or the machine was removed from its cluster.\nWhy it has ended, and what helps: sudo journalctl -u skein\nIf it was only stopped: sudo systemctl start skein";
+
+/** Where the daemon's local socket may be: as root, else under the user's own data directory. */
+export function defaultSocketPaths(environment: NodeJS.ProcessEnv): readonly string[] {
+  const own = environment["SKEIN_DATA_DIR"];
+  return [
+    ...(own === undefined ? [] : [`${own}/skein.sock`]),
+    systemSocket,
+    ...(environment["HOME"] === undefined
+      ? []
+      : [`${environment["HOME"]}/.local/share/skein/skein.sock`]),
+  ];
+}
+
+/**
+ * The daemon to talk to: one of a context's; `--host` or `SKEIN_HOST` with `SKEIN_TOKEN` or a file
+ * that holds the token; else this machine's own. A host that is a path (or `unix:PATH`) names a
+ * socket. There is no flag for the token itself: `ps` shows arguments to everybody.
+ */
+export function connect(
+  options: { readonly host?: string; readonly context?: string; readonly tokenFile?: string },
+  environment: NodeJS.ProcessEnv,
+  context?: ChosenContext,
+): ApiClient {
+  if (context !== undefined) {
+    // Not SKEIN_TOKEN, which may be for another cluster, or for joining one.
+    const token = () => readToken(options.tokenFile, {}) ?? context.token;
+    return new ApiClient(transportTo(context.hosts, token));
+  }
+  const wanted = options.host ?? (options.context === undefined ? environment["SKEIN_HOST"] : "");
+  if (wanted === undefined || wanted === "") {
+    const paths = defaultSocketPaths(environment);
+    const path = paths.find(isUsable) ?? paths.find((each) => existsSync(each)) ?? paths[0] ?? "";
+    const isService = path === systemSocket && isInstalled();
+    return new ApiClient(socketTransport(path, isService ? toStartService : undefined));
+  }
+  return new ApiClient(transportTo([wanted], () => readToken(options.tokenFile, environment)));
+}
+
+export function socketPathOf(host: string): string | undefined {
+  return /^(?:\/|unix:)/.test(host) ? host.replace(/^unix:(\/\/)?/, "") : undefined;
+}
+
+function transportTo(hosts: readonly string[], token: () => string | undefined): HttpTransport {
+  const ways = hosts.map((name) => ({ name, open: wayTo(name, token) }));
+  const [first, ...others] = ways;
+  if (first !== undefined && others.length === 0) return first.open();
+  return madeWhenUsed(async () => {
+    const { failoverTransport } = await import("../../api/client/io/failover-transport.ts");
+    return failoverTransport(ways);
+  });
+}
+
+function wayTo(host: string, token: () => string | undefined): () => HttpTransport {
+  const path = socketPathOf(host);
+  if (path !== undefined) return () => socketTransport(path);
+  const text = token();
+  if (text === undefined || text === "") {
+    throw new CliError(
+      "usage",
+      `To talk to ${host}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) made on a cluster node with: skein token create --role admin`,
+    );
+  }
+  const address = hostAndPort(host);
+  return () =>
+    madeWhenUsed(async () => {
+      // Only here: what reads tokens takes longer to load than all else of a connection.
+      const { decodeToken } = await import("../../transport/token.ts");
+      const { tokenId, secret, caFingerprint } = decodeToken(text);
+      return tlsTransport({ ...address, tokenId, secret, caFingerprint });
+    });
+}
+
+function isUsable(socketPath: string): boolean {
+  try {
+    accessSync(socketPath, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function madeWhenUsed(make: () => Promise<HttpTransport>): HttpTransport {
+  let made: Promise<HttpTransport> | undefined;
+  const transport = () => {
+    made ??= make();
+    return made;
+  };
+  return {
+    send: async (request) => (await transport()).send(request),
+    openConsole: async (options) => (await transport()).openConsole(options),
+  };
+}
+
+/** What the command line says outranks the environment. */
+export function readToken(
+  tokenFile: string | undefined,
+  environment: NodeJS.ProcessEnv,
+): string | undefined {
+  if (tokenFile === undefined && environment["SKEIN_TOKEN"]) return environment["SKEIN_TOKEN"];
+  const file = tokenFile ?? environment["SKEIN_TOKEN_FILE"];
+  if (file === undefined || file === "") return undefined;
+  try {
+    return readFileSync(file, "utf8").trim();
+  } catch (error) {
+    throw new CliError("usage", `The token file ${file} cannot be read: ${messageOf(error)}`);
+  }
+}
+
+export function hostAndPort(text: string): { readonly host: string; readonly port: number } {
+  const match = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text);
+  const host = match?.[1] ?? match?.[2];
+  const port = match?.[3] === undefined ? defaultPort : Number(match[3]);
+  if (host === undefined || port < 1 || port > 65_535) {
+    throw new CliError("usage", `"${text}" is no address. Write HOST or HOST:PORT`);
+  }
+  return { host, port };
+}

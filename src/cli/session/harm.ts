@@ -1,0 +1,30 @@
+import type { ServiceView, StatusView } from "../../api/contract/index.ts";
+import { counted } from "../../lib/index.ts";
+import { confirm, type YesFlag } from "./confirm.ts";
+import type { Session } from "./session.ts";
+
+/** People know a cluster by its name, or by its machines. */
+export function clusterText({ clusterId, clusterName, node, nodes }: StatusView): string {
+  const others = nodes.total > 1 ? ` and ${nodes.total - 1} more` : "";
+  return `cluster ${clusterName ?? clusterId} (${node.name}${others})`;
+}
+
+/** On a terminal: says what would be lost, and in which cluster, and asks. Of nothing it does not. */
+export async function confirmHarm(
+  session: Session,
+  { yes }: YesFlag,
+  /** Goes on "this …", as `removes` does. */
+  does: string,
+  what: () => Promise<readonly string[]> | readonly string[],
+): Promise<void> {
+  if (yes || session.ask === undefined) return;
+  const lines = (await what()).map((line) => `  ${line}\n`);
+  if (lines.length === 0) return;
+  const status = await session.client.call("status", { signal: session.signal });
+  const would = `In ${clusterText(status)} this ${does}:\n${lines.join("")}`;
+  await confirm(session, { would, question: "Go on?" });
+}
+
+export function serviceLoss({ namespace, name, running }: ServiceView): string {
+  return `service ${namespace}/${name}, with ${counted(running, "running task")}`;
+}

@@ -1,0 +1,129 @@
+import { closeSync, constants, openSync, readSync, type Stats, statSync } from "node:fs";
+import { basename, resolve } from "node:path";
+import { formatProblem } from "../../compose/load/diagnostics.ts";
+import type { UnreadableFile } from "../../compose/load/named-file.ts";
+import type { ManifestFile } from "../../compose/load/tree-builder.ts";
+import { maxFileLength } from "../../compose/load/yaml-tree.ts";
+import { messageOf } from "../../lib/index.ts";
+import { CliError } from "./cli-error.ts";
+import { openPipe, readPipe } from "./pipe.ts";
+import type { Session } from "./session.ts";
+
+type ReadText = string | UnreadableFile | undefined;
+
+/**
+ * Reads files that the command line names. They may be pipes, as of `<(…)` and `-`, whose end is
+ * waited for until Ctrl-C.
+ */
+export async function readGivenFiles(
+  { workingDirectory, signal }: Pick<Session, "workingDirectory" | "signal">,
+  names: readonly string[],
+): Promise<readonly ManifestFile[]> {
+  const files: ManifestFile[] = [];
+  for (const name of names) {
+    const text = await readGivenFile(resolve(workingDirectory, name), { name, signal });
+    files.push({ name, text: requireText(text, name) });
+  }
+  return files;
+}
+
+/** The text, where there must be one. @throws CliError that says why there is none. */
+export function requireText(text: ReadText, name: string): string {
+  if (typeof text === "string") return text;
+  if (text?.kind === "no_text") throw new CliError("usage", formatProblem(text.problem));
+  throw new CliError("usage", `Cannot read ${name}: ${text?.reason ?? "it does not exist"}`);
+}
+
+/**
+ * Text of a file that people write: bounded, and UTF-8. `undefined` when there is no such file.
+ * Never waits, so a pipe is refused.
+ */
+export function readTextFile(path: string, name: string): ReadText {
+  try {
+    const there = statSync(path, { throwIfNoEntry: false });
+    if (there === undefined || isPythonEnvironment(path, there)) return undefined;
+    if (there.isFIFO()) {
+      return { kind: "unreadable", reason: "it is a pipe; only `-f` and `--env-file` take one" };
+    }
+    return textOf(readBounded(path), name);
+  } catch (error) {
+    return { kind: "unreadable", reason: messageOf(error) };
+  }
+}
+
+/** A directory called `.env`, which Compose passes over, too. */
+function isPythonEnvironment(path: string, there: Stats): boolean {
+  return there.isDirectory() && basename(path) === ".env";
+}
+
+async function readGivenFile(
+  path: string,
+  { name, signal }: { readonly name: string; readonly signal: AbortSignal },
+): Promise<ReadText> {
+  try {
+    const pipe = openPipe(path, name);
+    if (pipe !== undefined) {
+      return textOf(await readPipe(pipe, { signal, maxBytes: maxFileLength }), name);
+    }
+  } catch (error) {
+    return { kind: "unreadable", reason: messageOf(error) };
+  }
+  return readTextFile(path, name);
+}
+
+function textOf(bytes: Buffer, name: string): string | UnreadableFile {
+  if (bytes.length > maxFileLength) {
+    const position = { file: name, line: 1, column: 1 };
+    return { kind: "no_text", problem: { position, message: "the file is larger than 1 MiB" } };
+  }
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    const position = { file: name, ...placeOfBadByte(bytes) };
+    const problem = { position, message: "this is not UTF-8", hint: "save the file as UTF-8" };
+    return { kind: "no_text", problem };
+  }
+}
+
+/** One byte more than a file may have, also of what has no end. */
+function readBounded(path: string): Buffer {
+  const descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    const bytes = Buffer.alloc(maxFileLength + 1);
+    let length = 0;
+    while (length < bytes.length) {
+      const count = readSync(descriptor, bytes, length, bytes.length - length, null);
+      if (count === 0) break;
+      length += count;
+    }
+    return bytes.subarray(0, length);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Of the first byte that is no UTF-8. */
+function placeOfBadByte(bytes: Buffer): { readonly line: number; readonly column: number } {
+  let line = 1;
+  let start = 0;
+  for (;;) {
+    const end = bytes.indexOf(10, start);
+    const part = bytes.subarray(start, end < 0 ? bytes.length : end);
+    const text = part.toString("utf8");
+    // A file may well hold the replacement character itself.
+    if (!Buffer.from(text).equals(part)) {
+      let column = 1;
+      while (
+        Buffer.from(text.slice(0, column)).equals(
+          part.subarray(0, Buffer.byteLength(text.slice(0, column))),
+        )
+      ) {
+        column += 1;
+      }
+      return { line, column };
+    }
+    if (end < 0) return { line, column: 1 };
+    line += 1;
+    start = end + 1;
+  }
+}

@@ -1,0 +1,31 @@
+import { createReadStream } from "node:fs";
+import { resolve } from "node:path";
+import { codeOf, messageOf } from "../../lib/index.ts";
+import { CliError } from "./cli-error.ts";
+import { openPipe, readPipe } from "./pipe.ts";
+import type { Session } from "./session.ts";
+
+/** A file or a pipe, byte for byte. `what` it holds is for messages: `the secret db`. */
+export async function readValueBytes(
+  { workingDirectory, signal }: Session,
+  file: string,
+  { what, maxBytes }: { readonly what: string; readonly maxBytes: number },
+): Promise<Buffer> {
+  const path = resolve(workingDirectory, file);
+  let why = `it is larger than ${maxBytes / 1024} KiB. Split it, or mount it under \`volumes\``;
+  try {
+    const stream = openPipe(path, file) ?? createReadStream(path);
+    const bytes = await readPipe(stream, { signal, maxBytes });
+    if (bytes.length <= maxBytes) return bytes;
+  } catch (error) {
+    signal.throwIfAborted();
+    why = reasons[codeOf(error) ?? ""] ?? messageOf(error);
+  }
+  const from = file === "-" ? "standard input" : file;
+  throw new CliError("usage", `Cannot read ${what} from ${from}: ${why}.`);
+}
+
+const reasons: Readonly<Record<string, string>> = {
+  ENOENT: "there is no such file",
+  EISDIR: "it is a directory. Name each file in it, or mount it under `volumes`",
+};

@@ -1,0 +1,47 @@
+import type { ServiceSpec } from "../../model/spec/service-spec.ts";
+import {
+  fillTexts,
+  holdsSwarmTemplate,
+  tryToFill,
+} from "../../model/spec/templates/swarm-templates.ts";
+import { templateFacts } from "../../model/spec/templates/template-facts.ts";
+import type { Section } from "../load/section.ts";
+
+const someTask = {
+  slot: 1,
+  taskId: "0".repeat(12),
+  node: { id: "0".repeat(52), name: "n" },
+  platform: { os: "linux", arch: "amd64" },
+};
+
+/** Fills in Swarm's templates for a task that is made up, so that no real one fails of them. */
+export function checkTemplates(spec: ServiceSpec, section: Section): void {
+  const { diagnostics } = section;
+  const { environment, hostname, mounts } = spec.template;
+  const fill = (text: string) => tryToFill(text, () => templateFacts(spec, someTask));
+  const mustFill = (key: string, text: string) => {
+    const filled = fill(text);
+    if (typeof filled === "string") return filled;
+    diagnostics.problem(
+      section.positionOf(key),
+      `\`${key}\` cannot be filled in: ${filled.message}`,
+    );
+    return undefined;
+  };
+
+  const written = section.pairs("environment");
+  for (const [key, value] of Object.entries(environment)) {
+    const filled = fill(value);
+    if (typeof filled === "string") continue;
+    diagnostics.notice(
+      written.get(key)?.position ?? section.positionOf("env_file"),
+      `the container gets \`${key}\` as it stands, since Swarm could not fill it in: ${filled.message}`,
+    );
+  }
+  fillTexts(mounts, (text) => mustFill("volumes", text) ?? text);
+  const name = hostname && mustFill("hostname", hostname);
+  if (hostname && name && !/^(?=.{1,63}$)[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?$/.test(name)) {
+    const hint = holdsSwarmTemplate(hostname) ? `filled in, it is like \`${name}\`` : undefined;
+    section.reject("hostname", "a host name of at most 63 letters, digits, `-`, `_` and `.`", hint);
+  }
+}

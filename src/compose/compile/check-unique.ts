@@ -1,0 +1,33 @@
+import { claimText, PortClaims } from "../../model/spec/port-claims.ts";
+import { mayShareRoute, type RouteClaim } from "../../model/spec/service-queries.ts";
+import type { Position } from "../../model/spec/service-spec.ts";
+import type { Diagnostics } from "../load/diagnostics.ts";
+import type { CompiledService } from "./compile-service.ts";
+
+type Owner = { readonly name: string; readonly position: Position; readonly isOnHost?: boolean };
+
+/** A port of all nodes, and a route without a weight, can belong to one service only. */
+export function checkUnique(services: readonly CompiledService[], diagnostics: Diagnostics): void {
+  const claims = new PortClaims<Owner>();
+  const routes = new Map<string, Owner & RouteClaim>();
+  const refuse = (at: Position, what: string, { name, position: { file, line } }: Owner) =>
+    diagnostics.problem(at, `the ${what} is taken already by \`${name}\`, at ${file}:${line}`);
+  for (const { spec, ports, rules } of services) {
+    const { name } = spec;
+    for (const { port, position } of ports) {
+      const isOnHost = port.mode === "host";
+      // Tasks of two services may bind the same port on different nodes.
+      const isInTheWay = (other: Owner) => other.name === name || !(isOnHost && other.isOnHost);
+      const rival = claims.rivalsOf(port).find(isInTheWay);
+      if (rival === undefined) claims.add(port, { name, position, isOnHost });
+      else refuse(position, `port ${claimText(port)}`, rival);
+    }
+    for (const { rule, position } of rules) {
+      const route = `route ${rule.host}${rule.path}`;
+      const rival = routes.get(route);
+      const claim = { name, position, spec, rule };
+      if (rival === undefined || mayShareRoute(rival, claim)) routes.set(route, claim);
+      else refuse(position, route, rival);
+    }
+  }
+}

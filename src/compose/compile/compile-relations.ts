@@ -1,0 +1,133 @@
+import { didYouMean } from "../../lib/nearest.ts";
+import type { DependencySpec, Position, TaskTemplate } from "../../model/spec/service-spec.ts";
+import type { Placed, Section } from "../load/section.ts";
+import { dependencyConditions } from "../schema/service-keys.ts";
+import { shortened } from "../schema/tree.ts";
+
+/** An entry of `depends_on`. */
+export type Dependency = Omit<DependencySpec, "service"> & {
+  /** Of the service as the file names it. */
+  readonly name: string;
+  readonly position: Position;
+};
+
+/** Another container whose mounts are taken over. */
+export type MountSource = {
+  readonly name: string;
+  readonly readOnly: boolean;
+  /** Whether both become one pod for it, though the file does not say so. */
+  readonly makesPod: boolean;
+  readonly position: Position;
+};
+
+/** What a service says about others of its file. */
+export type Relations = {
+  readonly dependsOn: readonly Dependency[];
+  /** The service on whose network it is. */
+  readonly networkOf?: Placed;
+  readonly networkMode?: TaskTemplate["networkMode"];
+  /** A network of another file that `network_mode` names. */
+  readonly network?: string;
+  /** The pod that it belongs to. */
+  readonly pod: Placed | undefined;
+  readonly volumesFrom: readonly MountSource[];
+};
+
+const conditions: Readonly<
+  Record<(typeof dependencyConditions)[number], DependencySpec["condition"]>
+> = {
+  service_started: "started",
+  service_healthy: "healthy",
+  service_completed_successfully: "completed",
+};
+
+type Services = readonly { readonly name: string; readonly section: Section }[];
+
+export function compileRelations(section: Section, all: Services): Relations {
+  return {
+    dependsOn: section.references("depends_on").map(({ name, position, section: entry }) => ({
+      name,
+      position,
+      condition: conditions[entry.choice("condition", dependencyConditions) ?? "service_started"],
+      isRequired: entry.boolean("required") ?? true,
+      restart: entry.boolean("restart") ?? false,
+    })),
+    ...compileNetworkMode(section, all),
+    pod: compilePodName(section),
+    volumesFrom: section.texts("volumes_from").flatMap((item) => {
+      const source = mountSourceOf(item, section, all);
+      return source === undefined ? [] : [source];
+    }),
+  };
+}
+
+function compileNetworkMode(
+  section: Section,
+  all: Services,
+): Pick<Relations, "networkOf" | "networkMode" | "network"> {
+  const text = section.text("network_mode");
+  // The engine's own network is what a container has anyway.
+  if (text === undefined || text === "bridge" || text === "default") return {};
+  if (text === "host" || text === "none") return { networkMode: text };
+  const position = section.positionOf("network_mode");
+  const [, kind, written = ""] = /^(service|container):(.+)$/.exec(text) ?? [];
+  const name = kind === "container" ? serviceCalled(written, all) : written;
+  if (name) return { networkOf: { text: name, position } };
+  const slip = didYouMean(text, ["host", "none", "bridge"]);
+  if (slip === undefined && /^\w[\w.-]*$/.test(text)) return { network: text };
+  // It may be what keeps a container behind another's VPN.
+  section.diagnostics.neverIgnored(
+    position,
+    `\`network_mode: ${shortened(text)}\` is not supported yet`,
+    kind === "container"
+      ? "no service of this file has that `container_name`: put both into one file, or `include` the other"
+      : (slip ?? "write `service:NAME`, `host` or `none`, or use `networks`"),
+  );
+  return {};
+}
+
+function serviceCalled(container: string, all: Services): string | undefined {
+  return all.find(({ section }) => section.text("container_name") === container)?.name;
+}
+
+function compilePodName(section: Section): Placed | undefined {
+  const text = section.text("x-pod");
+  return text === undefined ? undefined : { text, position: section.positionOf("x-pod") };
+}
+
+/** `[container:]NAME[:ro|rw]`; docker-compose 1.29 prints `service:NAME:rw`. */
+function mountSourceOf(
+  { text, position }: Placed,
+  section: Section,
+  all: Services,
+): MountSource | undefined {
+  const [written = "", access = "rw", ...rest] = text
+    .replace(/^container:|^service:(?=.*:)/, "")
+    .split(":");
+  const name = text.startsWith("container:") ? serviceCalled(written, all) : written;
+  if (name === undefined || rest.length > 0 || (access !== "ro" && access !== "rw")) {
+    const what = `\`${shortened(text)}\` is not a container of the pod`;
+    section.diagnostics.problem(position, what, "write `NAME` or `NAME:ro`");
+    return undefined;
+  }
+  const source = all.find((each) => each.name === name)?.section;
+  const makesPod = source !== undefined && suitOnePod(section, source);
+  return { name, readOnly: access === "ro", position, makesPod };
+}
+
+/** A pod must open no network to either, and ends with a container that only holds data. */
+function suitOnePod(user: Section, source: Section): boolean {
+  const networksOf = (each: Section) =>
+    each
+      .references("networks")
+      .map(({ name }) => name)
+      .sort()
+      .join();
+  const goesOn = (each: Section) =>
+    /^(?:always|unless-stopped)$/.test(each.text("restart") ?? "") ||
+    ["ports", "expose", "healthcheck"].some((key) => each.has(key));
+  return (
+    networksOf(user) === networksOf(source) &&
+    [user, source].every((each) => goesOn(each) && !each.has("x-pod"))
+  );
+}

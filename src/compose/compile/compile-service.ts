@@ -1,0 +1,268 @@
+import { builtImageName } from "../../model/spec/build-spec.ts";
+import { isImageName, lowerCaseImageName } from "../../model/spec/image-name.ts";
+import { serviceNameRule, servicePattern } from "../../model/spec/service-name.ts";
+import { reachesReplicas } from "../../model/spec/service-queries.ts";
+import type { Position, ServiceSpec, TaskTemplate } from "../../model/spec/service-spec.ts";
+import type { Diagnostics } from "../load/diagnostics.ts";
+import type { Section } from "../load/section.ts";
+import { shortened } from "../schema/tree.ts";
+import { compileAutoscale } from "./autoscale.ts";
+import { checkTemplates } from "./check-templates.ts";
+import { compileAccess } from "./compile-access.ts";
+import {
+  compileMode,
+  compileModeKind,
+  compilePlacement,
+  compileRestart,
+} from "./compile-deploy.ts";
+import { compileEngine } from "./compile-engine.ts";
+import {
+  compileEnvironment,
+  compileLabelFiles,
+  compileLabels,
+  type EnvironmentContext,
+} from "./compile-environment.ts";
+import type { DeclaredFiles } from "./compile-files.ts";
+import { compileHealthCheck } from "./compile-health.ts";
+import { compileHooks } from "./compile-hooks.ts";
+import type { PlacedRule } from "./compile-ingress.ts";
+import { compileJobRestart, compileSchedule } from "./compile-job.ts";
+import { compileMounts } from "./compile-mounts.ts";
+import { compileMachines, compilePlatform } from "./compile-nodes.ts";
+import type { PlacedPort } from "./compile-ports.ts";
+import { compilePullPolicy } from "./compile-pull-policy.ts";
+import { compileResources } from "./compile-resources.ts";
+import { compileRolling } from "./compile-rolling.ts";
+import { compileValueUses } from "./compile-value-uses.ts";
+import { compileStorage, type Volumes } from "./compile-volumes.ts";
+import { compileWords } from "./compile-words.ts";
+import { withSecretNames } from "./ingress-https.ts";
+
+const serviceName = new RegExp(servicePattern);
+const maxPathLength = 1_024;
+
+export type ServiceContext = EnvironmentContext & {
+  readonly namespace: string;
+  readonly volumes: Volumes;
+  /** Undefined for a service that is left out: another file may declare what it uses. */
+  readonly declaredFiles: DeclaredFiles | undefined;
+  /** Whether other services wait for this one to complete. */
+  readonly isAwaited: boolean;
+  /** That of its whole pod. */
+  readonly networkMode: TaskTemplate["networkMode"];
+};
+
+/** A service with the places of what must be unique in the manifest. */
+export type CompiledService = {
+  readonly spec: ServiceSpec;
+  readonly ports: readonly PlacedPort[];
+  readonly rules: readonly PlacedRule[];
+  readonly section: Section;
+  readonly position: Position;
+};
+
+/** Compiles one service, with every default filled in. Its problems are in `diagnostics`. */
+export function compileService(
+  service: { readonly name: string; readonly position: Position; readonly section: Section },
+  context: ServiceContext,
+): CompiledService {
+  const { name, section } = service;
+  const { diagnostics, networkMode } = context;
+  checkName(name, service.position, diagnostics);
+
+  const deploy = section.child("deploy");
+  const { ports, ownPorts, rules } = compileAccess(section, networkMode);
+  const rulePorts = rules.flatMap(({ rule }) => (reachesReplicas(rule) ? rule.port : []));
+  const container = compileContainer(service, context);
+  const checkedPort = checkPort(container);
+  const engine = compileEngine(section, { ...context, deploy });
+  const placement = compilePlacement(section, deploy, diagnostics);
+  const extensions = section.extensions();
+
+  const schedule = compileSchedule(section);
+  const isScheduled = section.has("x-schedule");
+  const kind = compileModeKind(deploy, {
+    isScheduled,
+    isAwaited: context.isAwaited,
+    diagnostics,
+  });
+  const { restart, retries } = compileRestarts(section, deploy, { kind, diagnostics });
+  const template: TaskTemplate = {
+    ...container,
+    ...(context.declaredFiles &&
+      compileValueUses(section, context.declaredFiles, container.mounts)),
+    exposedPorts: sortedNumbers([...ownPorts, ...rulePorts, ...checkedPort]),
+    hostPorts: ports.map(({ port }) => port).filter((port) => port.mode === "host"),
+    ...compileResources(section, deploy, diagnostics),
+    restart,
+    ...(engine && { engine }),
+    ...(networkMode && { networkMode }),
+  };
+  if ((engine?.memorySwapBytes ?? 0) > 0 && template.limits.memoryBytes === undefined) {
+    section.reject("memswap_limit", "together with a limit of memory", "add `mem_limit`");
+  }
+  const { position } = service;
+  const mode = compileMode(section, deploy, { retries, kind, diagnostics });
+  const spec: ServiceSpec = {
+    namespace: context.namespace,
+    name,
+    labels: compileLabels(deploy, diagnostics),
+    mode,
+    ...compileAutoscale(section, { mode, template }),
+    ...(schedule !== undefined && { schedule }),
+    template,
+    ports: ports.map(({ port }) => port).filter((port) => port.mode === "ingress"),
+    ingress: rules.map((rule) => withSecretNames(rule, context)),
+    ...compileRolling(section, deploy, { kind, template, position, diagnostics }),
+    placement: {
+      ...placement,
+      constraints: [
+        ...placement.constraints,
+        ...compilePlatform(section),
+        ...compileMachines(section, diagnostics),
+      ],
+    },
+    ...compileStorage(section, template.mounts, context.volumes),
+    ...(Object.keys(extensions).length > 0 && { extensions }),
+  };
+  checkTemplates(spec, section);
+  return { spec, ports, rules, section, position };
+}
+
+/** A job counts its retries itself; anything else is started again on its node. */
+function compileRestarts(
+  section: Section,
+  deploy: Section | undefined,
+  {
+    kind,
+    diagnostics,
+  }: { readonly kind: ServiceSpec["mode"]["kind"]; readonly diagnostics: Diagnostics },
+): { readonly restart: TaskTemplate["restart"]; readonly retries: number } {
+  const policy = compileRestart(section, deploy);
+  if (kind === "replicated-job" || kind === "global-job") {
+    return compileJobRestart(section, deploy, { policy, diagnostics });
+  }
+  if (section.has("x-job")) {
+    const what = "`x-job` is for jobs only";
+    const hint = "write `deploy: {mode: replicated-job}`, or remove `x-job`";
+    diagnostics.problem(section.positionOf("x-job"), what, hint);
+  }
+  // To Docker 0 attempts are no bound.
+  const { maxAttempts, ...unbounded } = policy;
+  return { restart: maxAttempts === 0 ? unbounded : policy, retries: 0 };
+}
+
+/** The daemon must reach what it checks. */
+function checkPort(container: Pick<TaskTemplate, "healthCheck">): readonly number[] {
+  const test = container.healthCheck?.test;
+  return test === undefined || test.kind === "command" ? [] : [test.port];
+}
+
+type ContainerPart = Omit<
+  TaskTemplate,
+  "exposedPorts" | "hostPorts" | "limits" | "reservations" | "restart"
+>;
+
+function compileContainer(
+  service: { readonly name: string; readonly position: Position; readonly section: Section },
+  context: ServiceContext,
+): ContainerPart {
+  const { section } = service;
+  const { diagnostics } = context;
+  const entrypoint = compileWords(section, "entrypoint", diagnostics);
+  const command = compileWords(section, "command", diagnostics);
+  const workingDirectory = section.text("working_dir");
+  const user = section.text("user");
+  const hostname = section.text("hostname");
+  const stopSignal = compileStopSignal(section);
+  return {
+    image: compileImage(service, context),
+    ...compilePullPolicy(section),
+    ...(entrypoint && { entrypoint: [...entrypoint] }),
+    ...(command && { command: [...command] }),
+    environment: compileEnvironment(section, context),
+    ...(workingDirectory !== undefined && { workingDirectory }),
+    ...(user !== undefined && { user }),
+    ...(hostname !== undefined && { hostname }),
+    labels: { ...compileLabelFiles(section, context), ...compileLabels(section, diagnostics) },
+    mounts: [...compileMounts(service, context)],
+    init: section.boolean("init") ?? false,
+    readOnlyRoot: section.boolean("read_only") ?? false,
+    capAdd: capabilities(section, "cap_add", diagnostics),
+    capDrop: capabilities(section, "cap_drop", diagnostics),
+    ...compileHealthCheck(section, diagnostics),
+    ...compileHooks(section, context),
+    ...(stopSignal !== undefined && { stopSignal }),
+    stopGracePeriodMs: section.durationMs("stop_grace_period") ?? 10_000,
+  };
+}
+
+function checkName(name: string, position: Position, diagnostics: Diagnostics): void {
+  if (serviceName.test(name)) return;
+  const better = name
+    .replace(/[^A-Za-z0-9._-]+/g, "-")
+    .replace(/^[._-]+/, "")
+    .slice(0, 63);
+  diagnostics.problem(
+    position,
+    `\`${shortened(name)}\` cannot be the name of a service: ${serviceNameRule}`,
+    serviceName.test(better) ? `write \`${better}\`` : undefined,
+  );
+}
+
+function compileImage(
+  service: { readonly name: string; readonly position: Position; readonly section: Section },
+  { namespace, diagnostics }: ServiceContext,
+): string {
+  const { name, position, section } = service;
+  const image = section.text("image");
+  if (!section.has("image")) {
+    if (section.has("build")) return builtImageName(namespace, name);
+    const what = `the service \`${shortened(name)}\` has no \`image\``;
+    diagnostics.problem(position, what, "name the image to run");
+    return "";
+  }
+  if (image === undefined) return "";
+  // The process runtime runs programs and directories of the machine, named by their path.
+  const isPath = image.startsWith("/") && image.length <= maxPathLength;
+  if (!isPath && !isImageName(image)) {
+    const better = lowerCaseImageName(image);
+    const hint =
+      better &&
+      `write \`${better}\`: the name of an image is in lower case, only its tag may differ`;
+    section.reject("image", "the name of an image such as `example/web:1.2`", hint);
+  }
+  return image;
+}
+
+/** In the spelling `SIGTERM`; numbers stay numbers. */
+function compileStopSignal(section: Section): string | undefined {
+  const signal = section.text("stop_signal")?.toUpperCase();
+  if (signal === undefined) return undefined;
+  if (/^[1-9]\d?$/.test(signal)) return signal;
+  if (!/^(?:SIG)?[A-Z][A-Z0-9]{1,9}(?:[+-]\d{1,2})?$/.test(signal)) {
+    section.reject("stop_signal", "a signal such as `SIGTERM`");
+  }
+  return signal.startsWith("SIG") ? signal : `SIG${signal}`;
+}
+
+/** Without `CAP_`, sorted: another spelling or order makes no other container. */
+function capabilities(
+  section: Section,
+  key: "cap_add" | "cap_drop",
+  diagnostics: Diagnostics,
+): string[] {
+  const names = section.texts(key).map(({ text, position }) => {
+    const name = text.toUpperCase().replace(/^CAP_/, "");
+    if (!/^[A-Z][A-Z_]{1,39}$/.test(name)) {
+      const what = `\`${shortened(text)}\` is not a capability`;
+      diagnostics.problem(position, what, "write a name such as `NET_ADMIN`, or `ALL`");
+    }
+    return name;
+  });
+  return [...new Set(names)].sort();
+}
+
+function sortedNumbers(numbers: readonly number[]): number[] {
+  return [...new Set(numbers)].sort((left, right) => left - right);
+}

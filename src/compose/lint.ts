@@ -1,0 +1,85 @@
+import type { ManifestProblem, Position } from "../model/spec/service-spec.ts";
+import type { CompiledService } from "./compile/compile-service.ts";
+import { advise, type Warn } from "./lint-advice.ts";
+import { Diagnostics } from "./load/diagnostics.ts";
+import { compileManifest, type ParseManifestOptions } from "./parse-manifest.ts";
+
+export type LintedManifest =
+  | { readonly kind: "invalid"; readonly problems: readonly ManifestProblem[] }
+  | { readonly kind: "valid"; readonly warnings: readonly ManifestProblem[] };
+
+const ignoring = /(?:^|\s)#\s*skein-lint: ignore\b/;
+
+/** What is allowed in a manifest, but rarely meant; `withAdvice` adds what may well be. */
+export function lintManifest(
+  options: ParseManifestOptions,
+  { withAdvice = false } = {},
+): LintedManifest {
+  const diagnostics = new Diagnostics({
+    allowIgnored: options.allowIgnored ?? false,
+    withRemarks: withAdvice,
+  });
+  const compiled = compileManifest(options, diagnostics);
+  const problems = diagnostics.problems();
+  if (problems.length > 0 || compiled === undefined) return { kind: "invalid", problems };
+  const lineAt = lineReader(options);
+  const found = new Diagnostics({ allowIgnored: false });
+  const report = ({ position, message, hint }: ManifestProblem) => {
+    if (!ignoring.test(lineAt(position))) found.problem(position, message, hint);
+  };
+  diagnostics.notices().forEach(report);
+  for (const service of compiled.services) {
+    const { section, position } = service;
+    const warn: Warn = (key, message, hint) =>
+      report({ position: section.has(key) ? section.positionOf(key) : position, message, hint });
+    checkInterval(service, warn);
+    writtenSecrets(service, lineAt).forEach(report);
+    if (withAdvice) advise(service, warn);
+  }
+  return { kind: "valid", warnings: found.problems() };
+}
+
+/** A line as it is written, with its comment and its variables. */
+type LineAt = (position: Position) => string;
+
+function lineReader({ files, readFile }: ParseManifestOptions): LineAt {
+  const known = new Map(files.map(({ name, text }) => [name, text.split("\n")]));
+  return ({ file, line }) => {
+    if (!known.has(file)) {
+      const text = readFile?.(file);
+      known.set(file, typeof text === "string" ? text.split("\n") : []);
+    }
+    return known.get(file)?.[line - 1] ?? "";
+  };
+}
+
+function checkInterval({ spec }: CompiledService, warn: Warn): void {
+  const { healthCheck } = spec.template;
+  if (healthCheck === undefined || healthCheck.intervalMs >= 1_000) return;
+  const key = healthCheck.test.kind === "command" ? "healthcheck" : "x-healthcheck";
+  const what = `the health check runs every ${healthCheck.intervalMs} ms`;
+  warn(key, what, "checks cost as much as requests; 1s is seldom too slow");
+}
+
+/** By its end: `TOKEN_TTL` and `PASSWORD_FILE` are none. */
+const secretName =
+  /(?:passw(?:or)?d|(?<!proxy)_pass|secret|token|(?:secret|private|api|secret_access)_?key)$/i;
+/** Switches, paths and addresses. */
+const noSecret = /^(?:true|false|yes|no|on|off|null|none|[01]|\/.*|\w+:\/\/.*|)$/i;
+
+/** Not those that come from a variable or an `env_file`, which stay out of a repository. */
+function writtenSecrets({ section }: CompiledService, lineAt: LineAt): readonly ManifestProblem[] {
+  return [...section.pairs("environment")].flatMap(([name, { text = "", position }]) => {
+    if (!secretName.test(name) || noSecret.test(text)) return [];
+    const pair = lineAt(position)
+      .slice(position.column - 1)
+      .replaceAll("$$", "$");
+    if (!pair.replace(/^[^:=]*[:=][\s"']*/, "").startsWith(text)) return [];
+    const message = `the variable \`${name}\` looks like a secret, and its value stands in the file`;
+    return {
+      position,
+      message,
+      hint: `write \`\${${name}}\` and set it in \`.env\`, or use \`secrets\``,
+    };
+  });
+}

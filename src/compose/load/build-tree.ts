@@ -1,0 +1,35 @@
+import { isLocalContext } from "../../model/spec/build-spec.ts";
+import { type MapEntry, pairsOf, type Tree } from "../schema/tree.ts";
+
+/** `build: PATH` as the map that it stands for, so that another file can add to it. */
+export function longBuild(tree: Tree): Tree {
+  if (tree.kind !== "scalar" || tree.type === "null") return tree;
+  const { position } = tree;
+  return {
+    kind: "map",
+    position,
+    entries: new Map([["context", { keyPosition: position, value: tree }]]),
+  };
+}
+
+/** A `build` with all its paths moved, also the context that it has by saying none. */
+export function rebaseBuild(tree: Tree, move: (path: string) => string): Tree {
+  const build = longBuild(tree);
+  if (build.kind !== "map") return tree;
+  const moved = ({ value, keyPosition }: MapEntry): MapEntry => {
+    const isPath = value.kind === "scalar" && value.type !== "null" && isLocalContext(value.text);
+    return { keyPosition, value: isPath ? { ...value, text: move(value.text) || "." } : value };
+  };
+  const { position } = build;
+  const here: Tree = { kind: "scalar", type: "text", text: ".", position, isImplied: true };
+  const entries = new Map(build.entries);
+  entries.set("context", moved(entries.get("context") ?? { keyPosition: position, value: here }));
+  for (const key of ["additional_contexts", "ssh"]) {
+    const entry = entries.get(key);
+    const named = entry && pairsOf(entry.value);
+    if (entry === undefined || named === undefined) continue;
+    const inner = new Map([...named.entries].map(([name, each]) => [name, moved(each)]));
+    entries.set(key, { ...entry, value: { ...named, entries: inner } });
+  }
+  return { ...build, entries };
+}

@@ -1,0 +1,24 @@
+import type { ManifestProblem } from "../../model/spec/service-spec.ts";
+import { Diagnostics } from "./diagnostics.ts";
+import { readDotEnv } from "./env-file.ts";
+
+export type ReadDotEnv =
+  | {
+      readonly kind: "valid";
+      readonly values: Readonly<Record<string, string>>;
+      /** Variables that the files use and nobody sets. */
+      readonly notices: readonly ManifestProblem[];
+    }
+  | { readonly kind: "invalid"; readonly problems: readonly ManifestProblem[] };
+
+/** The variables in a project's `.env` files. `environment` is what their lines may use. */
+export function readDotEnvFiles(
+  files: readonly { readonly name: string; readonly text: string }[],
+  environment: Readonly<Record<string, string>>,
+): ReadDotEnv {
+  const diagnostics = new Diagnostics({ allowIgnored: false });
+  const values = readDotEnv(files, { environment, diagnostics });
+  const problems = diagnostics.problems();
+  if (problems.length > 0) return { kind: "invalid", problems };
+  return { kind: "valid", values, notices: diagnostics.notices() };
+}

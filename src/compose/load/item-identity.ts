@@ -1,0 +1,66 @@
+import type { ValueType } from "../schema/key-rule.ts";
+import type { Tree } from "../schema/tree.ts";
+
+/**
+ * What makes two items of two lists the same one: a port by its numbers and protocol, a
+ * mount or device by where it appears in the container, an address by its host, a route by host
+ * and path, anything else by its whole text.
+ */
+export function itemIdentity(item: Tree, type: ValueType): string {
+  const identity = type.kind === "items" ? type.identity : undefined;
+  if (item.kind === "scalar") {
+    if (type.kind === "hosts") return item.text.split(/[:=]/, 1).join();
+    if (identity === "port") return portText(item.text);
+    if (identity === "file") return fileOf(item.text);
+    return identity === "target" ? targetOf(item.text) : item.text;
+  }
+  const field = (name: string): string => {
+    const value = item.kind === "map" ? item.entries.get(name)?.value : undefined;
+    return value?.kind === "scalar" ? value.text : "";
+  };
+  if (identity === "port") {
+    const published = [field("host_ip"), field("published")].filter(Boolean).join(":");
+    return `${published}>${field("target")}/${field("protocol") || "tcp"}`;
+  }
+  if (identity === "target") return trimmed(field("target"));
+  if (identity === "file") return fileOf(field("target") || field("source"));
+  const path = field("path");
+  if (field("host") !== "") return field("host") + (path || "/");
+  return path === "" ? JSON.stringify(plainOf(item)) : path;
+}
+
+/** `[IP:][PUBLISHED:]TARGET[/PROTOCOL]` */
+function portText(text: string): string {
+  const [addresses = "", protocol = "tcp"] = text.split("/");
+  const colon = addresses.lastIndexOf(":");
+  return `${addresses.slice(0, Math.max(0, colon))}>${addresses.slice(colon + 1)}/${protocol}`;
+}
+
+/** `[SOURCE:]TARGET[:OPTIONS]` */
+function targetOf(text: string): string {
+  const [first = "", second] = text.split(":");
+  return trimmed(second?.startsWith("/") ? second : first);
+}
+
+/** The target of a config or secret, without the directory that it has anyway. */
+function fileOf(target: string): string {
+  return target.replace(/^\/(?:run\/secrets\/)?/, "");
+}
+
+function trimmed(path: string): string {
+  return path.replace(/(?<=.)\/+$/, "");
+}
+
+/** The value without its places, for comparing. */
+export function plainOf(tree: Tree): unknown {
+  switch (tree.kind) {
+    case "scalar":
+      return tree.type === "null" ? null : tree.text;
+    case "list":
+      return tree.items.map(plainOf);
+    case "map":
+      return [...tree.entries]
+        .map(([key, { value }]) => [key, plainOf(value)] as const)
+        .sort(([left], [right]) => (left < right ? -1 : 1));
+  }
+}

@@ -1,0 +1,48 @@
+import { joinPath, localPath } from "../../model/spec/posix-paths.ts";
+import type { SectionName, ValueType } from "../schema/key-rule.ts";
+import { keyTable } from "../schema/key-table.ts";
+import type { MapEntry, Tree } from "../schema/tree.ts";
+import { rebaseBuild } from "./build-tree.ts";
+
+/**
+ * Makes the paths of a manifest in another directory relative to the first manifest's, so
+ * that it does not matter any more where each was written.
+ */
+export function rebasePaths(tree: Tree, type: ValueType, directory: string): Tree {
+  if (directory === "") return tree;
+  if (type.kind === "short" && type.section === "build") {
+    return rebaseBuild(tree, (path) => joinPath(directory, path));
+  }
+  if ("isPath" in type && type.isPath && tree.kind === "scalar" && tree.type === "text") {
+    return { ...tree, text: joinPath(directory, tree.text) };
+  }
+  if (tree.kind === "list" && (type.kind === "items" || type.kind === "texts")) {
+    return { ...tree, items: tree.items.map((item) => rebasePaths(item, type, directory)) };
+  }
+  if ("section" in type && type.section === "mount") return rebaseMount(tree, directory);
+  if (tree.kind !== "map" || !("section" in type) || type.section === undefined) return tree;
+  const entries = new Map<string, MapEntry>();
+  for (const [key, entry] of tree.entries) {
+    const inner = typeInside(type, type.section, key);
+    const value = inner === undefined ? entry.value : rebasePaths(entry.value, inner, directory);
+    entries.set(key, { ...entry, value });
+  }
+  return { ...tree, entries };
+}
+
+/** The source of a mount is a path only where it is not the name of a volume. */
+function rebaseMount(tree: Tree, directory: string): Tree {
+  const rebased = (path: string) => localPath(directory, path);
+  if (tree.kind === "scalar") return { ...tree, text: tree.text.replace(/^\.[^:]*(?=:)/, rebased) };
+  if (tree.kind !== "map") return tree;
+  const [type, source] = [tree.entries.get("type")?.value, tree.entries.get("source")];
+  if (type?.kind !== "scalar" || type.text !== "bind" || source?.value.kind !== "scalar")
+    return tree;
+  const value = { ...source.value, text: source.value.text.replace(/^[^/~].*/s, rebased) };
+  return { ...tree, entries: new Map(tree.entries).set("source", { ...source, value }) };
+}
+
+function typeInside(type: ValueType, section: SectionName, key: string): ValueType | undefined {
+  if (type.kind === "named") return { kind: "section", section };
+  return Object.hasOwn(keyTable[section], key) ? keyTable[section][key]?.type : undefined;
+}

@@ -1,0 +1,286 @@
+import { contextName, contextNameRule } from "../model/spec/service-name.ts";
+import type { Manifest, ParsedManifest, Position } from "../model/spec/service-spec.ts";
+import { checkNetworkKeys } from "./compile/check-network-keys.ts";
+import { checkUnique } from "./compile/check-unique.ts";
+import { compileBuilds } from "./compile/compile-build.ts";
+import { compileFiles } from "./compile/compile-files.ts";
+import { compileMemberships, compileNetworks } from "./compile/compile-networks.ts";
+import { compileRelations } from "./compile/compile-relations.ts";
+import { type CompiledService, compileService } from "./compile/compile-service.ts";
+import { compileVolumes } from "./compile/compile-volumes.ts";
+import { awaitedServices, composeServices } from "./compile/compose-services.ts";
+import { connectServices } from "./compile/connect-services.ts";
+import { noticePowers } from "./compile/machine-powers.ts";
+import { groupPods } from "./compile/pod-groups.ts";
+import { Diagnostics } from "./load/diagnostics.ts";
+import { interpolate } from "./load/interpolate.ts";
+import { loadManifest } from "./load/load-manifest.ts";
+import type { ReadFile } from "./load/named-file.ts";
+import { openSection, type Section } from "./load/section.ts";
+import type { ManifestFile } from "./load/tree-builder.ts";
+import { maxFileLength } from "./load/yaml-tree.ts";
+import { shortened, type Tree } from "./schema/tree.ts";
+import { noticeRoutingLabels } from "./traefik/routing-labels.ts";
+
+/** As many as the API takes in one request. */
+const maxServices = 1_000;
+const maxNamespaceLength = 63;
+
+export type ParseManifestOptions = {
+  /** Later files override earlier ones, as with `docker compose -f a -f b`. */
+  readonly files: readonly ManifestFile[];
+  /** What `$NAME` stands for. */
+  readonly environment: Readonly<Record<string, string>>;
+  /** Overrides the `name` in the files. */
+  readonly projectName?: string;
+  /** The name of the directory that the files are in, for want of any other name. */
+  readonly directory?: string;
+  /** Keys and values that are not supported yet get a notice rather than being problems, except what protects data or access. */
+  readonly allowIgnored?: boolean;
+  /** Services with other profiles only are left out; `*` stands for all. */
+  readonly profiles?: readonly string[];
+  /** Services that are asked for by name, and with them their profiles. */
+  readonly services?: readonly string[];
+  /** The directory that the files are in, as it is called where the command runs. */
+  readonly projectPath?: string;
+  /** For `env_file` and the like. The path is seen from where the command runs. */
+  readonly readFile?: ReadFile;
+};
+
+/**
+ * Reads the Compose files of one project. All problems that can be found are reported at
+ * once, each with its place. The result is complete: every default is filled in.
+ */
+export function parseManifest(options: ParseManifestOptions): ParsedManifest {
+  const diagnostics = new Diagnostics({ allowIgnored: options.allowIgnored ?? false });
+  const compiled = compileManifest(options, diagnostics);
+  const problems = diagnostics.problems();
+  const notices = diagnostics.notices();
+  if (problems.length > 0 || compiled === undefined) return { kind: "invalid", problems, notices };
+  const { services, profiles, ...rest } = compiled;
+  const specs = services.map(({ spec }) => spec).sort((a, b) => (a.name < b.name ? -1 : 1));
+  return { kind: "valid", manifest: { ...rest, services: specs }, notices, profiles };
+}
+
+export type Outline = Pick<Manifest, "namespace" | "context"> & {
+  readonly services: readonly string[];
+};
+
+/** The names in the files, of all profiles and whatever is wrong with the rest; none if they are unreadable. */
+export function outlineOfFiles(options: ParseManifestOptions): Outline | undefined {
+  const { top } = openFiles(options, new Diagnostics({ allowIgnored: true })) ?? {};
+  if (top === undefined) return undefined;
+  const all = top.tree("services");
+  const services = all?.kind === "map" ? [...all.entries.keys()] : [];
+  return { namespace: chooseNamespace(top, options), ...contextOf(top), services };
+}
+
+function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
+  const { files, readFile, projectPath = "" } = options;
+  const start: Position = { file: files[0]?.name ?? "compose.yaml", line: 1, column: 1 };
+  if (files.length === 0) diagnostics.problem(start, "there is no file to read");
+  const environment = { COMPOSE_PROJECT_NAME: guessName(options), ...options.environment };
+  const loaded = loadManifest(files, { environment, readFile, projectPath, diagnostics });
+  if (loaded === undefined) return undefined;
+  const top = openSection(loaded.tree, {
+    section: "top",
+    where: "at the top level",
+    prefix: "",
+    diagnostics,
+  });
+  return top && { top, loaded, environment };
+}
+
+/** A manifest whose services still know where they stand. */
+export type CompiledManifest = Omit<Manifest, "services"> & {
+  readonly services: readonly CompiledService[];
+  readonly profiles: readonly string[];
+};
+
+/** The files as services, as far as they can be read; what is wrong is in `diagnostics`. */
+export function compileManifest(
+  options: ParseManifestOptions,
+  diagnostics: Diagnostics,
+): CompiledManifest | undefined {
+  const { readFile, projectPath = "" } = options;
+  const opened = openFiles(options, diagnostics);
+  if (opened === undefined) return undefined;
+  const { top, loaded, environment } = opened;
+  const namespace = chooseNamespace(top, options);
+  const volumes = compileVolumes(top, namespace);
+  const declaredFiles = compileFiles(top, namespace, loaded.environments);
+  const profiles = askedProfiles(top, options);
+  const leftOut = new Diagnostics({ allowIgnored: true, isLeftOut: true });
+  const diagnosticsFor = (service: Tree) => (isWanted(service, profiles) ? diagnostics : leftOut);
+  const named = top.named("services", (name) => `in service \`${name}\``, diagnosticsFor);
+  checkServices(top, named.length, diagnostics);
+  if (named.length > maxServices) return undefined;
+  const profileNames = new Set(named.flatMap(({ section }) => readProfiles(section)));
+  const related = named.map((service) => {
+    const relations = compileRelations(service.section, named);
+    return { ...service, relations, diagnostics: service.section.diagnostics };
+  });
+  const wanted = related.filter((service) => service.diagnostics !== leftOut);
+  const groups = groupPods(wanted);
+  const networks = compileNetworks(top, wanted, { namespace, leftOut });
+  const memberships = compileMemberships(groups, wanted, networks);
+  const awaited = awaitedServices(groups, wanted);
+  const compiled = related.map((service) => {
+    const isAwaited = awaited.has(service.name);
+    const context = {
+      ...{ namespace, volumes, isAwaited, readFile, projectPath },
+      declaredFiles: service.diagnostics === leftOut ? undefined : declaredFiles,
+      networkMode: memberships.get(service.name)?.mode,
+      diagnostics: service.diagnostics,
+      environment: loaded.environments.get(`services.${service.name}`) ?? environment,
+    };
+    return {
+      ...service,
+      environment: context.environment,
+      compiled: compileService(service, context),
+    };
+  });
+  const members = compiled.filter((service) => service.diagnostics !== leftOut);
+  for (const { compiled, diagnostics: own } of members) noticePowers(compiled, own);
+  noticeRoutingLabels(members.map((each) => each.compiled));
+  const addressed = checkNetworkKeys(
+    networks,
+    members.map((each) => each.compiled),
+    memberships,
+  );
+  const leftOutNames = new Set(
+    related.flatMap(({ name, diagnostics: own }) => (own === leftOut ? [name] : [])),
+  );
+  const composed = composeServices(groups, members, { leftOut: leftOutNames, diagnostics });
+  const sections = new Map(named.map(({ name, section }) => [name, section]));
+  const services = connectServices(composed, {
+    top,
+    namespace,
+    groups,
+    sections,
+    memberships: addressed,
+  });
+  for (const { position, message, hint } of leftOut.problems()) {
+    diagnostics.problem(position, message, hint);
+  }
+  if (services.length === 0 && named.length > 0) {
+    const what = "every service belongs to a profile, and none of these is asked for";
+    diagnostics.problem(top.positionOf("services"), what, "name one with `--profile`");
+  }
+  checkUnique(services, diagnostics);
+  const builds = compileBuilds(members, top);
+  return {
+    namespace,
+    ...contextOf(top),
+    services,
+    ...declaredFiles,
+    ...(builds.length > 0 && { builds }),
+    extensions: top.extensions(),
+    profiles: [...profileNames],
+  };
+}
+
+/** Also an empty one is refused: a variable that is not set must not switch the guard off. */
+function contextOf(top: Section): Pick<Manifest, "context"> {
+  const context = top.text("x-context");
+  if (context === undefined) return {};
+  if (!contextName.test(context)) top.reject("x-context", `a cluster's name: ${contextNameRule}`);
+  return { context };
+}
+
+function askedProfiles(
+  top: Section,
+  { profiles = [], services = [] }: ParseManifestOptions,
+): ReadonlySet<string> {
+  const all = top.tree("services");
+  const named = services.flatMap(
+    (name) => (all?.kind === "map" && all.entries.get(name)?.value) || [],
+  );
+  return new Set([...profiles, ...named.flatMap(profilesOf)]);
+}
+
+/** Whether a service has no profile, or one that is asked for. */
+function isWanted(service: Tree, wanted: ReadonlySet<string>): boolean {
+  const names = profilesOf(service);
+  return names.length === 0 || wanted.has("*") || names.some((name) => wanted.has(name));
+}
+
+function profilesOf(service: Tree): readonly string[] {
+  const given = service.kind === "map" ? service.entries.get("profiles")?.value : undefined;
+  if (given === undefined) return [];
+  const items = given.kind === "list" ? given.items : [given];
+  return items.flatMap((item) => (item.kind === "scalar" && item.text !== "" ? [item.text] : []));
+}
+
+function readProfiles(service: Section): readonly string[] {
+  const names = service.texts("profiles");
+  for (const { text, position } of names) {
+    if (/^[A-Za-z0-9][A-Za-z0-9_.-]*$/.test(text)) continue;
+    const hint = "use letters, digits, `_`, `.` and `-`";
+    service.diagnostics.problem(
+      position,
+      `\`${shortened(text)}\` cannot be the name of a profile`,
+      hint,
+    );
+  }
+  return names.map(({ text }) => text);
+}
+
+function checkServices(top: Section, count: number, diagnostics: Diagnostics): void {
+  const given = top.tree("services");
+  const position = top.positionOf("services");
+  if (count > maxServices) {
+    const what = `the manifest has ${count} services; at most ${maxServices} are allowed`;
+    diagnostics.problem(position, what, "split it into several projects");
+  }
+  const isEmpty = given?.kind === "map" && given.entries.size === 0;
+  if (given === undefined || isEmpty || (given.kind === "scalar" && given.type === "null")) {
+    const hint = "write `services:` and under it a name and an `image`";
+    diagnostics.problem(position, "the manifest has no services", hint);
+  }
+}
+
+/**
+ * The project name before any file is read, because files may use it as a variable. Only a
+ * `name` on a line of its own is seen.
+ */
+function guessName({ files, projectName, directory, environment }: ParseManifestOptions): string {
+  const written = files.flatMap(({ text }) => {
+    const name = /^name:[ \t]+(["']?)([^"'#\n]+?)\1[ \t]*(?:#.*)?$/m.exec(
+      text.slice(0, maxFileLength),
+    )?.[2];
+    const result = name === undefined ? undefined : interpolate(name, environment);
+    return result?.kind === "text" ? [result.text] : [];
+  });
+  const names = [projectName, written.at(-1), directory].map((name) => normalise(name ?? ""));
+  return names.find((name) => name !== "") ?? "default";
+}
+
+/** The project name by the rules of Compose. */
+function chooseNamespace(top: Section, options: ParseManifestOptions): string {
+  const key = top.has("name") ? "name" : "x-namespace";
+  const written = top.text(key);
+  const better = normalise(written ?? "");
+  if (written !== undefined && (better === "" || written.length > maxNamespaceLength)) {
+    top.reject(
+      key,
+      `at most ${maxNamespaceLength} lower-case letters, digits, \`-\` and \`_\``,
+      better === "" ? undefined : `write \`${better}\``,
+    );
+  } else if (written !== undefined && better !== written) {
+    top.diagnostics.remark(top.positionOf(key), `\`${key}\` is read as \`${better}\``);
+  }
+  for (const candidate of [options.projectName, written, options.directory]) {
+    const name = normalise(candidate ?? "");
+    if (name !== "") return name;
+  }
+  return "default";
+}
+
+function normalise(name: string): string {
+  return name
+    .toLowerCase()
+    .replace(/[^a-z0-9_-]/g, "")
+    .replace(/^[_-]+/, "")
+    .slice(0, maxNamespaceLength);
+}

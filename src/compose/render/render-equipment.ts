@@ -1,0 +1,14 @@
+import { present } from "../../model/spec/diff/render-values.ts";
+import type { Json, TaskTemplate } from "../../model/spec/service-spec.ts";
+
+/** As keys of `deploy.resources.reservations`. */
+export function renderEquipment(template: TaskTemplate): Record<string, Json> {
+  return present({
+    devices: template.deviceRequests?.map(({ capabilities, driver, count, ids, options }) =>
+      present({ capabilities, driver, count, device_ids: ids, options }),
+    ),
+    generic_resources: template.genericResources?.map(({ kind, count }) => ({
+      discrete_resource_spec: { kind, value: count },
+    })),
+  });
+}

@@ -1,0 +1,59 @@
+import { present, unless } from "../../model/spec/diff/render-values.ts";
+import type { FileSpec, Json, Manifest } from "../../model/spec/service-spec.ts";
+import type { ValueUse } from "../../model/spec/value-spec.ts";
+import { ingressValuesOf, valuePath, valueUsesOf } from "../../model/spec/value-uses.ts";
+import type { DeclaredFiles } from "../compile/compile-files.ts";
+
+type Keys = Record<string, Json>;
+
+/** Those that services use. Of what only the cluster has nothing but the name is told. */
+export function filesToRender(
+  manifest: Pick<Manifest, "services" | "builds"> & Partial<DeclaredFiles>,
+): DeclaredFiles {
+  const ofBuilds = manifest.builds?.flatMap(({ keys }) => keys.secrets.map(({ source }) => source));
+  const uses = [
+    ...manifest.services.flatMap(({ template }) => valueUsesOf(template)),
+    ...manifest.services.flatMap(ingressValuesOf),
+    ...(manifest.secrets ?? [])
+      .filter(({ key }) => ofBuilds?.includes(key))
+      .map(({ name }) => ({ kind: "secret", name })),
+  ];
+  const used = (kind: ValueUse["kind"]) =>
+    [...new Set(uses.filter((use) => use.kind === kind).map(({ name }) => name))]
+      .sort()
+      .map((name): FileSpec => {
+        const declared = manifest[`${kind}s`]?.find((each) => each.name === name);
+        return declared ?? { key: name, name, source: { kind: "external" } };
+      });
+  return { configs: used("config"), secrets: used("secret") };
+}
+
+/** The top-level `configs` and `secrets`. */
+export function renderFiles({ configs, secrets }: DeclaredFiles, namespace: string): Keys {
+  const render = (files: readonly FileSpec[]) =>
+    Object.fromEntries(files.map((file) => [file.key, renderFile(file, namespace)]));
+  return present({ configs: render(configs), secrets: render(secrets) });
+}
+
+function renderFile({ key, name, source, labels, isTemplate }: FileSpec, namespace: string): Keys {
+  return present({
+    ...(source.kind === "file" && { file: source.path }),
+    ...(source.kind === "environment" && { environment: source.variable }),
+    ...(source.kind === "content" && { content: source.text }),
+    ...(source.kind === "external" && { external: true }),
+    name: unless(name, source.kind === "external" ? key : `${namespace}_${key}`),
+    labels,
+    template_driver: isTemplate && "golang",
+  });
+}
+
+/** `configs` and `secrets` of one container. */
+export function renderValueUses(uses: readonly ValueUse[], files: DeclaredFiles): Keys {
+  const render = ({ kind, name, target, mode, uid, gid }: ValueUse) => {
+    const source = files[`${kind}s`].find((each) => each.name === name)?.key ?? name;
+    const owner = { uid: uid?.toString(), gid: gid?.toString() };
+    return present({ source, target: unless(target, valuePath(kind, source)), ...owner, mode });
+  };
+  const { config, secret } = Object.groupBy(uses, ({ kind }) => kind);
+  return present({ configs: config?.map(render), secrets: secret?.map(render) });
+}

@@ -1,0 +1,10 @@
+import { present } from "../../model/spec/diff/render-values.ts";
+import type { HookSpec, Json, TaskTemplate } from "../../model/spec/service-spec.ts";
+
+export function renderHooks({ postStart, preStop }: TaskTemplate): Record<string, Json> {
+  return present({ post_start: postStart?.map(renderHook), pre_stop: preStop?.map(renderHook) });
+}
+
+function renderHook({ command, user, privileged, workingDirectory, environment }: HookSpec): Json {
+  return present({ command, user, privileged, working_dir: workingDirectory, environment });
+}

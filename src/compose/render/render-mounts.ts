@@ -1,0 +1,98 @@
+import { present, unless } from "../../model/spec/diff/render-values.ts";
+import { mountsAsWritten } from "../../model/spec/local-mounts.ts";
+import { mountsOf } from "../../model/spec/pod.ts";
+import { tmpfsOptionsOf } from "../../model/spec/service-queries.ts";
+import type { Json, MountSpec, ServiceSpec } from "../../model/spec/service-spec.ts";
+import { defaultKeptExports } from "../schema/volume-keys.ts";
+
+type Keys = Readonly<Record<string, Json>>;
+
+/** The volumes of some services, and their mounts, as a manifest has them. */
+export class RenderedVolumes {
+  readonly #declared = new Map<string, { readonly key: string; readonly keys: Keys }>();
+
+  constructor(namespace: string, services: readonly ServiceSpec[]) {
+    const named = services
+      .flatMap(({ template }) => mountsAsWritten(mountsOf(template)))
+      .filter(({ kind, source }) => kind === "volume" && source !== undefined);
+    const byName = Map.groupBy(named, ({ source = "" }) => source);
+    const taken = new Set<string>();
+    for (const name of [...byName.keys()].sort()) {
+      // Short where its name is made of the namespace and a key.
+      const short = name.startsWith(`${namespace}_`) ? name.slice(namespace.length + 1) : name;
+      let key = short.replace(/[^A-Za-z0-9._-]/g, "-") || "volume";
+      while (taken.has(key)) key += "-";
+      taken.add(key);
+      const keys = declarationOf(name, byName.get(name) ?? [], services);
+      const isImplied = name === `${namespace}_${key}` && !("external" in keys);
+      this.#declared.set(name, { key, keys: isImplied ? keys : { name, ...keys } });
+    }
+  }
+
+  topLevel(): Keys {
+    const volumes = this.#declared.values().map(({ key, keys }) => [key, keys]);
+    return present({ volumes: Object.fromEntries(volumes) });
+  }
+
+  /** `volumes` and `tmpfs` of a service with one container. */
+  mountsOf({ template, requiredPaths = [] }: ServiceSpec): Keys {
+    const mounts = mountsAsWritten(template.mounts);
+    return {
+      volumes: mounts
+        .filter(({ kind }) => kind !== "tmpfs")
+        .map((mount) => this.#mount(mount, requiredPaths)),
+      tmpfs: mounts
+        .filter(({ kind }) => kind === "tmpfs")
+        .map((mount) => [mount.target, tmpfsOptionsOf(mount)].filter(Boolean).join(":")),
+    };
+  }
+
+  #mount(mount: MountSpec, requiredPaths: readonly string[]): Json {
+    const { kind, source = "", target, readOnly, propagation, recursive, subpath } = mount;
+    const declared = kind === "volume" ? this.#declared.get(source) : undefined;
+    return present({
+      type: kind,
+      source: declared?.key ?? mount.source,
+      target,
+      read_only: readOnly || undefined,
+      bind: present({
+        propagation,
+        recursive,
+        create_host_path: mount.createsSource ?? unless(!requiredPaths.includes(source), true),
+      }),
+      [kind === "image" ? kind : "volume"]: present({
+        nocopy: mount.noCopy || undefined,
+        subpath,
+        labels: declared?.keys["labels"] === undefined ? mount.volumeLabels : undefined,
+      }),
+    });
+  }
+}
+
+function declarationOf(
+  name: string,
+  mounts: readonly MountSpec[],
+  services: readonly ServiceSpec[],
+): Keys {
+  const { driver, isShared, volumeLabels } = mounts[0] ?? {};
+  const { isExternal, export: exported } =
+    services.flatMap(({ volumes }) => volumes?.[name] ?? [])[0] ?? {};
+  const areLabelsAlike =
+    new Set(mounts.map((each) => JSON.stringify(each.volumeLabels))).size === 1;
+  return present({
+    external: isExternal,
+    driver: driver && unless(driver.name, "local"),
+    driver_opts: driver?.options,
+    labels: areLabelsAlike ? volumeLabels : undefined,
+    "x-shared": isShared,
+    "x-export":
+      exported &&
+      present({
+        cron: exported.cron,
+        timezone: unless(exported.timezone, "UTC"),
+        keep: unless(exported.keep, defaultKeptExports),
+        directory: exported.directory,
+        stop: exported.stops,
+      }),
+  });
+}

@@ -1,0 +1,100 @@
+import { present } from "../../model/spec/diff/render-values.ts";
+import { networkName, usualAttachment } from "../../model/spec/network-names.ts";
+import type { Attachment } from "../../model/spec/network-spec.ts";
+import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
+
+type Keys = Readonly<Record<string, Json>>;
+
+/** The networks of some services of a namespace, as one file says them. */
+export class RenderedNetworks {
+  readonly #services: ReadonlyMap<string, ServiceSpec>;
+  /** By {@link identityOf}. */
+  readonly #keys = new Map<string, string>();
+  readonly #declared = new Map<string, Keys>();
+
+  constructor(namespace: string, services: readonly ServiceSpec[]) {
+    this.#services = new Map(services.map((spec) => [spec.name, spec]));
+    const all = services.flatMap(attachmentsOf);
+    const subnets = new Map(all.filter((on) => on.subnet).map((on) => [identityOf(on), on.subnet]));
+    for (const network of all) {
+      if (this.#keys.has(identityOf(network))) continue;
+      // Services that came in different files may mean different networks by one key.
+      let { key } = network;
+      while (this.#declared.has(key)) key += "-";
+      this.#keys.set(identityOf(network), key);
+      const { isExternal: external, isInternal: internal, labels } = network;
+      const name = networkName(namespace, network);
+      const isUsual = name === (external ? key : networkName(namespace, { key }));
+      const subnet = subnets.get(identityOf(network));
+      const ipam = subnet && { config: [{ subnet }] };
+      this.#declared.set(
+        key,
+        present({ name: isUsual ? undefined : name, external, internal, labels, ipam }),
+      );
+    }
+  }
+
+  topLevel(): Keys {
+    const declared = [...this.#declared].filter(
+      ([key, keys]) => key !== usualAttachment.key || Object.keys(keys).length > 0,
+    );
+    const externals = this.#services
+      .values()
+      .flatMap(({ network }) => Object.entries(network?.externals ?? {}));
+    return present({
+      networks: Object.fromEntries(declared),
+      "x-external": Object.fromEntries(externals),
+    });
+  }
+
+  /** The keys of a service, or of the main container of its pod. */
+  of(spec: ServiceSpec): Keys {
+    const { namespace, network, template } = spec;
+    const allow = network?.allow?.map((name) =>
+      name.includes("/") || this.#services.has(name) ? name : `${namespace}/${name}`,
+    );
+    return present({
+      container_name: network?.aliases?.[0],
+      network_mode: template.networkMode,
+      networks: template.networkMode === undefined ? this.#attachments(spec) : undefined,
+      ...this.#links(spec),
+      "x-network": allow && { allow },
+    });
+  }
+
+  #attachments(spec: ServiceSpec): Json | undefined {
+    const attachments = attachmentsOf(spec);
+    const keyOf = (on: Attachment) => this.#keys.get(identityOf(on)) ?? on.key;
+    if (attachments.some(({ aliases, address }) => aliases ?? address)) {
+      return Object.fromEntries(
+        attachments.map((on) => [
+          keyOf(on),
+          present({ aliases: on.aliases, ipv4_address: on.address }),
+        ]),
+      );
+    }
+    const keys = attachments.map(keyOf);
+    return keys.every((key) => key === usualAttachment.key) ? undefined : keys;
+  }
+
+  /** Under `links` only what the service waits for, since that key says so too. */
+  #links({ network, dependsOn = [] }: ServiceSpec): Keys {
+    const links: string[] = [];
+    const others: string[] = [];
+    for (const [alias, name] of Object.entries(network?.links ?? {})) {
+      const target = this.#services.get(name);
+      if (target !== undefined && dependsOn.some(({ service }) => service === name)) {
+        links.push(`${target.template.pod?.main ?? name}:${alias}`);
+      } else others.push(`${name}:${alias}`);
+    }
+    return { links, external_links: others };
+  }
+}
+
+function attachmentsOf({ network, template }: ServiceSpec): readonly Attachment[] {
+  return network?.attachments ?? (template.networkMode === undefined ? [usualAttachment] : []);
+}
+
+function identityOf({ key, name, isInternal, isExternal, labels }: Attachment): string {
+  return JSON.stringify([key, name, isInternal, isExternal, labels]);
+}

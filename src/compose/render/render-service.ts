@@ -1,0 +1,229 @@
+import {
+  renderFailover,
+  renderRollback,
+  renderStrategy,
+  renderUpdate,
+} from "../../model/spec/diff/render-rollout.ts";
+import { bytes, duration, present, unless } from "../../model/spec/diff/render-values.ts";
+import {
+  renderBalance,
+  renderHttps,
+  renderRouteOptions,
+} from "../../model/spec/diff/route-keys.ts";
+import { askedText, portText } from "../../model/spec/port-claims.ts";
+import { isJobMode, reachesReplicas } from "../../model/spec/service-queries.ts";
+import type {
+  Amounts,
+  Json,
+  PortSpec,
+  ServiceSpec,
+  TaskTemplate,
+} from "../../model/spec/service-spec.ts";
+import { renderAutoscale } from "../compile/autoscale.ts";
+import type { DeclaredFiles } from "../compile/compile-files.ts";
+import { withExtensions } from "../load/extensions.ts";
+import { renderEngine } from "./render-engine.ts";
+import { renderEquipment } from "./render-equipment.ts";
+import { renderValueUses } from "./render-files.ts";
+import { renderHooks } from "./render-hooks.ts";
+import { renderJob, renderMode, renderRetries } from "./render-job.ts";
+import type { RenderedVolumes } from "./render-mounts.ts";
+
+type Keys = Readonly<Record<string, Json>>;
+export type RenderContext = {
+  readonly files: DeclaredFiles;
+  readonly volumes: RenderedVolumes;
+};
+
+/** One service with one container as the keys of a manifest; what is the default is left out. */
+export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
+  const { template } = spec;
+  const deploy = renderDeploy(spec);
+  const keys = present({
+    image: template.image,
+    "x-pull-policy": template.pullPolicy,
+    entrypoint: template.entrypoint,
+    command: template.command,
+    environment: template.environment,
+    working_dir: template.workingDirectory,
+    user: template.user,
+    hostname: template.hostname,
+    labels: template.labels,
+    ports: [...spec.ports, ...template.hostPorts].map(renderPort),
+    expose: renderExpose(spec),
+    ...context.volumes.mountsOf(spec),
+    ...renderValueUses(template.values ?? [], context.files),
+    volumes_from: template.volumesFrom?.map(
+      ({ container, readOnly }) => `${container}${readOnly ? ":ro" : ""}`,
+    ),
+    init: template.init || undefined,
+    read_only: template.readOnlyRoot || undefined,
+    cap_add: template.capAdd,
+    cap_drop: template.capDrop,
+    ...renderHealthCheck(template),
+    ...renderEngine(template.engine),
+    ...renderHooks(template),
+    stop_signal: template.stopSignal,
+    stop_grace_period: unless(template.stopGracePeriodMs, 10_000, duration),
+    restart: isJobMode(spec.mode) ? undefined : plainRestart(template.restart),
+    "x-ingress": spec.ingress.map(({ host, path, port, options, https }) => ({
+      host,
+      path,
+      port,
+      ...renderHttps(https, context.files.secrets),
+      ...renderRouteOptions(options),
+    })),
+    "x-machines": machinesOf(spec),
+    "x-placement": present({ strategy: spec.placement.strategy }),
+    "x-update": renderStrategy(spec),
+    "x-balance": renderBalance(spec),
+    "x-autoscale": renderAutoscale(spec),
+    "x-failover": renderFailover(spec),
+    "x-priority": spec.placement.priority,
+    ...renderJob(spec),
+    ...(Object.keys(deploy).length > 0 && { deploy }),
+  });
+  // As they were written: nobody knows what an empty one means.
+  return withExtensions(keys, spec.extensions ?? {});
+}
+
+function renderDeploy(spec: ServiceSpec): Keys {
+  const { mode, template, placement } = spec;
+  const resources = present({
+    limits: renderAmounts(template.limits),
+    reservations: { ...renderAmounts(template.reservations), ...renderEquipment(template) },
+  });
+  return present({
+    ...renderMode(mode),
+    labels: spec.labels,
+    update_config: renderUpdate(spec),
+    rollback_config: renderRollback(spec),
+    restart_policy: renderRetries(spec) ?? renderRestart(template.restart),
+    resources,
+    placement: present({
+      constraints: placement.constraints
+        .filter(({ operator }) => operator !== "in")
+        .map(({ key, operator, value }) => `${key} ${operator} ${value}`),
+      max_replicas_per_node: placement.maxReplicasPerNode,
+      preferences: placement.preferences?.map(({ spread }) => ({ spread })),
+    }),
+  });
+}
+
+type Restart = ServiceSpec["template"]["restart"];
+
+/** `restart`, where that can say it. */
+function plainRestart(restart: Restart): string | undefined {
+  const { condition, maxAttempts } = restart;
+  if (!isPlain(restart) || condition === "any") return undefined;
+  if (condition === "none") return "no";
+  return maxAttempts === undefined ? "on-failure" : `on-failure:${maxAttempts}`;
+}
+
+function isPlain({ condition, delayMs, windowMs, maxAttempts }: Restart): boolean {
+  if (delayMs !== 0 || windowMs !== 0) return false;
+  return condition === "on-failure" || maxAttempts === undefined;
+}
+
+function renderRestart(restart: Restart): Keys {
+  if (isPlain(restart)) return {};
+  return present({
+    condition: restart.condition,
+    delay: unless(restart.delayMs, 0, duration),
+    max_attempts: restart.maxAttempts,
+    window: unless(restart.windowMs, 0, duration),
+  });
+}
+
+function renderAmounts({ cpuMillis, memoryBytes }: Amounts): Keys {
+  return present({
+    cpus: cpuMillis === undefined ? undefined : String(cpuMillis / 1_000),
+    memory: memoryBytes === undefined ? undefined : bytes(memoryBytes),
+  });
+}
+
+function renderPort(port: PortSpec): Json {
+  const { target, published, among, count, address, protocol, mode, appProtocol } = port;
+  // The long form has no range of targets.
+  if (count !== undefined) return portText(port);
+  // docker-compose 1.29 knows an address or a range in the short form only.
+  const fitsShort =
+    mode === "ingress" && appProtocol === "auto" && (published ?? among) !== undefined;
+  if (fitsShort && !port.isSticky && !port.proxyProtocol && (address ?? among) !== undefined)
+    return portText(port);
+  return present({
+    target,
+    published: among === undefined ? published : askedText(port),
+    host_ip: address,
+    protocol: unless(protocol, "tcp"),
+    mode,
+    "x-app-protocol": port.isH2c ? "h2c" : unless(appProtocol, "auto"),
+    "x-sticky": port.isSticky,
+    "x-proxy-protocol": port.proxyProtocol,
+  });
+}
+
+/** Ports that nothing else of the service names. */
+function renderExpose({ template, ports, ingress }: ServiceSpec): readonly string[] {
+  const test = template.healthCheck?.test;
+  const named = new Set([
+    ...[...ports, ...template.hostPorts].flatMap(({ target, count }) => (count ? [] : target)),
+    ...ingress.filter(reachesReplicas).map(({ port }) => port),
+    ...(test === undefined || test.kind === "command" ? [] : [test.port]),
+  ]);
+  return template.exposedPorts.filter((port) => !named.has(port)).map(String);
+}
+
+function renderHealthCheck({
+  healthCheck: check,
+  imageHealthTiming: ofImage,
+  isHealthCheckDisabled,
+}: TaskTemplate): Keys {
+  if (isHealthCheckDisabled) return { healthcheck: { disable: true } };
+  if (ofImage !== undefined) return { healthcheck: renderImageTiming(ofImage) };
+  if (check === undefined) return {};
+  const { test } = check;
+  const timing = {
+    interval: unless(check.intervalMs, 30_000, duration),
+    timeout: unless(check.timeoutMs, 30_000, duration),
+    retries: unless(check.retries, 3),
+    start_period: unless(check.startPeriodMs, 0, duration),
+  };
+  const startInterval = unless(check.startIntervalMs, 5_000, duration);
+  if (test.kind === "command") {
+    const [program, option, line, ...more] = test.argv;
+    const isShell = program === "/bin/sh" && option === "-c" && more.length === 0;
+    const words = isShell && line !== undefined ? ["CMD-SHELL", line] : ["CMD", ...test.argv];
+    return {
+      healthcheck: present({
+        test: words,
+        ...timing,
+        "x-start-interval": startInterval,
+        "x-keep-unhealthy": check.keepUnhealthy,
+      }),
+    };
+  }
+  const probe =
+    test.kind === "http"
+      ? { http: `:${test.port}${test.path}`, host: test.host }
+      : { tcp: `:${test.port}` };
+  const keep = { "keep-unhealthy": check.keepUnhealthy };
+  return {
+    "x-healthcheck": present({ ...probe, ...timing, start_interval: startInterval, ...keep }),
+  };
+}
+
+function renderImageTiming(timing: NonNullable<TaskTemplate["imageHealthTiming"]>): Keys {
+  const { intervalMs, timeoutMs, startPeriodMs, retries } = timing;
+  return present({
+    interval: intervalMs && duration(intervalMs),
+    timeout: timeoutMs && duration(timeoutMs),
+    start_period: startPeriodMs && duration(startPeriodMs),
+    retries,
+  });
+}
+
+function machinesOf({ placement }: ServiceSpec): readonly string[] {
+  const any = placement.constraints.find(({ operator }) => operator === "in");
+  return any?.value.split(",") ?? [];
+}

@@ -1,0 +1,107 @@
+import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
+import { readBoolean } from "../../model/spec/values.ts";
+import type { CompiledService } from "../compile/compile-service.ts";
+import { convertibleEntries } from "./convert.ts";
+
+type Texts = Readonly<Record<string, string>>;
+
+/** A route as Traefik and Caddy read it from the engine, by the label that names its host. */
+const routing =
+  /^(?:traefik\.(?:(?:http|tcp)\.routers\..+|(?:.+\.)?frontend)\.rule|caddy(?:_\d+)?)$/i;
+
+/** Says of each service that another proxy would route to that Skein does not, and what to write. */
+export function noticeRoutingLabels(services: readonly CompiledService[]): void {
+  let converted: ReadonlyMap<string, readonly Json[]> | undefined;
+  const entriesOf = ({ name }: ServiceSpec) => {
+    converted ??= convertibleEntries(services.map(({ spec }) => spec));
+    return converted.get(name);
+  };
+  for (const { spec, section, position } of services) {
+    if (spec.ingress.length > 0) continue;
+    const tell = (key: string, by: string, hint: string) =>
+      section.diagnostics.notice(
+        section.has(key) ? section.positionOf(key) : position,
+        `Skein routes nothing to \`${spec.name}\` by its ${by}`,
+        hint,
+      );
+    const labels = { ...spec.template.labels, ...spec.labels };
+    const isTraefikOff = readBoolean(labels["traefik.enable"] ?? "") === false;
+    const found = Object.keys(labels).find(
+      (name) => routing.test(name) && (isCaddy(name) || !isTraefikOff),
+    );
+    if (found !== undefined) {
+      const hint = isCaddy(found) ? caddyHint(labels) : traefikHint(found, labels, entriesOf(spec));
+      tell(Object.hasOwn(spec.labels, found) ? "deploy" : "labels", `label \`${found}\``, hint);
+    } else if (spec.template.environment["VIRTUAL_HOST"]) {
+      tell("environment", "variable `VIRTUAL_HOST`", nginxHint(spec));
+    }
+  }
+}
+
+function isCaddy(label: string): boolean {
+  return /^caddy/i.test(label);
+}
+
+/** `others`: settings that the entries do not cover, and that may be what keeps strangers out. */
+function writing(entries: readonly Json[], others: readonly string[] = []): string {
+  const written = JSON.stringify(entries, undefined, 1)
+    .replace(/\n */g, " ")
+    .replace(/([[{]) | ([\]}])/g, "$1$2");
+  const rest = others.map((name) => `\`${name}\``).join(", ");
+  return `write \`x-ingress: ${written}\`${rest && `, which leaves out ${rest}`}`;
+}
+
+function traefikHint(found: string, labels: Texts, entries: readonly Json[] | undefined): string {
+  if (/^traefik\.tcp\./i.test(found)) return "publish its port with `ports`";
+  if (!/^traefik\.http\./i.test(found)) {
+    const hosts = listOf(/^Host:([^;]+)$/.exec(labels[found] ?? "")?.[1] ?? "HOST");
+    const port = labels[found.replace(/frontend\.rule$/, "port")] ?? "PORT";
+    const others = Object.keys(labels).filter(
+      (name) => name !== found && name.includes(".frontend."),
+    );
+    return writing(
+      hosts.map((host) => `${host}:${port}`),
+      others,
+    );
+  }
+  if (entries === undefined) return "`skein convert` tells what its `x-ingress` needs";
+  // Passwords and headers do not belong into the log of a CI job.
+  if (/"(?:basic_auth|\w+_headers)":/.test(JSON.stringify(entries))) {
+    return "`skein convert` writes the `x-ingress` that says the same";
+  }
+  return `${writing(entries)}, or see \`skein convert\``;
+}
+
+/** As caddy-docker-proxy reads them: `caddy: HOST` and `caddy.reverse_proxy: "{{upstreams 80}}"`. */
+function caddyHint(labels: Texts): string {
+  const names = Object.keys(labels);
+  const entries = names
+    .filter((name) => isCaddy(name) && routing.test(name))
+    .flatMap((site) => {
+      const upstream = /^{{\s*upstreams(?: http)?(?: (\d+))?\s*}}$/.exec(
+        labels[`${site}.reverse_proxy`] ?? "",
+      );
+      const port = upstream === null ? "PORT" : (upstream[1] ?? 80);
+      return listOf(labels[site] || "HOST").map(
+        (host) => `${host.replace(/^https?:\/\/|:\d+$/g, "") || "HOST"}:${port}`,
+      );
+    });
+  const directives = names.flatMap(
+    (name) => /^caddy(?:_\d+)?\.(?!reverse_proxy$)[^.]+/.exec(name) ?? [],
+  );
+  return writing([...new Set(entries)], [...new Set(directives)]);
+}
+
+/** nginx-proxy takes the only exposed port, and only the image may know that one. */
+function nginxHint({ template: { environment, exposedPorts } }: ServiceSpec): string {
+  const { VIRTUAL_HOST: hosts = "", VIRTUAL_PATH: path = "", VIRTUAL_PORT: named } = environment;
+  const port = named || (exposedPorts.length === 1 ? exposedPorts[0] : "PORT");
+  return writing(
+    listOf(hosts).map((host) => `${host}${path.replace(/\/$/, "")}:${port}`),
+    ["VIRTUAL_DEST", "VIRTUAL_PROTO", "NETWORK_ACCESS"].filter((name) => name in environment),
+  );
+}
+
+function listOf(text: string): readonly string[] {
+  return text.match(/[^\s,]+/g) ?? [];
+}

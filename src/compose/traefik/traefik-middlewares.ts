@@ -1,0 +1,209 @@
+import { present } from "../../model/spec/diff/render-values.ts";
+import { fieldValue, framingField, kindOfHash } from "../../model/spec/route-texts.ts";
+import type { Json } from "../../model/spec/service-spec.ts";
+import { readBoolean } from "../../model/spec/values.ts";
+import { splitUsers } from "../compile/compile-route-rules.ts";
+import { type Labels, listAt, localName, namesIn, under } from "./traefik-labels.ts";
+
+/** Of an entry of `x-ingress`. */
+export type Keys = Readonly<Record<string, Json>>;
+
+type Middleware = {
+  readonly name: string;
+  readonly kind: string | undefined;
+  readonly settings: Labels;
+};
+type Place = { readonly host: string; readonly path: string; readonly hasTls: boolean };
+
+type Kind = {
+  /** The settings that `keys` goes by. */
+  readonly reads: RegExp;
+  /** Those that neither keep a request out nor change it. With any third it is not converted. */
+  readonly spares?: RegExp;
+  /** Undefined where none say the same. */
+  readonly keys: (settings: Labels, place: Place) => Keys | undefined;
+};
+
+/** Settings of `headers` that stand for one header of answers, and its value where they are switches. */
+const namedHeaders: Readonly<Record<string, readonly [name: string, value?: string]>> = {
+  framedeny: ["X-Frame-Options", "DENY"],
+  customframeoptionsvalue: ["X-Frame-Options"],
+  contenttypenosniff: ["X-Content-Type-Options", "nosniff"],
+  browserxssfilter: ["X-XSS-Protection", "1; mode=block"],
+  contentsecuritypolicy: ["Content-Security-Policy"],
+  referrerpolicy: ["Referrer-Policy"],
+  permissionspolicy: ["Permissions-Policy"],
+};
+
+const kinds = new Map(
+  Object.entries<Kind>({
+    redirectscheme: {
+      reads: /^(?:scheme|port|permanent)$/,
+      keys: (settings) => (settings.get("scheme") === "https" ? {} : undefined),
+    },
+    redirectregex: { reads: /^(?:regex|replacement|permanent)$/, keys: redirectKeys },
+    stripprefix: { reads: /^(?:prefixes|forceslash)/, keys: stripKeys },
+    addprefix: {
+      reads: /^prefix$/,
+      keys: (settings, { path }) => ({ rewrite: `${settings.get("prefix")}${path}` }),
+    },
+    headers: {
+      reads: new RegExp(
+        `^(?:custom\\w+headers\\..+|sts\\w+|${Object.keys(namedHeaders).join("|")})$`,
+      ),
+      spares: /^(?!allowedhosts)/,
+      keys: headerKeys,
+    },
+    basicauth: { reads: /^(?:users(?!file)|removeheader)/, spares: /^realm$/, keys: userKeys },
+    compress: { reads: /^$/, spares: /./, keys: () => ({ compress: true }) },
+    retry: { reads: /^$/, spares: /./, keys: () => ({}) },
+    ratelimit: { reads: /^(?:average|period|burst)$/, keys: rateKeys },
+    buffering: {
+      reads: /^maxrequestbodybytes$/,
+      spares: /./,
+      keys: (settings) =>
+        present({ max_body: Number(settings.get("maxrequestbodybytes")) || undefined }),
+    },
+  }),
+);
+
+const maxChainDepth = 3;
+
+/** Those that a router or a chain names, with chains taken apart. `file`: the labels of all services. */
+export function middlewaresOf(owner: Labels, file: Labels, depth = 0): readonly Middleware[] {
+  return listAt(owner, "middlewares").flatMap((name) => {
+    const labels = under(file, `http.middlewares.${localName(name)}`);
+    const kind = namesIn(labels).join(", ") || undefined;
+    const settings = under(labels, kind ?? "");
+    const isChain = kind === "chain" && depth < maxChainDepth;
+    return isChain ? middlewaresOf(settings, file, depth + 1) : { name, kind, settings };
+  });
+}
+
+/** What says the same at one host and path, or the first middleware for which nothing does. */
+export function translate(
+  middlewares: readonly Middleware[],
+  place: Place,
+): { readonly keys: Keys; readonly obstacle?: string } {
+  let keys: Keys = {};
+  for (const { name, kind = "not in this file", settings } of middlewares) {
+    const known = kinds.get(kind);
+    const isRead = settings
+      .keys()
+      .every((key) => known?.reads.test(key) || known?.spares?.test(key));
+    const own = isRead ? known?.keys(settings, place) : undefined;
+    const both = own && joined(keys, own);
+    if (both === undefined)
+      return {
+        keys,
+        obstacle: `its middleware \`${name}\` (${kind}) may keep requests out or change them`,
+      };
+    keys = both;
+  }
+  return { keys };
+}
+
+export function lossesOf({ name, kind = "", settings }: Middleware): readonly string[] {
+  const lost = [...settings.keys()].filter((key) => !kinds.get(kind)?.reads.test(key));
+  return lost.map((key) => `\`${key}\` of the middleware \`${name}\``);
+}
+
+/** Requests pass middlewares from the first to the last, answers the other way. */
+function joined(first: Keys, second: Keys): Keys | undefined {
+  const names = [first, second].flatMap(Object.keys).filter((key) => !key.endsWith("_headers"));
+  const concerns = names.map((key) => key.replace(/^(?:strip_prefix|redirect)$/, "rewrite"));
+  if (new Set(concerns).size < concerns.length) return undefined;
+  const merged = (key: string, ...all: Keys[]) => ({
+    [key]: Object.assign({}, ...all.map((keys) => keys[key])),
+  });
+  return present({
+    ...first,
+    ...second,
+    ...merged("request_headers", first, second),
+    ...merged("response_headers", second, first),
+  });
+}
+
+function stripKeys(settings: Labels, { path }: Place): Keys | undefined {
+  const prefix = listAt(settings, "prefixes").find(
+    (each) => each.startsWith(path) || path.startsWith(each),
+  );
+  if (prefix === undefined) return {};
+  return [prefix, `${prefix}/`].includes(path) ? { strip_prefix: true } : undefined;
+}
+
+/** Of patterns that look at the host alone and keep the rest, as from `www.` to the bare name. */
+function redirectKeys(settings: Labels, { host, path, hasTls }: Place): Keys | undefined {
+  const pattern = settings.get("regex")?.replaceAll("\\/", "/") ?? "";
+  const shape =
+    /^\^?http(?:s\??)?:\/\/(?:\((?:\?:)?www\\?\.\)\?)?(?:[\w.-]|\\\.)*\/?\(\.[*+]\)\$?$/;
+  if (!shape.test(pattern)) return undefined;
+  const rest = "/\0";
+  const asked = `${hasTls ? "https" : "http"}://${host}${rest}`;
+  const sent = asked.replace(
+    new RegExp(pattern),
+    (settings.get("replacement") ?? "").replace(/\$\{(\d)\}/g, "$$0$1"),
+  );
+  if (sent === asked) return {};
+  const to = sent.endsWith(rest) ? sent.slice(0, -rest.length) + path : sent;
+  if (/[\0$?#]/.test(to) || (URL.parse(to)?.hostname ?? host) === host) return undefined;
+  return {
+    redirect: present({
+      to,
+      permanent: isOn(settings, "permanent"),
+      keep_path: to === sent ? false : undefined,
+    }),
+  };
+}
+
+function headerKeys(settings: Labels): Keys | undefined {
+  const custom = (key: string) =>
+    [...under(settings, key)].map(
+      ([name, value]) => [name.replace(/\b[a-z]/g, (first) => first.toUpperCase()), value] as const,
+    );
+  const named = Object.entries(namedHeaders).flatMap(([key, [name, fixed]]) => {
+    const value = fixed === undefined ? settings.get(key) : isOn(settings, key) && fixed;
+    return value ? [[name, value] as const] : [];
+  });
+  const [request, response] = [
+    custom("customrequestheaders"),
+    [...named, ...custom("customresponseheaders")],
+  ];
+  if (
+    [...request, ...response].some(
+      ([name, value]) => framingField.test(name) || !fieldValue.test(value),
+    )
+  )
+    return undefined;
+  const seconds = Number(settings.get("stsseconds"));
+  const hsts = present({
+    max_age: `${seconds}s`,
+    include_subdomains: isOn(settings, "stsincludesubdomains"),
+    preload: isOn(settings, "stspreload"),
+  });
+  return {
+    request_headers: Object.fromEntries(request),
+    response_headers: Object.fromEntries(response),
+    ...(seconds > 0 && { hsts }),
+  };
+}
+
+/** Lists stay whole: one may be the value of a variable. */
+function userKeys(settings: Labels): Keys | undefined {
+  const lists = [...settings].flatMap(([key, value]) => (key.startsWith("users") ? value : []));
+  const hashes = lists.flatMap(splitUsers).map((user) => /^[^:]+:(.*)/.exec(user)?.[1] ?? "");
+  if (hashes.length === 0 || !hashes.every(kindOfHash)) return undefined;
+  const removed = isOn(settings, "removeheader") && Object.fromEntries([["Authorization", ""]]);
+  return present({ basic_auth: lists, request_headers: removed });
+}
+
+function rateKeys(settings: Labels): Keys | undefined {
+  const requests = Number(settings.get("average") ?? 0);
+  if (requests === 0) return {};
+  const per = (settings.get("period") ?? "1").replace(/\d$/, "$&s");
+  return { rate_limit: { requests, per, burst: Number(settings.get("burst")) || 1 } };
+}
+
+function isOn(settings: Labels, key: string): true | undefined {
+  return readBoolean(settings.get(key) ?? "") || undefined;
+}

@@ -1,4 +1,0 @@
-import { CodedError } from "../kernel/index.ts";
-
-/** `usage`: what lies at a path cannot be delivered. `failed`: a node cannot put it in place. */
-export class DeliveryError extends CodedError<"usage" | "failed"> {}

@@ -1,0 +1,175 @@
+import type { NodeId, ServiceKey } from "../../lib/index.ts";
+import { compareText, onsetKeys } from "../../model/state/index.ts";
+import { type Explanations, explainPending } from "../../scheduler/index.ts";
+import { type Concern, type Finding, ofService } from "./concern.ts";
+import { decisionFindings } from "./decisions.ts";
+import { certificateFindings } from "./host-names.ts";
+import { machineFindings } from "./machines.ts";
+import {
+  dependencyFindings,
+  isPendingAtLeader,
+  mayBePending,
+  unplacedFindings,
+  vacancies,
+} from "./pending.ts";
+import { type Case, type Circumstances, caseOf, onsetOf, type Scene } from "./scene.ts";
+import { serviceFindings } from "./services.ts";
+import { type Sightings, Survey } from "./survey.ts";
+import { WaysBack } from "./ways-back.ts";
+
+/** The planner is asked again after this, or when something is agreed, or a machine comes or goes. */
+const replanMs = 5_000;
+/** Of what was wrong before a longer pause, nobody knows whether it was so all the time. */
+const memoryMs = 60_000;
+/** A time that a report brings a moment after the thing was seen here is that thing's. */
+const lagMs = 5_000;
+/** Membership and the log forget nothing: a later time is that of another outage, or update. */
+const dated: ReadonlySet<Finding["reason"]> = new Set(["node_lost", "update_rolled_back"]);
+
+/** What one look finds. */
+export type Outlook = {
+  /** The worst first. */
+  readonly concerns: readonly Concern[];
+  readonly sightings: Sightings;
+  /** Of services that have any: how many places have no task, and fit no machine. */
+  readonly unplaced: ReadonlyMap<ServiceKey, number>;
+};
+
+type Planned = {
+  readonly from: readonly unknown[];
+  readonly atMs: number;
+  readonly untilMs: number;
+  readonly explanations: Explanations;
+};
+
+/**
+ * Finds what needs a person. What it says follows from the facts that it is given; it remembers
+ * only what spares it work, what it has told, and when it first saw what the facts give no time for.
+ */
+export class Lookout {
+  #survey = new Survey();
+  #waysBack = new WaysBack();
+  #planned: Planned | undefined;
+  /** What may have been pending at the last look. */
+  #doubted: ReadonlySet<ServiceKey> = new Set();
+  #sinceMs: ReadonlyMap<string, number> = new Map();
+  #told: ReadonlySet<string> = new Set();
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
+
+  /** @param options.looksAgain soon, so that a task which has just gone may be replaced first */
+  look(circumstances: Circumstances, { looksAgain = false } = {}): Outlook {
+    const { state, observations, nowMs } = circumstances;
+    const sightings = this.#survey.look(state, observations, nowMs);
+    const revisionBack = (found: Case) => this.#waysBack.revisionOf(circumstances, found);
+    const scene = { ...circumstances, sightings, revisionBack };
+    const cases = [...state.services]
+      .filter(([, { spec }]) => spec.isStopped !== true)
+      .map(([key, service]) => caseOf(scene, key, service));
+    const unsure = this.#worthAsking(scene, cases, looksAgain);
+    const explanations = this.#explain(scene, unsure);
+    const pendingOf = ({ key }: Case) => explanations.get(key) ?? [];
+    const placeless = unsure.flatMap((each) => unplacedFindings(scene, each, pendingOf(each)));
+    const told = new Set(this.#concerns(placeless, nowMs).map(({ id }) => id));
+    const toldVacant = (each: Case) =>
+      told.size > 0 && told.has(ofService(each.key, "no_place").id)
+        ? vacancies(scene, each, pendingOf(each))
+        : [];
+    const findings = [
+      ...decisionFindings(scene),
+      ...state.nodes.values().flatMap((node) => machineFindings(scene, node)),
+      ...cases.flatMap((each) => serviceFindings(scene, each, toldVacant(each))),
+      ...placeless,
+      ...certificateFindings(scene),
+    ];
+    const broken = new Set(
+      this.#concerns(findings, nowMs).flatMap((each) =>
+        each.severity === "broken" ? each.object : [],
+      ),
+    );
+    findings.push(
+      ...unsure.flatMap((each) => dependencyFindings(scene, each, pendingOf(each), broken)),
+    );
+    const concerns = this.#concerns(findings, nowMs).sort(worstFirst);
+    this.#sinceMs = new Map(findings.map((each) => [each.id, this.#sinceOf(each, nowMs)]));
+    this.#told = new Set(concerns.map(({ id }) => id));
+    this.#lookedAtMs = nowMs;
+    const unplaced = new Map(
+      unsure.map((each) => [each.key, vacancies(scene, each, pendingOf(each)).length]),
+    );
+    return { concerns, sightings, unplaced };
+  }
+
+  /** Lets go of all that is as large as the cluster. */
+  rest(): void {
+    this.#survey = new Survey();
+    this.#waysBack = new WaysBack();
+    this.#planned = undefined;
+  }
+
+  /** To ask the planner costs as much as the cluster is large, and most gaps close by themselves. */
+  #worthAsking(scene: Scene, cases: readonly Case[], looksAgain: boolean): readonly Case[] {
+    const unsure = cases.filter((each) => mayBePending(scene, each));
+    const before = this.#doubted;
+    this.#doubted = new Set(unsure.map(({ key }) => key));
+    if (!looksAgain || !scene.log.hasQuorum) return unsure;
+    return unsure.filter(({ key }) => before.has(key) || isPendingAtLeader(scene, key));
+  }
+
+  #explain(scene: Scene, cases: readonly Case[]): Explanations {
+    if (cases.length === 0) return new Map();
+    const { state, observations, nowMs, startedAtMs } = scene;
+    const keys = cases.map(({ key }) => key);
+    const from = [state, observations.members, observations.reports.size, keys.join()];
+    const known = this.#planned;
+    const isFresh = known !== undefined && known.atMs <= nowMs && nowMs < known.untilMs;
+    if (isFresh && from.every((each, i) => each === known.from[i])) {
+      return known.explanations;
+    }
+    const { explanations, nextWakeMs = Number.POSITIVE_INFINITY } = explainPending({
+      ...{ state, observations, now: nowMs, leaderSinceMs: startedAtMs },
+      silentForMs: silentEngines(scene),
+      only: new Set(keys),
+    });
+    this.#planned = {
+      from,
+      atMs: nowMs,
+      untilMs: Math.min(nextWakeMs, nowMs + replanMs),
+      explanations,
+    };
+    return explanations;
+  }
+
+  /** Those that have lasted for long enough, each once. What was told stays until it is over. */
+  #concerns(findings: readonly Finding[], nowMs: number): Concern[] {
+    const concerns = new Map<string, Concern>();
+    for (const each of findings) {
+      const { patienceMs = 0, ...told } = each;
+      const sinceMs = this.#sinceOf(each, nowMs);
+      const wasTold = this.#told.has(each.id) && sinceMs <= this.#lookedAtMs;
+      if (patienceMs === 0 || wasTold || nowMs - sinceMs >= patienceMs) {
+        concerns.getOrInsert(each.id, { ...told, sinceMs });
+      }
+    }
+    return [...concerns.values()];
+  }
+
+  /** Facts forget: a new leader, or a new task at a place, begins to count anew. */
+  #sinceOf({ id, reason, sinceMs }: Finding, nowMs: number): number {
+    const isRemembered = nowMs - this.#lookedAtMs <= memoryMs && !dated.has(reason);
+    const seenMs = (isRemembered ? this.#sinceMs.get(id) : undefined) ?? nowMs;
+    return sinceMs !== undefined && sinceMs <= seenMs + lagMs ? sinceMs : seenMs;
+  }
+}
+
+/** For how long each has not answered. The leader counts that by itself. */
+function silentEngines(scene: Scene): ReadonlyMap<NodeId, number> {
+  const silent = [...scene.observations.reports].filter(([, report]) => report.isEngineSilent);
+  return new Map(
+    silent.map(([id]) => [id, scene.nowMs - (onsetOf(scene, id, onsetKeys.engine)?.sinceMs ?? 0)]),
+  );
+}
+
+/** What concerns the whole cluster, then a machine, is often the cause of what follows. */
+function worstFirst(a: Concern, b: Concern): number {
+  return compareText(a.severity, b.severity) || compareText(a.id, b.id);
+}

@@ -1,0 +1,101 @@
+import { type Logger, messageOf, type NodeId, type ReadableCell } from "../../../lib/index.ts";
+import {
+  type ClusterState,
+  memberStatus,
+  nodeName,
+  type Observations,
+} from "../../../model/state/index.ts";
+import type { PeerNetwork } from "../../../transport/index.ts";
+import type { ClusterEvent } from "../../events/index.ts";
+import type { EventJournal } from "../../events/io/event-journal.ts";
+import { narrowed, type Stretch } from "../index.ts";
+import { AuditExchange, isIn } from "./audit-exchange.ts";
+
+/** Beside the voters, so many of those that are members longest are asked. */
+const elders = 5;
+
+export type AuditGapsOptions = {
+  readonly self: NodeId;
+  readonly network: PeerNetwork;
+  readonly journal: EventJournal;
+  readonly state: ReadableCell<ClusterState>;
+  readonly observations: ReadableCell<Observations>;
+  readonly voters: () => readonly NodeId[];
+  readonly logger: Logger;
+  /** Ends a filling. */
+  readonly signal: AbortSignal;
+};
+
+/**
+ * Copies the records that this node has missed by a snapshot, so that the audit outlives the
+ * machines that saw it happen.
+ */
+export class AuditGaps {
+  readonly #options: AuditGapsOptions;
+  readonly #exchange: AuditExchange;
+  #filling: Promise<void> | undefined;
+
+  constructor(options: AuditGapsOptions) {
+    this.#options = options;
+    const { network, journal, state } = options;
+    this.#exchange = new AuditExchange({ network, journal, appliedIndex: () => state.get().index });
+  }
+
+  /** One at a time, whoever asks. Rejects where somebody who may have the rest does not answer. */
+  fill(): Promise<void> {
+    this.#filling ??= this.#fill().finally(() => {
+      this.#filling = undefined;
+    });
+    return this.#filling;
+  }
+
+  async #fill(): Promise<void> {
+    const { journal, state, observations, logger, signal } = this.#options;
+    const { gaps } = journal;
+    if (gaps.length === 0) return;
+    let missing: readonly Stretch[] = gaps.map(({ from, to }) => ({ from, to }));
+    const take = await this.#taker(missing);
+    const silent: string[] = [];
+    for (const node of this.#knowing()) {
+      if (missing.length === 0) break;
+      try {
+        if (memberStatus(observations.get(), node) !== "alive") throw new Error("It is not alive.");
+        missing = narrowed(missing, await this.#exchange.ask(node, missing, take, { signal }));
+      } catch (error) {
+        signal.throwIfAborted();
+        logger.debug({ node, error: messageOf(error) }, "audit not to be had");
+        silent.push(nodeName(state.get(), node));
+      }
+    }
+    if (missing.length > 0 && silent.length > 0) {
+      throw new Error(`Part of the audit may be with ${silent.join(", ")}.`);
+    }
+    // What none of them has is from before there was an audit, or lost with its machines.
+    for (const gap of gaps) journal.close(gap);
+  }
+
+  /** Keeps each record once, also after a filling that broke off. */
+  async #taker(missing: readonly Stretch[]) {
+    const { journal, signal } = this.#options;
+    const placeOf = ({ index, sequence }: ClusterEvent) => `${index}.${sequence}`;
+    const known = new Set<string>();
+    for await (const record of journal.read(0, { signal })) {
+      if (isIn(missing, record)) known.add(placeOf(record));
+    }
+    return async (records: readonly ClusterEvent[]) => {
+      const fresh = records.filter((record) => !known.has(placeOf(record)));
+      for (const record of fresh) known.add(placeOf(record));
+      journal.record(fresh);
+      await journal.flushed();
+    };
+  }
+
+  #knowing(): readonly NodeId[] {
+    const { self, state, voters } = this.#options;
+    const oldest = [...state.get().nodes.values()]
+      .sort((a, b) => a.admittedAtMs - b.admittedAtMs)
+      .slice(0, elders)
+      .map(({ id }) => id);
+    return [...new Set([...oldest, ...voters()])].filter((node) => node !== self);
+  }
+}

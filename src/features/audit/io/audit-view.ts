@@ -1,0 +1,53 @@
+import type { RouteRequest } from "../../../api/contract/contract.ts";
+import { listOf } from "../../../api/contract/event-routes.ts";
+import type { AuditRecord, AuditView } from "../../../api/contract/index.ts";
+import { timeText } from "../../../lib/time-text.ts";
+import { msOf } from "../../events/event-handlers.ts";
+import { type ClusterEvent, identityOf, NewestEvents, objectText } from "../../events/index.ts";
+import type { EventJournal } from "../../events/io/event-journal.ts";
+import { askerView } from "../../events/io/events-backend.ts";
+import { type AuditSelection, isSelectedRecord } from "../index.ts";
+
+/** The newest records that are asked for, of those that this node has. */
+export async function auditView(
+  journal: EventJournal,
+  { query, within, mayRead, signal }: RouteRequest<"listAudit">,
+): Promise<AuditView> {
+  const selection: AuditSelection = {
+    namespace: query.namespace,
+    within,
+    objects: listOf(query.object),
+    reasons: listOf(query.action),
+    askers: listOf(query.by),
+    types: [],
+    sinceMs: msOf(query.since) ?? 0,
+    untilMs: msOf(query.until),
+    limit: query.limit,
+  };
+  const isWhole = journal.gaps.length === 0;
+  const newest = new NewestEvents(selection.limit);
+  // What was copied from others is old, and in a young file.
+  const isEnough = (newestLeftMs: number) =>
+    (newest.list()[0]?.timeMs ?? 0) > newestLeftMs && newest.stopsHere();
+  for await (const record of journal.read(selection.sinceMs, { isEnough, signal })) {
+    if (isSelectedRecord(record, selection) && (mayRead?.(recordView(record)) ?? true))
+      newest.add(record);
+  }
+  return { records: newest.list().map(recordView), isCut: newest.isCut, isWhole };
+}
+
+function recordView(record: ClusterEvent): AuditRecord {
+  const { timeMs, asker, reason, object, message, details = [message], key, by, index } = record;
+  return {
+    version: 1,
+    id: identityOf(record),
+    time: timeText(timeMs),
+    by: asker === undefined ? null : askerView(asker),
+    action: reason,
+    object: objectText(object.kind === "namespace" ? { ...object, namespace: undefined } : object),
+    namespace: object.namespace ?? null,
+    details: [...details],
+    index: key === undefined && by === "log" ? index : null,
+    queuedAt: asker?.queuedAtMs === undefined ? null : timeText(asker.queuedAtMs),
+  };
+}

@@ -1,0 +1,34 @@
+import type { Clock } from "../../../lib/index.ts";
+import type { AppliedEntry, ClusterState, StoreWitness } from "../../../model/state/index.ts";
+import type { EventJournal } from "../../events/io/event-journal.ts";
+import { auditLimits, recordsOf } from "../index.ts";
+
+/** Writes down what people have asked for, as it is applied here. */
+export class AuditWitness implements StoreWitness {
+  readonly journal: EventJournal;
+  readonly #clock: Clock;
+  /** Called when there is a new gap. */
+  onGap: () => void = () => undefined;
+
+  constructor(journal: EventJournal, clock: Clock) {
+    this.journal = journal;
+    this.#clock = clock;
+  }
+
+  applied(entry: AppliedEntry): void {
+    // After a restart the log is gone through again from the last snapshot on.
+    if (entry.after.index <= this.journal.lastIndex) return;
+    const now = this.#clock.now();
+    const timeMs = entry.atMs ?? now;
+    if (timeMs >= now - auditLimits.keepMs) this.journal.record(recordsOf(entry, { timeMs }));
+  }
+
+  restored(_before: ClusterState, after: ClusterState): void {
+    this.journal.leap(after.index);
+    this.onGap();
+  }
+
+  snapshotTaken(index: number): void {
+    this.journal.mark(index);
+  }
+}

@@ -1,0 +1,94 @@
+import { codeOf, type ReadableCell, type ServiceKey } from "../../../lib/index.ts";
+import {
+  autoscaleOf,
+  type ClusterState,
+  isInRange,
+  isMetered,
+  isServing,
+  rangeOf,
+  type Service,
+  type TaskStatus,
+  taskAddress,
+  tasksOf,
+} from "../../../model/state/index.ts";
+import type { ReadCallers } from "../../../proxy/controller/open-calls.ts";
+import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
+import type { CpuMeter } from "../cpu-meter.ts";
+import type { NodeFigures, ServiceFigures } from "../index.ts";
+
+type Sources = {
+  readonly state: ReadableCell<ClusterState>;
+  readonly statuses: ReadableCell<readonly TaskStatus[]>;
+  readonly proxy: Pick<ProxyClient, "takeDemand">;
+  readonly cpu: CpuMeter;
+  readonly readCallers: ReadCallers;
+};
+
+/** What this node has seen of the services that scale by themselves, since it was last asked. */
+export async function measureNode(
+  sources: Sources,
+  options: { readonly signal: AbortSignal },
+): Promise<NodeFigures> {
+  const state = sources.state.get();
+  const scaled = [...state.services].filter(([, service]) => autoscaleOf(service) !== undefined);
+  // What a program burns while it starts says nothing of the load.
+  const serving = Map.groupBy(
+    sources.statuses.get().filter(isServing),
+    ({ taskId }) => state.tasks.get(taskId)?.service,
+  );
+  const timedOf = (key: ServiceKey, { spec }: Service) =>
+    spec.autoscale?.cpuPercent === undefined ? [] : (serving.get(key) ?? []);
+  const cpu = sources.cpu.measure(scaled.flatMap(([key, service]) => timedOf(key, service)));
+  const demandOf = await askProxy(sources, options);
+  const figures: NodeFigures = {};
+  for (const [key, service] of scaled) {
+    const used = timedOf(key, service).map(({ taskId }) => cpu.get(taskId));
+    const own: ServiceFigures = {
+      concurrency: 0,
+      isUsed: false,
+      cpuMillis: used.reduce((sum: number, each = 0) => sum + each, 0),
+      ...(used.includes(undefined) && {
+        missing: "its daemon sees neither the control groups nor the processes of its tasks",
+      }),
+      ...(isMetered(service) && demandOf(key)),
+    };
+    if (service.spec.autoscale?.min === 0)
+      own.isUsed ||= await hasCallers(sources, key, serving.get(key) ?? []);
+    if (Object.values(own).some(Boolean)) figures[key] = own;
+  }
+  return figures;
+}
+
+async function askProxy(
+  { proxy }: Sources,
+  options: { readonly signal: AbortSignal },
+): Promise<(service: ServiceKey) => Partial<ServiceFigures>> {
+  try {
+    const demand = await proxy.takeDemand(options);
+    return (service) => demand[service] ?? { missing: "its proxy does not count yet" };
+  } catch (error) {
+    const isOlder = codeOf(error) === "proxy_refused";
+    return () => ({
+      missing: `its proxy ${isOlder ? "runs since before the upgrade" : "does not answer"}`,
+    });
+  }
+}
+
+/** A call that is older than `x-autoscale` has passed no proxy: only the kernel knows of it. */
+async function hasCallers(
+  sources: Sources,
+  key: ServiceKey,
+  serving: readonly TaskStatus[],
+): Promise<boolean> {
+  const state = sources.state.get();
+  if (state.addresses === undefined) return false;
+  const range = rangeOf(state.addresses.range);
+  const isCaller = ({ peer }: { readonly peer: string }) =>
+    isInRange(range, peer) &&
+    !tasksOf(state, key).some((task) => taskAddress(state, task) === peer);
+  for (const { network } of serving) {
+    if (network?.address === undefined || network.pid === undefined) continue;
+    if ((await sources.readCallers(network.pid).catch(() => [])).some(isCaller)) return true;
+  }
+  return false;
+}

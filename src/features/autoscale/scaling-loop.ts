@@ -1,0 +1,203 @@
+import {
+  type Clock,
+  type Logger,
+  messageOf,
+  type NodeId,
+  type ReadableCell,
+  type ServiceKey,
+  Wakeup,
+} from "../../lib/index.ts";
+import type { AutoscaleSpec } from "../../model/spec/index.ts";
+import {
+  autoscaleOf,
+  type ClusterState,
+  type Command,
+  isAsleep,
+  type Observations,
+  type Service,
+  scalingVersion,
+  standingOf,
+  type Task,
+} from "../../model/state/index.ts";
+import type { NodeFigures } from "./figures.ts";
+import { policyOf } from "./need.ts";
+import { type Round, readingOf } from "./reading.ts";
+import { Scaler } from "./scaler.ts";
+
+const roundsPerWindow = 5;
+const maxPauseMs = 2_000;
+/** A proxy serves on without its daemon. After so long its share is done without. */
+const daemonAwayMs = 300_000;
+/** Figures that are missing for less are no news: a daemon restarts. */
+const warnAfterMs = 15_000;
+
+export type Step = Extract<Command, { readonly kind: "autoscale_service" }>;
+
+type Cancellable = { readonly signal: AbortSignal };
+
+type ScalingLoopOptions = {
+  readonly isLeader: ReadableCell<boolean>;
+  readonly state: ReadableCell<ClusterState>;
+  readonly observations: ReadableCell<Observations>;
+  /** Rejects soon where the node does not answer. */
+  readonly figuresOf: (node: NodeId, options: Cancellable) => Promise<NodeFigures>;
+  readonly submit: (step: Step, options: Cancellable) => Promise<unknown>;
+  readonly onMissing: (service: ServiceKey, message: string) => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+type Awake = {
+  readonly key: ServiceKey;
+  readonly service: Service;
+  readonly autoscale: AutoscaleSpec;
+};
+
+type Watched = {
+  /** Of the service: after a person's change the windows begin anew. */
+  readonly version: number;
+  readonly scaler: Scaler;
+  reason?: string;
+  warnsAtMs: number;
+};
+
+/** Gathers figures and takes steps while this node leads. With nothing to scale, no timer runs. */
+export class ScalingLoop implements AsyncDisposable {
+  readonly #options: ScalingLoopOptions;
+  readonly #wakeup = new Wakeup();
+  readonly #stopping = new AbortController();
+  readonly #watched = new Map<ServiceKey, Watched>();
+  readonly #undo: readonly (() => void)[];
+  readonly #running: Promise<void>;
+  #answers: Round["figures"] = new Map();
+
+  constructor(options: ScalingLoopOptions) {
+    this.#options = options;
+    const { isLeader, state } = options;
+    this.#undo = [
+      isLeader.subscribe(() => {
+        this.#watched.clear();
+        this.#wakeup.wake();
+      }),
+      state.subscribe(() => {
+        this.#forgetChanged();
+        this.#wakeup.wake();
+      }),
+    ];
+    this.#running = this.#run();
+  }
+
+  /** What the last round made of a service, in sentences. */
+  explain(service: ServiceKey): string | undefined {
+    return this.#watched.get(service)?.reason;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const undo of this.#undo) undo();
+    this.#stopping.abort();
+    this.#wakeup.wake();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { clock, logger } = this.#options;
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      this.#wakeup.reset();
+      const pauses = this.#awake().map(({ autoscale }) => autoscale.windowMs / roundsPerWindow);
+      if (pauses.length === 0) {
+        this.#answers = new Map();
+        await this.#wakeup.next();
+        continue;
+      }
+      await this.#round(signal).catch((error: unknown) => {
+        if (!signal.aborted) logger.warn({ error: messageOf(error) }, "replicas not scaled");
+      });
+      const pauseMs = Math.min(maxPauseMs, ...pauses);
+      await clock.sleep(pauseMs, { slackMs: pauseMs / 10, signal }).catch(() => undefined);
+    }
+  }
+
+  #awake(): readonly Awake[] {
+    const { isLeader, state } = this.#options;
+    const awake: Awake[] = [];
+    for (const [key, service] of isLeader.get() ? state.get().services : []) {
+      const autoscale = autoscaleOf(service);
+      if (autoscale !== undefined && !isAsleep(service)) awake.push({ key, service, autoscale });
+    }
+    return awake;
+  }
+
+  #forgetChanged(): void {
+    for (const [key, { version }] of this.#watched) {
+      const service = this.#options.state.get().services.get(key);
+      if (service?.version !== version || isAsleep(service)) this.#watched.delete(key);
+    }
+  }
+
+  async #round(signal: AbortSignal): Promise<void> {
+    const { state, observations, submit, clock } = this.#options;
+    const figures = await this.#gather(signal);
+    signal.throwIfAborted();
+    const round = {
+      state: state.get(),
+      observations: observations.get(),
+      figures,
+      atMs: clock.monotonic(),
+    };
+    const wanted = round.state.tasks.values().filter(({ desired }) => desired === "running");
+    const tasks = Map.groupBy(wanted, ({ service }) => service);
+    const steps = this.#awake().flatMap(
+      (each) => this.#judge(round, each, tasks.get(each.key) ?? []) ?? [],
+    );
+    await Promise.all(steps.map((step) => submit(step, { signal })));
+  }
+
+  async #gather(signal: AbortSignal): Promise<Round["figures"]> {
+    const { state, observations, figuresOf, clock } = this.#options;
+    const answers = new Map<NodeId, NodeFigures | undefined>();
+    const ask = async (node: NodeId) => {
+      const member = observations.get().members.get(node);
+      const standing = standingOf(member);
+      if (member === undefined || standing === undefined) return;
+      if (standing !== "ended")
+        answers.set(node, await figuresOf(node, { signal }).catch(() => undefined));
+      else if (clock.now() - member.sinceMs < daemonAwayMs) answers.set(node, undefined);
+    };
+    await Promise.all(state.get().nodes.keys().map(ask));
+    // An answer stands in for the next one: among many nodes, one is late in every cooldown.
+    const before = this.#answers;
+    this.#answers = answers;
+    return new Map([...answers].map(([node, figures]) => [node, figures ?? before.get(node)]));
+  }
+
+  #judge(
+    round: Round,
+    { key, service, autoscale }: Awake,
+    tasks: readonly Task[],
+  ): Step | undefined {
+    const reading = readingOf(round, service, tasks);
+    const watched = this.#watched.get(key);
+    const warnsAtMs = round.atMs + warnAfterMs;
+    if (watched === undefined) {
+      const scaler = new Scaler(policyOf(autoscale, service.spec.template), reading);
+      this.#watched.set(key, { version: service.version, scaler, warnsAtMs });
+      return undefined;
+    }
+    if (reading.missing === undefined) watched.warnsAtMs = warnsAtMs;
+    else if (round.atMs >= watched.warnsAtMs) {
+      watched.warnsAtMs = Number.POSITIVE_INFINITY;
+      this.#options.onMissing(key, reading.missing);
+    }
+    const verdict = watched.scaler.judge(reading);
+    watched.reason = verdict.reason;
+    if (verdict.replicas === reading.replicas) return undefined;
+    return {
+      kind: "autoscale_service",
+      service: key,
+      basedOn: scalingVersion(service),
+      ...verdict,
+      ...(verdict.replicas === 0 && { ports: reading.ports }),
+    };
+  }
+}

@@ -1,0 +1,54 @@
+import type { ServiceKey } from "../../lib/index.ts";
+import { durationText } from "../../model/spec/index.ts";
+import {
+  autoscaleOf,
+  type ClusterState,
+  replicasOf,
+  scalingVersion,
+} from "../../model/state/index.ts";
+import { policyOf, replicasFor } from "./need.ts";
+import type { Step } from "./scaling-loop.ts";
+import { loadText } from "./texts.ts";
+
+export type SupposedLoad = {
+  readonly service: ServiceKey;
+  readonly concurrency?: number | undefined;
+  readonly cpuMillis?: number | undefined;
+};
+
+/** Where a lasting load would take a service; a sentence where it decides nothing. */
+export function supposeLoad(
+  state: ClusterState,
+  { service: key, concurrency = 0, cpuMillis = 0 }: SupposedLoad,
+): Step | string {
+  const service = state.services.get(key);
+  if (service === undefined) return `There is no service ${key}. See: skein ls`;
+  if (service.spec.isStopped) return `${key} is stopped. Start it with: skein start ${key}`;
+  const autoscale = autoscaleOf(service);
+  if (autoscale === undefined) return `${key} does not scale by itself. Add \`x-autoscale\` to it.`;
+  if (cpuMillis > 0 && autoscale.cpuPercent === undefined) {
+    return `${key} does not scale by CPU. Suppose requests at a time, such as ${key}=200`;
+  }
+  if (concurrency > 0 && autoscale.concurrency === undefined && autoscale.min > 0) {
+    return `${key} does not scale by requests. Suppose CPUs, such as ${key}=2cpu`;
+  }
+  const step = {
+    kind: "autoscale_service",
+    service: key,
+    basedOn: scalingVersion(service),
+  } as const;
+  if (autoscale.min === 0 && concurrency + cpuMillis === 0) {
+    return {
+      ...step,
+      replicas: 0,
+      reason: `no load: asleep after ${durationText(autoscale.idleMs)}`,
+    };
+  }
+  const policy = policyOf(autoscale, service.spec.template);
+  const load = { concurrency, cpuMillis };
+  const present = replicasOf(service);
+  const replicas = replicasFor(policy, load, Math.max(1, present));
+  const takes = durationText(replicas > present ? policy.windowMs : policy.cooldownMs);
+  const when = replicas === present ? "" : `, after about ${takes}`;
+  return { ...step, replicas, reason: `${loadText(policy, load)}${when}` };
+}

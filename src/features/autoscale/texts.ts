@@ -1,0 +1,42 @@
+import { counted } from "../../lib/index.ts";
+import { durationText } from "../../model/spec/index.ts";
+import { isOverloaded, type Load, needOf, type Policy } from "./need.ts";
+
+/** `200 requests at a time (20 for each replica)`, of what the service scales by. */
+export function loadText(policy: Policy, load: Load): string {
+  const { concurrency, cpuPercent, cpuBaseMillis, max } = policy;
+  const requests = `${counted(rounded(load.concurrency, 1), "request")} at a time`;
+  const parts = [
+    concurrency && `${requests} (${concurrency} for each replica)`,
+    cpuPercent &&
+      `${cpus(load.cpuMillis)} (${cpus((cpuBaseMillis * cpuPercent) / 100)} for each replica)`,
+  ];
+  const text = parts.filter(Boolean).join(" and ") || requests;
+  return isOverloaded(max, needOf(policy, load)) ? `${text}, too much for \`max: ${max}\`` : text;
+}
+
+/** What its file says, defaults included, as a sentence. */
+export function targetsText(policy: Policy): string {
+  const { min, max, concurrency, cpuPercent, cpuBaseMillis, windowMs, cooldownMs, idleMs } = policy;
+  const parts = [
+    `From ${min} to ${counted(max, "replica")}`,
+    concurrency && `${counted(concurrency, "request")} at a time each`,
+    cpuPercent && `${cpuPercent} % of ${cpus(cpuBaseMillis)} each`,
+    `window ${durationText(windowMs)}`,
+    `cooldown ${durationText(cooldownMs)}`,
+    min === 0 && `asleep after ${durationText(idleMs)} idle`,
+  ];
+  return `${parts.filter(Boolean).join(", ")}.`;
+}
+
+export function secondsText(ms: number): string {
+  return durationText(Math.ceil(ms / 1_000) * 1_000);
+}
+
+function cpus(millis: number): string {
+  return counted(rounded(millis / 1_000, 3), "CPU");
+}
+
+function rounded(value: number, digits: number): number {
+  return Number(value.toFixed(digits));
+}

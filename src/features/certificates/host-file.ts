@@ -1,0 +1,43 @@
+import { CodedError } from "../../lib/index.ts";
+import {
+  type HostRecord,
+  type HttpsCommand,
+  type StoredHost,
+  storedHost,
+} from "../../model/state/index.ts";
+import type { IssuingParts, Wanted } from "./parts.ts";
+
+/** The index of the entry. @throws where it is rejected. */
+export async function agree(
+  { submit }: Pick<IssuingParts, "submit">,
+  command: HttpsCommand,
+  wanted: Wanted,
+): Promise<number> {
+  wanted.signal.throwIfAborted();
+  const outcome = await submit(command, wanted);
+  if (outcome.kind === "rejected") throw new CodedError(outcome.code, outcome.message);
+  return outcome.index;
+}
+
+/** The record of one name in the hands of one piece of work, which ends if anybody else writes. */
+export class HostFile {
+  readonly #parts: IssuingParts;
+  readonly #host: string;
+  #stored: StoredHost;
+
+  constructor(parts: IssuingParts, host: string) {
+    this.#parts = parts;
+    this.#host = host;
+    this.#stored = storedHost(parts.state.get(), host);
+  }
+
+  get record(): HostRecord {
+    return this.#stored.record;
+  }
+
+  async write(record: HostRecord, { signal }: Wanted): Promise<void> {
+    const changes = [{ host: this.#host, seen: this.#stored.version, record }];
+    const version = await agree(this.#parts, { kind: "put_hosts", changes }, { signal });
+    this.#stored = { version, record };
+  }
+}

@@ -1,0 +1,102 @@
+import acme, { type Authorization, type Client, type Order } from "acme-client";
+import { z } from "zod";
+import { codeOf } from "../../../lib/index.ts";
+import {
+  type Issuer,
+  type IssuingParts,
+  type OfferedChallenge,
+  type OrderStatus,
+  ways,
+} from "../parts.ts";
+import { ask, refusal } from "./acme-calls.ts";
+import { createRequest } from "./x509.ts";
+
+type AcmeChallenge = Authorization["challenges"][number];
+
+/** Of the account's open orders, the newest. */
+const maxOrdersSearched = 50;
+const orderListSchema = z.object({ orders: z.array(z.string()).nullish() });
+
+/** An account is found by its key, and made where the issuer knows none. */
+export function acmeConnector(email: string | undefined): IssuingParts["connect"] {
+  // In turn, as two first calls at once may make two accounts.
+  let turn: Promise<unknown> = Promise.resolve();
+  return async ({ directory, accountKeyPem, host }, { signal }) => {
+    const client = new acme.Client({ directoryUrl: directory, accountKey: accountKeyPem });
+    const about = email === undefined ? {} : { contact: [`mailto:${email}`] };
+    const account = ask(signal, async () => {
+      await turn;
+      const known = client.createAccount({ ...about, onlyReturnExisting: true }).catch(unlessGone);
+      return (await known) ?? client.createAccount({ ...about, termsOfServiceAgreed: true });
+    });
+    turn = account.catch(() => undefined);
+    return issuerOf(client, { host, signal, listUrl: (await account).orders });
+  };
+}
+
+/** Of orders and challenges the library reads nothing but their URLs. */
+function issuerOf(
+  client: Client,
+  of: { readonly host: string; readonly listUrl: string | undefined; readonly signal: AbortSignal },
+): Issuer {
+  const { host, listUrl, signal } = of;
+  const read = (url: string) => ask(signal, () => client.getOrder({ url } as Order));
+  /** The leader before may have taken the step just now. The next look tells what is. */
+  const advance = async (step: () => Promise<unknown>, isTaken: () => Promise<boolean>) => {
+    await ask(signal, step).catch(async (error: unknown) => {
+      if (codeOf(error) !== "refused" || !(await isTaken())) throw error;
+    });
+  };
+  return {
+    order: async () => {
+      const identifiers = [{ type: "dns", value: host }];
+      return (await ask(signal, () => client.createOrder({ identifiers }))).url;
+    },
+    findOrder: async () => {
+      // Let's Encrypt lists none, and answers a second order with the first.
+      const list = listUrl ? await read(listUrl).catch(unlessGone) : undefined;
+      const urls = orderListSchema.safeParse(list).data?.orders ?? [];
+      for (const url of urls.slice(-maxOrdersSearched).reverse()) {
+        const order = await read(url).catch(unlessGone);
+        const isOpen = order?.status === "pending" || order?.status === "ready";
+        if (isOpen && order.identifiers.every(({ value }) => value === host)) return url;
+      }
+      return undefined;
+    },
+    status: async (url) => {
+      const order = await read(url);
+      return await ask(signal, () => statusOf(client, order, host));
+    },
+    start: ({ url }) =>
+      advance(
+        () => client.completeChallenge({ url } as AcmeChallenge),
+        async () => (await read(url)).status !== "pending",
+      ),
+    finalize: async (url, keyPem) => {
+      const [order, request] = [await read(url), await createRequest(host, keyPem)];
+      await advance(
+        () => client.finalizeOrder(order, request),
+        async () => (await read(url)).status !== "ready",
+      );
+    },
+  };
+}
+
+async function statusOf(client: Client, order: Order, host: string): Promise<OrderStatus> {
+  const { status } = order;
+  if (status === "valid") return { kind: status, chainPem: await client.getCertificate(order) };
+  if (status === "ready" || status === "processing") return { kind: status };
+  const offered = (await client.getAuthorizations(order)).flatMap(({ challenges }) => challenges);
+  if (status !== "pending") throw refusal(offered.find(({ error }) => error)?.error ?? order.error);
+  const challenges: OfferedChallenge[] = [];
+  for (const each of offered.filter(({ type }) => ways.includes(type))) {
+    const { type: way, url, token } = each;
+    const answer = await client.getChallengeKeyAuthorization(each);
+    challenges.push({ host, way, url, token, answer, isStarted: each.status !== "pending" });
+  }
+  return { kind: status, challenges };
+}
+
+function unlessGone(error: unknown): undefined {
+  if (codeOf(error) !== "refused") throw error;
+}

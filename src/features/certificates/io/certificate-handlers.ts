@@ -1,0 +1,64 @@
+import { X509Certificate } from "node:crypto";
+import { ApiError, type Handlers } from "../../../api/contract/index.ts";
+import { rejectionError } from "../../../api/contract/problem.ts";
+import { timeText } from "../../../lib/time-text.ts";
+import { toStore } from "../../../model/state/certificates/own-secrets.ts";
+import { certificateViews } from "../../../model/state/certificates/views.ts";
+import { wantedHosts } from "../../../model/state/certificates/wanted.ts";
+import {
+  type Asked,
+  type ClusterState,
+  type HttpsCommand,
+  storedHost,
+} from "../../../model/state/index.ts";
+import type { Submit } from "../../../node/base.ts";
+import { ensureAuthority, type IssuingParts, type Wanted } from "../index.ts";
+
+type Names = "listCertificates" | "renewCertificate" | "localAuthority";
+
+export function certificateHandlers(parts: IssuingParts, submit: Submit): Pick<Handlers, Names> {
+  const { state, clock } = parts;
+  return {
+    listCertificates: async () => [...certificateViews(state.get(), clock.now()).values()],
+    renewCertificate: async (request) => {
+      const command = renewalOf(state.get(), request.body.host.toLowerCase(), clock.now());
+      const { index } = await submitterFor(request, submit)(command);
+      return { index };
+    },
+    localAuthority: async (request) => {
+      const asked = { ...parts, submit: submitterFor(request, submit) };
+      const { rootPem } = await ensureAuthority(asked, request);
+      return { rootPem, fingerprint: new X509Certificate(rootPem).fingerprint256 };
+    },
+  };
+}
+
+/** Submits in the name of who has asked, and tells him of a rejection. */
+export function submitterFor({ author, from, signal }: Wanted & Asked, submit: Submit) {
+  return async (command: HttpsCommand) => {
+    const outcome = await submit(command, { author, from, signal });
+    if (outcome.kind === "rejected") throw rejectionError(outcome);
+    return outcome;
+  };
+}
+
+function renewalOf(state: ClusterState, host: string, nowMs: number): HttpsCommand {
+  const wish = wantedHosts(state).get(host);
+  if (wish === undefined) {
+    throw new ApiError("not_found", `${host} is not served over HTTPS. See: skein certificate ls`);
+  }
+  if (wish.secrets.length > 0) {
+    const remedy = `Of its successor, store ${toStore(wish.secrets)}`;
+    throw new ApiError("invalid", `${host} has a certificate of its own. ${remedy}`);
+  }
+  const { version: seen, record } = storedHost(state, host);
+  const { problem, ...rest } = record;
+  const { kind, source, cause, retryAtMs = 0 } = problem ?? {};
+  if (kind === "limit" && source === wish.source && retryAtMs > nowMs) {
+    throw new ApiError("conflict", `${cause} ${host} is ordered at ${timeText(retryAtMs)}.`);
+  }
+  return {
+    kind: "put_hosts",
+    changes: [{ host, seen, record: { ...rest, isRenewalAsked: true } }],
+  };
+}

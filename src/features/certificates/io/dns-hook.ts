@@ -1,0 +1,40 @@
+import { execFile } from "node:child_process";
+import { type Logger, messageOf } from "../../../lib/index.ts";
+import { CertificateError } from "../../../model/state/certificates/errors.ts";
+import type { Challenge, Wanted } from "../parts.ts";
+
+/** `present` waits until the record is served, which takes some providers minutes. */
+const limitMs = { present: 600_000, cleanup: 30_000 } as const;
+
+/** Runs `PROGRAM present NAME VALUE`, and `PROGRAM cleanup NAME VALUE` at the end. */
+export async function presentByHook(
+  program: string,
+  { host, answer }: Challenge,
+  { signal, logger }: Wanted & { readonly logger: Logger },
+): Promise<AsyncDisposable> {
+  const name = `_acme-challenge.${host.replace(/^\*\./, "")}.`;
+  const run = (action: keyof typeof limitMs) =>
+    new Promise<void>((resolve, reject) => {
+      const options = { signal, timeout: limitMs[action], killSignal: "SIGKILL" } as const;
+      execFile(program, [action, name, answer], options, (error, _output, complaint) => {
+        if (error === null) return resolve();
+        const end = error.killed ? "it took too long" : `it ended with ${error.code}`;
+        reject(new Error(complaint.trim().split("\n").at(-1) || end));
+      }).stdin?.end();
+    });
+  await run("present").catch((error: unknown) => {
+    throw new CertificateError("setup", {
+      cause: `The DNS hook has failed: ${messageOf(error)}`,
+      remedy: `Try it on the leader: ${program} present ${name} trial`,
+    });
+  });
+  return {
+    [Symbol.asyncDispose]: async () => {
+      // The next leader goes on with this record.
+      if (signal.aborted) return;
+      await run("cleanup").catch((error: unknown) => {
+        logger.warn({ name, error: messageOf(error) }, "the DNS hook has left its record");
+      });
+    },
+  };
+}

@@ -1,0 +1,133 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import {
+  Cell,
+  type Clock,
+  codeOf,
+  type Logger,
+  messageOf,
+  type ReadableCell,
+  runReconcileLoop,
+  Wakeup,
+  whenCell,
+} from "../../../lib/index.ts";
+import { wantedHosts, watchHttps } from "../../../model/state/certificates/wanted.ts";
+import { type ClusterState, type Envelope, storedHost } from "../../../model/state/index.ts";
+import type { ServingKeys } from "../../../proxy/index.ts";
+import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
+import { certificateKey, type SealedName, ticketKey } from "../../secrets/index.ts";
+import type { KeyDesk } from "../../secrets/io/key-desk.ts";
+import type { Wanted } from "../index.ts";
+
+type Options = {
+  readonly state: ReadableCell<ClusterState>;
+  /** Until it is true the proxy keeps what it has. */
+  readonly isReady: ReadableCell<boolean>;
+  readonly servesHttps: boolean;
+  readonly desk: Pick<KeyDesk, "open" | "isGranted" | "saveGrants">;
+  readonly proxy: Pick<ProxyClient, "setKeys">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+/** Without a chain: the key of session tickets. */
+type Sealed = { readonly name: SealedName; readonly key: Envelope; readonly chainPem?: string };
+type Opened = Sealed & { readonly text: string };
+
+const idOf = ({ name }: Sealed) => `${name.kind} ${name.name}`;
+
+/** Keeps this machine's proxy supplied with the agreed certificates, which are open in memory only. */
+export class ServedKeys implements AsyncDisposable {
+  readonly #options: Options;
+  readonly #opened = new Map<string, Opened>();
+  readonly #hasLooked = new Cell(false);
+  readonly #running = new AsyncDisposableStack();
+  #challenges: ServingKeys["challenges"] = { http: [], alpn: [] };
+  #isSent = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+    const { state, isReady, clock, logger } = options;
+    const wakeup = new Wakeup();
+    const stopping = new AbortController();
+    const loop = {
+      reconcile: (wanted: Wanted) => this.#reconcile(wanted),
+      onError: (error: unknown, retryInMs: number) =>
+        logger.warn({ error: messageOf(error), retryInMs }, "some certificates are not served"),
+      clock,
+      resyncMs: 600_000,
+      retryMaxMs: 5_000,
+    };
+    const done = runReconcileLoop(wakeup, loop, stopping.signal);
+    this.#running.defer(() => done);
+    this.#running.defer(() => stopping.abort());
+    this.#running.defer(watchHttps(state, () => wakeup.wake()));
+    this.#running.defer(isReady.subscribe(() => wakeup.wake()));
+  }
+
+  /** Resolves when the proxy answers these and no others. */
+  async answer(challenges: ServingKeys["challenges"], wanted: Wanted): Promise<void> {
+    this.#challenges = challenges;
+    await whenCell(this.#hasLooked, (has) => has, wanted);
+    await this.#send(wanted);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#running.disposeAsync();
+  }
+
+  async #reconcile(wanted: Wanted): Promise<void> {
+    const { state, isReady, servesHttps } = this.#options;
+    if (!isReady.get() || state.get().https === undefined) return;
+    const needed = servesHttps ? neededKeys(state.get()) : [];
+    for (const id of new Set(this.#opened.keys()).difference(new Set(needed.map(idOf)))) {
+      this.#opened.delete(id);
+      this.#isSent = false;
+    }
+    const isNew = (each: Sealed) => this.#opened.get(idOf(each))?.key.key !== each.key.key;
+    const failure = await this.#open(needed.filter(isNew), wanted);
+    this.#hasLooked.set(true);
+    if (!this.#isSent) await this.#send(wanted);
+    this.#isSent = true;
+    if (failure !== undefined) throw failure;
+  }
+
+  /** Resolves with the last failure. Where a key is not to be had, the one before it serves on. */
+  async #open(missing: readonly Sealed[], { signal }: Wanted): Promise<unknown> {
+    const { desk } = this.#options;
+    let failure: unknown;
+    for (const each of missing) {
+      if (codeOf(failure) === "no_quorum" && !desk.isGranted(each.key)) continue;
+      await nextTurn(undefined, { signal });
+      try {
+        const plain = await desk.open(each.name, each.key, { signal, isSavedLater: true });
+        this.#opened.set(idOf(each), { ...each, text: Buffer.from(plain).toString() });
+        this.#isSent = false;
+      } catch (error) {
+        failure = error;
+      }
+    }
+    signal.throwIfAborted();
+    if (!this.#isSent) desk.saveGrants();
+    return failure;
+  }
+
+  async #send(wanted: Wanted): Promise<void> {
+    const opened = [...this.#opened.values()];
+    const certificates = opened.flatMap(({ name, chainPem, text }) =>
+      chainPem === undefined ? [] : { names: [name.name], chainPem, keyPem: text },
+    );
+    const tickets = opened.find(({ name }) => name === ticketKey);
+    const ticketKeys = tickets && Buffer.from(tickets.text, "base64");
+    const keys = { certificates, challenges: this.#challenges, ...(ticketKeys && { ticketKeys }) };
+    await this.#options.proxy.setKeys(keys, wanted);
+  }
+}
+
+function neededKeys(state: ClusterState): readonly Sealed[] {
+  const certificates = [...wantedHosts(state).keys()].flatMap((host) => {
+    const { certificate } = storedHost(state, host).record;
+    return certificate === undefined ? [] : { ...certificate, name: certificateKey(host) };
+  });
+  const { tickets } = state.https ?? {};
+  return tickets === undefined ? certificates : [{ ...tickets, name: ticketKey }, ...certificates];
+}

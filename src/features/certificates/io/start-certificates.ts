@@ -1,0 +1,88 @@
+import { Cell, type ReadableCell } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
+import { chosenIssuer, issuerWarnings } from "../../../model/state/certificates/issuer-choice.ts";
+import { certificateWarnings } from "../../../model/state/certificates/views.ts";
+import { httpsRules, rulesOf } from "../../../model/state/index.ts";
+import type { Base } from "../../../node/base.ts";
+import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
+import type { SupplyParts } from "../../prestart/io/supply.ts";
+import type { KeyDesk } from "../../secrets/io/key-desk.ts";
+import { type IssuingParts, startIssuing } from "../index.ts";
+import { backupHandlers } from "./backup-handlers.ts";
+import { certificateHandlers } from "./certificate-handlers.ts";
+import { ChallengeBoard } from "./challenge-board.ts";
+import { mint } from "./mint.ts";
+import { proofsOf } from "./proofs.ts";
+import { ServedKeys } from "./served-keys.ts";
+
+export type ProxyParts = {
+  readonly proxy: ProxyClient;
+  /** Whether the agreed state is no older than what the proxy was found with. */
+  readonly isReady: ReadableCell<boolean>;
+};
+
+/** Certificates of host names: the leader gets them, and every machine hands them to its proxy. */
+export function startCertificates(base: Base, parts: SupplyParts & ProxyParts, desk: KeyDesk) {
+  const { network, raft, observations, isLeader, isReady, proxy, submit, starting } = parts;
+  const { settings, self } = base;
+  const { state } = base.store;
+  const logger = base.logger.child({ part: "certificates" });
+  const servesHttps = settings.httpsPort !== undefined;
+  const served = starting.use(
+    new ServedKeys({ state, isReady, servesHttps, desk, proxy, clock, logger }),
+  );
+  const board = new ChallengeBoard({
+    network,
+    others: () =>
+      [...observations.get().members]
+        .filter(([node, { status }]) => node !== self && status !== "failed" && status !== "left")
+        .map(([node]) => node),
+    voters: () => raft.status.get().voters,
+    served,
+    logger,
+  });
+  const issuing: IssuingParts = {
+    state,
+    isLeader,
+    issuer: followIssuer(base, parts),
+    submit,
+    seal: (name, text) => desk.seal(name, Buffer.from(text)),
+    open: (name, envelope) => desk.openAsVoter(name, envelope).toString(),
+    mint,
+    connect: lazyConnector(settings.issuerEmail),
+    ...proofsOf({ settings, logger }, board),
+    clock,
+    logger,
+  };
+  starting.use(startIssuing(issuing));
+  return {
+    handlers: { ...certificateHandlers(issuing, submit), ...backupHandlers(issuing, submit, desk) },
+    warnings: () => [
+      ...issuerWarnings({ state: state.get(), observations: observations.get() }),
+      ...certificateWarnings(state.get(), clock.now()),
+    ],
+  };
+}
+
+/** Kept up while this node leads. */
+function followIssuer({ store }: Base, { observations, isLeader, starting }: SupplyParts) {
+  const issuer = new Cell("off");
+  const look = () => {
+    const state = store.state.get();
+    if (!isLeader.get() || rulesOf(state) < httpsRules) return;
+    issuer.set(chosenIssuer({ state, observations: observations.get() }));
+  };
+  for (const cell of [store.state, observations, isLeader]) starting.defer(cell.subscribe(look));
+  look();
+  return issuer;
+}
+
+/** Most daemons never order, and need not hold the client. */
+function lazyConnector(email: string | undefined): IssuingParts["connect"] {
+  let connect: IssuingParts["connect"] | undefined;
+  return async (to, wanted) => {
+    const { acmeConnector } = await import("./acme.ts");
+    connect ??= acmeConnector(email);
+    return await connect(to, wanted);
+  };
+}

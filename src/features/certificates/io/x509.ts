@@ -1,0 +1,90 @@
+// Must come before @peculiar/x509, whose dependency injection needs it.
+import "reflect-metadata";
+import { createPrivateKey, createPublicKey, hash } from "node:crypto";
+import { isIP } from "node:net";
+import * as x509 from "@peculiar/x509";
+import { dayMs } from "../../../model/state/certificates/schedule.ts";
+import type { Authority, KeyPair } from "../parts.ts";
+
+const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
+const leafLifeMs = 90 * dayMs;
+/** People have put the root into their browsers: it is never renewed, and no wrong clock spoils it. */
+const always = { notBefore: new Date(Date.UTC(2020, 0)), notAfter: new Date(Date.UTC(2120, 0)) };
+/** RFC 8737, section 6.1. */
+const acmeIdentifier = "1.3.6.1.5.5.7.1.31";
+
+export async function createRoot(clusterId: string, keyPem: string): Promise<Authority> {
+  const keys = keysOf(keyPem);
+  const root = await x509.X509CertificateGenerator.createSelfSigned({
+    name: [{ CN: [`Skein local authority ${clusterId}`.slice(0, 64)] }],
+    ...always,
+    keys,
+    signingAlgorithm,
+    extensions: [
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+    ],
+  });
+  return { rootPem: `${root.toString("pem")}\n`, keyPem };
+}
+
+export async function createLeaf(
+  authority: Authority,
+  of: { readonly host: string; readonly keyPem: string; readonly nowMs: number },
+): Promise<KeyPair> {
+  const { host, keyPem, nowMs } = of;
+  const signer = keysOf(authority.keyPem);
+  const leaf = await x509.X509CertificateGenerator.create({
+    subject: "O=Skein",
+    issuer: new x509.X509Certificate(authority.rootPem).subjectName,
+    notBefore: new Date(nowMs - dayMs),
+    notAfter: new Date(nowMs + leafLifeMs),
+    publicKey: keysOf(keyPem).publicKey,
+    signingKey: signer.privateKey,
+    signingAlgorithm,
+    extensions: [
+      namesOf(host),
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+      await x509.AuthorityKeyIdentifierExtension.create(signer.publicKey),
+    ],
+  });
+  return { chainPem: `${leaf.toString("pem")}\n`, keyPem, untilMs: leaf.notAfter.getTime() };
+}
+
+export async function createAnswer(host: string, answer: string, keyPem: string): Promise<string> {
+  const octetString = Uint8Array.of(0x04, 32, ...hash("sha256", answer, "buffer"));
+  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
+    name: "O=Skein",
+    ...always,
+    keys: keysOf(keyPem),
+    signingAlgorithm,
+    extensions: [namesOf(host), new x509.Extension(acmeIdentifier, true, octetString)],
+  });
+  return certificate.toString("pem");
+}
+
+/** Without a common name, which could not hold a long one. */
+export async function createRequest(host: string, keyPem: string): Promise<string> {
+  const request = await x509.Pkcs10CertificateRequestGenerator.create({
+    keys: keysOf(keyPem),
+    signingAlgorithm,
+    extensions: [namesOf(host)],
+  });
+  return request.toString("pem");
+}
+
+function namesOf(host: string): x509.Extension {
+  return new x509.SubjectAlternativeNameExtension([
+    { type: isIP(host) ? "ip" : "dns", value: host },
+  ]);
+}
+
+function keysOf(keyPem: string) {
+  return {
+    privateKey: createPrivateKey(keyPem).toCryptoKey(signingAlgorithm, false, ["sign"]),
+    publicKey: createPublicKey(keyPem).toCryptoKey(signingAlgorithm, true, ["verify"]),
+  };
+}

@@ -1,0 +1,110 @@
+import { messageOf, runReconcileLoop, Wakeup } from "../../lib/index.ts";
+import { dayMs, dueAtMs, keptUntilMs } from "../../model/state/certificates/schedule.ts";
+import {
+  ingressRules,
+  isAcme,
+  type Wish,
+  wantedHosts,
+  watchHttps,
+} from "../../model/state/certificates/wanted.ts";
+import { storedHost } from "../../model/state/index.ts";
+import { accountKey, ticketKey } from "../secrets/index.ts";
+import { agree } from "./host-file.ts";
+import { Jobs } from "./jobs.ts";
+import { signLocally } from "./obtain.ts";
+import type { IssuingParts, Wanted } from "./parts.ts";
+
+/** Of names in one entry of the log. */
+const maxChanges = 100;
+/** So soon a wall clock that has jumped is noticed. */
+const resyncMs = 60_000;
+const ticketLifeMs = dayMs / 2;
+
+/** While this node leads, gets and renews the certificates that the routes need. */
+export function startIssuing(parts: IssuingParts): AsyncDisposable {
+  const { state, isLeader, issuer, clock, logger } = parts;
+  const wakeup = new Wakeup();
+  const wake = () => wakeup.wake();
+  const jobs = new Jobs(parts, wake);
+  const stopping = new AbortController();
+  let alarm = new AbortController();
+  const stops = [
+    watchHttps(state, wake),
+    issuer.subscribe(wake),
+    isLeader.subscribe(() => {
+      jobs.keep(new Map());
+      wake();
+    }),
+  ];
+
+  async function reconcile(wanted: Wanted): Promise<void> {
+    alarm.abort();
+    if (!isLeader.get()) return;
+    await settleIssuer(parts, wanted);
+    await forgetHosts(parts, wanted);
+    const wishes = wantedHosts(state.get());
+    jobs.keep(wishes);
+    await provideKeys(parts, [...wishes.values()], wanted);
+    if (!isLeader.get()) return;
+    const nowMs = clock.now();
+    const local: Wish[] = [];
+    let nextMs = resyncMs;
+    for (const wish of wishes.values()) {
+      const { record } = storedHost(state.get(), wish.host);
+      const waitMs = Math.max(dueAtMs(wish, record, nowMs) - nowMs, jobs.pauseMs(wish));
+      if (waitMs > 0) nextMs = Math.min(nextMs, waitMs);
+      else if (wish.source === "local") local.push(wish);
+      else jobs.start(wish);
+    }
+    if (local.length > 0) await signLocally(parts, local.slice(0, maxChanges), wanted);
+    if (nextMs === resyncMs) return;
+    alarm = new AbortController();
+    clock.sleep(nextMs, { signal: alarm.signal }).then(wake, () => undefined);
+  }
+
+  const onError = (error: unknown, retryInMs: number) =>
+    logger.warn({ error: messageOf(error), retryInMs }, "certificates not looked after");
+  const options = { reconcile, onError, clock, resyncMs, retryMaxMs: 30_000 };
+  const done = runReconcileLoop(wakeup, options, stopping.signal);
+  return {
+    [Symbol.asyncDispose]: async () => {
+      for (const stop of stops) stop();
+      stopping.abort();
+      await done;
+      alarm.abort();
+      await jobs.end();
+    },
+  };
+}
+
+/** A cluster without host names writes nothing. */
+async function settleIssuer(parts: IssuingParts, wanted: Wanted): Promise<void> {
+  const [state, issuer] = [parts.state.get(), parts.issuer.get()];
+  if (issuer === (state.https?.issuer ?? "off") || ingressRules(state).length === 0) return;
+  await agree(parts, { kind: "put_https", shared: { issuer } }, wanted);
+}
+
+async function provideKeys(parts: IssuingParts, wishes: readonly Wish[], wanted: Wanted) {
+  const { seal, mint } = parts;
+  const { account, tickets } = parts.state.get().https ?? {};
+  const sinceMs = parts.clock.now();
+  const isFresh = tickets !== undefined && Math.abs(sinceMs - tickets.sinceMs) < ticketLifeMs;
+  const needsTickets = wishes.length > 0 && !isFresh;
+  const needsAccount = account === undefined && wishes.some(({ source }) => isAcme(source));
+  if (!needsTickets && !needsAccount) return;
+  const shared = {
+    ...(needsTickets && { tickets: { sinceMs, key: seal(ticketKey, mint.newTicketKey()) } }),
+    ...(needsAccount && { account: seal(accountKey, mint.newKey()) }),
+  };
+  await agree(parts, { kind: "put_https", shared }, wanted);
+}
+
+async function forgetHosts(parts: IssuingParts, wanted: Wanted): Promise<void> {
+  const [state, nowMs] = [parts.state.get(), parts.clock.now()];
+  const routed = new Set(ingressRules(state).map(({ host }) => host));
+  const changes = [...(state.https?.hosts ?? [])]
+    .filter(([host, { record }]) => !routed.has(host) && keptUntilMs(record) <= nowMs)
+    .slice(0, maxChanges)
+    .map(([host, { version }]) => ({ host, seen: version }));
+  if (changes.length > 0) await agree(parts, { kind: "put_hosts", changes }, wanted);
+}

@@ -1,0 +1,108 @@
+import type { DebugHandlers, RouteRequest } from "../../../../api/contract/contract.ts";
+import type { BundleFile, Handlers } from "../../../../api/contract/index.ts";
+import { forStrangers, masked, specWithoutValues } from "../../../../api/server/for-strangers.ts";
+import { messageOf, type ReadableCell } from "../../../../lib/index.ts";
+import type { ClusterNode, ClusterState } from "../../../../model/state/index.ts";
+import type { MachineDesk } from "./machine-desk.ts";
+
+const maxEvents = 5_000;
+/** The logs of so many machines are in memory at a time. */
+const machinesAtOnce = 8;
+
+type Parts = {
+  readonly handlers: Omit<Handlers, keyof DebugHandlers>;
+  readonly desk: MachineDesk;
+  readonly state: ReadableCell<ClusterState>;
+};
+
+type Clean = ReturnType<typeof forStrangers>;
+
+/** The files of a bundle. Each passes `forStrangers`; one that cannot be had says why. */
+export async function* bundleFiles(
+  { handlers, desk, state }: Parts,
+  request: RouteRequest<"debugBundle">,
+): AsyncIterable<BundleFile> {
+  const clean = forStrangers(state.get());
+  for (const [name, ask] of Object.entries(viewsOf(handlers, request))) {
+    yield await ask().then(
+      (view) => jsonFile(`${name}.json`, clean(view)),
+      (error: unknown) => missing(`${name}.json`, error, clean),
+    );
+  }
+  const nodes = [...desk.nodes];
+  while (nodes.length > 0) {
+    const some = nodes.splice(0, machinesAtOnce);
+    yield* (await Promise.all(some.map((node) => filesOf(node, { desk, clean }, request)))).flat();
+  }
+}
+
+function viewsOf(
+  handlers: Parts["handlers"],
+  asked: RouteRequest<"debugBundle">,
+): Readonly<Record<string, () => Promise<unknown>>> {
+  const request = { ...asked, params: {}, query: {} };
+  const allEvents = { object: "", reason: "", limit: maxEvents };
+  return {
+    status: () => handlers.status(request),
+    attention: () => handlers.listAttention(request),
+    nodes: () => handlers.listNodes(request),
+    services: async () =>
+      (await handlers.listServices(request)).map((view) => ({
+        ...view,
+        spec: specWithoutValues(view.spec),
+      })),
+    tasks: () => handlers.listTasks(request),
+    queue: () => handlers.listIntents(request),
+    certificates: () => handlers.listCertificates(request),
+    volumes: async () => {
+      const view = await handlers.listVolumes(request);
+      const volumes = view.volumes.map((each) => ({
+        ...each,
+        options: masked(each.options),
+        labels: masked(each.labels),
+      }));
+      return { ...view, volumes };
+    },
+    events: () => handlers.listEvents({ ...request, query: allEvents }),
+    doctor: () => handlers.doctor(request),
+  };
+}
+
+async function filesOf(
+  node: ClusterNode,
+  { desk, clean }: { readonly desk: MachineDesk; readonly clean: Clean },
+  wanted: { readonly signal: AbortSignal },
+): Promise<readonly BundleFile[]> {
+  const folder = `machines/${node.name}`;
+  const logFile = (name: string, lines: readonly string[]): BundleFile => {
+    const text = lines.map((line) => `${cleanLine(line, clean)}\n`).join("");
+    return { name: `${folder}/${name}`, text, isMissing: false };
+  };
+  try {
+    const { about, daemonLog, proxyLog } = await desk.account(node, wanted);
+    return [
+      jsonFile(`${folder}/about.json`, clean(about)),
+      logFile("daemon.log", daemonLog),
+      logFile("proxy.log", proxyLog),
+    ];
+  } catch (error) {
+    return [missing(folder, error, clean)];
+  }
+}
+
+/** Field by field, where it has any: escapes would hide what is looked for. */
+function cleanLine(line: string, clean: Clean): string {
+  try {
+    return JSON.stringify(clean(JSON.parse(line)));
+  } catch {
+    return String(clean(line));
+  }
+}
+
+function jsonFile(name: string, document: unknown): BundleFile {
+  return { name, text: `${JSON.stringify(document, undefined, 2)}\n`, isMissing: false };
+}
+
+function missing(name: string, error: unknown, clean: Clean): BundleFile {
+  return { name, text: String(clean(messageOf(error))), isMissing: true };
+}

@@ -1,0 +1,159 @@
+import { open } from "node:fs/promises";
+import { loadavg, release } from "node:os";
+import { z } from "zod";
+import { levelChangeSchema } from "../../../../api/contract/debug-routes.ts";
+import { logLevelsViewSchema } from "../../../../api/contract/debug-views.ts";
+import { ApiError, type LogLevelsView } from "../../../../api/contract/index.ts";
+import { settingsForStrangers } from "../../../../api/server/for-strangers.ts";
+import { codeOf, messageOf } from "../../../../lib/index.ts";
+import type { LevelChange, LevelInForce } from "../../../../lib/io/log-level.ts";
+import { timeoutSignal } from "../../../../lib/io/system.ts";
+import { timeText } from "../../../../lib/time-text.ts";
+import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
+import type { Base } from "../../../../node/base.ts";
+import type { ProxyClient } from "../../../../proxy/io/control/proxy-client.ts";
+import { NetworkError, PeerCodec, type PeerNetwork } from "../../../../transport/index.ts";
+
+export type DebugParts = {
+  readonly base: Base;
+  readonly protocol: string;
+  readonly network: PeerNetwork;
+  readonly proxy: Pick<ProxyClient, "logLevel">;
+};
+
+type Wanted = { readonly signal: AbortSignal };
+
+const codec = new PeerCodec();
+const answerMs = 10_000;
+/** With the daemon's own lines it fits into one answer. */
+const proxyLogBytes = 128 * 1024;
+
+const questionSchema = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal("levels"), change: levelChangeSchema.optional() }),
+  z.object({ kind: z.literal("account") }),
+]);
+
+const accountSchema = z.object({
+  about: z.record(z.string(), z.unknown()),
+  daemonLog: z.array(z.string()),
+  proxyLog: z.array(z.string()),
+});
+
+type Question = z.infer<typeof questionSchema>;
+/** What a machine tells of itself. */
+export type Account = z.infer<typeof accountSchema>;
+
+/** Asks any machine about its daemon and its proxy, and answers for this one. */
+export class MachineDesk {
+  readonly #parts: DebugParts;
+
+  constructor(parts: DebugParts) {
+    this.#parts = parts;
+  }
+
+  /** By name. */
+  get nodes(): readonly ClusterNode[] {
+    const { nodes } = this.#parts.base.store.state.get();
+    return [...nodes.values()].sort((a, b) => compareText(a.name, b.name));
+  }
+
+  async serve(body: Uint8Array, wanted: Wanted): Promise<Uint8Array> {
+    return codec.pack(await this.#answer(questionSchema.parse(codec.unpack(body)), wanted));
+  }
+
+  /** Of the machines with these names, or of all. One that does not answer has its row, too. */
+  async levels(
+    names: string,
+    { change, signal }: Wanted & { readonly change?: LevelChange },
+  ): Promise<LogLevelsView[]> {
+    const asked = names.split(",").filter((name) => name !== "");
+    const unknown = asked.find((name) => !this.nodes.some((node) => node.name === name));
+    if (unknown !== undefined) {
+      throw new ApiError("not_found", `There is no node "${unknown}". See: skein node ls`);
+    }
+    const rowOf = async (node: ClusterNode) => {
+      try {
+        return logLevelsViewSchema.parse(await this.#ask(node, { kind: "levels", change }, signal));
+      } catch (error) {
+        return { node: node.name, daemon: null, proxy: null, problem: messageOf(error) };
+      }
+    };
+    const chosen = this.nodes.filter(({ name }) => asked.length === 0 || asked.includes(name));
+    return await Promise.all(chosen.map(rowOf));
+  }
+
+  /** Rejects with why the machine gives none. */
+  async account(node: ClusterNode, { signal }: Wanted): Promise<Account> {
+    return accountSchema.parse(await this.#ask(node, { kind: "account" }, signal));
+  }
+
+  async #ask({ id }: ClusterNode, question: Question, signal: AbortSignal): Promise<unknown> {
+    const { network, protocol } = this.#parts;
+    const wanted = { signal: AbortSignal.any([signal, timeoutSignal(answerMs)]) };
+    if (id === network.self) return await this.#answer(question, wanted);
+    try {
+      return codec.unpack(await network.request(id, protocol, codec.pack(question), wanted));
+    } catch (cause) {
+      if (!(cause instanceof NetworkError)) throw cause;
+      const refusal =
+        cause.remoteCode === "not_served"
+          ? "It is starting, or has to be upgraded."
+          : cause.message;
+      const message = cause.code === "refused" ? refusal : "It does not answer.";
+      throw new ApiError("unreachable", message, { cause });
+    }
+  }
+
+  async #answer(question: Question, wanted: Wanted): Promise<LogLevelsView | Account> {
+    if (question.kind === "levels") return await this.#ownLevels(question.change, wanted);
+    const { version, settings, paths, ownLog } = this.#parts.base;
+    const about = {
+      versions: { skein: version, node: process.versions.node, kernel: release() },
+      platform: `${process.platform}/${process.arch}`,
+      isRoot: process.getuid?.() === 0,
+      upSeconds: Math.round(process.uptime()),
+      memoryBytes: process.memoryUsage(),
+      loadAverage: loadavg(),
+      logLevels: await this.#ownLevels(undefined, wanted),
+      settings: settingsForStrangers(settings),
+    };
+    return { about, daemonLog: [...ownLog.recent], proxyLog: await lastLinesOf(paths.proxyLog) };
+  }
+
+  async #ownLevels(change: LevelChange | undefined, wanted: Wanted): Promise<LogLevelsView> {
+    const { ownLog, settings, logger } = this.#parts.base;
+    if (change !== undefined) {
+      // Before, so that a log that falls silent says why.
+      logger.warn({ to: change.level ?? "usual", forMs: change.forMs }, "log level changed");
+      ownLog.levels.set(change);
+    }
+    const own = { node: settings.name, daemon: viewOf(ownLog.levels.inForce) };
+    try {
+      const proxy = viewOf(await this.#parts.proxy.logLevel(change, wanted));
+      return { ...own, proxy, problem: null };
+    } catch (error) {
+      const isOld = codeOf(error) === "proxy_refused";
+      const problem = isOld ? "Its proxy runs since before the upgrade." : messageOf(error);
+      return { ...own, proxy: null, problem };
+    }
+  }
+}
+
+function viewOf({ level, usual, untilMs }: LevelInForce): NonNullable<LogLevelsView["daemon"]> {
+  return { level, usual, until: untilMs === undefined ? null : timeText(untilMs) };
+}
+
+/** Whole ones only. */
+async function lastLinesOf(path: string): Promise<string[]> {
+  try {
+    await using file = await open(path);
+    const position = Math.max(0, (await file.stat()).size - proxyLogBytes);
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(proxyLogBytes), { position });
+    return buffer
+      .toString("utf8", 0, bytesRead)
+      .split("\n")
+      .slice(position > 0 ? 1 : 0, -1);
+  } catch (error) {
+    return [messageOf(error)];
+  }
+}

@@ -1,0 +1,230 @@
+import { z } from "zod";
+import type { ContainerRuntime } from "../../../../agent/runtime/index.ts";
+import type { DoctorView } from "../../../../api/contract/index.ts";
+import {
+  type Clock,
+  messageOf,
+  type NodeId,
+  nodeId,
+  type ReadableCell,
+} from "../../../../lib/index.ts";
+import { type ClusterNode, type ClusterState, compareText } from "../../../../model/state/index.ts";
+import {
+  diskSpace,
+  forwardsPackets,
+  measureSync,
+  tryDataPath,
+  tryPort,
+} from "../../../../node/report/doctor-checks.ts";
+import { tlsFiles } from "../../../../node/start-proxy.ts";
+import { tlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
+import { PeerCodec, type PeerNetwork } from "../../../../transport/index.ts";
+import type { Credentials } from "../../../../transport/io/credentials.ts";
+import { type Sight, sightSchema } from "../../network/io/on-site.ts";
+import { diagnose, type Examination, type ExaminedNode } from "./diagnose.ts";
+
+const examineProtocol = "/skein/doctor/1";
+const pingProtocol = "/skein/doctor-ping/1";
+const packr = new PeerCodec();
+
+/** One node examines no more links than this; more than so many nodes are sampled. */
+const maxLinks = 64;
+/** One node names no more of its ports that do not answer. */
+const maxPortProblems = 20;
+const maxWarnings = 20;
+const maxLeftovers = 20;
+const maxTextLength = 500;
+const pingMs = 4_000;
+const engineMs = 3_000;
+/** For all that one node tries, all at once. */
+const examineMs = 8_000;
+/** Examinations that a node works on at a time: each writes to its disk. */
+const maxParallel = 4;
+
+const portState = z.enum(["open", "refused", "timed_out", "unreachable"]);
+
+const examinationSchema = z.object({
+  version: z.string().max(64),
+  engine: z.string().max(128),
+  engineError: z.string().max(2_000).nullable(),
+  diskSyncMs: z.number().nullable(),
+  diskFreeBytes: z.number().nullable(),
+  diskCapacityBytes: z.number().nullable(),
+  forwardsPackets: z.boolean().nullable(),
+  /** Absent from a node of an earlier version. */
+  portProblems: z.array(z.string().max(maxTextLength)).max(maxPortProblems).default([]),
+  /** Absent from a node of an earlier version. */
+  warnings: z.array(z.string().max(maxTextLength)).max(maxWarnings).default([]),
+  leftovers: z.array(z.string().max(256)).max(maxLeftovers).default([]),
+  /** Absent from a node of an earlier version. */
+  names: sightSchema.optional(),
+  links: z
+    .array(
+      z.object({
+        to: z.string().max(128).transform(nodeId),
+        roundTripMs: z.number().nullable(),
+        clockAheadMs: z.number().nullable(),
+        port: portState,
+        /** Absent from a node of an earlier version. */
+        dataPathProblem: z.string().max(maxTextLength).optional(),
+      }),
+    )
+    .max(maxLinks),
+});
+
+const pongSchema = z.object({ nowMs: z.number() });
+
+type DoctorOptions = {
+  readonly self: NodeId;
+  readonly version: string;
+  readonly network: PeerNetwork;
+  readonly runtime: ContainerRuntime;
+  readonly state: ReadableCell<ClusterState>;
+  readonly dataDirectory: string;
+  /** Why ports of this node do not answer. */
+  readonly portProblems: () => readonly string[];
+  /** What else a person has to look at on this node. */
+  readonly warnings: () => readonly string[];
+  readonly examineNames: (signal: AbortSignal) => Promise<Sight>;
+  /** What this node's proxy shows to the others'. */
+  readonly credentials: () => Credentials;
+  readonly clock: Clock;
+};
+
+/** Tests the links between nodes, and the nodes themselves; every node can be asked. */
+export class Doctor {
+  readonly #options: DoctorOptions;
+  #underWay = 0;
+
+  constructor(options: DoctorOptions) {
+    this.#options = options;
+    const { network, clock } = options;
+    network.handle(pingProtocol, async () => packr.pack({ nowMs: clock.now() }));
+    network.handle(examineProtocol, async (_, __, { signal }) => {
+      const bounded = AbortSignal.any([signal, AbortSignal.timeout(examineMs)]);
+      return packr.pack(await this.#examine(bounded));
+    });
+  }
+
+  /** Asks every node to test itself and its links, and says what is wrong. */
+  async view({ signal }: { readonly signal: AbortSignal }): Promise<DoctorView> {
+    const { self, state } = this.#options;
+    const nodes = [...state.get().nodes.values()].sort((a, b) => compareText(a.name, b.name));
+    const examined = await Promise.all(nodes.map((node) => this.#ask(node, signal)));
+    signal.throwIfAborted();
+    return diagnose(examined, self);
+  }
+
+  async #ask(node: ClusterNode, signal: AbortSignal): Promise<ExaminedNode> {
+    const { self, network } = this.#options;
+    const bounded = AbortSignal.any([signal, AbortSignal.timeout(examineMs + pingMs)]);
+    try {
+      if (node.id === self) return { node, result: await this.#examine(bounded) };
+      const body = await network.request(node.id, examineProtocol, packr.pack({}), {
+        signal: bounded,
+      });
+      return { node, result: examinationSchema.parse(packr.unpack(body)) };
+    } catch (error) {
+      return { node, error: messageOf(error) };
+    }
+  }
+
+  async #examine(signal: AbortSignal): Promise<Examination> {
+    if (this.#underWay >= maxParallel) throw new Error("It is being examined by others already.");
+    this.#underWay += 1;
+    try {
+      const { self, state, version, dataDirectory, portProblems, warnings } = this.#options;
+      const others = [...state.get().nodes.values()]
+        .filter(({ id }) => id !== self)
+        .slice(0, maxLinks);
+      const [engine, leftovers, disk, diskSyncMs, forwards, names, links] = await Promise.all([
+        this.#examineEngine(signal),
+        this.#leftovers(signal),
+        diskSpace(dataDirectory),
+        measureSync(dataDirectory),
+        forwardsPackets(),
+        this.#options.examineNames(signal),
+        Promise.all(others.map((other) => this.#examineLink(other, signal))),
+      ]);
+      return {
+        version,
+        ...engine,
+        leftovers,
+        diskSyncMs: diskSyncMs ?? null,
+        diskFreeBytes: disk?.freeBytes ?? null,
+        diskCapacityBytes: disk?.capacityBytes ?? null,
+        forwardsPackets: forwards ?? null,
+        portProblems: portProblems()
+          .slice(0, maxPortProblems)
+          .map((text) => text.slice(0, maxTextLength)),
+        warnings: warnings()
+          .slice(0, maxWarnings)
+          .map((text) => text.slice(0, maxTextLength)),
+        names,
+        links,
+      };
+    } finally {
+      this.#underWay -= 1;
+    }
+  }
+
+  async #examineEngine(signal: AbortSignal): Promise<Pick<Examination, "engine" | "engineError">> {
+    try {
+      const bounded = AbortSignal.any([signal, AbortSignal.timeout(engineMs)]);
+      const { kind, version } = await this.#options.runtime.info({ signal: bounded });
+      return { engine: `${kind} ${version}`.trim(), engineError: null };
+    } catch (error) {
+      return { engine: "", engineError: messageOf(error).slice(0, 2_000) };
+    }
+  }
+
+  async #leftovers(signal: AbortSignal): Promise<readonly string[]> {
+    const bounded = AbortSignal.any([signal, AbortSignal.timeout(engineMs)]);
+    // That the engine does not answer is a finding of its own.
+    const names = await this.#options.runtime.leftovers?.({ signal: bounded }).catch(() => []);
+    return (names ?? []).slice(0, maxLeftovers).map((name) => name.slice(0, 256));
+  }
+
+  async #examineLink(
+    { id, address }: ClusterNode,
+    signal: AbortSignal,
+  ): Promise<Examination["links"][number]> {
+    const [{ port, dataPathProblem }, answer] = await Promise.all([
+      this.#tryPaths({ id, address }, signal),
+      this.#ping(id, signal),
+    ]);
+    const problem = dataPathProblem === undefined ? {} : { dataPathProblem };
+    return { to: id, port, ...answer, ...problem };
+  }
+
+  async #tryPaths(
+    node: Pick<ClusterNode, "id" | "address">,
+    signal: AbortSignal,
+  ): Promise<Pick<Examination["links"][number], "port" | "dataPathProblem">> {
+    const port = await tryPort(node.address, signal).catch(() => "unreachable" as const);
+    if (port !== "open") return { port };
+    const identity = tlsIdentity(tlsFiles(this.#options.credentials()));
+    const dataPathProblem = await tryDataPath(node, identity);
+    return { port, dataPathProblem: dataPathProblem?.slice(0, maxTextLength) };
+  }
+
+  /** The second of two: the first may have had to connect. */
+  async #ping(
+    to: NodeId,
+    signal: AbortSignal,
+  ): Promise<{ readonly roundTripMs: number | null; readonly clockAheadMs: number | null }> {
+    const { network, clock } = this.#options;
+    const bounded = AbortSignal.any([signal, AbortSignal.timeout(pingMs)]);
+    try {
+      await network.request(to, pingProtocol, new Uint8Array(), { signal: bounded });
+      const sentMs = clock.now();
+      const from = clock.monotonic();
+      const body = await network.request(to, pingProtocol, new Uint8Array(), { signal: bounded });
+      const roundTripMs = clock.monotonic() - from;
+      const { nowMs } = pongSchema.parse(packr.unpack(body));
+      return { roundTripMs, clockAheadMs: nowMs - (sentMs + roundTripMs / 2) };
+    } catch {
+      return { roundTripMs: null, clockAheadMs: null };
+    }
+  }
+}

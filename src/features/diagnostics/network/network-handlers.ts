@@ -1,0 +1,91 @@
+import type { Handlers } from "../../../api/contract/contract.ts";
+import type { Target } from "../../../api/contract/network-routes.ts";
+import type { NetworkView, ReachView } from "../../../api/contract/network-views.ts";
+import { ApiError } from "../../../api/contract/problem.ts";
+import type { Facts } from "../../../api/views/views-of-state.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
+import { membersWithout, namesRules } from "../../../model/state/index.ts";
+import {
+  barrierBetween,
+  Directory,
+  lookUp,
+  type NamedService,
+  planNames,
+  serviceZone,
+} from "../../../proxy/discovery/index.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+
+/** What only the machines that run the tasks can tell. */
+export interface NamesBackend {
+  /** @throws ApiError `not_found`, `conflict` */
+  reach(
+    from: { readonly service: ServiceKey; readonly task?: string | undefined },
+    target: Target,
+    options: Wanted,
+  ): Promise<ReachView>;
+  nameless(namespace: string, options: Wanted): Promise<string[]>;
+}
+
+export function networkHandlers(backend: {
+  facts(): Facts;
+  readonly names: NamesBackend;
+}): Pick<Handlers, "serviceNetwork" | "reach" | "nameless"> {
+  return {
+    serviceNetwork: async ({ params }) =>
+      networkView(findInDirectory(backend.facts(), serviceKey(params.namespace, params.name))),
+    reach: ({ params, body: { task, ...target }, signal }) => {
+      const service = serviceKey(params.namespace, params.name);
+      return backend.names.reach({ service, task }, target, { signal });
+    },
+    nameless: ({ params, signal }) => backend.names.nameless(params.namespace, { signal }),
+  };
+}
+
+type Listed = { readonly directory: Directory; readonly service: NamedService };
+
+/** A service as this node's proxy knows it. @throws ApiError `not_found`, `conflict` */
+export function findInDirectory(
+  facts: Pick<Facts, "state" | "observations" | "self">,
+  key: ServiceKey,
+): Listed {
+  if (!facts.state.services.has(key)) {
+    throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
+  }
+  const table = planNames(facts);
+  if (table === undefined) {
+    const old = membersWithout(namesRules, facts).map(({ name }) => name);
+    const remedy =
+      old.length === 0 ? "All have just been: try again." : `Upgrade first: ${old.join(", ")}.`;
+    throw new ApiError("conflict", `Services get names once every machine is upgraded. ${remedy}`);
+  }
+  const service = table.services.find((each) => each.key === key);
+  if (service !== undefined) return { directory: new Directory(table), service };
+  throw new ApiError(
+    "conflict",
+    `The range ${table.range} has no address left for ${key}. Remove services that nobody needs.`,
+  );
+}
+
+function networkView({ directory, service }: Listed): NetworkView {
+  const { key, address, networks, allow, places } = service;
+  const { namespace, name } = splitServiceKey(key);
+  const others = directory.table.services.filter((each) => each !== service && !each.isRemoved);
+  const own = [name, `${name}.${namespace}`, `${name}.${namespace}.${serviceZone}`];
+  // An alias gives way to a service of that name.
+  const leadsHere = (each: string) => {
+    const found = lookUp(directory, service, each);
+    return found.kind === "addresses" && found.addresses.includes(address);
+  };
+  return {
+    address,
+    names: [...new Set([...own, ...networks.flatMap(({ aliases }) => aliases)])].filter(leadsHere),
+    networks: networks.map((each) => ({ name: each.name, aliases: [...each.aliases] })),
+    isInternal: service.isInternal === true && networks.length > 0,
+    allow: allow === undefined ? null : [...allow],
+    callers: others.filter((each) => !barrierBetween(each, service)).map((each) => each.key),
+    callees: others.filter((each) => !barrierBetween(service, each)).map((each) => each.key),
+    otherNames: { ...service.externals, ...service.links },
+    places: places.map((place) => ({ name: `${name}.${place.name}`, address: place.address })),
+  };
+}

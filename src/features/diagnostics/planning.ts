@@ -1,0 +1,164 @@
+import {
+  ApiError,
+  type PendingView,
+  type WhatIfView,
+  type WhyView,
+} from "../../api/contract/index.ts";
+import { rejectionError } from "../../api/contract/problem.ts";
+import { rolloutText } from "../../api/views/status-view.ts";
+import { type Facts, taskViews } from "../../api/views/views-of-state.ts";
+import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
+import { spanText } from "../../lib/span-text.ts";
+import {
+  apply,
+  type ClusterState,
+  type Command,
+  compareText,
+  memberStatus,
+  nodeName,
+} from "../../model/state/index.ts";
+import {
+  compareOutcome,
+  explainService,
+  type Pending,
+  whatIf,
+  whatWouldHelp,
+  withoutLost,
+} from "../../scheduler/index.ts";
+import { type SupposedLoad, supposeLoad } from "../autoscale/index.ts";
+
+/** What the planner says when it is only asked: for `skein why` and `skein plan`. */
+
+export function whyView(
+  facts: Facts,
+  key: ServiceKey,
+  now: number,
+): Omit<WhyView, "events" | "unreachable"> {
+  const { state, observations, log } = facts;
+  const service = state.services.get(key);
+  const explained = explainService({ state, observations, now }, key);
+  if (service === undefined || explained === undefined) {
+    throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
+  }
+  const { namespace, name } = splitServiceKey(key);
+  const tasks = taskViews(facts, { namespace, service: name }).map((task) => {
+    const known = [...state.tasks.values()].find(({ id }) => id === task.id);
+    return { ...task, stopReason: known?.stopReason ?? "" };
+  });
+  return {
+    service: key,
+    revision: service.revision,
+    index: state.index,
+    leader: log.leader === undefined ? null : nodeName(state, log.leader),
+    rollout: rolloutText(key, service) || delayText(explained.delayedUntilMs, now),
+    tasks,
+    pending: explained.pending.map(pendingView),
+    nodes: byName(explained.nodes).map(({ nodeName, fits, message }) => {
+      return { node: nodeName, fits, message };
+    }),
+  };
+}
+
+function delayText(untilMs: number | undefined, now: number): string {
+  if (untilMs === undefined) return "";
+  const seconds = Math.ceil((untilMs - now) / 1_000);
+  const span = seconds < 120 ? `${seconds} s` : spanText(untilMs - now);
+  return `the update waits out its delay; the next task follows in ${span}`;
+}
+
+type Supposed = {
+  readonly commands: readonly Command[];
+  readonly kill: readonly string[];
+  readonly addNodes: readonly { readonly cpuMillis: number; readonly memoryBytes: number }[];
+};
+
+/** With the steps that the supposed loads would bring, after all else that is supposed. */
+export function whatIfView(
+  facts: Facts,
+  { load = [], ...wanted }: Supposed & { readonly load?: readonly SupposedLoad[] },
+  now: number,
+): Omit<WhatIfView, "changes" | "others"> {
+  if (load.length === 0) return outcomeView(facts, wanted, now);
+  let state = wanted.commands.reduce(stateAfter, facts.state);
+  const steps = load.map((supposed) => {
+    const step = supposeLoad(state, supposed);
+    if (typeof step === "string") throw new ApiError("conflict", step);
+    state = stateAfter(state, step);
+    return step;
+  });
+  return {
+    ...outcomeView(facts, { ...wanted, commands: [...wanted.commands, ...steps] }, now),
+    loads: steps.map(({ service, replicas, reason }) => ({ service, replicas, reason })),
+  };
+}
+
+function stateAfter(before: ClusterState, command: Command): ClusterState {
+  const { state, outcome } = apply(before, before.index + 1, command);
+  if (outcome.kind === "rejected") throw rejectionError(outcome);
+  return state;
+}
+
+function outcomeView(
+  facts: Facts,
+  wanted: Supposed,
+  now: number,
+): Omit<WhatIfView, "changes" | "others"> {
+  const { state, observations } = facts;
+  const kill = wanted.kill.map((name) => {
+    const node = [...state.nodes.values()].find((each) => each.name === name || each.id === name);
+    if (node !== undefined) return node.id;
+    throw new ApiError("not_found", `There is no node "${name}". See: skein node ls`);
+  });
+  const result = whatIf({ state, observations, now }, { ...wanted, kill });
+  if (result.kind === "rejected") throw rejectionError(result);
+  const killed = new Set(kill);
+  const undecided = whyUndecided(facts, killed);
+  const after = undecided === "" ? result.state : withoutLost(state, killed);
+  const services = compareOutcome(state, after).map(({ moves, ...counts }) => ({
+    ...counts,
+    moves: moves.map(({ slot, from, to }) => ({
+      slot,
+      from: from === undefined ? null : nodeName(state, from),
+      to: to === undefined ? null : nodeName(after, to),
+    })),
+  }));
+  if (undecided !== "") return { services, pending: [], isComplete: true, undecided };
+  const pending = [...result.explanations.values()].flat().map(pendingView);
+  return { services, pending, isComplete: result.isComplete, undecided };
+}
+
+/** The planner knows of no voters: it would go on with any number of machines. */
+function whyUndecided({ observations, log }: Facts, killed: ReadonlySet<NodeId>): string {
+  const { voters } = log;
+  if (!voters.some((voter) => killed.has(voter))) return "";
+  const left = voters.filter((voter) => {
+    const status = memberStatus(observations, voter);
+    return !killed.has(voter) && status !== "failed" && status !== "left";
+  });
+  if (left.length > voters.length / 2) return "";
+  return `Only ${left.length} of ${voters.length} voters would be left, too few to decide anything: tasks stay where they are, and containers on the other machines run on. The way out would be: skein recover`;
+}
+
+/** The planner goes by ids, people by names. */
+function byName<Each extends { readonly nodeName: string }>(
+  nodes: readonly Each[],
+): readonly Each[] {
+  return nodes.toSorted((a, b) => compareText(a.nodeName, b.nodeName));
+}
+
+function pendingView(pending: Pending): PendingView {
+  const { service, slot, nodeName: node = null, cause, message, nodes } = pending;
+  return {
+    service,
+    slot,
+    node,
+    cause,
+    message,
+    nodes: byName(nodes).map((refusal) => ({
+      node: refusal.nodeName,
+      fits: false,
+      message: refusal.message,
+    })),
+    wouldHelp: cause === "unplaceable" ? whatWouldHelp(nodes) : "",
+  };
+}

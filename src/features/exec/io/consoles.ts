@@ -1,0 +1,279 @@
+import type { ContainerConsole, ContainerRuntime } from "../../../agent/runtime/index.ts";
+import {
+  type ConsoleEnd,
+  type ConsoleFrame,
+  ConsoleLink,
+  type ConsolePort,
+  type ConsoleRequest,
+  type ConsoleTiming,
+  consoleChunks,
+  consoleTiming,
+} from "../../../api/contract/console.ts";
+import { ApiError } from "../../../api/contract/index.ts";
+import {
+  type Clock,
+  codeOf,
+  type Logger,
+  messageOf,
+  type NodeId,
+  type ReadableCell,
+} from "../../../lib/index.ts";
+import { type ClusterState, nodeName, type Task, taskName } from "../../../model/state/index.ts";
+import { NetworkError, type PeerNetwork, type PeerStream } from "../../../transport/index.ts";
+import { containersOf, openOwnConsole, StartError } from "./own-consoles.ts";
+
+/** A node that is too old for a kind of request refuses its protocol. */
+const protocols: Readonly<Record<ConsoleRequest["kind"], string>> = {
+  exec: "/skein/console/1",
+  attach: "/skein/console/1",
+  stat: "/skein/console/2",
+  download: "/skein/console/2",
+  upload: "/skein/console/2",
+  connect: "/skein/console/2",
+};
+/** Commands with consoles that run on this node at a time. */
+const maxServed = 64;
+/** Forwarded connections to the tasks of this node at a time. */
+const maxConnected = 256;
+/** Consoles of this node's clients to other nodes at a time. */
+const maxRelayed = 256;
+const openStreamMs = 10_000;
+const requestMs = 10_000;
+/** For a client to take the last word, why its console ends. */
+const farewellMs = 2_000;
+
+type ConsolesOptions = {
+  readonly self: NodeId;
+  readonly network: PeerNetwork;
+  readonly runtime: ContainerRuntime;
+  readonly state: ReadableCell<ClusterState>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly timing?: ConsoleTiming;
+  readonly maxServed?: number;
+};
+
+/** Brings clients and processes in containers together, wherever in the cluster they are. */
+export class Consoles {
+  readonly #options: ConsolesOptions;
+  readonly #served = { commands: 0, connections: 0 };
+  #relayed = 0;
+
+  constructor(options: ConsolesOptions) {
+    this.#options = options;
+    for (const protocol of new Set(Object.values(protocols))) {
+      options.network.handleStream(protocol, (_, stream) => this.#answer(stream));
+    }
+  }
+
+  /** Serves a client until the process or the client ends, and says how it ended. Never rejects. */
+  readonly open = async (
+    request: ConsoleRequest,
+    client: ConsolePort,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<void> => {
+    try {
+      const task = this.#findTask(request);
+      if (task.nodeId === this.#options.self) await this.#serve(request, client, signal);
+      else await this.#relay(task, request, client, signal);
+    } catch (error) {
+      // What was ended on purpose says why, and not what broke because of it.
+      const why = signal.reason instanceof ApiError ? signal.reason : error;
+      const inTime = { signal: AbortSignal.timeout(farewellMs) };
+      await client.send(endOfFailure(why), inTime).catch(() => undefined);
+    }
+    await client.close();
+  };
+
+  async #answer(stream: PeerStream): Promise<void> {
+    const { clock, timing = consoleTiming } = this.#options;
+    const client = new ConsoleLink(stream, clock, timing);
+    const over = new AbortController();
+    const late = () => client.abort(new Error("no request came"));
+    clock.sleep(requestMs, { signal: over.signal }).then(late, () => undefined);
+    const first = await client.next().finally(() => over.abort());
+    if (first?.kind !== "request") {
+      client.abort(new Error("a console begins with a request"));
+      return;
+    }
+    // Handed on already: a node that does not have the task must not hand it on once more.
+    const { signal } = new AbortController();
+    try {
+      await this.#serve(first.request, client, signal);
+    } catch (error) {
+      await client.send(endOfFailure(error), { signal }).catch(() => undefined);
+    }
+    await client.close();
+  }
+
+  #findTask({ taskId, container }: ConsoleRequest): Task {
+    const task = this.#options.state.get().tasks.get(taskId);
+    if (task === undefined) {
+      throw new ApiError("not_found", `There is no task ${taskId}. See: skein ps`);
+    }
+    const names = containersOf(task, this.#options.state.get());
+    if (container !== undefined && !names.includes(container)) {
+      const name = taskName(this.#options.state.get(), task);
+      const message = `Task ${name} has no container "${container}", only ${names.map((each) => `"${each}"`).join(", ")}.`;
+      throw new ApiError("not_found", message);
+    }
+    return task;
+  }
+
+  async #serve(request: ConsoleRequest, client: ConsolePort, signal: AbortSignal): Promise<void> {
+    const isConnection = request.kind === "connect";
+    const sort = isConnection ? "connections" : "commands";
+    if (
+      this.#served[sort] >= (isConnection ? maxConnected : (this.#options.maxServed ?? maxServed))
+    ) {
+      throw new ApiError(
+        "busy",
+        `${this.#ownName()} runs ${this.#served[sort]} ${sort} for people already. Try again when one has ended.`,
+      );
+    }
+    this.#served[sort] += 1;
+    const gone = new AbortController();
+    const either = AbortSignal.any([signal, gone.signal]);
+    const opening = Promise.withResolvers<ContainerConsole>();
+    opening.promise.catch(() => undefined);
+    // From the beginning: a client may leave before there is anything to be connected with.
+    let failure: unknown;
+    void takeInput(client, opening.promise)
+      .catch((error: unknown) => {
+        failure = error;
+      })
+      .finally(() => gone.abort(failure ?? new Error("The client has gone.")));
+    try {
+      const task = this.#findTask(request);
+      await using console = await openOwnConsole(this.#options, { task, request }, either);
+      opening.resolve(console);
+      await client.send({ kind: "ready" }, { signal: either });
+      if (request.size !== undefined) void console.resize(request.size);
+      for await (const { stream, bytes } of console.output()) {
+        for (const chunk of consoleChunks(bytes)) {
+          await client.send({ kind: "output", stream, bytes: chunk }, { signal: either });
+        }
+      }
+      if (isConnection) await client.send({ kind: "output_end" }, { signal: either });
+      await client.send(await console.outcome(), { signal: either });
+    } catch (error) {
+      opening.reject(error);
+      if (!gone.signal.aborted) throw error;
+      const reason = messageOf(gone.signal.reason);
+      this.#options.logger.debug({ taskId: request.taskId, reason }, "console left by its client");
+      // A client that is still there, but whose input could not be taken, hears why.
+      if (failure !== undefined) throw failure;
+    } finally {
+      this.#served[sort] -= 1;
+    }
+  }
+
+  async #relay(
+    { nodeId }: Task,
+    request: ConsoleRequest,
+    client: ConsolePort,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { network, state, clock, timing = consoleTiming } = this.#options;
+    if (this.#relayed >= maxRelayed) {
+      throw new ApiError("busy", `${this.#ownName()} carries ${this.#relayed} consoles already.`);
+    }
+    this.#relayed += 1;
+    const name = nodeName(state.get(), nodeId);
+    let peer: ConsoleLink | undefined;
+    const end = () => peer?.abort(new Error("this node is stopping"));
+    signal.addEventListener("abort", end, { once: true });
+    try {
+      const inTime = AbortSignal.any([signal, AbortSignal.timeout(openStreamMs)]);
+      const stream = await network.openStream(nodeId, protocols[request.kind], { signal: inTime });
+      peer = new ConsoleLink(stream, clock, timing);
+      await peer.send({ kind: "request", request }, { signal: inTime });
+      // A client that has gone ends the other half, too.
+      const gone = (error?: unknown) =>
+        peer?.abort(new Error(error === undefined ? "the client is gone" : messageOf(error)));
+      void carry(client, peer, signal).then(() => gone(), gone);
+      const last = await carry(peer, client, signal);
+      if (!isEnd(last)) throw new Error("it ended without a word");
+    } catch (error) {
+      if (error instanceof NetworkError && error.remoteCode === "not_served") {
+        const message = `Node ${name} is starting, or is too old for this and has to be upgraded. See: skein node ls`;
+        throw new ApiError("unreachable", message, { cause: error });
+      }
+      const why = messageOf(error).replaceAll(nodeId, name).replace(/\.$/, "");
+      const fate = peer ? " What became of the command is not known." : " The command was not run.";
+      const unknown = request.kind === "connect" ? "" : fate;
+      const message = `The connection to node ${name} was lost, or it does not answer (${why}).${unknown}`;
+      throw new ApiError("unreachable", message, { cause: error });
+    } finally {
+      this.#relayed -= 1;
+      await peer?.close().catch(() => undefined);
+      signal.removeEventListener("abort", end);
+    }
+  }
+
+  #ownName(): string {
+    const { state, self } = this.#options;
+    return `Node ${nodeName(state.get(), self)}`;
+  }
+}
+
+/** Hands on what comes from a client until it ends. */
+async function takeInput(client: ConsolePort, opening: Promise<ContainerConsole>): Promise<void> {
+  for (let frame = await client.next(); frame !== undefined; frame = await client.next()) {
+    switch (frame.kind) {
+      case "input":
+        await (await opening).write(frame.bytes);
+        break;
+      case "input_end":
+        (await opening).endInput();
+        break;
+      case "resize":
+        void (await opening).resize(frame.size);
+        break;
+      case "signal":
+        await (await opening).signal?.(frame.name);
+        break;
+      default:
+        throw new ApiError("invalid", `A client does not send frames of the kind ${frame.kind}.`);
+    }
+  }
+}
+
+/** Every frame of one side to the other; resolves with the last one. */
+async function carry(
+  from: ConsolePort,
+  to: ConsolePort,
+  signal: AbortSignal,
+): Promise<ConsoleFrame | undefined> {
+  let last: ConsoleFrame | undefined;
+  for (let frame = await from.next(); frame !== undefined; frame = await from.next()) {
+    last = frame;
+    await to.send(frame, { signal });
+  }
+  return last;
+}
+
+function isEnd(frame: ConsoleFrame | undefined): frame is ConsoleEnd {
+  return frame !== undefined && ["exited", "detached", "error"].includes(frame.kind);
+}
+
+function endOfFailure(error: unknown): ConsoleEnd {
+  const exitCode = error instanceof StartError ? error.exitCode : undefined;
+  const said = exitCode === undefined ? {} : { exitCode };
+  return { kind: "error", code: problemCodeOf(error), message: messageOf(error), ...said };
+}
+
+function problemCodeOf(error: unknown): Extract<ConsoleEnd, { kind: "error" }>["code"] {
+  if (error instanceof ApiError) return error.code;
+  switch (codeOf(error)) {
+    case "not_found":
+    case "unreachable":
+      return codeOf(error) === "not_found" ? "not_found" : "unreachable";
+    case "engine_unreachable":
+      return "unreachable";
+    case "invalid_request":
+      return "invalid";
+    default:
+      return "internal";
+  }
+}

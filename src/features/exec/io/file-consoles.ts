@@ -1,0 +1,25 @@
+import { PassThrough } from "node:stream";
+import type { ContainerConsole, ContainerFiles } from "../../../agent/runtime/index.ts";
+import type { ConsoleRequest } from "../../../api/contract/console.ts";
+import { byteConsole } from "./byte-console.ts";
+
+/** The files of a container as a console: what is read is its output, what is written its input. */
+export function openFileConsole(
+  files: ContainerFiles,
+  containerId: string,
+  { request, signal }: { readonly request: FileRequest; readonly signal: AbortSignal },
+): ContainerConsole {
+  const { kind, path } = request;
+  const over = new AbortController();
+  const wanted = { signal: AbortSignal.any([signal, over.signal]) };
+  const input = kind === "upload" ? new PassThrough() : undefined;
+  async function* output(): AsyncIterable<Uint8Array> {
+    if (input !== undefined)
+      return await files.write(containerId, path, { ...wanted, archive: input });
+    if (kind === "download") return yield* files.read(containerId, path, wanted);
+    yield Buffer.from(JSON.stringify((await files.stat(containerId, path, wanted)) ?? null));
+  }
+  return byteConsole({ input, output: output(), release: () => over.abort() });
+}
+
+type FileRequest = Extract<ConsoleRequest, { readonly path: string }>;

@@ -1,0 +1,124 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import type { Socket } from "node:net";
+import type { Container } from "../../../agent/runtime/index.ts";
+import { codeOf, messageOf } from "../../../lib/index.ts";
+import { raceAbort } from "../../../lib/with-timeout.ts";
+
+/** A process that was asked for no connection for so long ends. */
+const idleMs = 10_000;
+/** Each is a Node of its own. */
+const maxInsiders = 8;
+
+type Question = { readonly id: number; readonly port: number };
+type Reply = { readonly id: number; readonly code?: string | undefined };
+
+/** By container. Processes are the daemon's, and so is this. */
+const insiders = new Map<string, Insider>();
+
+/**
+ * A connection to a port of a container's own loopback. A socket stays in the network in which it
+ * was made: so our own Node makes it there and hands it over, and the image needs no tool.
+ */
+export async function connectWithin(
+  { id, pid }: Pick<Container, "id" | "pid">,
+  port: number,
+  signal: AbortSignal,
+): Promise<Socket> {
+  if (pid === undefined) throw new Error("the daemon does not see the task's processes");
+  // A container that has started again has another network.
+  const key = `${id} ${pid}`;
+  if (!insiders.has(key) && insiders.size >= maxInsiders) {
+    throw new Error(`the loopback of ${maxInsiders} other tasks of its machine is being entered`);
+  }
+  const insider = insiders.getOrInsertComputed(
+    key,
+    () => new Insider(pid, () => insiders.delete(key)),
+  );
+  const connecting = insider.connect(port);
+  try {
+    return await raceAbort(connecting, signal);
+  } catch (error) {
+    connecting.then(
+      (late) => late.destroy(),
+      () => undefined,
+    );
+    throw error;
+  }
+}
+
+class Insider {
+  readonly #child: ChildProcess;
+  readonly #waiting = new Map<number, PromiseWithResolvers<Socket>>();
+  readonly #idle: NodeJS.Timeout;
+  #asked = 0;
+
+  constructor(pid: number, onEnd: () => void) {
+    const node = [process.execPath, "--disable-sigusr1", "--eval", `(${serveWithin})()`];
+    const child = spawn("nsenter", [`--net=/proc/${pid}/ns/net`, ...node], {
+      env: { PATH: process.env["PATH"] },
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+    });
+    this.#child = child;
+    // Only a connection that is waited for keeps a daemon from ending.
+    for (const part of [child, child.channel, child.stderr as Socket | null]) part?.unref();
+    let said = "";
+    let hasEnded = false;
+    const end = (why: string) => {
+      if (hasEnded) return;
+      hasEnded = true;
+      onEnd();
+      clearTimeout(this.#idle);
+      child.kill();
+      const hint = process.getuid?.() === 0 ? "" : " (it takes a daemon that runs as root)";
+      const failure = new Error(`it is on the task's own loopback, and ${why}${hint}`);
+      for (const { reject } of this.#waiting.values()) reject(failure);
+    };
+    this.#idle = setTimeout(() => end("no connection was made in time"), idleMs);
+    child.stderr?.once("data", (text) => {
+      said = String(text).split("\n", 1)[0] ?? "";
+    });
+    child.on("error", (error) => {
+      if (child.pid === undefined) {
+        end(codeOf(error) === "ENOENT" ? "nsenter is not installed" : messageOf(error));
+      }
+    });
+    child.on("close", () => end(`that cannot be entered: ${said}`));
+    child.on("message", ({ id, code }: Reply, socket) => {
+      const waiter = this.#waiting.get(id);
+      this.#waiting.delete(id);
+      if (this.#waiting.size === 0) this.#idle.unref();
+      if (socket !== undefined) waiter?.resolve(socket as Socket);
+      else waiter?.reject(Object.assign(new Error(code), { code }));
+    });
+  }
+
+  connect(port: number): Promise<Socket> {
+    this.#asked += 1;
+    const waiter = Promise.withResolvers<Socket>();
+    this.#waiting.set(this.#asked, waiter);
+    this.#idle.refresh().ref();
+    // Where it cannot be sent, the end of the process says why.
+    this.#child.send?.({ id: this.#asked, port } satisfies Question, () => undefined);
+    return waiter.promise;
+  }
+}
+
+/** Travels to its process as text, and so names nothing else of this file. Ends with the daemon. */
+function serveWithin(): void {
+  const net = process.getBuiltinModule("node:net");
+  const attempt = (
+    question: Question,
+    [host = "", ...others]: readonly string[],
+    code?: string,
+  ) => {
+    const { id, port } = question;
+    // Paused, for what a server says first is not for this process to read.
+    const socket = net.connect({ host, port }).pause();
+    socket.once("connect", () => process.send?.({ id } satisfies Reply, socket));
+    socket.once("error", (error: NodeJS.ErrnoException) => {
+      if (others.length > 0) attempt(question, others, error.code);
+      else process.send?.({ id, code: code ?? error.code } satisfies Reply);
+    });
+  };
+  process.on("message", (question: Question) => attempt(question, ["127.0.0.1", "::1"]));
+}

@@ -1,0 +1,20 @@
+import { readFile } from "node:fs/promises";
+import type { Protocol } from "../../../proxy/discovery/index.ts";
+
+/** 127.0.0.0/8, also as a part of IPv6, and ::1, as a little-endian kernel lists them. */
+const loopback = "(?:(?:0{16}FFFF0000)?[0-9A-F]{6}7F|0{24}01000000)";
+const waitingState = { tcp: "0A", udp: "07" };
+
+/** Whether, in the network of a process, something listens on this port of localhost. */
+export async function listensOnLoopback(
+  pid: number,
+  protocol: Protocol,
+  port: number,
+): Promise<boolean> {
+  const hex = port.toString(16).toUpperCase().padStart(4, "0");
+  const listener = new RegExp(`: ${loopback}:${hex} 0+:0000 ${waitingState[protocol]} `);
+  const tables = [protocol, `${protocol}6`].map((name) =>
+    readFile(`/proc/${pid}/net/${name}`, "latin1").catch(() => ""),
+  );
+  return (await Promise.all(tables)).some((table) => listener.test(table));
+}

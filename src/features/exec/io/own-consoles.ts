@@ -1,0 +1,141 @@
+import {
+  type Container,
+  type ContainerConsole,
+  type ContainerRuntime,
+  containerLabels,
+} from "../../../agent/runtime/index.ts";
+import type { ConsoleRequest } from "../../../api/contract/console.ts";
+import { ApiError } from "../../../api/contract/index.ts";
+import {
+  codeOf,
+  messageOf,
+  type NodeId,
+  type ReadableCell,
+  splitServiceKey,
+} from "../../../lib/index.ts";
+import {
+  type ClusterState,
+  nodeName,
+  type Task,
+  taskName,
+  templateOf,
+} from "../../../model/state/index.ts";
+
+type Parts = {
+  readonly self: NodeId;
+  readonly runtime: ContainerRuntime;
+  readonly state: ReadableCell<ClusterState>;
+};
+
+/** What a request asks for of a task of this node: a process, its files, or a port. */
+export async function openOwnConsole(
+  parts: Parts,
+  { task, request }: { readonly task: Task; readonly request: ConsoleRequest },
+  signal: AbortSignal,
+): Promise<ContainerConsole> {
+  if (request.kind === "attach") return await attach(parts, task, signal);
+  const { runtime, state, self } = parts;
+  const name = taskName(state.get(), task);
+  const node = nodeName(state.get(), self);
+  const containers = (await runtime.list({ signal })).filter((each) => each.taskId === task.id);
+  const container = newestOf(containers, request.container ?? containersOf(task, state.get())[0]);
+  if ("path" in request) {
+    if (runtime.files === undefined) {
+      const message = `Task ${name} is a plain process without files of its own: it has those of the machine ${node}. Copy them with scp, or through exec.`;
+      throw new ApiError("invalid", message);
+    }
+    if (container === undefined) {
+      throw new ApiError(
+        "conflict",
+        `Task ${name} has no container on Node ${node} now. See: skein ps`,
+      );
+    }
+    const { openFileConsole } = await import("./file-consoles.ts");
+    return openFileConsole(runtime.files, container.id, { request, signal });
+  }
+  if (container?.state.kind !== "running") {
+    const message = `Task ${name} has no container that runs on Node ${node} now. See: skein ps`;
+    throw new ApiError("conflict", message);
+  }
+  if (request.kind === "connect") {
+    const { openPortConsole } = await import("./port-console.ts");
+    return await openPortConsole({ name, main: container, containers }, request.port, { signal });
+  }
+  const { command: argv, environment, workingDirectory, user, tty, stdin } = request;
+  return await runtime.openExec(
+    container.id,
+    {
+      ...{ argv, environment, tty, stdin },
+      ...(workingDirectory === undefined ? {} : { workingDirectory }),
+      ...(user === undefined ? {} : { user }),
+    },
+    { signal },
+  );
+}
+
+/** The names of a task's containers, the main one first. */
+export function containersOf(task: Task, state: ClusterState): readonly string[] {
+  const pod = templateOf(state, task)?.pod;
+  if (pod === undefined) return [splitServiceKey(task.service).name];
+  return [pod.main, ...pod.others.map(({ name }) => name)];
+}
+
+/** Of those of this name the one that runs, else that of the last start. */
+function newestOf(
+  containers: readonly Container[],
+  name: string | undefined,
+): Container | undefined {
+  const startsOf = ({ labels }: Container) => Number(labels[containerLabels.restarts] ?? 0);
+  // The container of a task that has only one is not labelled with a name.
+  const named = containers.filter(({ labels }) =>
+    [undefined, name].includes(labels[containerLabels.container]),
+  );
+  return (
+    named.find(({ state }) => state.kind === "running") ??
+    named.toSorted((a, b) => startsOf(b) - startsOf(a))[0]
+  );
+}
+
+/** Waits until the task's container starts, or is known not to. */
+async function attach(
+  { runtime, state }: Parts,
+  task: Task,
+  signal: AbortSignal,
+): Promise<ContainerConsole> {
+  const failed = new AbortController();
+  const look = () => {
+    const now = state.get().tasks.get(task.id);
+    if (now?.desired === "running" && now.result === undefined) return;
+    const why = now?.result?.message || now?.stopReason || "The task was removed.";
+    failed.abort(startFailure(why));
+  };
+  const stop = state.subscribe(look);
+  try {
+    look();
+    // The console lives longer than this wait: only the wait may end by what is agreed.
+    const { promise, reject } = Promise.withResolvers<never>();
+    failed.signal.addEventListener("abort", () => reject(failed.signal.reason), { once: true });
+    failed.signal.throwIfAborted();
+    return await Promise.race([runtime.attach(task.id, { signal }), promise]);
+  } catch (error) {
+    throw codeOf(error) === "invalid_request" ? startFailure(messageOf(error)) : error;
+  } finally {
+    stop();
+  }
+}
+
+/** Why the process of a container never ran, with the exit code that shells have for it. */
+export class StartError extends ApiError {
+  readonly exitCode: number | undefined;
+
+  constructor(message: string, exitCode: number | undefined) {
+    super("invalid", message);
+    this.exitCode = exitCode;
+  }
+}
+
+function startFailure(message: string): StartError {
+  if (/permission denied/i.test(message)) return new StartError(message, 126);
+  const isMissing = /executable file not found|exec: .*no such file or directory/i.test(message);
+  return new StartError(message, isMissing ? 127 : undefined);
+}

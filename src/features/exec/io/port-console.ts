@@ -1,0 +1,97 @@
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { addAbortSignal } from "node:stream";
+import { finished } from "node:stream/promises";
+import { holderOf, ownerOf } from "../../../agent/index.ts";
+import { ProcSocketLook } from "../../../agent/io/socket-look.ts";
+import type { Container, ContainerConsole } from "../../../agent/runtime/index.ts";
+import { ApiError } from "../../../api/contract/index.ts";
+import { codeOf, messageOf } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
+import { byteConsole } from "./byte-console.ts";
+import { connectWithin } from "./inner-loopback.ts";
+import { listensOnLoopback } from "./loopback-listener.ts";
+
+const connectMs = 10_000;
+
+type Place = {
+  /** Of the task, for messages. */
+  readonly name: string;
+  readonly main: Container;
+  /** All of the task. */
+  readonly containers: readonly Container[];
+};
+
+/** A TCP connection to a port of a task as a console. Each direction ends by itself. */
+export async function openPortConsole(
+  place: Place,
+  port: number,
+  { signal }: { readonly signal: AbortSignal },
+): Promise<ContainerConsole> {
+  const inTime = AbortSignal.any([signal, timeoutSignal(connectMs)]);
+  const socket = await socketTo(place, port, inTime).catch((cause: unknown) => {
+    signal.throwIfAborted();
+    const why = inTime.aborted ? `no answer within ${connectMs / 1_000} s` : messageOf(cause);
+    const message =
+      codeOf(cause) === "ECONNREFUSED"
+        ? `Nothing listens on port ${port} of ${place.name}.`
+        : `Port ${port} of ${place.name} cannot be reached: ${why}.`;
+    throw new ApiError("unreachable", message, { cause });
+  });
+  socket.allowHalfOpen = true;
+  addAbortSignal(signal, socket.setNoDelay());
+  return byteConsole({
+    input: socket,
+    output: socket.iterator({ destroyOnReturn: false }),
+    ended: () => finished(socket),
+  });
+}
+
+async function socketTo({ main, containers }: Place, port: number, signal: AbortSignal) {
+  const holder = holderOf(containers);
+  // It has no network but its loopback.
+  if (holder === undefined) return await connectWithin(main, port, signal);
+  const { address } = holder.network;
+  if (address === undefined)
+    return await dial(await placeOnMachine(holder, containers, port), signal);
+  try {
+    return await dial({ address, port }, signal);
+  } catch (error) {
+    const isInside = holder.pid !== undefined && (await listensOnLoopback(holder.pid, "tcp", port));
+    if (!isInside) throw error;
+    return await connectWithin(holder, port, signal);
+  }
+}
+
+/** Of a task that has the machine's network. What others listen on there is not for its clients. */
+async function placeOnMachine(
+  holder: NonNullable<ReturnType<typeof holderOf>>,
+  containers: readonly Container[],
+  port: number,
+): Promise<{ readonly address: string; readonly port: number }> {
+  const given = holder.endpoints.find(({ target }) => target === port);
+  if (given !== undefined) return given;
+  const bound = holder.hostPorts.find((each) => each.target === port && each.protocol === "tcp");
+  const owner = ownerOf(holder, containers);
+  const listeners = owner && (await new ProcSocketLook().listeners(owner));
+  if (listeners === undefined) throw new Error("the daemon does not see the task's processes");
+  const own = listeners.find(
+    (each) => each.protocol === "tcp" && each.port === (bound?.hostPort ?? port),
+  );
+  if (own === undefined) throw Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
+  return own.address === "0.0.0.0" ? { ...own, address: "127.0.0.1" } : own;
+}
+
+async function dial(
+  { address, port }: { readonly address: string; readonly port: number },
+  signal: AbortSignal,
+): Promise<Socket> {
+  const socket = connect({ host: address, port, allowHalfOpen: true });
+  try {
+    await once(socket, "connect", { signal });
+    return socket;
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}

@@ -1,0 +1,271 @@
+import { containerLabels, type Volume, type VolumeStore } from "../../../agent/runtime/index.ts";
+import type { DeliveryCheck } from "../../../api/contract/delivery-routes.ts";
+import type { Piece } from "../../../lib/piece.ts";
+import { Slots } from "../../../lib/slots.ts";
+import type { Content } from "../../../transport/blobs/index.ts";
+import {
+  ancestorsOf,
+  baseAfter,
+  DeliveryError,
+  type Entries,
+  type Folder,
+  inside,
+  isWritten,
+  merge,
+  pathsToLookAt,
+  placedAt,
+  plainDirectory,
+} from "../index.ts";
+import { type Destination, isReadOnlyCopy, requireInside } from "./destination.ts";
+import { namespaceOfVolume } from "./digest.ts";
+import type { Inherit } from "./inheritance.ts";
+import { missingPacks, packReader, readListing } from "./pieces.ts";
+import type { Receipt, Receipts } from "./receipts.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+type Opened = { readonly folder: Folder; readonly receipt: Receipt };
+type Part = Pick<Destination, "volume" | "within">;
+
+/** Paths of a volume that a delivery leaves as they are; see `obstaclesSchema`. */
+export type Undelivered = {
+  readonly conflicts: readonly string[];
+  readonly stuck: readonly string[];
+};
+
+type DepotOptions = {
+  readonly volumes: VolumeStore;
+  readonly openFolder: (volume: Volume) => Promise<Folder>;
+  readonly content: Content;
+  readonly receipts: Receipts;
+  readonly inherit: Inherit;
+  /** How far this node has applied the log. */
+  readonly index: () => number;
+};
+
+export const nothingUndelivered: Undelivered = { conflicts: [], stuck: [] };
+/** Leave to overwrite that no delivery has made use of is kept for so many listings. */
+const maxYields = 16;
+
+/** The volumes of this node that files are delivered to. One thing is done to each at a time. */
+export class Depot {
+  readonly #options: DepotOptions;
+  readonly #turns = new Map<string, Slots>();
+  /** By volume and place in it: the listing that this process has brought there last. */
+  readonly #delivered = new Map<string, Map<string, string | undefined>>();
+
+  constructor(options: DepotOptions) {
+    this.#options = options;
+  }
+
+  /** Makes the volume where it is missing, and merges the files into it. */
+  async deliver(to: Destination, { signal }: Wanted): Promise<Undelivered> {
+    const { content, receipts, index } = this.#options;
+    const { volume, within, isFile } = to;
+    const [listing, ...packs] = to.pieces;
+    using _turn = await this.#turn(to, signal);
+    const opened = (await this.#open(volume, signal)) ?? (await this.#create(volume, signal));
+    const { folder, receipt } = opened;
+    const { sides, steps, conflicts } = await this.#plan(opened, to, signal);
+    if (steps.length > 0 && !isReadOnlyCopy(volume)) {
+      this.#delivered.get(volume)?.delete(within);
+      const begun = steps.map(({ entry: { path } }) => ({ path, entry: sides.wanted.get(path) }));
+      await receipts.write(volume, { ...receipt, begun });
+    }
+    const bytesOf = packReader(content, packs, { signal });
+    await folder.change(steps, { bytesOf, isFile, signal });
+    if (receipt.index === undefined || sides.found.size > 0 || !this.isDelivered(to)) {
+      const others = receipt.entries.filter(({ path }) => !sides.base.has(path));
+      await receipts.write(volume, {
+        ...receipt,
+        index: index(),
+        entries: [...others, ...sides.wanted.values()],
+        yields: receipt.yields.filter((each) => each.listing !== listing?.digest),
+      });
+    }
+    this.#delivered.getOrInsert(volume, new Map()).set(within, listing?.digest);
+    return { conflicts, stuck: folder.impossible(steps).map(({ entry }) => entry.path) };
+  }
+
+  isDelivered({ volume, within, pieces }: Destination): boolean {
+    const known = this.#delivered.get(volume);
+    return known?.has(within) === true && known.get(within) === pieces[0]?.digest;
+  }
+
+  /** What {@link deliver} would leave as it is. */
+  async check(check: DeliveryCheck, { signal }: Wanted): Promise<Undelivered> {
+    const { volume, listing, overwrite } = check;
+    using _turn = await this.#turn(check, signal);
+    const opened = await this.#open(volume, signal);
+    if (opened?.receipt.index === undefined) return nothingUndelivered;
+    const { folder, receipt } = opened;
+    const { steps, conflicts } = merge(await this.#sides(opened, check, signal), () => false);
+    // Leave from an `up` that came to nothing does not hold for the next one.
+    const others = receipt.yields.filter((each) => each.listing !== listing.digest);
+    if (overwrite || others.length < receipt.yields.length) {
+      const given = overwrite ? [{ listing: listing.digest, paths: [...conflicts] }] : [];
+      const yields = [...others, ...given].slice(-maxYields);
+      await this.#options.receipts.write(volume, { ...receipt, yields });
+    }
+    return { conflicts, stuck: folder.impossible(steps).map(({ entry }) => entry.path) };
+  }
+
+  /** Where the engine finds a part of a volume. It would follow a link, so there must be none. */
+  async locate(part: Part, { signal }: Wanted): Promise<string> {
+    const { volume, within } = part;
+    using _turn = await this.#turn(part, signal);
+    const { folder } = (await this.#open(volume, signal)) ?? (await this.#create(volume, signal));
+    const way = [...ancestorsOf(within), within];
+    const found = await folder.look(way, { signal });
+    for (const [path, { kind }] of found) {
+      if (kind === "directory" || (path === within && kind !== "link")) continue;
+      throw new DeliveryError(
+        "failed",
+        `"${path}" in the volume ${volume} is a ${kind === "link" ? kind : "file"}, by way of which nothing is mounted. Remove it, or mount the directory that holds it.`,
+      );
+    }
+    const missing = way.filter((path) => !found.has(path));
+    const steps = missing.map((path) => ({ kind: "put", entry: plainDirectory(path) }) as const);
+    const bytesOf = packReader(this.#options.content, [], { signal });
+    await folder.change(steps, { bytesOf, isFile: false, signal });
+    return `${folder.mountpoint}/${within}`;
+  }
+
+  /**
+   * Calls `listener` when what was delivered may have been written to. Undefined where it has been
+   * already, or nobody would notice.
+   */
+  async watch(
+    part: Part,
+    listener: () => void,
+    { signal }: Wanted,
+  ): Promise<Disposable | undefined> {
+    using _turn = await this.#turn(part, signal);
+    using watching = new DisposableStack();
+    const opened = await this.#open(part.volume, signal);
+    if (opened?.receipt.index === undefined) return watching.move();
+    const base = baseOf(opened.receipt, part.within);
+    const watched = base
+      .values()
+      .filter(({ kind, path }) => kind === "directory" || path === part.within);
+    const paths = [...watched.map(({ path }) => path)];
+    if (watching.use(await opened.folder.watch(paths, listener)) === undefined) return undefined;
+    const found = await opened.folder.look([...ancestorsOf(part.within), ...base.keys()], {
+      signal,
+    });
+    return isWritten({ base, found }) ? undefined : watching.move();
+  }
+
+  /** A volume is about to get other files, by a copy or an import: its receipt is not of those. */
+  async beforeFilling(volume: string, { signal }: Wanted): Promise<void> {
+    const { receipts } = this.#options;
+    using _turn = await this.#turn({ volume, within: "" }, signal);
+    const receipt = await receipts.read(volume);
+    if (receipt !== undefined) await receipts.write(volume, { ...receipt, identity: "replaced" });
+  }
+
+  /**
+   * Removes read-only copies, which a rollback makes again of pieces that the cluster keeps; and the
+   * receipts of other volumes, once somebody has removed these.
+   */
+  async sweep(isNeeded: (volume: string) => boolean, { signal }: Wanted): Promise<void> {
+    const { receipts, volumes } = this.#options;
+    const unneeded = (await receipts.volumes()).filter((each) => !isNeeded(each));
+    const users = unneeded.some(isReadOnlyCopy) ? await volumes.users({ signal }) : [];
+    for (const volume of unneeded) {
+      using _turn = await this.#turn({ volume, within: "" }, signal);
+      if (users.some((user) => user.volume === volume) || isNeeded(volume)) continue;
+      if (isReadOnlyCopy(volume)) await volumes.remove(volume, { signal });
+      else if (await volumes.find(volume, { signal })) continue;
+      await receipts.remove(volume);
+      this.#delivered.delete(volume);
+      if (!isNeeded(volume)) this.#turns.delete(volume);
+    }
+  }
+
+  /** Resolves once the bytes of its steps are on this node. */
+  async #plan(opened: Opened, { within, pieces }: Destination, signal: AbortSignal) {
+    const { content } = this.#options;
+    const [listing, ...packs] = pieces;
+    const { yields, index } = opened.receipt;
+    const yielding = new Set(yields.find((each) => each.listing === listing?.digest)?.paths);
+    const look = async () => {
+      const sides = await this.#sides(opened, { within, listing }, signal);
+      // No container has had a volume whose first delivery was cut short.
+      return { sides, ...merge(sides, (path) => index === undefined || yielding.has(path)) };
+    };
+    const first = await look();
+    const files = first.steps.flatMap(({ kind, entry }) => (kind === "put" ? entry : []));
+    const missing = missingPacks(content, packs, files);
+    if (missing.length === 0) return first;
+    await content.fetchAll(missing, { signal });
+    // That may have taken minutes, in which the application went on writing.
+    return await look();
+  }
+
+  #turn({ volume, within }: Part, signal: AbortSignal): Promise<Disposable> {
+    requireInside(volume, within);
+    return this.#turns.getOrInsertComputed(volume, () => new Slots(1)).take({ signal });
+  }
+
+  async #open(name: string, signal: AbortSignal): Promise<Opened | undefined> {
+    const { volumes, openFolder, receipts, inherit, index } = this.#options;
+    const volume = await volumes.find(name, { signal });
+    if (volume === undefined) return undefined;
+    const folder = await openFolder(volume);
+    const receipt = await receipts.read(name);
+    if (receipt?.identity === folder.identity) return await settled({ folder, receipt }, signal);
+    this.#delivered.delete(name);
+    const first = firstReceipt(folder);
+    if (isReadOnlyCopy(name)) return { folder, receipt: first };
+    const isEmpty = (await folder.look([""], { signal })).get("")?.children === 0;
+    const entries = (isEmpty ? undefined : await inherit(name, { signal })) ?? first.entries;
+    return { folder, receipt: { ...first, index: index(), entries: [...entries] } };
+  }
+
+  async #create(name: string, signal: AbortSignal): Promise<Opened> {
+    const { volumes, openFolder, receipts } = this.#options;
+    const labels = isReadOnlyCopy(name)
+      ? { [containerLabels.delivery]: "read-only" }
+      : { "skein.namespace": namespaceOfVolume(name) };
+    const folder = await openFolder(await volumes.create({ name, labels }, { signal }));
+    const receipt = firstReceipt(folder);
+    await receipts.write(name, receipt);
+    this.#delivered.delete(name);
+    return { folder, receipt };
+  }
+
+  /** Without a listing nothing is said of the files, and none is touched. */
+  async #sides(
+    { folder, receipt }: Opened,
+    { within, listing }: { readonly within: string; readonly listing: Piece | undefined },
+    signal: AbortSignal,
+  ) {
+    const base = baseOf(receipt, within);
+    const entries = listing && (await readListing(this.#options.content, listing, { signal }));
+    const wanted = entries === undefined ? base : placedAt(within, entries);
+    return { base, wanted, found: await folder.look(pathsToLookAt({ base, wanted }), { signal }) };
+  }
+}
+
+/** With what a delivery that was cut short has done. */
+async function settled(
+  { folder, receipt: { begun, ...receipt } }: Opened,
+  signal: AbortSignal,
+): Promise<Opened> {
+  if (begun === undefined) return { folder, receipt };
+  const paths = new Set(begun.flatMap(({ path }) => [...ancestorsOf(path), path]));
+  const found = await folder.look([...paths], { signal });
+  const base = baseAfter(begun, { base: baseOf(receipt, ""), found });
+  return { folder, receipt: { ...receipt, entries: [...base.values()] } };
+}
+
+function firstReceipt({ identity }: Folder): Receipt {
+  return { version: 1, identity, entries: [plainDirectory("")], yields: [] };
+}
+
+function baseOf({ entries }: Receipt, within: string): Entries {
+  return placedAt(
+    "",
+    entries.filter(({ path }) => inside(within, path) !== undefined),
+  );
+}

@@ -1,0 +1,108 @@
+import { Readable } from "node:stream";
+import { extract, type Header, pack } from "tar-stream";
+import type { VolumeStore } from "../../../agent/runtime/index.ts";
+import { codeOf } from "../../../lib/index.ts";
+import type { ChangeOptions, Folder } from "../folder.ts";
+import type { Found, Step } from "../merge.ts";
+import { parentOf } from "../paths.ts";
+import { digestOf, digestOfStream } from "./digest.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+
+/** Up to so many paths are asked for one by one; for more the whole volume is read. */
+const fewPaths = 16;
+
+/**
+ * A volume by way of its engine's archives, for a daemon that is not root or runs in a container.
+ * Archives add and replace, and that is all.
+ */
+export class EngineFolder implements Folder {
+  readonly identity = "";
+  readonly mountpoint: string;
+  readonly #volumes: VolumeStore;
+  readonly #name: string;
+
+  constructor(volumes: VolumeStore, of: { readonly name: string; readonly mountpoint: string }) {
+    this.#volumes = volumes;
+    this.#name = of.name;
+    this.mountpoint = of.mountpoint;
+  }
+
+  async look(paths: readonly string[], { signal }: Wanted): Promise<ReadonlyMap<string, Found>> {
+    const found = new Map<string, Found>();
+    if (paths.length > fewPaths) {
+      const asked = new Set(paths);
+      for await (const entry of this.#entries("", signal)) {
+        const path = entry.header.name.replace(/^\.\/|\/$/g, "");
+        if (asked.has(path)) found.set(path, await foundOf(entry.header, entry));
+        else entry.resume();
+      }
+      return found;
+    }
+    for (const path of paths.toSorted()) {
+      if (path !== "" && found.get(parentOf(path))?.kind !== "directory") continue;
+      for await (const entry of this.#entries(path, signal)) {
+        found.set(path, await foundOf(entry.header, entry));
+        break;
+      }
+    }
+    return found;
+  }
+
+  impossible(steps: readonly Step[]): readonly Step[] {
+    return steps.filter(({ kind }) => kind === "remove");
+  }
+
+  async change(steps: readonly Step[], { bytesOf, signal }: ChangeOptions): Promise<void> {
+    if (steps.length === 0) return;
+    const archive = pack();
+    for (const { kind, entry } of steps) {
+      if (kind === "remove") continue;
+      const { path, mode, uid, gid, content } = entry;
+      // In records too, as the header has room for small numbers only.
+      const header = { name: `./${path}`, mode, uid, gid, pax: { uid: `${uid}`, gid: `${gid}` } };
+      if (entry.kind === "directory") archive.entry({ ...header, type: "directory" });
+      else if (entry.kind === "link")
+        archive.entry({ ...header, type: "symlink", linkname: content });
+      else {
+        const bytes = Buffer.from(await bytesOf(entry));
+        // A mode comes only with bytes, which must not replace those of the application.
+        if (kind === "put" || digestOf(bytes) === content) archive.entry(header, bytes);
+      }
+    }
+    archive.finalize();
+    await this.#volumes.write(this.#name, Readable.from(archive), { signal });
+  }
+
+  async watch(): Promise<undefined> {
+    return undefined;
+  }
+
+  async *#entries(path: string, signal: AbortSignal) {
+    const source = Readable.from(this.#volumes.read(this.#name, { path: path || ".", signal }));
+    const entries = extract();
+    source.on("error", (error) => entries.destroy(error)).pipe(entries);
+    try {
+      yield* entries;
+    } catch (error) {
+      if (codeOf(error) !== "not_found") throw error;
+    } finally {
+      // Without an error, which would be thrown into the reading and come back as the engine's.
+      source.destroy();
+      if (!source.closed) await new Promise((resolve) => source.once("close", resolve));
+    }
+  }
+}
+
+async function foundOf(header: Header, body: AsyncIterable<unknown>): Promise<Found> {
+  const { type, mode = 0, uid = 0, gid = 0, linkname } = header;
+  const found = {
+    content: await digestOfStream(Readable.from(body)),
+    mode: mode & 0o7777,
+    uid,
+    gid,
+  };
+  if (type === "file") return { ...found, kind: "file" };
+  if (type === "symlink") return { ...found, kind: "link", content: linkname ?? "" };
+  return { ...found, kind: type === "directory" ? type : "other", content: "" };
+}

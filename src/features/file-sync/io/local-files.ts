@@ -1,0 +1,117 @@
+import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import { codeOf } from "../../../lib/index.ts";
+import { DeliveryError } from "../errors.ts";
+import type { MountPoint, Place } from "../layout.ts";
+import { type Entry, maxDeliveryBytes, maxDeliveryEntries, plainDirectory } from "../listing.ts";
+import { ancestorsOf, below, inside, isInnerPath } from "../paths.ts";
+
+/** Files are not read yet, and have no `content`. */
+export type LocalEntry = Entry & { readonly size: number };
+
+export type LocalFiles = {
+  /** By their paths. */
+  readonly entries: readonly LocalEntry[];
+  /** Sockets, pipes, devices, and the project's `.git`, which differs in every clone. */
+  readonly leftOut: readonly string[];
+};
+
+/** Real paths. */
+export type Origin = { readonly project: string; readonly home: string };
+
+const ofNodes = "name it by its absolute path, and the machine that has it with `x-machines`";
+
+/** The path itself may be a link, which is followed as an engine does. */
+export function findPlace(path: string, { project, home }: Origin): Place {
+  // One of the nodes need not be open to this user.
+  if (path.startsWith("/") && !existsSync(path)) return { path, real: path, kind: "missing" };
+  const real = realPath(path.startsWith("~") ? join(home, path.slice(1)) : resolve(project, path));
+  const stats = statSync(real, { throwIfNoEntry: false });
+  if (stats === undefined) return { path, real, kind: "missing" };
+  return { path, real, kind: stats.isDirectory() ? "directory" : "file" };
+}
+
+function realPath(path: string): string {
+  try {
+    return realpathSync.native(path);
+  } catch (error) {
+    if (codeOf(error) !== "ENOENT") throw error;
+    return join(realPath(dirname(path)), basename(path));
+  }
+}
+
+/** Reads no file, and gives up at the first one that is too much. */
+export function listLocalFiles(
+  place: Place,
+  {
+    mountPoints,
+    project,
+  }: { readonly mountPoints: readonly MountPoint[]; readonly project: string },
+): LocalFiles {
+  const hidden = new Set(mountPoints.filter(({ isHidden }) => isHidden).map(({ path }) => path));
+  const entries = new Map<string, LocalEntry>([["", { ...plainDirectory(""), size: 0 }]]);
+  const leftOut: string[] = [];
+  let bytes = 0;
+  const visit = (path: string) => {
+    const real = below(place.real, path);
+    const isHistory = basename(path) === ".git" && inside(dirname(real), project) !== undefined;
+    const entry = isHistory ? undefined : entryAt(real, path);
+    if (entry === undefined) return void leftOut.push(path);
+    if (hidden.has(path) && entry.kind === "directory") return;
+    entries.set(path, hidden.has(path) && entry.kind === "file" ? emptyFile(path) : entry);
+    bytes += hidden.has(path) ? 0 : entry.size;
+    if (bytes > maxDeliveryBytes) throw tooMuch(`${maxDeliveryBytes / 2 ** 20} MiB`, real);
+    if (entries.size > maxDeliveryEntries) throw tooMuch(`${maxDeliveryEntries} files`, real);
+    if (entry.kind === "directory") for (const name of namesIn(real)) visit(below(path, name));
+  };
+  if (place.kind !== "missing") visit("");
+  if (leftOut.includes("")) {
+    throw new DeliveryError("usage", `it is a socket, a pipe or a device; ${ofNodes}`);
+  }
+  for (const point of mountPoints) addMountPoint(entries, point);
+  return { entries: [...entries.values()].sort((a, b) => (a.path < b.path ? -1 : 1)), leftOut };
+}
+
+function entryAt(real: string, path: string): LocalEntry | undefined {
+  const stats = lstatSync(real);
+  const { uid, gid, mode, size } = stats;
+  const entry = { ...plainDirectory(path), uid, gid, size: 0 };
+  if (stats.isDirectory()) return { ...entry, mode: mode & 0o7777 };
+  if (stats.isFile()) return { ...entry, kind: "file", mode: mode & 0o777, size };
+  if (!stats.isSymbolicLink()) return undefined;
+  return { ...entry, kind: "link", content: readlinkSync(real), mode: 0o777 };
+}
+
+function namesIn(directory: string): readonly string[] {
+  return readdirSync(directory, { encoding: "buffer" }).map((bytes) => {
+    const name = bytes.toString();
+    if (bytes.equals(Buffer.from(name))) return name;
+    throw new DeliveryError(
+      "usage",
+      `the name of ${join(directory, name)} is not UTF-8; rename it`,
+    );
+  });
+}
+
+function addMountPoint(entries: Map<string, LocalEntry>, { path, kind }: MountPoint): void {
+  if (!isInnerPath(path)) return;
+  const directory = (at: string) => ({ ...plainDirectory(at), size: 0 });
+  for (const each of ancestorsOf(path)) {
+    if (entries.getOrInsertComputed(each, directory).kind !== "directory") return;
+  }
+  entries.getOrInsertComputed(path, kind === "file" ? emptyFile : directory);
+}
+
+function emptyFile(path: string): LocalEntry {
+  return { ...plainDirectory(path), kind: "file", mode: 0o644, size: 0 };
+}
+
+function tooMuch(limit: string, at: string): DeliveryError {
+  const lines = [
+    `it holds more than ${limit}, which is the limit (reached at ${at}). Instead:`,
+    "mount only the parts that are needed, or put programs into the image, with `build`",
+    "for data, declare a volume and fill it with: skein volume import VOLUME FILE",
+    `to use it where it lies, ${ofNodes}`,
+  ];
+  return new DeliveryError("usage", lines.join("\n  - "));
+}

@@ -1,0 +1,36 @@
+import { buffer } from "node:stream/consumers";
+import type { Piece } from "../../../lib/piece.ts";
+import type { Content } from "../../../transport/blobs/index.ts";
+import { DeliveryError, decodeListing, type Entry } from "../index.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+
+export async function readListing(content: Content, piece: Piece, wanted: Wanted) {
+  return decodeListing(await readPiece(content, piece, wanted));
+}
+
+/** Those of the packs with these files that are not on this node. */
+export function missingPacks(content: Content, packs: readonly Piece[], files: readonly Entry[]) {
+  const needed = new Set(files.map(({ bytes }) => bytes?.pack));
+  return packs.filter(({ digest }, index) => needed.has(index) && !content.has(digest));
+}
+
+/** Gives the bytes of files. Only the packs that are asked for come to this node. */
+export function packReader(content: Content, packs: readonly Piece[], wanted: Wanted) {
+  const read = new Map<Piece, Promise<Uint8Array>>();
+  return async ({ path, bytes }: Entry): Promise<Uint8Array> => {
+    if (bytes === undefined) return new Uint8Array();
+    const pack = packs[bytes.pack];
+    if (pack === undefined || bytes.offset + bytes.size > pack.size) {
+      throw new DeliveryError("failed", `The bytes of "${path}" are in none of its pieces.`);
+    }
+    if (bytes.size === pack.size) return await readPiece(content, pack, wanted);
+    const all = await read.getOrInsertComputed(pack, () => readPiece(content, pack, wanted));
+    return all.subarray(bytes.offset, bytes.offset + bytes.size);
+  };
+}
+
+async function readPiece(content: Content, piece: Piece, wanted: Wanted): Promise<Uint8Array> {
+  await content.fetch(piece, wanted);
+  return await buffer(content.read(piece.digest));
+}

@@ -1,0 +1,110 @@
+import type { Volume, VolumeStore } from "../../../agent/runtime/index.ts";
+import { messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
+import type { Piece } from "../../../lib/piece.ts";
+import { mountsOf } from "../../../model/spec/index.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
+import type { Base } from "../../../node/base.ts";
+import { serviceObject } from "../../events/index.ts";
+import type { Preparation, SupplyParts } from "../../prestart/io/supply.ts";
+import type { Folder } from "../index.ts";
+import { deliveryHandlers } from "./checks.ts";
+import { Depot } from "./depot.ts";
+import { openDiskFolder } from "./disk-folder.ts";
+import { shareReceipts } from "./inheritance.ts";
+import { type Deliver, prepareDeliveries } from "./prepare.ts";
+import { Receipts } from "./receipts.ts";
+import { Upkeep } from "./upkeep.ts";
+
+const resyncMs = 600_000;
+const retryMaxMs = 30_000;
+/** Between two passes: ten times as long as one took, as each scratch file may cause another. */
+const minRestMs = 200;
+const maxRestMs = 3_000;
+const maxNamedPaths = 10;
+
+/** Brings the files that lay beside a manifest to this node's containers. */
+export function startDeliveries(base: Base, parts: SupplyParts) {
+  const { self, paths } = base;
+  const { state } = base.store;
+  const { content, network, observations } = parts;
+  const { volumes } = parts.runtime;
+  content.keep(() => deliveredPieces(state.get()));
+  const living = () =>
+    [...state.get().nodes.keys()].filter(
+      (id) => id === self || observations.get().members.get(id)?.status !== "failed",
+    );
+  const receipts = new Receipts(paths.deliveries);
+  const depot =
+    volumes &&
+    new Depot({
+      volumes,
+      openFolder: (volume) => openFolder(volumes, volume),
+      content,
+      receipts,
+      inherit: shareReceipts(receipts, parts, living),
+      index: () => state.get().index,
+    });
+  // A runtime without volumes refuses the mounts in its own words.
+  const prepare: Preparation = depot
+    ? prepareDeliveries(self, depot, startUpkeep(base, parts, depot))
+    : async (request) => request;
+  const beforeFilling: Depot["beforeFilling"] = async (volume, wanted) =>
+    await depot?.beforeFilling(volume, wanted);
+  return { prepare, beforeFilling, handlers: deliveryHandlers({ depot, state, network, living }) };
+}
+
+/** Of every revision that runs or can be brought back. */
+function deliveredPieces({ services }: ClusterState): Iterable<Piece> {
+  return services
+    .values()
+    .flatMap(({ templates }) => templates.values())
+    .flatMap((template) => mountsOf(template))
+    .flatMap(({ delivery }) => delivery?.pieces ?? []);
+}
+
+async function openFolder(volumes: VolumeStore, volume: Volume): Promise<Folder> {
+  const onDisk = await openDiskFolder(volume.mountpoint);
+  if (onDisk !== undefined) return onDisk;
+  const { EngineFolder } = await import("./engine-folder.ts");
+  return new EngineFolder(volumes, volume);
+}
+
+function startUpkeep(
+  { self, store: { state }, logger }: Base,
+  parts: SupplyParts,
+  depot: Depot,
+): Deliver {
+  const { runtime, submit, events, isSettled, starting } = parts;
+  const wakeup = new Wakeup();
+  const wake = () => wakeup.wake();
+  const deliver: Deliver = async (taskId, to, wanted) => {
+    const { conflicts, stuck } = await depot.deliver(to, wanted);
+    upkeep.lookAgain(to);
+    const [task, paths] = [state.get().tasks.get(taskId), [...conflicts, ...stuck]];
+    if (task === undefined || paths.length === 0) return;
+    const more = paths.length > maxNamedPaths ? ` and ${paths.length - maxNamedPaths} more` : "";
+    events.note({
+      reason: "FilesKept",
+      object: serviceObject(task.service),
+      message: `left as they were in the volume ${to.volume}, though revision ${task.revision} has them otherwise: ${paths.slice(0, maxNamedPaths).join(", ")}${more}`,
+      node: state.get().nodes.get(self)?.name,
+      revision: task.revision,
+    });
+  };
+  const upkeep = starting.use(new Upkeep({ self, state, runtime, depot, deliver, submit, wake }));
+  const { signal } = starting.adopt(new AbortController(), (ending) => ending.abort());
+  starting.defer(state.subscribe(wake));
+  starting.defer(isSettled.subscribe(wake));
+  const reconcile = async () => {
+    if (!isSettled.get()) return;
+    const beganMs = clock.monotonic();
+    await upkeep.pass({ signal });
+    const restMs = minRestMs + 10 * (clock.monotonic() - beganMs);
+    await clock.sleep(Math.min(restMs, maxRestMs), { signal });
+  };
+  const onError = (error: unknown, retryInMs: number) =>
+    logger.warn({ part: "deliveries", reason: messageOf(error), retryInMs }, "upkeep failed");
+  void runReconcileLoop(wakeup, { reconcile, onError, clock, resyncMs, retryMaxMs }, signal);
+  return deliver;
+}

@@ -1,0 +1,133 @@
+import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
+import type { NodeId, ReadableCell } from "../../../lib/index.ts";
+import { mountsOf } from "../../../model/spec/index.ts";
+import {
+  type ClusterState,
+  homesOfVolume,
+  isRoaming,
+  type Task,
+  templateOf,
+  usesOfVolume,
+} from "../../../model/state/index.ts";
+import type { Submit } from "../../../node/base.ts";
+import type { Depot } from "./depot.ts";
+import { type Destination, destinationOf, isReadOnlyCopy } from "./destination.ts";
+import type { Deliver } from "./prepare.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+type Use = Destination & { readonly task: Task; readonly readOnly: boolean };
+
+type UpkeepOptions = {
+  readonly self: NodeId;
+  readonly state: ReadableCell<ClusterState>;
+  readonly runtime: Pick<ContainerRuntime, "list">;
+  readonly depot: Depot;
+  readonly deliver: Deliver;
+  readonly submit: Submit;
+  /** Asks for another pass. */
+  readonly wake: () => void;
+};
+
+/** What is to be done about delivered files between the starts of containers. */
+export class Upkeep implements Disposable {
+  readonly #options: UpkeepOptions;
+  /** By place. Each ends at the first sign of a write, so that the next pass looks again. */
+  readonly #watches = new Map<string, Disposable>();
+
+  constructor(options: UpkeepOptions) {
+    this.#options = options;
+  }
+
+  async pass(wanted: Wanted): Promise<void> {
+    const { state, depot } = this.#options;
+    const places = Map.groupBy(this.#uses(), placeOf);
+    const failures: unknown[] = [];
+    for (const place of new Set([...places.keys(), ...this.#watches.keys()])) {
+      const uses = places.get(place) ?? [];
+      const roaming = uses.filter(
+        (use) => !use.readOnly && isRoaming(state.get(), use.task, use.volume),
+      );
+      await this.#catchUp(uses, wanted).catch((error: unknown) => failures.push(error));
+      await this.#watch(place, roaming, wanted).catch((error: unknown) => failures.push(error));
+    }
+    await depot.sweep((volume) => this.#isNeeded(volume), wanted);
+    if (failures.length > 0) throw failures[0];
+  }
+
+  /** After a delivery: the place may have other directories now, or be there for the first time. */
+  lookAgain(at: Destination): void {
+    this.#endWatch(placeOf(at));
+    this.#options.wake();
+  }
+
+  [Symbol.dispose](): void {
+    for (const place of this.#watches.keys()) this.#endWatch(place);
+  }
+
+  /** Also on another machine, where a copy of it may yet ask for this one's receipt. */
+  #isNeeded(volume: string): boolean {
+    const state = this.#options.state.get();
+    if (isReadOnlyCopy(volume)) return this.#uses().some((use) => use.volume === volume);
+    return (
+      homesOfVolume(state, volume).size > 0 ||
+      usesOfVolume(state, volume).length > 0 ||
+      (state.volumeLocks ?? []).some(({ volumes }) => volumes.includes(volume))
+    );
+  }
+
+  #uses(): readonly Use[] {
+    const { self } = this.#options;
+    const state = this.#options.state.get();
+    return [...state.tasks.values()].flatMap((task) => {
+      const template = task.nodeId === self ? templateOf(state, task) : undefined;
+      return (template ? mountsOf(template) : []).flatMap((mount) => {
+        const to = destinationOf(mount, self);
+        return to === undefined ? [] : { ...to, task, readOnly: mount.readOnly };
+      });
+    });
+  }
+
+  /** Containers that outlive a failed update get their files back, though none of them starts. */
+  async #catchUp(uses: readonly Use[], wanted: Wanted): Promise<void> {
+    const { depot, runtime, deliver } = this.#options;
+    const live = uses.filter(({ task }) => task.desired === "running" && task.result === undefined);
+    const listings = new Set(live.map(({ pieces }) => pieces[0]?.digest));
+    if (listings.size !== 1 || live.some((use) => depot.isDelivered(use))) return;
+    const started = new Set((await runtime.list(wanted)).map(({ taskId }) => taskId));
+    const use = live.find(({ task }) => started.has(task.id));
+    if (use !== undefined) await deliver(use.task.id, use, wanted);
+  }
+
+  /** Ties the replicas that use a place to this node as soon as it holds something of theirs. */
+  async #watch(place: string, roaming: readonly Use[], wanted: Wanted): Promise<void> {
+    const { depot, submit } = this.#options;
+    const [first] = roaming;
+    if (first === undefined) return this.#endWatch(place);
+    if (this.#watches.has(place)) return;
+    const watching = new DisposableStack();
+    this.#watches.set(place, watching);
+    const onSign = () => this.lookAgain(first);
+    const watch = await depot.watch(first, onSign, wanted).catch((error: unknown) => {
+      this.#endWatch(place);
+      throw error;
+    });
+    if (watch !== undefined) {
+      if (watching.disposed) watch[Symbol.dispose]();
+      else watching.use(watch);
+      return;
+    }
+    this.#endWatch(place);
+    for (const { task, volume } of roaming) {
+      await submit({ kind: "bind_volume", taskId: task.id, volume }, wanted);
+    }
+  }
+
+  #endWatch(place: string): void {
+    this.#watches.get(place)?.[Symbol.dispose]();
+    this.#watches.delete(place);
+  }
+}
+
+function placeOf({ volume, within }: Destination): string {
+  return `${volume}/${within}`;
+}

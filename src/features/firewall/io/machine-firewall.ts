@@ -1,0 +1,160 @@
+import { existsSync, rmSync } from "node:fs";
+import { z } from "zod";
+import { ApiError } from "../../../api/contract/index.ts";
+import { type Clock, messageOf } from "../../../lib/index.ts";
+import { sameValue } from "../../../model/state/index.ts";
+import { removalOf, scriptOf } from "../../../proxy/discovery/index.ts";
+import { readWhole, writeSecretFile } from "../../../transport/io/secret-file.ts";
+import { type Exceptions, exceptionsSchema } from "../exceptions.ts";
+import { type FirewallRules, firewallTable, firewallTableName } from "../firewall-rules.ts";
+
+const trialMs = 60_000;
+
+/** The file is there for as long as the table may be. Without it, no rule is changed unasked. */
+const fileSchema = z.object({ confirmed: exceptionsSchema.optional() });
+
+type Trial = { readonly exceptions: Exceptions; readonly untilMs: number };
+
+type Options = {
+  readonly file: string;
+  readonly clock: Pick<Clock, "monotonic">;
+  /** Runs the lines as one transaction. */
+  readonly nft: (lines: readonly string[]) => Promise<string>;
+  readonly needs: () => Promise<Pick<FirewallRules, "ports" | "bridges">>;
+};
+
+/** This machine's table: what was confirmed, what is being tried, and one change at a time. */
+export class MachineFirewall {
+  readonly #options: Options;
+  #isKept: boolean;
+  #hasStray = false;
+  #confirmed: Exceptions | undefined;
+  #trial: Trial | undefined;
+  #written: FirewallRules | undefined;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#isKept = existsSync(options.file);
+    if (!this.#isKept) return;
+    this.#confirmed = readWhole(
+      options.file,
+      (content) => fileSchema.parse(JSON.parse(content.toString())),
+      "Remove it, start the daemon, then: skein firewall enable",
+    ).confirmed;
+  }
+
+  /** Whether there is a table to look after. */
+  get isKept(): boolean {
+    return this.#isKept;
+  }
+
+  /** Whether a table closes ports that this daemon has not made: that of a former data directory. */
+  get hasStray(): boolean {
+    return this.#hasStray && !this.#isKept;
+  }
+
+  get confirmed(): Exceptions | undefined {
+    return this.#confirmed;
+  }
+
+  get trial(): Trial | undefined {
+    const isOver = (this.#trial?.untilMs ?? 0) <= this.#options.clock.monotonic();
+    return isOver ? undefined : this.#trial;
+  }
+
+  try(exceptions: Exceptions): Promise<void> {
+    return this.#inTurn(async () => {
+      const trial = { exceptions, untilMs: this.#options.clock.monotonic() + trialMs };
+      this.#written = undefined;
+      await this.#write(trial);
+      this.#store(this.#confirmed);
+      this.#trial = trial;
+    });
+  }
+
+  confirm(): Promise<void> {
+    return this.#inTurn(async () => {
+      const { trial } = this;
+      if (trial === undefined) {
+        throw new ApiError(
+          "conflict",
+          "No rules wait to be confirmed: they are taken back after a minute, or when the daemon restarts. Try them anew: skein firewall enable",
+        );
+      }
+      this.#store(trial.exceptions);
+      this.#trial = undefined;
+      await this.#write(undefined);
+    });
+  }
+
+  disable(): Promise<void> {
+    return this.#inTurn(() => this.#remove());
+  }
+
+  /** Makes the table what is needed now, and clears up after a trial. */
+  follow(): Promise<void> {
+    return this.#inTurn(async () => {
+      const { trial } = this;
+      if ((trial ?? this.#confirmed) !== undefined) await this.#write(trial);
+      else if (this.#isKept) await this.#remove();
+    });
+  }
+
+  /** Brings back a table that a boot or somebody's flush has taken. */
+  async mend(): Promise<void> {
+    if (!this.#isKept || (await this.#isInForce())) return;
+    this.#written = undefined;
+    await this.follow();
+  }
+
+  lookForStray(): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#hasStray = !this.#isKept && (await this.#isInForce());
+    });
+  }
+
+  async #isInForce(): Promise<boolean> {
+    const listing = this.#options.nft([`list chain ${firewallTableName} judge`]);
+    return (await listing.catch(() => "")).includes("goto confirmed");
+  }
+
+  async #write(trial: Trial | undefined): Promise<void> {
+    const { needs, clock } = this.#options;
+    const rules = { ...(await needs()), confirmed: this.#confirmed, tried: trial?.exceptions };
+    if (sameValue(rules, this.#written)) return;
+    const leftMs = (trial?.untilMs ?? 0) - clock.monotonic();
+    await this.#run(scriptOf(undefined, firewallTable(rules, leftMs)));
+    this.#written = rules;
+  }
+
+  async #remove(): Promise<void> {
+    await this.#run(removalOf(firewallTableName));
+    rmSync(this.#options.file, { force: true });
+    this.#isKept = false;
+    this.#hasStray = false;
+    this.#confirmed = undefined;
+    this.#trial = undefined;
+  }
+
+  async #run(lines: readonly string[]): Promise<void> {
+    await this.#options.nft(lines).catch((error: unknown) => {
+      throw new ApiError(
+        "conflict",
+        `The firewall cannot be changed (${messageOf(error)}). It needs the package nftables, and a daemon that runs as root.`,
+      );
+    });
+  }
+
+  #store(confirmed: Exceptions | undefined): void {
+    writeSecretFile(this.#options.file, JSON.stringify({ confirmed }));
+    this.#isKept = true;
+    this.#confirmed = confirmed;
+  }
+
+  #inTurn(change: () => Promise<void>): Promise<void> {
+    const done = this.#last.then(change);
+    this.#last = done.catch(() => undefined);
+    return done;
+  }
+}

@@ -1,0 +1,27 @@
+import { runTool } from "../../../lib/io/run-tool.ts";
+import { isLoopback } from "../../../model/spec/index.ts";
+
+/** Where SSH listens, or will once it has started. */
+export async function findSshPorts(): Promise<readonly number[]> {
+  const ask = (tool: string, ...args: string[]) => runTool(tool, args).catch(() => "");
+  const [sockets, settings, units] = await Promise.all([
+    ask("ss", "--no-header", "--listening", "--tcp", "--numeric", "--processes"),
+    ask("sshd", "-T"),
+    ask("systemctl", "list-sockets", "--no-legend", "--full"),
+  ]);
+  return readSshPorts({ sockets, settings, units });
+}
+
+/** From what the three tools print. Where none knows of any, it may be out of sight: 22. */
+export function readSshPorts(
+  printed: Readonly<Record<"sockets" | "settings" | "units", string>>,
+): readonly number[] {
+  const ports = [
+    ...printed.sockets.matchAll(/^(?:\S+ +){3}(\S+):(\d+) .*\("(?:sshd|dropbear)",/gm),
+    ...printed.settings.matchAll(/^listenaddress (\S+):(\d+)/gm),
+    ...printed.units.matchAll(/^(\S+):(\d+) +(?:sshd?|dropbear)\.socket/gm),
+  ]
+    .filter(([, address]) => !isLoopback(address?.replace(/[[\]]/g, "")))
+    .map(([, , port]) => Number(port));
+  return ports.length === 0 ? [22] : [...new Set(ports)].sort((a, b) => a - b);
+}

@@ -1,0 +1,126 @@
+import type { FirewallHandlers } from "../../../api/contract/contract.ts";
+import { messageOf, type ReadableCell, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
+import {
+  type ClusterState,
+  compareText,
+  type Observations,
+  splitAddress,
+} from "../../../model/state/index.ts";
+import type { Base } from "../../../node/base.ts";
+import { nft } from "../../../proxy/discovery/io/nftables.ts";
+import { firewallHandlers } from "./firewall-handlers.ts";
+import { FirewallHook } from "./firewall-hook.ts";
+import { MachineFirewall } from "./machine-firewall.ts";
+import { MachineNeeds } from "./machine-needs.ts";
+
+/** For what tells nobody when it changes: the port of SSH, a flushed table. */
+const lookAgainMs = 20_000;
+/** With neither a table nor a hook there is nothing to look at. */
+const unusedMs = 86_400_000;
+
+const strayWarning =
+  "this machine still has the firewall rules of a former data directory, which open no port for new services. Enable the firewall anew, or remove them: skein firewall disable";
+
+export type Firewall = {
+  readonly handlers: FirewallHandlers;
+  readonly warnings: () => readonly string[];
+};
+
+type Parts = {
+  readonly observations: ReadableCell<Observations>;
+  /** Until then the list may lack ports that are in use. */
+  readonly isReady: ReadableCell<boolean>;
+  readonly starting: AsyncDisposableStack;
+};
+
+/** Keeps the machine's table and the hook in step with the services. The table outlives it. */
+export function startFirewall(base: Base, parts: Parts): Firewall {
+  const { self, store, settings, paths } = base;
+  const { observations, isReady, starting } = parts;
+  const name = () => store.state.get().nodes.get(self)?.name ?? settings.name;
+  const needs = new MachineNeeds(base, observations);
+  const firewall = new MachineFirewall({
+    file: paths.firewall,
+    clock,
+    nft,
+    needs: async () => ({ ports: await needs.ports(), bridges: needs.bridges() }),
+  });
+  const hook = settings.firewallHook && new FirewallHook(settings.firewallHook, paths.hookedPorts);
+  const resyncMs = () => (firewall.isKept || firewall.hasStray || hook ? lookAgainMs : unusedMs);
+  const shared = { logger: base.logger, starting, resyncMs };
+  // Each by itself: a cloud that is slow holds up no rule of the machine.
+  const loops = [
+    startLoop(shared, async () => {
+      needs.forgetSsh();
+      await firewall.mend();
+      if (settings.names !== "off") await firewall.lookForStray();
+    }),
+    startLoop(shared, async () => {
+      if (isReady.get()) await firewall.follow();
+    }),
+    startLoop(shared, async (signal) => {
+      if (!(hook && isReady.get())) return;
+      const ports = [...(await needs.ports()), ...(firewall.confirmed?.allowed ?? [])];
+      await hook.tell({ node: name(), nodes: nodesOf(store.state.get()), ports }, signal);
+    }),
+  ] as const;
+  const [, following, telling] = loops;
+  const wake = () => {
+    if (firewall.isKept) following.wake();
+    if (hook) telling.wake();
+  };
+  for (const cell of [store.state, isReady]) starting.defer(cell.subscribe(wake));
+  let report = observations.get().reports.get(self);
+  starting.defer(
+    observations.subscribe(() => {
+      const before = report;
+      report = observations.get().reports.get(self);
+      if (report !== before) wake();
+    }),
+  );
+  const warnings = () => [
+    ...new Set(loops.flatMap(({ failure }) => failure() ?? [])),
+    ...(firewall.hasStray ? [strayWarning] : []),
+  ];
+  const wakeAll = () => {
+    for (const loop of loops) loop.wake();
+  };
+  return {
+    warnings,
+    handlers: firewallHandlers({ firewall, needs, name, warnings, wake: wakeAll, clock }),
+  };
+}
+
+type LoopParts = Pick<Base, "logger"> &
+  Pick<Parts, "starting"> & { readonly resyncMs: () => number };
+
+function startLoop(
+  { logger, starting, resyncMs }: LoopParts,
+  pass: (signal: AbortSignal) => Promise<void>,
+) {
+  const wakeup = new Wakeup();
+  const ending = new AbortController();
+  let failure: string | undefined;
+  const reconcile = async ({ signal }: { readonly signal: AbortSignal }) => {
+    await pass(signal);
+    failure = undefined;
+  };
+  const onError = (error: unknown, retryInMs: number) => {
+    failure = messageOf(error);
+    logger.warn({ part: "firewall", retryInMs }, failure);
+  };
+  const options = { reconcile, onError, clock, resyncMs, retryMaxMs: 60_000 };
+  const ended = runReconcileLoop(wakeup, options, ending.signal);
+  starting.defer(async () => {
+    ending.abort();
+    await ended;
+  });
+  return { wake: () => wakeup.wake(), failure: () => failure };
+}
+
+function nodesOf({ nodes }: ClusterState) {
+  return [...nodes.values()]
+    .map(({ name, address }) => ({ name, address: splitAddress(address)?.host ?? address }))
+    .sort((a, b) => compareText(a.name, b.name));
+}

@@ -1,0 +1,82 @@
+import type { OpenPort } from "../../api/contract/index.ts";
+import type { NodeId } from "../../lib/index.ts";
+import { isLoopback, type PortSpec } from "../../model/spec/index.ts";
+import {
+  type ClusterState,
+  compareText,
+  isFinal,
+  type Observations,
+  statusOf,
+  templateOf,
+} from "../../model/state/index.ts";
+
+type PortFacts = {
+  readonly state: ClusterState;
+  readonly observations: Observations;
+  readonly self: NodeId;
+  readonly clusterPort: number;
+  readonly httpPort: number;
+  readonly httpsPort?: number | undefined;
+};
+
+export function tcpPort(port: number, purpose: string): OpenPort {
+  return { protocol: "tcp", first: port, last: port, purpose };
+}
+
+/** What the cluster needs open on one machine. The same facts give the same list. */
+export function planOpenPorts(facts: PortFacts): readonly OpenPort[] {
+  const services = [...facts.state.services];
+  const hasHosts = services.some(([, { spec }]) => spec.ingress.length > 0);
+  return joined([
+    tcpPort(facts.clusterPort, "cluster"),
+    ...(hasHosts ? [tcpPort(facts.httpPort, "http")] : []),
+    ...(hasHosts && facts.httpsPort !== undefined ? [tcpPort(facts.httpsPort, "https")] : []),
+    ...services.flatMap(([key, { spec }]) => spec.ports.flatMap((port) => opened(port, key))),
+    ...portsOfTasks(facts),
+  ]);
+}
+
+/** In mode `host`. Which port was free, only the task's status tells. */
+function portsOfTasks({ state, observations, self }: PortFacts): readonly OpenPort[] {
+  return [...state.tasks.values()].flatMap((task) => {
+    const status = task.nodeId === self ? statusOf(observations, task) : undefined;
+    if (status === undefined || isFinal(status)) return [];
+    const ports = templateOf(state, task)?.hostPorts ?? [];
+    const chosen = status.hostPorts.filter(
+      ({ hostPort, protocol }) =>
+        !ports.some((port) => port.published === hostPort && port.protocol === protocol),
+    );
+    return ports.flatMap((port) =>
+      port.published === undefined
+        ? chosen
+            .filter(({ target, protocol }) => target === port.target && protocol === port.protocol)
+            .flatMap(({ hostPort }) => opened({ ...port, published: hostPort }, task.service))
+        : opened(port, task.service),
+    );
+  });
+}
+
+function opened(port: PortSpec, purpose: string): readonly OpenPort[] {
+  const { protocol, published: first, count = 1, address } = port;
+  if (first === undefined || isLoopback(address)) return [];
+  return [{ protocol, first, last: first + count - 1, ...(address && { address }), purpose }];
+}
+
+/** A range that was taken apart is one again: a cloud allows few rules. */
+function joined(ports: readonly OpenPort[]): readonly OpenPort[] {
+  const kindOf = ({ protocol, address, purpose }: OpenPort) => `${protocol} ${address} ${purpose}`;
+  const ranges: OpenPort[] = [];
+  const latest = new Map<string, OpenPort>();
+  const sorted = ports.toSorted((a, b) => a.first - b.first || compareText(kindOf(a), kindOf(b)));
+  for (const port of sorted) {
+    const before = latest.get(kindOf(port));
+    if (before !== undefined && port.first <= before.last + 1) {
+      before.last = Math.max(before.last, port.last);
+    } else {
+      const range = { ...port };
+      latest.set(kindOf(port), range);
+      ranges.push(range);
+    }
+  }
+  return ranges;
+}

@@ -1,0 +1,26 @@
+import { containersOf, neverPulls } from "../../model/spec/index.ts";
+import type { ClusterState } from "../../model/state/index.ts";
+import { imagesOf } from "../../model/state/index.ts";
+
+type Use = { readonly services: string[]; readonly rollbacks: string[] };
+
+/** The images of all revisions that run or can be gone back to, with whose they are. */
+export function imageUses({ services }: ClusterState): ReadonlyMap<string, Use> {
+  const uses = new Map<string, Use>();
+  for (const [key, { spec, templates }] of services) {
+    const present = imagesOf(spec.template);
+    for (const image of new Set([...present, ...templates.values().flatMap(imagesOf)])) {
+      const use = uses.getOrInsert(image, { services: [], rollbacks: [] });
+      (present.has(image) ? use.services : use.rollbacks).push(key);
+    }
+  }
+  return uses;
+}
+
+/** Whether services have it, and the pull policy of each keeps registries out. */
+export function isNeverPulled({ services }: ClusterState, image: string): boolean {
+  const users = [...services.values()]
+    .flatMap(({ spec }) => containersOf(spec.template))
+    .filter(({ template }) => template.image === image);
+  return users.length > 0 && users.every(({ template }) => neverPulls(template.pullPolicy));
+}

@@ -1,0 +1,109 @@
+import { posix } from "node:path";
+import { json } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import { extract, pack } from "tar-stream";
+import { z } from "zod";
+import { identityIn } from "../../../agent/runtime/io/inspection.ts";
+import { CodedError } from "../../../lib/index.ts";
+import type { Bytes, Piece } from "../../../lib/piece.ts";
+import { maxDescriptionBytes, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+type Pieces = {
+  put(bytes: Bytes, options: Wanted): Promise<Piece>;
+  read(digest: string): AsyncIterable<Uint8Array>;
+};
+
+/** Every engine writes and reads this file, also those whose archives are OCI layouts. */
+const manifestName = "manifest.json";
+const manifestSchema = z.tuple(
+  [z.object({ Config: z.string(), Layers: z.array(z.string()).nullish() })],
+  z.unknown(),
+);
+const writeBytes = 2 ** 19;
+const unneeded = /(?:^|\/)(?:VERSION|json|repositories|index\.json|oci-layout)$/;
+
+/** Takes apart what `docker save` wrote. Which file is which layer it says only at its end. */
+export async function readArchive(
+  archive: AsyncIterable<Uint8Array>,
+  pieces: Pieces,
+  wanted: Wanted,
+): Promise<Parcel> {
+  const files = new Map<string, Piece>();
+  const links = new Map<string, string>();
+  const entries = extract();
+  // A failure on the way in ends the entries with it.
+  pipeline(archive, entries, wanted).catch(() => undefined);
+  for await (const entry of entries) {
+    const { name, type, linkname } = entry.header;
+    if (type === "symlink") links.set(name, posix.join(posix.dirname(name), linkname ?? ""));
+    if (type === "file" && !unneeded.test(name))
+      files.set(name, await pieces.put(gathered(entry as Bytes), wanted));
+    else entry.resume();
+  }
+  const file = (name: string) => {
+    const piece = files.get(links.get(name) ?? name);
+    if (piece !== undefined) return piece;
+    throw new CodedError(
+      "invalid",
+      `The engine wrote the image without ${name}. Build or pull it again.`,
+    );
+  };
+  const [{ Config, Layers }] = manifestSchema.parse(await readJson(file(manifestName), pieces));
+  const config = file(Config);
+  const { layers } = identityIn(await readJson(config, pieces));
+  return {
+    config,
+    layers: layers.map((diffId, index) => ({ ...file(Layers?.[index] ?? diffId), diffId })),
+  };
+}
+
+/** An engine sends 32 KiB at a time, and each write to a file is a trip to another thread. */
+async function* gathered(bytes: Bytes): AsyncIterable<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const chunk of bytes) {
+    chunks.push(chunk);
+    size += chunk.byteLength;
+    if (size < writeBytes) continue;
+    yield Buffer.concat(chunks.splice(0));
+    size = 0;
+  }
+  yield Buffer.concat(chunks);
+}
+
+export async function readJson(
+  { digest, size }: Piece,
+  pieces: Pick<Pieces, "read">,
+): Promise<unknown> {
+  if (size <= maxDescriptionBytes) return await json(pieces.read(digest));
+  throw new CodedError(
+    "too_large",
+    `The description of the image has ${size} bytes; at most ${maxDescriptionBytes} are read.`,
+  );
+}
+
+/** What `docker load` takes. The `reused` lowest layers are named and left out. */
+export function writeArchive(
+  { config, layers }: Parcel,
+  pieces: Pick<Pieces, "read">,
+  { tag, reused }: { readonly tag: string; readonly reused: number },
+): AsyncIterable<Uint8Array> {
+  const nameOf = ({ digest }: Piece) => digest.replace(":", "-");
+  const archive = pack();
+  const fill = async () => {
+    const manifest = [{ Config: nameOf(config), RepoTags: [tag], Layers: layers.map(nameOf) }];
+    archive.entry({ name: manifestName }, JSON.stringify(manifest)).on("error", () => undefined);
+    for (const piece of piecesOf({ config, layers: layers.slice(reused) })) {
+      await pipeline(
+        pieces.read(piece.digest),
+        archive.entry({ name: nameOf(piece), size: piece.size }),
+      );
+    }
+    archive.finalize();
+  };
+  // Its reader learns of a failure by the iteration.
+  archive.on("error", () => undefined);
+  fill().catch((error: Error) => archive.destroy(error));
+  return archive as AsyncIterable<Uint8Array>;
+}

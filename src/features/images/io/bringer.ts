@@ -1,0 +1,143 @@
+import type { ImageTransfer } from "../../../api/contract/index.ts";
+import { CodedError, codeOf, messageOf } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
+import { fingerprintIn, withoutPin } from "../../../model/spec/index.ts";
+import { piecesOf } from "../../../model/spec/parcel.ts";
+import { runsOn } from "../../../model/spec/platform.ts";
+import { isNeverPulled } from "../image-uses.ts";
+import { type ImageParts, ownName, type Wanted } from "./image-parts.ts";
+import type { Holder, Machine } from "./image-peers.ts";
+import { SharedWork } from "./shared-work.ts";
+
+/** So long a registry may take to say that it has an image which a member has too. */
+const registryMs = 2_000;
+const maxSources = 3;
+
+/** What the engine calls the image, and the bytes that other machines sent for it. */
+type Brought = { readonly name: string; readonly bytes: number };
+
+/** Gets images onto this machine: from their registry where that answers, else from a member. */
+export class Bringer {
+  readonly #parts: ImageParts;
+  readonly #work: SharedWork<Brought>;
+  readonly #transfers = new Map<string, ImageTransfer>();
+
+  constructor(parts: ImageParts) {
+    this.#parts = parts;
+    this.#work = new SharedWork(parts.signal);
+  }
+
+  transfers(): ImageTransfer[] {
+    return [...this.#transfers.values()];
+  }
+
+  /** @throws CodedError `image_not_found`, or what the engine fails with. */
+  async bring(image: string, wanted: Wanted): Promise<Brought> {
+    const work = (shared: Wanted) =>
+      this.#bring(image, shared).finally(() => this.#transfers.delete(image));
+    return await this.#work.join(image, work, wanted);
+  }
+
+  async #bring(image: string, wanted: Wanted): Promise<Brought> {
+    const { own, peers, state } = this.#parts;
+    const isByContent = fingerprintIn(image) !== undefined;
+    const present = await own.keep(image, wanted);
+    const platform = await this.#parts.platform(wanted);
+    if (present !== undefined) {
+      if (!isByContent || runsOn(present.platform, platform))
+        return { name: present.name, bytes: 0 };
+      throw otherPlatform(image, present.platform, platform);
+    }
+    const { holders, silent } = await peers.holders(image, wanted);
+    const sources = holders.filter((holder) => runsOn(holder.platform, platform));
+    const isPullable = !isByContent && !isNeverPulled(state.get(), image);
+    if (isPullable && (sources.length === 0 || (await this.#isServed(image, wanted)))) {
+      try {
+        return await this.#pull(image, wanted);
+      } catch (error) {
+        if (sources.length === 0 || codeOf(error) !== "image_not_found") throw error;
+      }
+    }
+    if (sources.length > 0) return await this.#fetchFromAny(image, sources, wanted);
+    if (holders[0] !== undefined) throw otherPlatform(image, holders[0].platform, platform);
+    throw new CodedError(
+      "image_not_found",
+      `No machine that answers has this build of ${withoutPin(image)}.${silent} Where it is, run: skein image push ${withoutPin(image)}; or build it anew: skein up --build`,
+    );
+  }
+
+  async #isServed(image: string, wanted: Wanted): Promise<boolean> {
+    const signal = AbortSignal.any([wanted.signal, timeoutSignal(registryMs)]);
+    return await this.#parts.registries
+      .pin(image, { isFresh: true, signal })
+      .then(Boolean, () => false);
+  }
+
+  async #pull(image: string, wanted: Wanted): Promise<Brought> {
+    const { own, registries } = this.#parts;
+    const transfer = this.#begin(image, null, "pulling");
+    await registries.pull(image, {
+      ...wanted,
+      onProgress: (progress) => Object.assign(transfer, progress),
+    });
+    const pulled = await own.find(image, wanted);
+    if (pulled !== undefined) own.record(image, pulled, "pulled");
+    return { name: image, bytes: 0 };
+  }
+
+  async #fetchFromAny(image: string, sources: readonly Holder[], wanted: Wanted): Promise<Brought> {
+    const failures: string[] = [];
+    for (const { machine } of sources.slice(0, maxSources)) {
+      try {
+        return await this.#fetch(image, machine, wanted);
+      } catch (error) {
+        wanted.signal.throwIfAborted();
+        if (codeOf(error) === "engine_unreachable") throw error;
+        failures.push(`from ${machine.name}: ${messageOf(error)}`);
+      }
+    }
+    throw new CodedError(
+      "image_not_found",
+      `The image ${withoutPin(image)} did not come ${failures.join(" Nor ")}`,
+    );
+  }
+
+  async #fetch(image: string, source: Machine, { signal }: Wanted): Promise<Brought> {
+    const { own, peers, content, logger } = this.#parts;
+    const transfer = this.#begin(image, source.name, "packing");
+    const parcel = await peers.ask(source, { kind: "pack", image }, { signal });
+    using held = new DisposableStack();
+    held.use(content.hold(piecesOf(parcel).map(({ digest }) => digest)));
+    const fitted = await own.fit(parcel, { signal });
+    held.use(content.hold(fitted.parcel.layers.map(({ digest }) => digest)));
+    transfer.step = "fetching";
+    transfer.totalBytes = fitted.missing.reduce((sum, { size }) => sum + size, 0);
+    for (const piece of fitted.missing) {
+      const before = transfer.bytes;
+      const onProgress = (bytes: number) => {
+        transfer.bytes = before + bytes;
+      };
+      await content.fetch(piece, { from: [source.id], onProgress, signal });
+    }
+    transfer.step = "loading";
+    const { name } = await own.load(image, fitted, { signal });
+    logger.info({ image, from: source.name, bytes: transfer.bytes }, "image received");
+    held.dispose();
+    // The engine has them now. What stays goes by itself in an hour.
+    void Promise.allSettled(fitted.missing.map(({ digest }) => content.drop(digest)));
+    return { name, bytes: transfer.bytes };
+  }
+
+  #begin(image: string, from: string | null, step: string): ImageTransfer {
+    const transfer = { image, node: ownName(this.#parts), from, step, bytes: 0, totalBytes: 0 };
+    this.#transfers.set(image, transfer);
+    return transfer;
+  }
+}
+
+function otherPlatform(image: string, its: string, own: string): Error {
+  return new CodedError(
+    "image_not_found",
+    `The image ${withoutPin(image)} is for ${its}, and this machine is ${own}. Say in \`platform\` what the service is built for and runs on.`,
+  );
+}

@@ -1,0 +1,99 @@
+import type { ImageFacts } from "../../../agent/runtime/image-store.ts";
+import type { ImageCopy } from "../../../api/contract/index.ts";
+import { isPinned, isPinTag } from "../../../model/spec/index.ts";
+import { imageUses } from "../image-uses.ts";
+import { type ImageRecord, overdue } from "../index.ts";
+import { type ImageParts, ownName, type Wanted } from "./image-parts.ts";
+
+/** What this machine has of the images that services use or Skein has brought. */
+export async function listCopies(parts: ImageParts, wanted: Wanted): Promise<ImageCopy[]> {
+  const { state, ledger, own } = parts;
+  const copies: ImageCopy[] = [];
+  for (const image of new Set([
+    ...imageUses(state.get()).keys(),
+    ...ledger.all().map((each) => each.image),
+  ])) {
+    const found = await own.find(image, wanted);
+    if (found === undefined) continue;
+    const record = ledger.get(found.name);
+    const origin = record?.id === found.id ? record.origin : "found";
+    copies.push({ image, node: ownName(parts), size: found.size, origin });
+  }
+  return copies;
+}
+
+/** Takes away what Skein brought and no revision needs; gives the images that go with that. */
+export async function cleanImages(
+  parts: ImageParts,
+  options: Wanted & { readonly which: "overdue" | "unused"; readonly isDryRun?: boolean },
+): Promise<ImageCopy[]> {
+  const { ledger, clock, logger } = parts;
+  if (ledger.all().length === 0) return [];
+  await parts.catchUp(options);
+  await markUnused(parts, options);
+  const unused = ledger.all().filter(({ unusedSinceMs }) => unusedSinceMs !== undefined);
+  const due = options.which === "unused" ? unused : overdue(unused, clock.now());
+  const removed: ImageCopy[] = [];
+  for (const records of Map.groupBy(due, ({ id }) => id).values()) {
+    const last = await removeNames(parts, records, options);
+    if (last === undefined) continue;
+    const { image, size, origin } = last;
+    if (!options.isDryRun) logger.info({ image, size }, "image removed");
+    removed.push({ image, node: ownName(parts), size, origin });
+  }
+  return removed;
+}
+
+async function markUnused(
+  { state, ledger, own, clock }: ImageParts,
+  wanted: Wanted,
+): Promise<void> {
+  // By id: services may call one image by several names.
+  const needed = new Set<string | undefined>();
+  for (const image of imageUses(state.get()).keys())
+    needed.add((await own.find(image, wanted))?.id);
+  for (const record of ledger.all()) {
+    const unusedSinceMs = needed.has(record.id) ? undefined : (record.unusedSinceMs ?? clock.now());
+    if (unusedSinceMs !== record.unusedSinceMs) ledger.put({ ...record, unusedSinceMs });
+  }
+}
+
+/** Of one image. Gives the record with which the image itself has gone, if it has. */
+async function removeNames(
+  { state, ledger, own }: ImageParts,
+  records: readonly ImageRecord[],
+  { isDryRun, signal }: Wanted & { readonly isDryRun?: boolean },
+): Promise<ImageRecord | undefined> {
+  const taken: string[] = [];
+  for (const record of records) {
+    const { name, id, image, origin } = record;
+    const facts = await own.store.find(name, { signal });
+    // It may have been asked for since it was marked.
+    if (ledger.get(name) !== record || imageUses(state.get()).has(image)) return undefined;
+    if (facts?.id !== id || isClaimed(name, facts)) {
+      ledger.forget(name);
+      continue;
+    }
+    taken.push(name);
+    const isLast =
+      tagsOf(facts).length <= (isDryRun ? taken : [name]).filter((each) => !isPinned(each)).length;
+    if (isLast && origin === "found") return undefined;
+    if (!isDryRun) {
+      if (!(await own.store.remove(name, { withParents: origin === "built", signal })))
+        return undefined;
+      ledger.forget(name);
+    }
+    if (isLast) return record;
+  }
+  return undefined;
+}
+
+/** Somebody has named what was pulled by its digest: containerd's store would remove both. */
+export function isClaimed(name: string, facts: ImageFacts): boolean {
+  return isPinned(name) && tagsOf(facts).some((tag) => !isPinTag(tag));
+}
+
+/** Containerd's store lists a digest among them. */
+export function tagsOf({ tags }: ImageFacts): readonly string[] {
+  return tags.filter((tag) => !isPinned(tag));
+}

@@ -1,0 +1,168 @@
+import type { SupplyHandlers } from "../../../api/contract/contract.ts";
+import type { imageRoutes } from "../../../api/contract/image-routes.ts";
+import { ApiError } from "../../../api/contract/index.ts";
+import { codeOf } from "../../../lib/index.ts";
+import { isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
+import { runsOn } from "../../../model/spec/platform.ts";
+import { imageUses } from "../image-uses.ts";
+import type { ImageParts, Wanted } from "./image-parts.ts";
+import type { Machine } from "./image-peers.ts";
+
+const listMs = 15_000;
+const notListed = "It is down, so its images are not listed.";
+const pruneMs = 600_000;
+const pushMs = 6 * 3_600_000;
+/** Before each new try at a machine whose line has broken. */
+const retriesMs = [1_000, 2_000, 4_000, 8_000, 16_000, 30_000];
+
+export function imageHandlers(parts: ImageParts): Pick<SupplyHandlers, keyof typeof imageRoutes> {
+  const { state, peers, own, registries } = parts;
+  const copiesOf = async (
+    kind: "list" | "unused" | "prune",
+    options: Wanted & { readonly withinMs: number },
+  ) => {
+    const { results, failures } = await peers.each(
+      peers.machines(),
+      (machine, wanted) => peers.ask(machine, { kind }, wanted),
+      options,
+    );
+    return { copies: results.flat(), failures };
+  };
+  return {
+    listImages: async ({ signal }) => {
+      const { copies, failures } = await copiesOf("list", { signal, withinMs: listMs });
+      const uses = imageUses(state.get());
+      const byImage = Map.groupBy(copies, ({ image }) => image);
+      const images = [...new Set([...uses.keys(), ...byImage.keys()])].sort().map((image) => ({
+        image,
+        ...(uses.get(image) ?? { services: [], rollbacks: [] }),
+        copies: (byImage.get(image) ?? []).map(({ image: _image, ...copy }) => copy),
+      }));
+      const away = peers.away().map((node) => ({ node, message: notListed }));
+      return { images, failures: [...failures, ...away] };
+    },
+    pruneImages: async ({ body, signal }) => {
+      await parts.catchUp({ signal });
+      const { copies, failures } = await copiesOf(body.dryRun ? "unused" : "prune", {
+        signal,
+        withinMs: pruneMs,
+      });
+      return { removed: copies, failures };
+    },
+    imageTransfers: async ({ query, signal }) =>
+      await transfersOf(parts, query.namespace, { signal }),
+    isImageServed: async ({ query: { image, namespace }, signal }) => ({
+      isServed: (await registries.pin(image, { namespace, isFresh: true, signal })) !== undefined,
+    }),
+    offerImage: async ({ body: { image, platform, isBuilt }, signal }) => {
+      const notices = checkPlatform(peers.machines(), { image, platform });
+      if (await own.keep(image, { isBuilt, signal })) return { isThere: true, notices };
+      const [holder] = (await peers.holders(image, { signal })).holders;
+      const isThere =
+        holder !== undefined &&
+        (await peers.ask(holder.machine, { kind: "keep", image }, { signal }));
+      return { isThere, notices };
+    },
+    loadImage: async ({ body: { image, parcel }, signal }) => {
+      const fitted = await own.fit(parcel, { signal });
+      if (fitted.missing.length === 0) await own.load(image, fitted, { signal });
+      return { missing: [...fitted.missing] };
+    },
+    pushImage: async ({ body, signal }) => await push(parts, body, { signal }),
+  };
+}
+
+/** @throws ApiError where no machine could run it. */
+function checkPlatform(
+  machines: readonly Machine[],
+  { image, platform }: { readonly image: string; readonly platform: string },
+): string[] {
+  const unfit = machines.filter((machine) => !runsOn(platform, machine.platform));
+  const [first] = unfit;
+  if (first === undefined) return [];
+  const what = `The image ${withoutPin(image)} is for ${platform}`;
+  if (unfit.length < machines.length) {
+    return [
+      `${what}, and ${first.name} is ${first.platform}. To keep its service off such machines, write \`platform: ${platform}\`.`,
+    ];
+  }
+  throw new ApiError(
+    "conflict",
+    `${what}, which no machine of the cluster is. Build it with \`platform: ${first.platform}\`.`,
+  );
+}
+
+/** A machine that is silent must not hold up the progress of the others. */
+const transfersMs = 1_500;
+
+async function transfersOf(
+  { state, peers }: ImageParts,
+  namespace: string | undefined,
+  { signal }: Wanted,
+) {
+  const isMeant = (service: string) => service.startsWith(`${namespace}/`);
+  const nodes = new Set(
+    state
+      .get()
+      .tasks.values()
+      .filter(({ service }) => isMeant(service))
+      .map(({ nodeId }) => nodeId),
+  );
+  const { results } = await peers.each(
+    peers.machines().filter(({ id }) => namespace === undefined || nodes.has(id)),
+    (machine, wanted) => peers.ask(machine, { kind: "transfers" }, wanted),
+    { signal, withinMs: transfersMs },
+  );
+  const transfers = results.flat();
+  if (namespace === undefined || transfers.length === 0) return transfers;
+  const uses = imageUses(state.get());
+  return transfers.filter(({ image }) => uses.get(image)?.services.some(isMeant));
+}
+
+async function push(
+  { own, peers, clock }: ImageParts,
+  asked: { readonly image: string; readonly nodes: readonly string[] },
+  { signal }: Wanted,
+) {
+  const machines = peers.machines();
+  const named = [...new Set(asked.nodes)].map((node) => {
+    const machine = machines.find(({ id, name }) => name === node || id === node);
+    if (machine !== undefined) return machine;
+    throw new ApiError(
+      "not_found",
+      `No node "${node}" is up and has a container engine. See: skein node ls`,
+    );
+  });
+  const copy =
+    (await own.find(asked.image, { signal })) ??
+    (await peers.holders(asked.image, { signal })).holders[0];
+  if (copy === undefined) {
+    throw new ApiError(
+      "not_found",
+      `No machine that answers has the image ${asked.image}. Build or pull it first.`,
+    );
+  }
+  const image = isPinned(asked.image)
+    ? asked.image
+    : pinnedByContent(asked.image, copy.fingerprint);
+  checkPlatform(machines, { image, platform: copy.platform });
+  const handOver = async (machine: Machine, wanted: Wanted) => {
+    for (let tries = 0; ; tries += 1) {
+      try {
+        return {
+          node: machine.name,
+          bytes: await peers.ask(machine, { kind: "take", image }, wanted),
+        };
+      } catch (error) {
+        const pauseMs = retriesMs[tries];
+        // One that has just come back may fail for not knowing the others yet.
+        if (pauseMs === undefined || (tries === 0 && codeOf(error) !== "unreachable")) throw error;
+        await clock.sleep(pauseMs, wanted);
+      }
+    }
+  };
+  const targets =
+    named.length > 0 ? named : machines.filter(({ platform }) => runsOn(copy.platform, platform));
+  const { results, failures } = await peers.each(targets, handOver, { signal, withinMs: pushMs });
+  return { image, nodes: results, failures };
+}

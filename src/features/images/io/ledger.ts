@@ -1,0 +1,79 @@
+import { readFileSync } from "node:fs";
+import { z } from "zod";
+import { codeOf, type Logger, messageOf } from "../../../lib/index.ts";
+import { writeSecretFile } from "../../../transport/io/secret-file.ts";
+import { type ImageRecord, imageRecordSchema } from "../index.ts";
+
+const maxRefreshes = 1_000;
+
+const fileSchema = z.object({
+  images: z.array(imageRecordSchema),
+  refreshes: z.array(z.tuple([z.string(), z.number()])),
+});
+
+/** What Skein has done to this machine's images. What is not written here is never removed. */
+export class Ledger {
+  readonly #file: string;
+  readonly #logger: Logger;
+  readonly #records = new Map<string, ImageRecord>();
+  #refreshes: readonly (readonly [image: string, atMs: number])[] = [];
+
+  constructor(file: string, logger: Logger) {
+    this.#file = file;
+    this.#logger = logger;
+    try {
+      const { images, refreshes } = fileSchema.parse(JSON.parse(readFileSync(file, "utf8")));
+      for (const record of images) this.#records.set(record.name, record);
+      this.#refreshes = refreshes;
+    } catch (error) {
+      if (codeOf(error) !== "ENOENT") this.#warn(error);
+    }
+  }
+
+  all(): readonly ImageRecord[] {
+    return [...this.#records.values()];
+  }
+
+  get(name: string): ImageRecord | undefined {
+    return this.#records.get(name);
+  }
+
+  put(record: ImageRecord): void {
+    this.#records.set(record.name, record);
+    this.#save();
+  }
+
+  forget(name: string): void {
+    if (this.#records.delete(name)) this.#save();
+  }
+
+  /** When a registry last said that its tag stands for this pinned image; wall clock, ms. */
+  refreshedAtMs(image: string): number | undefined {
+    return this.#refreshes.find(([each]) => each === image)?.[1];
+  }
+
+  noteRefresh(image: string, atMs: number): void {
+    const others = this.#refreshes.filter(([each]) => each !== image);
+    this.#refreshes = [...others.slice(1 - maxRefreshes), [image, atMs]];
+    this.#save();
+  }
+
+  /** A full disk must keep no image from being removed. */
+  #save(): void {
+    try {
+      writeSecretFile(
+        this.#file,
+        JSON.stringify({ version: 1, images: this.all(), refreshes: this.#refreshes }),
+      );
+    } catch (error) {
+      this.#warn(error);
+    }
+  }
+
+  #warn(error: unknown): void {
+    this.#logger.warn(
+      { file: this.#file, reason: messageOf(error) },
+      "some images may never be cleaned up",
+    );
+  }
+}

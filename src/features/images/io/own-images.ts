@@ -1,0 +1,156 @@
+import type { ImageFacts, ImageStore } from "../../../agent/runtime/image-store.ts";
+import { identityIn } from "../../../agent/runtime/io/inspection.ts";
+import { CodedError } from "../../../lib/index.ts";
+import type { Piece } from "../../../lib/piece.ts";
+import { engineTagOf, fingerprintIn, isPinned, withoutPin } from "../../../model/spec/index.ts";
+import { type Layer, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
+import type { Content } from "../../../transport/blobs/index.ts";
+import { type ImageRecord, planLayers } from "../index.ts";
+import { readArchive, readJson, writeArchive } from "./archive.ts";
+import type { Ledger } from "./ledger.ts";
+import { SharedWork } from "./shared-work.ts";
+
+const maxParcels = 100;
+
+type Wanted = { readonly signal: AbortSignal };
+
+/** An image of this machine, and a name under which its engine has it. */
+export type OwnImage = ImageFacts & { readonly name: string };
+
+/** A parcel as this machine would load it, with what it lacks for that. */
+type Fitted = {
+  readonly parcel: Parcel;
+  readonly reused: number;
+  readonly missing: readonly Piece[];
+};
+
+type Options = Wanted & {
+  /** Absent where the runtime has no images. */
+  readonly store: ImageStore | undefined;
+  readonly content: Content;
+  readonly ledger: Ledger;
+};
+
+/** The images of this machine's engine, by what services call them, and as pieces of content. */
+export class OwnImages {
+  readonly #options: Options;
+  readonly #parcels = new Map<string, Parcel>();
+  readonly #packing: SharedWork<Parcel>;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#packing = new SharedWork(options.signal);
+  }
+
+  get store(): ImageStore {
+    if (this.#options.store !== undefined) return this.#options.store;
+    throw new CodedError(
+      "conflict",
+      "This node runs processes and can hold no image. Ask one that has a container engine, with --host.",
+    );
+  }
+
+  async find(image: string, wanted: Wanted): Promise<OwnImage | undefined> {
+    const fingerprint = fingerprintIn(image);
+    const tag = isPinned(image) ? [engineTagOf(image)] : [];
+    for (const name of fingerprint === undefined ? [image, ...tag] : [...tag, withoutPin(image)]) {
+      const facts = await this.#options.store?.find(name, wanted);
+      if (facts && (fingerprint ?? facts.fingerprint) === facts.fingerprint)
+        return { ...facts, name };
+    }
+    return undefined;
+  }
+
+  /** The same under a name that the next build does not take away. */
+  async keep(
+    image: string,
+    options: Wanted & { readonly isBuilt?: boolean },
+  ): Promise<OwnImage | undefined> {
+    const { ledger } = this.#options;
+    const found = await this.find(image, options);
+    if (found === undefined) return undefined;
+    const name = fingerprintIn(image) === undefined ? found.name : engineTagOf(image);
+    const record = ledger.get(name);
+    if (name !== found.name) {
+      await this.store.tag(found.id, name, options);
+      this.record(image, { ...found, name }, options.isBuilt ? "built" : "found");
+    } else if (record?.unusedSinceMs !== undefined) {
+      ledger.put({ ...record, unusedSinceMs: undefined });
+    }
+    return { ...found, name };
+  }
+
+  /** Gives an image that is here the name before its pin, as `docker load` would. */
+  async name(image: string, wanted: Wanted): Promise<void> {
+    const found = await this.#require(image, wanted);
+    const name = engineTagOf(withoutPin(image));
+    if ((await this.store.find(name, wanted))?.fingerprint === found.fingerprint) return;
+    await this.store.tag(found.id, name, wanted);
+    this.record(image, { ...found, name }, this.#options.ledger.get(found.name)?.origin ?? "found");
+  }
+
+  record(image: string, { name, id, size }: OwnImage, origin: ImageRecord["origin"]): void {
+    this.#options.ledger.put({ name, id, image, origin, size });
+  }
+
+  /** Resolves when others can fetch its pieces from this machine. */
+  async pack(image: string, wanted: Wanted): Promise<Parcel> {
+    const { content } = this.#options;
+    const { id } = await this.#require(image, wanted);
+    const known = this.#parcels.get(id);
+    if (known && piecesOf(known).every(({ digest }) => content.has(digest))) return known;
+    const save = async (shared: Wanted) => {
+      const parcel = await readArchive(await this.store.save(id, shared), content, shared);
+      if (this.#parcels.size >= maxParcels) this.#parcels.clear();
+      this.#parcels.set(id, parcel);
+      return parcel;
+    };
+    return await this.#packing.join(id, save, wanted);
+  }
+
+  /** Puts the layers that this machine has in the place of those of another one's parcel. */
+  async fit({ config, layers: offered }: Parcel, wanted: Wanted): Promise<Fitted> {
+    const { content } = this.#options;
+    const { reused, donors } = planLayers(offered, {
+      images: await this.store.recent(wanted),
+      reusesLayers: await this.store.reusesLayers(wanted),
+      hasPiece: (digest) => content.has(digest),
+    });
+    const own = new Map<string, Layer>();
+    for (const id of donors) {
+      // What an image does not give is fetched.
+      const donor = await this.pack(id, wanted).catch(() => undefined);
+      for (const layer of donor?.layers ?? []) own.set(layer.diffId, layer);
+    }
+    const layers = offered.map((layer) => own.get(layer.diffId) ?? layer);
+    const needed = piecesOf({ config, layers: layers.slice(reused) });
+    return {
+      parcel: { config, layers },
+      reused,
+      missing: needed.filter(({ digest }) => !content.has(digest)),
+    };
+  }
+
+  /** Once nothing is missing. The engine checks the layers against the configuration. */
+  async load(image: string, { parcel, reused }: Fitted, wanted: Wanted): Promise<OwnImage> {
+    const { content } = this.#options;
+    const { fingerprint } = identityIn(await readJson(parcel.config, content));
+    if ((fingerprintIn(image) ?? fingerprint) !== fingerprint) {
+      throw new CodedError(
+        "invalid",
+        `What was sent as ${image} is another image: ${fingerprint}.`,
+      );
+    }
+    const tag = engineTagOf(image);
+    await this.store.load(writeArchive(parcel, content, { tag, reused }), wanted);
+    const loaded = await this.#require(image, wanted);
+    this.record(image, loaded, "received");
+    return loaded;
+  }
+
+  async #require(image: string, wanted: Wanted): Promise<OwnImage> {
+    const found = await this.find(image, wanted);
+    if (found !== undefined) return found;
+    throw new CodedError("not_found", `The engine does not have the image ${image}.`);
+  }
+}

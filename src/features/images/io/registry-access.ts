@@ -1,0 +1,110 @@
+import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
+import {
+  CodedError,
+  codeOf,
+  messageOf,
+  type NodeId,
+  type ReadableCell,
+} from "../../../lib/index.ts";
+import { containersOf, imagesOfContainer } from "../../../model/spec/index.ts";
+import { loginSchema } from "../../../model/spec/login-schema.ts";
+import type { RegistryLogin } from "../../../model/spec/registry-login.ts";
+import {
+  type ClusterState,
+  findValue,
+  loginsOf,
+  templateOf,
+  type ValueName,
+} from "../../../model/state/index.ts";
+import type { Registries, Wanted } from "./image-parts.ts";
+
+export type RegistryAccessOptions = {
+  readonly self: NodeId;
+  readonly state: ReadableCell<ClusterState>;
+  readonly runtime: Pick<ContainerRuntime, "ensureImage" | "pinImage">;
+  readonly open: (value: ValueName, options: Wanted) => Promise<Uint8Array>;
+};
+
+/** With another login it would take as long, and end the same. */
+const silence = /in time|timeout|timed out/i;
+
+/**
+ * Asks registries with the logins that serve an image, the best first, and at last with none:
+ * a login that has run out must not keep a public image away.
+ */
+export class RegistryAccess implements Registries {
+  readonly #options: RegistryAccessOptions;
+
+  constructor(options: RegistryAccessOptions) {
+    this.#options = options;
+  }
+
+  async pull(
+    image: string,
+    { signal, onProgress }: Parameters<Registries["pull"]>[1],
+  ): Promise<void> {
+    const failures: unknown[] = [];
+    for (const name of [...this.loginsFor(image), undefined]) {
+      try {
+        const login = await this.#open(name, { signal });
+        return await this.#options.runtime.ensureImage(image, { login, signal, onProgress });
+      } catch (error) {
+        if (signal.aborted || codeOf(error) === "engine_unreachable") throw error;
+        failures.push(error);
+        if (codeOf(error) === "image_not_found" && silence.test(messageOf(error))) break;
+      }
+    }
+    const [first] = failures;
+    if (failures.length === 1) throw first;
+    throw new CodedError("image_not_found", messageOf(first), { cause: first });
+  }
+
+  async pin(image: string, options: Parameters<Registries["pin"]>[1]): Promise<string | undefined> {
+    for (const name of [...this.loginsFor(image, options.namespace), undefined]) {
+      const login = await this.#open(name, options).catch(() => undefined);
+      if (name !== undefined && login === undefined) continue;
+      const pinned = await this.#options.runtime.pinImage?.(image, { ...options, login });
+      if (pinned !== undefined) return pinned;
+    }
+    return undefined;
+  }
+
+  /** The names of those that exist. Without a namespace: for the tasks of this machine. */
+  loginsFor(image: string, namespace?: string): readonly string[] {
+    const state = this.#options.state.get();
+    if (state.values === undefined) return [];
+    const namespaces = namespace === undefined ? this.#namespacesUsing(image) : [namespace];
+    return loginsOf(namespaces, image).filter((name) => findValue(state, { kind: "login", name }));
+  }
+
+  /** Also for the next revision, whose image is pulled before it has a task. */
+  #namespacesUsing(image: string): readonly string[] {
+    const state = this.#options.state.get();
+    const namespaces = new Set<string>();
+    for (const task of state.tasks.values()) {
+      const spec = state.services.get(task.service)?.spec;
+      if (task.nodeId !== this.#options.self || spec === undefined) continue;
+      const containers = [spec.template, templateOf(state, task) ?? spec.template].flatMap(
+        containersOf,
+      );
+      if (containers.some(({ template }) => imagesOfContainer(template).includes(image)))
+        namespaces.add(spec.namespace);
+    }
+    return [...namespaces];
+  }
+
+  async #open(name: string | undefined, wanted: Wanted): Promise<RegistryLogin | undefined> {
+    if (name === undefined) return undefined;
+    const bytes = await this.#options.open({ kind: "login", name }, wanted);
+    try {
+      return loginSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+    } catch {
+      const registryAndScope = name.replace(/(.*)@(.*)/, "$2 -n $1");
+      // A parser's own message would quote it.
+      throw new CodedError(
+        "invalid",
+        `The login ${name} is unreadable. Store it again: skein registry login ${registryAndScope}`,
+      );
+    }
+  }
+}

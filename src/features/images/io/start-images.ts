@@ -1,0 +1,105 @@
+import { messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
+import { isPinned } from "../../../model/spec/index.ts";
+import type { Base } from "../../../node/base.ts";
+import type { Preparation, SupplyParts } from "../../prestart/io/supply.ts";
+import type { PinImage } from "../pin-images.ts";
+import { Bringer } from "./bringer.ts";
+import { cleanImages } from "./cleaner.ts";
+import { imageHandlers } from "./image-handlers.ts";
+import type { ImageParts, Registries, Wanted } from "./image-parts.ts";
+import { ImagePeers } from "./image-peers.ts";
+import { Ledger } from "./ledger.ts";
+import { OwnImages } from "./own-images.ts";
+import { pinImage } from "./pins.ts";
+import { takeSecondCopies, unservedImages } from "./second-copies.ts";
+import { serveImages } from "./serve-images.ts";
+
+const cleanEveryMs = 3_600_000;
+const copyEveryMs = 600_000;
+/** A roll-out goes first, and mostly makes the second copy by itself. */
+const gatherMs = 10_000;
+
+/** Starts what pins images, brings them to this machine and cleans them up. */
+export function startImages(base: Base, supply: SupplyParts, registries: Registries) {
+  const parts = partsOf(base, supply, registries);
+  const bringer = new Bringer(parts);
+  serveImages(parts, bringer);
+  const hasImages = supply.runtime.images !== undefined;
+  if (hasImages) supply.starting.defer(startUpkeep(parts, bringer));
+  const pin: PinImage = (image, options) => pinImage(parts, image, options);
+  const prepare: Preparation = async (request, wanted) => {
+    const { template } = request;
+    const nameOf = async (image: string) =>
+      hasImages && isPinned(image) ? (await bringer.bring(image, wanted)).name : image;
+    const mounts = await Array.fromAsync(template.mounts, async (mount) =>
+      mount.kind === "image" && mount.source
+        ? { ...mount, source: await nameOf(mount.source) }
+        : mount,
+    );
+    return { ...request, template: { ...template, image: await nameOf(template.image), mounts } };
+  };
+  const ensure = async (image: string, wanted: Wanted) => {
+    await (hasImages ? bringer.bring(image, wanted) : registries.pull(image, wanted));
+  };
+  return { pin, prepare, ensure, handlers: imageHandlers(parts) };
+}
+
+function partsOf(
+  { self, paths, store: { state }, logger: all }: Base,
+  { network, observations, runtime, content, raft, starting }: SupplyParts,
+  registries: Registries,
+): ImageParts {
+  const { signal } = starting.adopt(new AbortController(), (ending) => ending.abort());
+  const logger = all.child({ part: "images" });
+  const ledger = new Ledger(paths.images, logger);
+  let platform: string | undefined;
+  return {
+    ...{ self, state, registries, ledger, content, clock, logger, signal },
+    own: new OwnImages({ store: runtime.images, content, ledger, signal }),
+    peers: new ImagePeers({ network, state, observations }),
+    platform: async (wanted) => {
+      if (platform !== undefined) return platform;
+      const { os, arch } = await runtime.info(wanted);
+      platform = `${os}/${arch}`;
+      return platform;
+    },
+    catchUp: (wanted) => raft.barrier(wanted),
+  };
+}
+
+/** Returns the undo. */
+function startUpkeep(parts: ImageParts, bringer: Bringer): () => void {
+  const { state, logger, signal } = parts;
+  const repeat = (
+    wakeup: Wakeup,
+    resyncMs: number,
+    failure: string,
+    work: () => Promise<unknown>,
+  ) => {
+    const reconcile = async () => {
+      await clock.sleep(gatherMs, { signal });
+      await work();
+    };
+    const onError = (error: unknown, retryInMs: number) =>
+      logger.warn({ reason: messageOf(error), retryInMs }, failure);
+    void runReconcileLoop(
+      wakeup,
+      { reconcile, onError, clock, resyncMs, retryMaxMs: resyncMs },
+      signal,
+    );
+  };
+  repeat(new Wakeup(), cleanEveryMs, "images not cleaned up", () =>
+    cleanImages(parts, { which: "overdue", signal }),
+  );
+  const changed = new Wakeup();
+  repeat(changed, copyEveryMs, "an image is on one machine only", async () => {
+    if (unservedImages(parts).length > 0) await takeSecondCopies(parts, bringer, { signal });
+  });
+  let before = state.get();
+  return state.subscribe(() => {
+    const now = state.get();
+    if (now.services !== before.services || now.nodes !== before.nodes) changed.wake();
+    before = now;
+  });
+}

@@ -1,0 +1,79 @@
+import { z } from "zod";
+import type { Handlers } from "../../../api/contract/index.ts";
+import { whenCell } from "../../../lib/index.ts";
+import type { Base } from "../../../node/base.ts";
+import { PeerCodec } from "../../../transport/index.ts";
+import type { SupplyParts } from "../../prestart/io/supply.ts";
+import type { Registries } from "./image-parts.ts";
+import { RegistryAccess, type RegistryAccessOptions } from "./registry-access.ts";
+
+const protocol = "/skein/registry-pin/1";
+const answerMs = 8_000;
+const codec = new PeerCodec();
+
+const questionSchema = z.object({
+  image: z.string().max(1_000),
+  namespace: z.string().max(256),
+  /** How far the asker's log is: the login was stored a moment ago. */
+  index: z.number(),
+});
+
+/**
+ * The way to registries. A machine that does not vote can open no login of a service that it does
+ * not run, so the leader finds out for it what a tag stands for.
+ */
+export function startRegistries(
+  { self, store: { state } }: Base,
+  { runtime, network, raft, trust }: SupplyParts,
+  open: RegistryAccessOptions["open"],
+): Registries & { readonly handlers: Pick<Handlers, "checkLogin"> } {
+  const access = new RegistryAccess({ self, state, runtime, open });
+  network.handle(protocol, async (_from, body, wanted) => {
+    const { image, namespace, index } = questionSchema.parse(codec.unpack(body));
+    const signal = inTime(wanted.signal);
+    await whenCell(state, (known) => known.index >= index, { signal });
+    if (access.loginsFor(image, namespace).length === 0) return codec.pack(undefined);
+    return codec.pack(await access.pin(image, { namespace, isFresh: true, signal }));
+  });
+
+  const pinWithLogins: Registries["pin"] = async (image, options) => {
+    const { namespace, isFresh, signal } = options;
+    const pinned = await access.pin(image, options);
+    if (pinned !== undefined || trust.clusterKey.get() !== undefined) return pinned;
+    const { leader } = raft.status.get();
+    if (leader === undefined || namespace === undefined) return undefined;
+    // A copy that is present decides.
+    if (!isFresh && (await runtime.images?.find(image, { signal }))) return undefined;
+    const question = codec.pack({ image, namespace, index: state.get().index });
+    return z
+      .string()
+      .optional()
+      .parse(codec.unpack(await network.request(leader, protocol, question, { signal })));
+  };
+
+  return {
+    pull: (image, wanted) => access.pull(image, wanted),
+    pin: async (image, options) => {
+      if (access.loginsFor(image, options.namespace).length === 0)
+        return await access.pin(image, options);
+      // However many logins there are, a silent registry holds up a submission only so long.
+      return await pinWithLogins(image, { ...options, signal: inTime(options.signal) }).catch(
+        () => {
+          options.signal.throwIfAborted();
+          return undefined;
+        },
+      );
+    },
+    handlers: {
+      checkLogin: async ({ body: { registry, login }, signal }) =>
+        (await runtime.checkLogin?.(registry, { login, signal })) ?? {
+          verdict: "unknown",
+          reason: "this machine has no container engine",
+        },
+    },
+  };
+}
+
+function inTime(signal: AbortSignal): AbortSignal {
+  return AbortSignal.any([signal, AbortSignal.timeout(answerMs)]);
+}

@@ -1,0 +1,40 @@
+import type { ImageFacts } from "../../agent/runtime/image-store.ts";
+import type { Layer } from "../../model/spec/parcel.ts";
+
+/** An engine hands out whole images only: for less than this the network is cheaper. */
+const worthCopyingBytes = 2 ** 20;
+
+type LayerPlan = {
+  /** So many of the lowest layers the engine needs not be given. */
+  readonly reused: number;
+  /** Ids of the images of this machine out of which others are to be copied. */
+  readonly donors: readonly string[];
+};
+
+/** How a machine does without fetching the layers that it has. */
+export function planLayers(
+  layers: readonly Layer[],
+  machine: {
+    readonly images: readonly Pick<ImageFacts, "id" | "layers">[];
+    readonly reusesLayers: boolean;
+    readonly hasPiece: (digest: string) => boolean;
+  },
+): LayerPlan {
+  const { images, reusesLayers, hasPiece } = machine;
+  const beginnings = images.map((image) => {
+    const firstOther = layers.findIndex(({ diffId }, index) => image.layers[index] !== diffId);
+    return firstOther < 0 ? layers.length : firstOther;
+  });
+  const reused = reusesLayers ? Math.max(0, ...beginnings) : 0;
+  const donors: string[] = [];
+  let open = layers.slice(reused).filter(({ digest }) => !hasPiece(digest));
+  for (;;) {
+    const gains = images.map((image) =>
+      open.reduce((sum, { diffId, size }) => sum + (image.layers.includes(diffId) ? size : 0), 0),
+    );
+    const best = images[gains.indexOf(Math.max(worthCopyingBytes, ...gains))];
+    if (best === undefined) return { reused, donors };
+    donors.push(best.id);
+    open = open.filter(({ diffId }) => !best.layers.includes(diffId));
+  }
+}

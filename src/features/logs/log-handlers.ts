@@ -1,0 +1,103 @@
+import type { Handlers } from "../../api/contract/contract.ts";
+import { listOf } from "../../api/contract/event-routes.ts";
+import { ApiError } from "../../api/contract/problem.ts";
+import type { LogEntry } from "../../api/contract/task-views.ts";
+import type { Facts } from "../../api/views/views-of-state.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
+import { containersOf } from "../../model/spec/index.ts";
+import { type ClusterState, type Task, taskName, tasksOf } from "../../model/state/index.ts";
+import { msOf } from "../events/event-handlers.ts";
+
+export type LogOptions = {
+  readonly follow: boolean;
+  readonly tail?: number | undefined;
+  /** Wall clock, ms. */
+  readonly sinceMs?: number | undefined;
+  readonly untilMs?: number | undefined;
+  /** Text that a line has to hold. */
+  readonly match?: string | undefined;
+  /** Of a pod; absent: its main one. */
+  readonly container?: string | undefined;
+  readonly signal: AbortSignal;
+};
+
+/** What the handler of logs needs of the daemon. */
+export interface LogsBackend {
+  facts(): Facts;
+  /** Lines of all tasks that are wanted, merged as they come; later ones too, while following. */
+  logs(
+    isWanted: (task: Task, state: ClusterState) => boolean,
+    options: LogOptions,
+  ): AsyncIterable<LogEntry>;
+}
+
+type Named = { readonly service: ServiceKey; readonly task: string | undefined };
+
+export function logHandlers(backend: LogsBackend): Pick<Handlers, "logs"> {
+  return {
+    logs: ({ query, within, signal }) => {
+      const { namespace, object, follow, tail, since, until, match, container } = query;
+      const { state } = backend.facts();
+      const named = listOf(object).map(namedBy);
+      for (const each of named) {
+        checkThere(state, each);
+        checkContainer(state, each.service, container);
+      }
+      const namespaces = namespace === undefined ? within : [namespace];
+      const isInNamespace = ({ service }: Task) =>
+        namespaces?.includes(splitServiceKey(service).namespace) ?? true;
+      return backend.logs(
+        (task, now) =>
+          named.length === 0
+            ? isInNamespace(task)
+            : named.some((each) => isNamedBy(each, task, now)),
+        {
+          follow: follow === "true" && until === undefined,
+          tail,
+          sinceMs: msOf(since),
+          untilMs: msOf(until),
+          match: match === "" ? undefined : match,
+          container,
+          signal,
+        },
+      );
+    },
+  };
+}
+
+/** `shop/web`, or `shop/web/2`: names have no slashes, but may have dots. */
+function namedBy(text: string): Named {
+  const [namespace = "", name = "", task] = text.split("/");
+  return { service: serviceKey(namespace, name), task };
+}
+
+function isNamedBy({ service, task: wanted }: Named, task: Task, state: ClusterState): boolean {
+  if (task.service !== service) return false;
+  if (wanted === undefined || wanted === task.id || wanted === String(task.slot)) return true;
+  return taskName(state, task) === `${splitServiceKey(service).name}.${wanted}`;
+}
+
+function checkThere(state: ClusterState, named: Named): void {
+  const { service, task } = named;
+  const tasks = tasksOf(state, service);
+  // The tasks of a service that is being removed still print.
+  if (tasks.length === 0 && !state.services.has(service)) {
+    throw new ApiError("not_found", `There is no service ${service}. See: skein ls`);
+  }
+  if (task !== undefined && !tasks.some((each) => isNamedBy(named, each, state))) {
+    throw new ApiError("not_found", `There is no task ${service}.${task}. See: skein ps`);
+  }
+}
+
+/** Whether a task of the service has such a container: those of older revisions count, too. */
+function checkContainer(state: ClusterState, key: ServiceKey, name: string | undefined): void {
+  const templates = [...(state.services.get(key)?.templates.values() ?? [])];
+  const names = new Set(
+    templates
+      .flatMap((each) => (each.pod === undefined ? [] : containersOf(each)))
+      .map((each) => each.name),
+  );
+  if (name === undefined || names.has(name) || templates.length === 0) return;
+  const known = names.size === 0 ? "its tasks have one container" : [...names].join(", ");
+  throw new ApiError("not_found", `${key} has no container "${name}": ${known}.`);
+}

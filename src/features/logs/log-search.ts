@@ -1,0 +1,66 @@
+import type { LogLine } from "../../agent/runtime/index.ts";
+import { lineMatcher } from "../../api/contract/index.ts";
+import type { LogOptions } from "./log-handlers.ts";
+
+type Search = Pick<LogOptions, "follow" | "tail" | "match" | "untilMs">;
+/** All of one container's log, from its start. */
+type Read = (options: { readonly follow: boolean }) => AsyncIterable<LogLine>;
+
+export function isSearch({ match, untilMs }: Search): boolean {
+  return match !== undefined || untilMs !== undefined;
+}
+
+/**
+ * The lines that a search finds; `tail` counts these. Where the last of them begin is known only
+ * at the end of the log, so it is then read twice: to keep them would take any amount of memory.
+ */
+export async function* searchLog(read: Read, search: Search): AsyncIterable<LogLine> {
+  const { follow, tail, match = "", untilMs = Number.POSITIVE_INFINITY } = search;
+  const matches = lineMatcher(match);
+  async function* found(options: { readonly follow: boolean }): AsyncIterable<LogLine> {
+    for await (const line of read(options)) {
+      if (line.timeMs <= untilMs && matches(line.text)) yield line;
+    }
+  }
+  if (tail === undefined) return yield* found({ follow });
+  const { count, lastLeftOut } = await survey(found({ follow: false }), tail);
+  let wanted = follow ? Number.POSITIVE_INFINITY : Math.min(count, tail);
+  if (wanted === 0) return;
+  const placeOf = places();
+  let leftOut = lastLeftOut;
+  for await (const line of found({ follow })) {
+    if (leftOut !== undefined && !isAfter(placeOf(line), leftOut)) continue;
+    leftOut = undefined;
+    yield line;
+    wanted -= 1;
+    if (wanted === 0) return;
+  }
+}
+
+/** Where a line is in its log, also after the log was rotated: the how manieth of its time. */
+type Place = { readonly timeMs: number; readonly nth: number };
+
+/** Gives each line in turn its place. A line that is dated back counts to the time before it. */
+function places(): (line: LogLine) => Place {
+  let last: Place = { timeMs: Number.NEGATIVE_INFINITY, nth: 0 };
+  return ({ timeMs }) => {
+    last = timeMs > last.timeMs ? { timeMs, nth: 0 } : { ...last, nth: last.nth + 1 };
+    return last;
+  };
+}
+
+function isAfter(a: Place, b: Place): boolean {
+  return a.timeMs === b.timeMs ? a.nth > b.nth : a.timeMs > b.timeMs;
+}
+
+/** How many lines there are, and which is the one before the last `tail`. */
+async function survey(lines: AsyncIterable<LogLine>, tail: number) {
+  const placeOf = places();
+  const ring: Place[] = [];
+  let count = 0;
+  for await (const line of lines) {
+    ring[count % (tail + 1)] = placeOf(line);
+    count += 1;
+  }
+  return { count, lastLeftOut: count > tail ? ring[count % (tail + 1)] : undefined };
+}

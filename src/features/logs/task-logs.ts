@@ -1,0 +1,256 @@
+import { z } from "zod";
+import {
+  type Container,
+  type ContainerRuntime,
+  containerLabels,
+  type LogLine,
+} from "../../agent/runtime/index.ts";
+import { type LogEntry, maxMatchLength } from "../../api/contract/index.ts";
+import {
+  type Clock,
+  type Logger,
+  messageOf,
+  type NodeId,
+  type ReadableCell,
+  splitServiceKey,
+  type TaskId,
+  taskId,
+} from "../../lib/index.ts";
+import { timeText } from "../../lib/time-text.ts";
+import {
+  type ClusterState,
+  nodeName,
+  type Task,
+  taskName,
+  templateOf,
+} from "../../model/state/index.ts";
+import {
+  NetworkError,
+  PeerCodec,
+  type PeerNetwork,
+  type PeerStream,
+} from "../../transport/index.ts";
+import type { LogOptions } from "./log-handlers.ts";
+import { isSearch, searchLog } from "./log-search.ts";
+import { mergeStreams } from "./merge-streams.ts";
+
+const protocol = "/skein/logs/1";
+/** The same with `match` and `untilMs`: under a name of its own, which an older node refuses. */
+const searchProtocol = "/skein/log-search/1";
+const packr = new PeerCodec();
+
+const requestSchema = z.object({
+  taskId: z.string().max(64).transform(taskId),
+  follow: z.boolean(),
+  tail: z.number().int().nonnegative().optional(),
+  sinceMs: z.number().optional(),
+  container: z.string().max(63).optional(),
+  match: z.string().max(maxMatchLength).optional(),
+  untilMs: z.number().optional(),
+});
+
+const lineSchema = z.object({
+  stream: z.enum(["stdout", "stderr"]),
+  timeMs: z.number(),
+  text: z.string(),
+});
+
+type LogRequest = z.infer<typeof requestSchema>;
+
+type TaskLogsOptions = {
+  readonly self: NodeId;
+  readonly network: PeerNetwork;
+  readonly runtime: ContainerRuntime;
+  readonly state: ReadableCell<ClusterState>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+/** Before a stream that ended is opened again, doubled each time. */
+const reopenMinMs = 250;
+const reopenMaxMs = 2_000;
+
+/** Reads what tasks print, wherever in the cluster they run. */
+export class TaskLogs {
+  readonly #options: TaskLogsOptions;
+
+  constructor(options: TaskLogsOptions) {
+    this.#options = options;
+    for (const name of [protocol, searchProtocol]) {
+      options.network.handleStream(name, (_, stream) => this.#serve(stream));
+    }
+  }
+
+  /** The lines of all tasks that are wanted as they come; new tasks too, while following. */
+  of(
+    isWanted: (task: Task, state: ClusterState) => boolean,
+    options: LogOptions,
+  ): AsyncIterable<LogEntry> {
+    const { state } = this.#options;
+    const known = state.get().tasks;
+    const wanted = () => {
+      const now = state.get();
+      return [...now.tasks.values()].filter((task) => isWanted(task, now));
+    };
+    // The runs of a job have the same names, so only their order tells them apart.
+    const sourceOf = ({ id, service, slot, run }: Task) =>
+      options.follow || run === undefined ? id : `${service}.${slot}`;
+    return mergeStreams<readonly Task[], LogEntry>({
+      sources: () => Map.groupBy(wanted(), sourceOf),
+      changed: options.follow ? state : undefined,
+      open: (tasks) => this.#inTurn(tasks, known, options),
+      signal: options.signal,
+    });
+  }
+
+  async *#inTurn(
+    tasks: readonly Task[],
+    known: ClusterState["tasks"],
+    options: LogOptions,
+  ): AsyncIterable<LogEntry> {
+    for (const task of tasks.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
+      // Of what comes later nothing is past.
+      yield* this.#ofTask(task, known.has(task.id) ? options : { ...options, tail: undefined });
+    }
+  }
+
+  /** While following, a task's lines go on in its next container, and after its node was away. */
+  async *#ofTask(task: Task, options: LogOptions): AsyncIterable<LogEntry> {
+    const { state, clock, logger } = this.#options;
+    const { follow, signal } = options;
+    const { namespace } = splitServiceKey(task.service);
+    const openedMs = clock.now();
+    let lastMs: number | undefined;
+    let wanted = options;
+    let isMissing = false;
+    const entryOf = (timeMs: number, rest: Pick<LogEntry, "stream" | "text">): LogEntry => ({
+      time: timeText(timeMs),
+      namespace,
+      task: taskName(state.get(), task),
+      ...(task.run !== undefined && { run: task.run }),
+      node: nodeName(state.get(), task.nodeId),
+      ...rest,
+    });
+    for (let pauses = 0; ; pauses += 1) {
+      const seenMs = lastMs;
+      try {
+        for await (const { timeMs, stream, text } of this.#once(task, wanted)) {
+          if (seenMs !== undefined && timeMs <= seenMs) continue;
+          lastMs = timeMs;
+          pauses = 0;
+          yield entryOf(timeMs, { stream, text });
+        }
+        isMissing = false;
+      } catch (error) {
+        if (signal.aborted) return;
+        // One node that cannot be reached must not end the others' lines.
+        logger.debug({ taskId: task.id, error: messageOf(error) }, "log stream ended");
+        if (!isMissing) yield entryOf(clock.now(), { stream: "missing", text: messageOf(error) });
+        isMissing = true;
+      }
+      if (!follow || signal.aborted) return;
+      if (state.get().tasks.get(task.id)?.desired !== "running") return;
+      const pastMs = options.tail === undefined ? options.sinceMs : openedMs;
+      wanted = { ...options, tail: undefined, sinceMs: lastMs ?? pastMs };
+      const pauseMs = Math.min(reopenMinMs * 2 ** Math.min(pauses, 10), reopenMaxMs);
+      await clock.sleep(pauseMs, { signal }).catch(() => undefined);
+    }
+  }
+
+  /** The lines of the container that there is now. */
+  #once(task: Task, options: LogOptions): AsyncIterable<LogLine> {
+    if (task.nodeId === this.#options.self) return this.#local(task.id, options);
+    return isSearch(options) ? this.#remoteSearch(task, options) : this.#remote(task, options);
+  }
+
+  async *#local(id: TaskId, options: LogOptions): AsyncIterable<LogLine> {
+    const { runtime } = this.#options;
+    const { follow, tail, sinceMs = 0, signal } = options;
+    const all = await runtime.list({ signal });
+    const container = this.#choose(
+      all.filter((each) => each.taskId === id),
+      id,
+      options.container,
+    );
+    if (container === undefined) return;
+    const lines = isSearch(options)
+      ? searchLog((reading) => runtime.logs(container.id, { ...reading, signal }), options)
+      : runtime.logs(container.id, { follow, signal, ...(tail === undefined ? {} : { tail }) });
+    for await (const line of lines) {
+      if (line.timeMs >= sinceMs) yield line;
+    }
+  }
+
+  /** The one of that name, or the main one; of two starts the newest. */
+  #choose(
+    containers: readonly Container[],
+    id: TaskId,
+    name: string | undefined,
+  ): Container | undefined {
+    const state = this.#options.state.get();
+    const task = state.tasks.get(id);
+    const template = task === undefined ? undefined : templateOf(state, task);
+    const wanted = name ?? template?.pod?.main;
+    const startsOf = ({ labels }: Container) => Number(labels[containerLabels.restarts] ?? 0);
+    return containers
+      .filter(({ labels }) => wanted === undefined || labels[containerLabels.container] === wanted)
+      .toSorted((a, b) => startsOf(b) - startsOf(a))[0];
+  }
+
+  /** A node that is too old to search sends all lines, and they are searched here. */
+  async *#remoteSearch(task: Task, options: LogOptions): AsyncIterable<LogLine> {
+    try {
+      yield* this.#remote(task, options);
+    } catch (error) {
+      if (!(error instanceof NetworkError && error.remoteCode === "not_served")) throw error;
+      const { sinceMs, container, signal } = options;
+      const all = { sinceMs, container, signal };
+      yield* searchLog((reading) => this.#remote(task, { ...all, ...reading }), options);
+    }
+  }
+
+  async *#remote(task: Task, options: LogOptions): AsyncIterable<LogLine> {
+    const { follow, tail, sinceMs, container, match, untilMs, signal } = options;
+    const spoken = isSearch(options) ? searchProtocol : protocol;
+    const stream = await this.#options.network.openStream(task.nodeId, spoken, { signal });
+    const abort = () => stream.abort(new Error("no longer wanted"));
+    signal.addEventListener("abort", abort, { once: true });
+    try {
+      const request: LogRequest = {
+        taskId: task.id,
+        follow,
+        ...(tail === undefined ? {} : { tail }),
+        ...(sinceMs === undefined ? {} : { sinceMs }),
+        ...(container === undefined ? {} : { container }),
+        ...(match === undefined ? {} : { match }),
+        ...(untilMs === undefined ? {} : { untilMs }),
+      };
+      await stream.send(packr.pack(request), { signal });
+      for await (const frame of stream.frames()) yield lineSchema.parse(packr.unpack(frame));
+    } finally {
+      signal.removeEventListener("abort", abort);
+      await stream.close().catch(() => undefined);
+    }
+  }
+
+  async #serve(stream: PeerStream): Promise<void> {
+    const gone = new AbortController();
+    const frames = stream.frames()[Symbol.asyncIterator]();
+    const first = await frames.next();
+    if (first.done === true) return;
+    const { taskId: id, ...wanted } = requestSchema.parse(packr.unpack(first.value));
+    // The asker sends nothing more: the next thing to come is its end.
+    const watching = frames.next().then(
+      () => gone.abort(),
+      () => gone.abort(),
+    );
+    try {
+      for await (const line of this.#local(id, { ...wanted, signal: gone.signal })) {
+        await stream.send(packr.pack(line), { signal: gone.signal });
+      }
+    } finally {
+      await stream.close().catch(() => undefined);
+      await watching;
+    }
+  }
+}

@@ -1,0 +1,51 @@
+import { Counter, Gauge, type Metric, Registry } from "@prometheus-io/client";
+import { latencyBoundsMs, type Traffic, trafficAt } from "../../../lib/stats/index.ts";
+import { families, type Labels, routeLabelNames, routeLabels, type Scrape } from "./families.ts";
+
+/** Prometheus's usual buckets and three more. Each is also one of those that the proxies count in. */
+export const durations = {
+  name: "skein_http_request_duration_seconds",
+  help: "From the head of a request to the head of its answer, for those that were for a replica.",
+  labelNames: routeLabelNames,
+  boundsMs: [1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 60_000],
+} as const;
+
+/** A registry for each scrape: nothing stays in memory between two, and no series outlives its task. */
+export async function expose(scrape: Scrape): Promise<{ type: string; text: string }> {
+  const registry = new Registry();
+  for (const { name, help, labelNames, samples } of families) {
+    const described = { name, help, labelNames, registers: [registry] };
+    const metric = name.endsWith("_total") ? new Counter(described) : new Gauge(described);
+    for (const [labels, value] of samples(scrape)) {
+      if (value === undefined) continue;
+      if (metric instanceof Gauge) metric.set(labels, Number(value));
+      else metric.inc(labels, Number(value));
+    }
+  }
+  // Its Histogram takes one observation at a time, and these were counted in another process.
+  const { name, help } = durations;
+  const values = scrape.routes.flatMap((route) => seriesOf(routeLabels(route, scrape), route.row));
+  const get = async () => ({ name, help, type: "histogram", values });
+  registry.registerMetric({ name, get } as unknown as Metric);
+  return { type: registry.contentType, text: await registry.metrics() };
+}
+
+function seriesOf(labels: Labels, row: Traffic) {
+  const upTo = (ms: number) =>
+    [...latencyBoundsMs, Number.POSITIVE_INFINITY].reduce(
+      (sum, bound, bucket) => sum + (bound <= ms ? (row[trafficAt.buckets + bucket] ?? 0) : 0),
+      0,
+    );
+  const series = (suffix: string, value: number, more?: Labels) => ({
+    metricName: `${durations.name}_${suffix}`,
+    labels: { ...labels, ...more },
+    value,
+  });
+  const count = upTo(Number.POSITIVE_INFINITY);
+  return [
+    ...durations.boundsMs.map((ms) => series("bucket", upTo(ms), { le: String(ms / 1_000) })),
+    series("bucket", count, { le: "+Inf" }),
+    series("sum", (row[trafficAt.waitedMs] ?? 0) / 1_000),
+    series("count", count),
+  ];
+}

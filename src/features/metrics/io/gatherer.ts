@@ -1,0 +1,115 @@
+import type { Clock, NodeId } from "../../../lib/index.ts";
+import { Slots } from "../../../lib/slots.ts";
+import { raceAbort } from "../../../lib/with-timeout.ts";
+import { type Present, sampledStep } from "./recorder.ts";
+import { type Past, packQuestion, type Question, readPast, readPresent } from "./shares.ts";
+
+/** For all machines together. Who has not answered by then is told of as unreachable. */
+const deadlineMs = 2_500;
+/** For one, so that a few that hang do not use up the time of those who wait behind them. */
+const answerMs = 1_500;
+const askedAtOnce = 32;
+/** So long an answer serves all who ask the same: a hundred pages cost what one does. */
+const freshMs = { present: 2_000, past: 5_000 };
+/** Of more different questions at once, the oldest answers are forgotten early. */
+const maxKept = 32;
+
+type Cancellable = { readonly signal: AbortSignal };
+
+type GathererOptions = {
+  readonly ask: (node: NodeId, question: Uint8Array, options: Cancellable) => Promise<Uint8Array>;
+  readonly clock: Clock;
+  /** The daemon's end. */
+  readonly signal: AbortSignal;
+};
+
+export type Gathered<Share> = {
+  /** When it was asked for; wall clock, ms. */
+  readonly atMs: number;
+  /** Of those that have answered. */
+  readonly shares: ReadonlyMap<NodeId, Share>;
+};
+
+/** Asks machines for their shares, when somebody looks and only then. */
+export class Gatherer {
+  readonly #options: GathererOptions;
+  readonly #slots = new Slots(askedAtOnce);
+  readonly #kept = {
+    present: new Map<string, Promise<Gathered<Present>>>(),
+    past: new Map<string, Promise<Gathered<Past>>>(),
+  };
+
+  constructor(options: GathererOptions) {
+    this.#options = options;
+  }
+
+  present(nodes: readonly NodeId[], options: Cancellable): Promise<Gathered<Present>> {
+    const question = { kind: "present" } as const;
+    return this.#shared(this.#kept.present, { nodes, question, read: readPresent }, options);
+  }
+
+  past(
+    nodes: readonly NodeId[],
+    of: { readonly object: string; readonly namespace?: string | undefined },
+    options: Cancellable,
+  ): Promise<Gathered<Past>> {
+    const question = { kind: "past", ...of } as const;
+    return this.#shared(this.#kept.past, { nodes, question, read: readPast }, options);
+  }
+
+  /** The gathering goes on for the others when one who waits for it leaves. */
+  #shared<Share>(
+    kept: Map<string, Promise<Gathered<Share>>>,
+    inquiry: Inquiry<Share>,
+    { signal }: Cancellable,
+  ): Promise<Gathered<Share>> {
+    // What was gathered before the machines measured anew serves nobody after it.
+    const step = sampledStep(this.#options.clock.now());
+    const key = JSON.stringify([inquiry.question, inquiry.nodes, step]);
+    let gathering = kept.get(key);
+    if (gathering === undefined) {
+      const own = this.#gather(inquiry);
+      const forget = () => kept.get(key) === own && kept.delete(key);
+      const { clock, signal: ending } = this.#options;
+      own
+        .then(() => clock.sleep(freshMs[inquiry.question.kind], { signal: ending }))
+        .then(forget, forget);
+      const [oldest = key] = kept.keys();
+      if (kept.size >= maxKept) kept.delete(oldest);
+      kept.set(key, own);
+      gathering = own;
+    }
+    return raceAbort(gathering, signal);
+  }
+
+  async #gather<Share>({ nodes, question, read }: Inquiry<Share>): Promise<Gathered<Share>> {
+    const { ask, clock } = this.#options;
+    const atMs = clock.now();
+    const bytes = packQuestion(question);
+    const shares = new Map<NodeId, Share>();
+    using all = this.#deadline(deadlineMs, this.#options.signal);
+    await Promise.allSettled(
+      nodes.map(async (node) => {
+        using _place = await this.#slots.take(all);
+        using own = this.#deadline(answerMs, all.signal);
+        shares.set(node, read(await ask(node, bytes, own)));
+      }),
+    );
+    return { atMs, shares };
+  }
+
+  #deadline(ms: number, outer: AbortSignal): Cancellable & Disposable {
+    const over = new AbortController();
+    const end = () => over.abort();
+    const done = new AbortController();
+    outer.addEventListener("abort", end, { signal: done.signal });
+    this.#options.clock.sleep(ms, done).then(end, () => undefined);
+    return { signal: over.signal, [Symbol.dispose]: () => done.abort(null) };
+  }
+}
+
+type Inquiry<Share> = {
+  readonly nodes: readonly NodeId[];
+  readonly question: Question;
+  readonly read: (bytes: Uint8Array) => Share;
+};

@@ -1,0 +1,142 @@
+import { z } from "zod";
+import { type ServiceKey, serviceKey, splitServiceKey, taskId } from "../../../lib/index.ts";
+import {
+  historySteps,
+  type Point,
+  type Selection,
+  type Subject,
+  trafficWidth,
+} from "../../../lib/stats/index.ts";
+import { PeerCodec } from "../../../transport/index.ts";
+import type { Present, Recorder } from "./recorder.ts";
+
+/** What machines ask each other about their figures, and answer. Rows travel as 32-bit floats. */
+
+/** With so many an answer stays below the most that one may carry. */
+const maxTasks = 5_000;
+const maxRoutes = 2_000;
+
+const codec = new PeerCodec();
+const text = z.string().max(2_000);
+
+const questionSchema = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal("present") }),
+  z.object({ kind: z.literal("past"), object: text, namespace: text.optional() }),
+]);
+
+export type Question = z.infer<typeof questionSchema>;
+
+const row = z
+  .instanceof(Uint8Array)
+  .refine(({ length }) => length % 4 === 0 && length <= 4 * trafficWidth)
+  .transform((bytes) => new Float32Array(new Uint8Array(bytes).buffer));
+
+const service = text.transform((key) => {
+  const [namespace = "", name = ""] = key.split("/", 2);
+  return serviceKey(namespace, name);
+});
+
+const presentSchema = z.object({
+  machine: row,
+  tasks: z.array(z.tuple([text.transform(taskId), row])).max(maxTasks),
+  routes: z
+    .array(z.object({ service, name: text, row }))
+    .max(maxRoutes)
+    .optional(),
+});
+
+const pastSchema = z.object({
+  ageMs: z.number(),
+  points: z.array(z.tuple([row.nullable(), row.nullable()])).max(historySteps),
+});
+
+/** One machine's share of an object's history. */
+export type Past = {
+  /** Of the last point. An age means the same on a machine whose clock is wrong. */
+  readonly ageMs: number;
+  readonly points: readonly Point[];
+};
+
+export function packQuestion(question: Question): Uint8Array {
+  return codec.pack(question);
+}
+
+export function answer(
+  bytes: Uint8Array,
+  { recorder, monotonicMs }: { readonly recorder: Recorder; readonly monotonicMs: number },
+): Uint8Array {
+  const question = questionSchema.parse(codec.unpack(bytes));
+  if (question.kind === "past") {
+    const { history } = recorder;
+    return codec.pack({
+      ageMs: monotonicMs - history.newestAtMs,
+      points: history
+        .select(selectionOf(question))
+        .map(({ usage, traffic }) => [
+          usage ? bytesOf(usage) : null,
+          traffic ? trimmed(traffic) : null,
+        ]),
+    });
+  }
+  const { machine, tasks, routes } = recorder.present();
+  return codec.pack({
+    machine: bytesOf(machine),
+    tasks: [...tasks].slice(0, maxTasks).map(([task, usage]) => [task, bytesOf(usage)]),
+    routes: routes?.slice(0, maxRoutes).map((route) => ({ ...route, row: trimmed(route.row) })),
+  });
+}
+
+export function readPresent(bytes: Uint8Array): Present {
+  const { machine, tasks, routes } = presentSchema.parse(codec.unpack(bytes));
+  return { machine, tasks: new Map(tasks), routes };
+}
+
+export function readPast(bytes: Uint8Array): Past {
+  const { ageMs, points } = pastSchema.parse(codec.unpack(bytes));
+  return {
+    ageMs,
+    points: points.map(([usage, traffic]) => ({
+      usage: usage ?? undefined,
+      traffic: traffic ?? undefined,
+    })),
+  };
+}
+
+/** The kind of an object, and the rest of its name. */
+export function splitObject(object: string): { readonly kind: string; readonly name: string } {
+  const slash = object.indexOf("/");
+  return { kind: object.slice(0, slash), name: object.slice(slash + 1) };
+}
+
+function selectionOf({ object, namespace }: Extract<Question, { kind: "past" }>): Selection {
+  const { kind, name } = splitObject(object);
+  const namespaceOf = (key: ServiceKey) => splitServiceKey(key).namespace;
+  const those = (isWanted: (subject: Subject) => boolean) => (subject: Subject) =>
+    isWanted(subject) && (namespace === undefined || namespaceOf(subject.service) === namespace);
+  switch (kind) {
+    case "node":
+      return { isMachine: true, route: those(() => true) };
+    case "service": {
+      const isOwn = those((subject) => subject.service === name);
+      return { task: isOwn, route: isOwn };
+    }
+    case "task": {
+      const place = name.slice(name.indexOf("/") + 1);
+      const isHere = (task: Subject) =>
+        task.name === place && name === `${namespaceOf(task.service)}/${place}`;
+      return { task: those(isHere) };
+    }
+    default:
+      return { route: those((route) => route.name === name || route.name === `${name}/`) };
+  }
+}
+
+function bytesOf(values: ArrayLike<number>): Uint8Array {
+  return Buffer.from(Float32Array.from(values).buffer);
+}
+
+/** Most services never reach the slow buckets. */
+function trimmed(traffic: ArrayLike<number>): Uint8Array {
+  const values = Float32Array.from(traffic);
+  return bytesOf(values.subarray(0, values.findLastIndex((value) => value !== 0) + 1));
+}

@@ -1,0 +1,124 @@
+import type { Agent } from "../../../agent/index.ts";
+import type { FigureHandlers } from "../../../api/contract/contract.ts";
+import type { ReadableCell, TaskId } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
+import {
+  type Entry,
+  TaskMeter,
+  type TaskTotals,
+  type Traffic,
+  type Transferred,
+} from "../../../lib/stats/index.ts";
+import { kernelCounters } from "../../../lib/stats/io/control-groups.ts";
+import type { MachineUsage, Observations } from "../../../model/state/index.ts";
+import type { Base } from "../../../node/base.ts";
+import { type MachineMeter, machineMeter } from "../../../node/report/machine-usage.ts";
+import { countedRoutesOf } from "../../../proxy/index.ts";
+import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
+import type { PeerNetwork } from "../../../transport/index.ts";
+import { Recorder } from "./recorder.ts";
+import { TrafficLedger } from "./traffic-ledger.ts";
+
+const protocol = "/skein/usage/1";
+
+/** The counters as they stand. */
+export type Readings = {
+  readonly machine: MachineUsage | undefined;
+  readonly transferred: Transferred | undefined;
+  readonly totals: ReadonlyMap<TaskId, TaskTotals>;
+  readonly routes: readonly Entry<Traffic>[];
+  readonly isProxyUp: boolean;
+};
+
+export type Measuring = {
+  read(options: { readonly signal: AbortSignal }): Promise<Readings>;
+  readonly taskMeter: TaskMeter;
+  /** Whoever reads it at its own pace feeds the history too. */
+  readonly machineMeter: MachineMeter;
+  readonly handlers: FigureHandlers;
+};
+
+/** Records this machine's figures. What tells of them is loaded when somebody asks. */
+export function startFigures(
+  base: Base,
+  parts: {
+    readonly network: PeerNetwork;
+    readonly observations: ReadableCell<Observations>;
+    readonly proxy: ProxyClient;
+    readonly agent: Agent;
+    readonly starting: AsyncDisposableStack;
+  },
+): Measuring {
+  const { self } = base;
+  const { state } = base.store;
+  const { network, observations, proxy, agent, starting } = parts;
+  const ending = new AbortController();
+  const { signal } = ending;
+  starting.defer(() => ending.abort());
+
+  const taskMeter = new TaskMeter(() => agent.containers, kernelCounters);
+  const traffic = new TrafficLedger({
+    proxy,
+    exists: ({ service, name }) => {
+      const spec = state.get().services.get(service)?.spec;
+      return spec !== undefined && countedRoutesOf(spec).includes(name);
+    },
+    clock,
+  });
+  const recorder = new Recorder({
+    state,
+    tasks: taskMeter,
+    traffic,
+    transferred: kernelCounters.transferredByMachine,
+    clock,
+    logger: base.logger.child({ part: "figures" }),
+  });
+  // Ends with the signal's reason, which is no news.
+  recorder.run({ signal }).catch(() => undefined);
+
+  const tell = async (question: Uint8Array) => {
+    const { answer } = await import("./shares.ts");
+    return answer(question, { recorder, monotonicMs: clock.monotonic() });
+  };
+  network.handle(protocol, (_, question) => tell(question));
+
+  async function load(): Promise<FigureHandlers> {
+    const { figureHandlers } = await import("./figure-handlers.ts");
+    const { Gatherer } = await import("./gatherer.ts");
+    const gatherer = new Gatherer({
+      ask: (node, question, wanted) =>
+        node === self ? tell(question) : network.request(node, protocol, question, wanted),
+      clock,
+      signal,
+    });
+    return figureHandlers({ self, state, observations, gatherer });
+  }
+  let loading: Promise<FigureHandlers> | undefined;
+  const loaded = () => {
+    loading ??= load();
+    return loading;
+  };
+
+  const machine = machineMeter(base.paths.data);
+  return {
+    read: async (wanted) => ({
+      routes: await traffic.totals(wanted),
+      machine: recorder.machine,
+      transferred: kernelCounters.transferredByMachine(),
+      totals: taskMeter.read(),
+      isProxyUp: proxy.isAttached,
+    }),
+    taskMeter,
+    machineMeter: {
+      read: async () => {
+        const usage = await machine.read();
+        recorder.noteMachine(usage);
+        return usage;
+      },
+    },
+    handlers: {
+      listFigures: async (request) => await (await loaded()).listFigures(request),
+      figureHistory: async (request) => await (await loaded()).figureHistory(request),
+    },
+  };
+}

@@ -1,0 +1,63 @@
+import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import type { Envelope } from "../../../model/state/index.ts";
+import { seal, unseal } from "../../../transport/io/seal.ts";
+import type { SealedName } from "../sealed-name.ts";
+
+/**
+ * A value is encrypted once, with a random key. Only that key is sealed anew for whoever else may
+ * read the value. All keys that are named here are raw Ed25519 ones, as `seal` takes them.
+ */
+
+const cipherName = "aes-256-gcm";
+const tagBytes = 16;
+/** Each key encrypts one value, so one nonce is enough. */
+const nonce = Buffer.alloc(12);
+/** Values are filled up to a multiple of this: the length of a password is a part of it. */
+const blockBytes = 128;
+/** Stands between a value and the zeros that fill it up, as in ISO/IEC 7816-4. */
+const endMark = 0x80;
+
+export function closeEnvelope(
+  name: SealedName,
+  plain: Uint8Array,
+  publicKey: Uint8Array,
+): Envelope {
+  const padded = Buffer.alloc((Math.floor(plain.length / blockBytes) + 1) * blockBytes);
+  padded.set(plain);
+  padded[plain.length] = endMark;
+  const key = randomBytes(32);
+  const cipher = createCipheriv(cipherName, key, nonce);
+  const box = Buffer.concat([cipher.update(padded), cipher.final(), cipher.getAuthTag()]);
+  return { key: sealKey(name, key, publicKey), box: box.toString("base64") };
+}
+
+/** @throws for what was sealed for somebody else or under another name, or was altered. */
+export function openEnvelope(name: SealedName, { key, box }: Envelope, seed: Uint8Array): Buffer {
+  const bytes = Buffer.from(box, "base64");
+  const options = { authTagLength: tagBytes };
+  const decipher = createDecipheriv(cipherName, unsealKey(name, key, seed), nonce, options);
+  decipher.setAuthTag(bytes.subarray(-tagBytes));
+  const padded = Buffer.concat([decipher.update(bytes.subarray(0, -tagBytes)), decipher.final()]);
+  return padded.subarray(0, padded.lastIndexOf(endMark));
+}
+
+/** The key of an envelope that `seed` opens, sealed for the holder of `publicKey`. */
+export function passKeyOn(
+  name: SealedName,
+  key: string,
+  { seed, publicKey }: { readonly seed: Uint8Array; readonly publicKey: Uint8Array },
+): string {
+  return sealKey(name, unsealKey(name, key, seed), publicKey);
+}
+
+function sealKey(name: SealedName, key: Uint8Array, publicKey: Uint8Array): string {
+  return Buffer.from(seal(publicKey, key, purposeOf(name))).toString("base64");
+}
+
+function unsealKey(name: SealedName, key: string, seed: Uint8Array): Uint8Array {
+  return unseal(seed, Buffer.from(key, "base64"), purposeOf(name));
+}
+
+function purposeOf({ kind, name }: SealedName): string {
+  return `key of ${kind} ${name}`;
+}

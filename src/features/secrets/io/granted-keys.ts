@@ -1,0 +1,71 @@
+import { readFileSync, rmSync } from "node:fs";
+import { z } from "zod";
+import { codeOf, type Logger, messageOf, type NodeId } from "../../../lib/index.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
+import { writeSecretFile } from "../../../transport/io/secret-file.ts";
+import { keysNeededOn } from "../index.ts";
+
+const grantSchema = z.object({
+  /** Sealed for this machine. */
+  key: z.string(),
+  /** Of the log when it was needed: a state from before cannot tell that it is not. */
+  index: z.number(),
+});
+type Grant = z.infer<typeof grantSchema>;
+
+/**
+ * The keys of the envelopes that this machine's tasks need, by what the log has in their place. On
+ * disk, so that the tasks start after a reboot at which no voter answers.
+ */
+export class GrantedKeys {
+  readonly #file: string;
+  readonly #logger: Logger;
+  readonly #grants = new Map<string, Grant>();
+
+  constructor(file: string, logger: Logger) {
+    this.#file = file;
+    this.#logger = logger;
+    try {
+      const stored = z
+        .record(z.string(), grantSchema)
+        .parse(JSON.parse(readFileSync(file, "utf8")));
+      this.#grants = new Map(Object.entries(stored));
+    } catch (error) {
+      if (codeOf(error) !== "ENOENT") logger.warn({ file }, "unreadable: voters are asked anew");
+    }
+  }
+
+  get(agreedKey: string): string | undefined {
+    return this.#grants.get(agreedKey)?.key;
+  }
+
+  add(agreedKey: string, grant: Grant, { isSavedLater = false } = {}): void {
+    this.#grants.set(agreedKey, grant);
+    if (!isSavedLater) this.save();
+  }
+
+  keepNeeded(state: ClusterState, self: NodeId): void {
+    const { size } = this.#grants;
+    if (size === 0) return;
+    const needed = keysNeededOn(state, self);
+    for (const [key, { index }] of this.#grants) {
+      if (index <= state.index && !needed.has(key)) this.#grants.delete(key);
+    }
+    if (this.#grants.size < size) this.save();
+  }
+
+  clear(): void {
+    this.#grants.clear();
+    this.save();
+  }
+
+  /** A full disk keeps no container from starting. */
+  save(): void {
+    try {
+      if (this.#grants.size === 0) rmSync(this.#file, { force: true });
+      else writeSecretFile(this.#file, JSON.stringify(Object.fromEntries(this.#grants)));
+    } catch (error) {
+      this.#logger.warn({ error: messageOf(error) }, "the keys of secrets are not saved");
+    }
+  }
+}

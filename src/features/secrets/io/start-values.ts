@@ -1,0 +1,132 @@
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { peerIdFromString } from "@libp2p/peer-id";
+import { containerLabels } from "../../../agent/runtime/index.ts";
+import { onChange } from "../../../lib/coalesce.ts";
+import { assert, messageOf } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
+import {
+  factsOfTask,
+  findVersion,
+  missingValueText,
+  type ValueReference,
+  valueKey,
+} from "../../../model/state/index.ts";
+import type { Base } from "../../../node/base.ts";
+import { sharedMemoryOf } from "../../../node/paths.ts";
+import { clusterKeySeed } from "../../../transport/io/cluster-key.ts";
+import type { Preparation, SupplyParts } from "../../prestart/io/supply.ts";
+import { filesOf, isAtWork, SecretsError, withMountedFiles, withNamedFiles } from "../index.ts";
+import { GrantedKeys } from "./granted-keys.ts";
+import { KeyDesk } from "./key-desk.ts";
+import { isInMemory, MemoryFiles } from "./memory-files.ts";
+import { valueHandlers } from "./value-handlers.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+
+/** A burst of changes is cleared up after once. */
+const coalesceMs = 100;
+
+/** Configs, secrets and logins: their routes, and their way to the tasks of this machine. */
+export function startValues(base: Base, parts: SupplyParts) {
+  const { content, runtime, submit } = parts;
+  const { state } = base.store;
+  const grants = new GrantedKeys(join(base.paths.data, "value-keys.json"), base.logger);
+  const desk = startKeyDesk(base, parts, grants);
+  const memory = new MemoryFiles(memoryDirectory(base));
+  clearUp(base, parts, { grants, memory });
+  content.keep(() =>
+    [...(state.get().values?.values() ?? [])]
+      .flatMap(({ versions }) => versions)
+      .flatMap(({ body }) => (body?.kind === "piece" ? body : [])),
+  );
+
+  /** The bytes of a value that a task of this machine needs. */
+  async function open(reference: ValueReference, wanted: Wanted): Promise<Uint8Array> {
+    const body = findVersion(state.get(), reference)?.body;
+    if (body === undefined) throw new SecretsError("not_found", missingValueText(reference));
+    if (body.kind === "sealed") return await desk.open(reference, body, wanted);
+    await content.fetch(body, wanted).catch((cause: unknown) => {
+      wanted.signal.throwIfAborted();
+      const what = `The ${valueKey(reference)} cannot be fetched. ${messageOf(cause)}`;
+      throw new SecretsError("not_found", what, { cause });
+    });
+    return await buffer(content.read(body.digest));
+  }
+
+  const prepare: Preparation = async (request, wanted) => {
+    const { taskId, template, labels } = request;
+    if (template.values === undefined) return request;
+    const engine = await runtime.info(wanted);
+    const uses = [];
+    for (const use of template.values) {
+      const isTemplate = findVersion(state.get(), use)?.isTemplate ?? false;
+      uses.push({ ...use, isTemplate, bytes: await open(use, wanted) });
+    }
+    const facts = factsOfTask(state.get(), taskId, engine);
+    // Nothing would clear up after it.
+    if (facts === undefined || !isAtWork(state.get().tasks.get(taskId))) {
+      throw new SecretsError("not_found", "The task was stopped meanwhile.");
+    }
+    const container = labels[containerLabels.container] ?? "";
+    const paths = memory.write(taskId, container, filesOf(uses, template, facts));
+    const withFiles = engine.kind === "process" ? withNamedFiles : withMountedFiles;
+    return { ...request, template: withFiles(template, paths) };
+  };
+
+  const handlers = valueHandlers({ state, submit, desk, content, now: () => clock.now() });
+  return { open, prepare, handlers, desk };
+}
+
+function startKeyDesk(base: Base, { network, raft, trust }: SupplyParts, grants: GrantedKeys) {
+  return new KeyDesk({
+    network,
+    state: base.store.state,
+    voters: () => raft.status.get().voters,
+    grants,
+    ownSeed: base.identity.privateKey.raw.subarray(0, 32),
+    publicKeyOf: (node) => {
+      const { publicKey } = peerIdFromString(node);
+      assert(publicKey?.type === "Ed25519", "members are named after Ed25519 keys");
+      return publicKey.raw;
+    },
+    clusterPublicKey: Buffer.from(base.credentials.clusterPublicKey, "base64url"),
+    clusterSeed: () => {
+      const key = trust.clusterKey.get();
+      return key && clusterKeySeed(key);
+    },
+  });
+}
+
+/** Never in the data directory, which people copy. */
+function memoryDirectory({ paths, self }: Base): string {
+  const hasOwn = paths.run !== paths.data && isInMemory(paths.run);
+  return hasOwn ? join(paths.run, "values") : sharedMemoryOf(self);
+}
+
+/**
+ * Files and keys go when their task is to stop; a container keeps what it has mounted until it
+ * ends. A daemon that merely stops leaves them, as it leaves the containers.
+ */
+function clearUp(
+  { store: { state }, self, removedBy, logger }: Base,
+  { isSettled, starting }: SupplyParts,
+  { grants, memory }: { readonly grants: GrantedKeys; readonly memory: MemoryFiles },
+): void {
+  const look = () => {
+    if (!isSettled.get()) return;
+    try {
+      grants.keepNeeded(state.get(), self);
+      memory.keep((task) => isAtWork(state.get().tasks.get(task)));
+    } catch (error) {
+      logger.warn({ error: messageOf(error) }, "files of ended tasks are left in memory");
+    }
+  };
+  starting.defer(onChange([state, isSettled], look, { delayMs: coalesceMs, clock }));
+  look();
+  starting.defer(() => {
+    if (removedBy.get() === undefined) return look();
+    grants.clear();
+    memory.keep(() => false);
+  });
+}

@@ -1,0 +1,150 @@
+import { hash } from "node:crypto";
+import { ApiError, type Change, type Handlers } from "../../../api/contract/index.ts";
+import { rejectionError } from "../../../api/contract/problem.ts";
+import { changeOf, withRevision } from "../../../api/views/changes.ts";
+import type { ReadableCell } from "../../../lib/index.ts";
+import {
+  isValueName,
+  maxValueBytes,
+  valueCommands,
+  valueNameRule,
+} from "../../../model/spec/value-spec.ts";
+import {
+  apply,
+  type ClusterState,
+  type Command,
+  findValue,
+  findVersion,
+  lastVersion,
+  sameValue,
+  type ValueBody,
+  type ValueName,
+  valueKey,
+} from "../../../model/state/index.ts";
+import type { Submit } from "../../../node/base.ts";
+import type { Content } from "../../../transport/blobs/index.ts";
+import type { KeyDesk } from "./key-desk.ts";
+
+export type ValueParts = {
+  readonly state: ReadableCell<ClusterState>;
+  readonly submit: Submit;
+  readonly desk: KeyDesk;
+  readonly content: Pick<Content, "put" | "spread">;
+  readonly now: () => number;
+};
+
+type Request = Parameters<Handlers["putValue"]>[0];
+type Draft = { readonly plain: Uint8Array; readonly isTemplate: boolean };
+
+/** Makes a version of these bytes unless there is one, and proposes nothing that changes nothing. */
+export async function storeValue(
+  parts: ValueParts,
+  request: Request,
+): ReturnType<Handlers["putValue"]> {
+  const { params: value, body: asked, author, from, signal } = request;
+  const plain = checkedBytes(request);
+  const isTemplate = asked.isTemplate ?? findVersion(parts.state.get(), value)?.isTemplate ?? false;
+  const same = await versionWith(parts, request, { plain, isTemplate });
+  // Also what is known: that mends a piece which was lost.
+  const isPiece = value.kind === "config" && !asked.dryRun;
+  const piece = isPiece ? await parts.content.put([plain], { signal }) : undefined;
+  const before = parts.state.get();
+  const isNew = same === undefined;
+  const version = same ?? asked.version ?? lastVersion(findValue(before, value)) + 1;
+  const result = { index: before.index, version, isNew, changes: [] };
+  if (asked.version !== undefined) {
+    if (!isNew) return result;
+    refuseOtherForm(before, request);
+  }
+  const command = commandOf(request, {
+    version,
+    ...(isNew && { body: bodyOf(parts, value, plain) }),
+    ...(isTemplate && { isTemplate }),
+    nowMs: parts.now(),
+  });
+  const tried = apply(before, before.index + 1, command);
+  if (tried.outcome.kind === "rejected") throw rejectionError(tried.outcome);
+  const changes = changesBetween(before, tried.state);
+  const isAsBefore = sameValue(findValue(before, value), findValue(tried.state, value));
+  if (asked.dryRun || (isAsBefore && changes.length === 0)) return { ...result, changes };
+  if (piece !== undefined) await parts.content.spread([piece], { signal });
+  const outcome = await parts.submit(command, { author, from, signal });
+  if (outcome.kind === "rejected") throw rejectionError(outcome);
+  const at = { index: outcome.index, services: parts.state.get().services };
+  return { ...result, index: at.index, changes: changes.map((each) => withRevision(each, at)) };
+}
+
+type PutValue = Extract<Command, { readonly kind: "put_value" }>;
+
+function commandOf({ params, body }: Request, made: Omit<PutValue, "kind" | "value">): PutValue {
+  const { labels, isStaged, goesWithUsers } = body;
+  return {
+    kind: "put_value",
+    value: params,
+    ...made,
+    ...(labels && { labels }),
+    ...(isStaged && { isStaged }),
+    ...(goesWithUsers && { goesWithUsers }),
+  };
+}
+
+function checkedBytes({ params: { kind, name }, body }: Request): Uint8Array {
+  if (!isValueName(kind, name)) {
+    throw new ApiError("invalid", `A ${kind} cannot be called "${name}": use ${valueNameRule}.`);
+  }
+  const bytes = Buffer.from(body.data, "base64");
+  if (bytes.length <= maxValueBytes[kind]) return bytes;
+  const limit = `${maxValueBytes[kind] / 1024} KiB`;
+  throw new ApiError("too_large", `The ${kind} ${name} is larger than ${limit}. Split it.`);
+}
+
+/** The current version, or the one that was staged last, where it says the same. */
+async function versionWith(
+  { state, desk }: ValueParts,
+  { params, body: asked, signal }: Request,
+  { plain, isTemplate }: Draft,
+): Promise<number | undefined> {
+  const value = findValue(state.get(), params);
+  const numbers =
+    asked.version === undefined ? [value?.current, lastVersion(value)] : [asked.version];
+  for (const { version, body, isTemplate: wasTemplate = false } of value?.versions ?? []) {
+    if (body === undefined || wasTemplate !== isTemplate || !numbers.includes(version)) continue;
+    const isSame =
+      body.kind === "piece"
+        ? body.digest === digestOf(plain)
+        : await desk.holds(params, { envelope: body, plain }, { signal });
+    if (isSame) return version;
+  }
+  return undefined;
+}
+
+/** A backup brings a value that is not there, or one more of its earlier versions. */
+function refuseOtherForm(state: ClusterState, { params, body }: Request): void {
+  const { isStaged, version } = body;
+  const rival = isStaged ? findVersion(state, { ...params, version }) : findValue(state, params);
+  if (rival === undefined) return;
+  const remove =
+    params.kind === "login"
+      ? `skein registry logout ${params.name}`
+      : `skein ${valueCommands[params.kind]} rm ${params.name}`;
+  throw new ApiError(
+    "conflict",
+    `The ${valueKey(params)} is here already, in another form. A backup is restored into a new cluster; or remove it first: ${remove}`,
+  );
+}
+
+function bodyOf({ desk }: ValueParts, value: ValueName, plain: Uint8Array): ValueBody {
+  return value.kind === "config"
+    ? { kind: "piece", digest: digestOf(plain), size: plain.length }
+    : { kind: "sealed", ...desk.seal(value, plain) };
+}
+
+function digestOf(bytes: Uint8Array): string {
+  return `sha256:${hash("sha256", bytes)}`;
+}
+
+function changesBetween(before: ClusterState, after: ClusterState): Change[] {
+  return [...after.services]
+    .filter(([key, service]) => before.services.get(key) !== service)
+    .map(([key, { spec }]) => changeOf(before.services.get(key), spec));
+}

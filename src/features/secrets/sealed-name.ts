@@ -1,0 +1,24 @@
+import { valueKinds } from "../../model/spec/value-spec.ts";
+import { type ClusterState, type Envelope, findValue } from "../../model/state/index.ts";
+
+/** Values; the key of the certificate of a host name; the keys of HTTPS that no name has. */
+export const sealedKinds = [...valueKinds, "certificate", "https"] as const;
+
+/** An envelope opens only under the name that it was closed with. */
+export type SealedName = { readonly kind: (typeof sealedKinds)[number]; readonly name: string };
+
+export const certificateKey = (host: string): SealedName => ({ kind: "certificate", name: host });
+export const authorityKey: SealedName = { kind: "https", name: "authority" };
+export const accountKey: SealedName = { kind: "https", name: "account" };
+export const ticketKey: SealedName = { kind: "https", name: "tickets" };
+
+/** Those that another machine may ask a voter about: never the authority's or the account's. */
+export function envelopesOf(state: ClusterState, { kind, name }: SealedName): readonly Envelope[] {
+  if (kind === "certificate" || kind === "https") {
+    const { hosts, tickets } = state.https ?? {};
+    const held = kind === "https" ? tickets : hosts?.get(name)?.record.certificate;
+    return held === undefined ? [] : [held.key];
+  }
+  const versions = findValue(state, { kind, name })?.versions ?? [];
+  return versions.flatMap(({ body }) => (body?.kind === "sealed" ? body : []));
+}

@@ -1,0 +1,175 @@
+import type { Handlers } from "../../api/contract/contract.ts";
+import type { RouteView, UrlView } from "../../api/contract/ingress-views.ts";
+import { balancingText } from "../../api/views/balancing-text.ts";
+import { withSecretsHidden } from "../../api/views/hidden-values.ts";
+import { servingPorts, urlsOfRule, usualPorts } from "../../api/views/ingress-urls.ts";
+import type { Facts } from "../../api/views/views-of-state.ts";
+import { nearest } from "../../lib/nearest.ts";
+import { isHttpPort, routeKeys } from "../../model/spec/index.ts";
+import { certificateViews } from "../../model/state/certificates/views.ts";
+import {
+  isAsleep,
+  isServing,
+  nodeName,
+  statusOf,
+  taskName,
+  tasksOf,
+} from "../../model/state/index.ts";
+import { type HostRoute, HostRouter, planRoutes, RouteRules } from "../../proxy/index.ts";
+
+type Listed = HostRoute & { readonly value: RouteView };
+type Outcome = { readonly isServed: boolean; readonly text: string };
+
+export function ingressHandlers(backend: {
+  facts(): Facts;
+}): Pick<Handlers, "listRoutes" | "whyUrl"> {
+  return {
+    listRoutes: async ({ query }) =>
+      listed(backend.facts())
+        .map(({ value }) => value)
+        .filter(({ namespace }) => namespace === (query.namespace ?? namespace)),
+    whyUrl: async ({ query }) => explainUrl(backend.facts(), new URL(query.url)),
+  };
+}
+
+/** Made of the table that this node's proxy gets. */
+function listed(facts: Facts): readonly Listed[] {
+  const { state, nowMs = 0 } = facts;
+  const certificates =
+    servingPorts(facts, "https").length === 0 ? undefined : certificateViews(state, nowMs);
+  return planRoutes(facts).hostRoutes.flatMap((route) => {
+    const { host, path, backend } = route;
+    const service = state.services.get(backend.service);
+    if (service === undefined) return [];
+    const spec = withSecretsHidden(service.spec);
+    const rule = spec.ingress.find((each) => each.host === host && each.path === path);
+    if (rule === undefined) return [];
+    const tasks = backend.endpoints.flatMap(({ taskId }) => state.tasks.get(taskId) ?? []);
+    const value = {
+      host,
+      path,
+      namespace: spec.namespace,
+      service: spec.name,
+      port: rule.port,
+      urls: urlsOfRule(facts, rule),
+      keys: routeKeys(spec, rule),
+      replicas: tasks
+        .sort((a, b) => a.slot - b.slot)
+        .map((task) => ({ task: taskName(state, task), node: nodeName(state, task.nodeId) })),
+      balancing: balancingText(backend),
+      isAsleep: isAsleep(service),
+      certificate: certificates?.get(host),
+    };
+    return { ...route, value };
+  });
+}
+
+/** By the proxy's own router and rules; no request is made. */
+export function explainUrl(facts: Facts, url: URL): UrlView {
+  const all = listed(facts);
+  const scheme = url.protocol === "https:" ? "https" : "http";
+  const port = Number(url.port) || usualPorts[scheme];
+  const ports = servingPorts(facts, scheme);
+  const elsewhere =
+    ports.length === 0 || ports.includes(port)
+      ? []
+      : [`The machines serve ${scheme.toUpperCase()} on port ${ports.join(", ")}, not ${port}.`];
+  const asked = url.pathname + url.search;
+  const match = new HostRouter(all).match(url.host, asked);
+  if (match === undefined) {
+    const outcome = atPublishedPort(facts, url, port);
+    const notes = outcome === undefined ? [whyNoRoute(all, url), ...elsewhere] : [outcome.text];
+    return { url: url.href, isServed: outcome?.isServed ?? false, routes: [], notes };
+  }
+  const { target = asked, refusal } = match.reading ?? {};
+  const shares = all
+    .filter(({ host, path }) => host === match.value.host && path === match.value.path)
+    .map((route) => ({
+      view: route.value,
+      ...(atTheDoor(route.value, scheme, refusal) ?? outcomeOf(route, target, url)),
+    }));
+  return {
+    url: url.href,
+    isServed: shares.some(({ isServed }) => isServed),
+    routes: shares.map(({ view, text }) => ({ ...view, outcome: text })),
+    notes: elsewhere,
+  };
+}
+
+/** Undefined where no service publishes it. */
+function atPublishedPort({ state, observations }: Facts, url: URL, port: number) {
+  const claims = [...state.services].flatMap(([key, service]) =>
+    [...service.spec.ports, ...service.spec.template.hostPorts]
+      .filter((each) => isHttpPort(each, port))
+      .map(({ address }) => ({ key, service, address })),
+  );
+  const host = url.hostname.replace(/^\[|\]$/g, "").replace(/^localhost$/, "127.0.0.1");
+  // Where a name leads is not known here.
+  const isName = /[a-z]/.test(host) && !host.includes(":");
+  const [first] = claims;
+  if (first === undefined) return undefined;
+  const claim = claims.find(({ address = host }) => isName || address === host);
+  if (claim === undefined)
+    return refused(
+      `No route has it, and ${first.key} publishes port ${port} only on ${first.address}.`,
+    );
+  const { key, service, address } = claim;
+  const isReady = tasksOf(state, key).some((task) => {
+    const status = statusOf(observations, task);
+    return task.desired === "running" && status !== undefined && isServing(status);
+  });
+  const way = `No route has it, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}`;
+  return isReady || isAsleep(service)
+    ? served(`${way}. See: skein why ${key}`)
+    : refused(`${way} and has no replica that is ready. See: skein why ${key}`);
+}
+
+function whyNoRoute(all: readonly Listed[], { hostname, pathname }: URL): string {
+  const paths = all.flatMap(({ host, path }) => (host === hostname ? path : []));
+  if (paths.length > 0)
+    return `No route of ${hostname} has ${pathname}. It has: ${paths.join(", ")}`;
+  const near = nearest(
+    hostname,
+    all.map(({ host }) => host),
+  );
+  return `No route has ${hostname}${pathname}. ${near === undefined ? "See: skein route ls" : `Did you mean ${near}?`}`;
+}
+
+const served = (text: string): Outcome => ({ isServed: true, text });
+const refused = (text: string): Outcome => ({ isServed: false, text });
+
+function atTheDoor(
+  { urls, certificate }: RouteView,
+  scheme: string,
+  refusal: string | undefined,
+): Outcome | undefined {
+  const isThere = urls.some((url) => url.startsWith(`${scheme}:`));
+  if (!isThere && scheme === "https") {
+    return refused(
+      certificate === undefined
+        ? "is not served: no machine has a port for HTTPS. Start the daemons with a free --https-port"
+        : "is not served: the name has no valid certificate",
+    );
+  }
+  if (refusal !== undefined) return refused(`gets 400: ${refusal}`);
+  return isThere
+    ? undefined
+    : served("is redirected to HTTPS, unless a trusted proxy says that it came so");
+}
+
+function outcomeOf(
+  { path, options = {}, backend, value }: Listed,
+  target: string,
+  url: URL,
+): Outcome {
+  if (options.isInMaintenance) return refused("gets 503: `maintenance` is set");
+  const rules = new RouteRules(path, options);
+  const loop = rules.loopAt(target, { host: url.host, isTls: url.protocol === "https:" });
+  if (loop !== undefined) return refused(`gets 404: ${loop}`);
+  const location = rules.locationFor(target);
+  const guard = options.users === undefined ? "" : ", with a password";
+  if (location !== undefined) return served(`is redirected to ${location}${guard}`);
+  if (value.replicas.length === 0 && !value.isAsleep)
+    return refused(`finds no replica that is ready. See: skein why ${backend.service}`);
+  return served(`goes to ${backend.service}:${value.port} as ${rules.targetFor(target)}${guard}`);
+}

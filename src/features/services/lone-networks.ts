@@ -1,0 +1,24 @@
+import { nearest } from "../../lib/nearest.ts";
+import type { ServiceSpec } from "../../model/spec/index.ts";
+import { type ClusterState, keyOf } from "../../model/state/index.ts";
+import { describeServices } from "../../proxy/discovery/index.ts";
+
+/** A network is there once somebody names it: a misspelt `external` one would fail in silence. */
+export function noticeLoneNetworks(specs: readonly ServiceSpec[], state: ClusterState): string[] {
+  const external = specs
+    .flatMap(({ network }) => network?.attachments ?? [])
+    .flatMap(({ isExternal, name, key }) => (isExternal ? (name ?? key) : []));
+  if (external.length === 0) return [];
+  const submitted = new Set(specs.map(keyOf));
+  const inUse = new Set(
+    describeServices(state)
+      .filter(({ key, isRemoved }) => !submitted.has(key) && !isRemoved)
+      .flatMap(({ networks }) => networks.map(({ name }) => name)),
+  );
+  return [...new Set(external).difference(inUse)].map((name) => {
+    const meant = nearest(name, inUse);
+    const hint =
+      meant === undefined ? "Others join it by this very name." : `Did you mean "${meant}"?`;
+    return `nobody else is on the external network "${name}" yet. ${hint}`;
+  });
+}

@@ -1,0 +1,136 @@
+import type { Handlers } from "../../api/contract/contract.ts";
+import { type Asking } from "../../api/contract/contract.ts";
+import { expecting } from "../../api/contract/expecting.ts";
+import type { KeptVolume, NamespaceView } from "../../api/contract/namespace-views.ts";
+import { ApiError } from "../../api/contract/problem.ts";
+import type { Facts } from "../../api/views/views-of-state.ts";
+import { type ServiceKey, serviceKey } from "../../lib/index.ts";
+import { mountsOf } from "../../model/spec/index.ts";
+import {
+  type ClusterState,
+  type Command,
+  compareText,
+  nodeName,
+  type Quota,
+  servicesIn,
+  statusOf,
+  tasksOf,
+  usageOf,
+  volumeName,
+} from "../../model/state/index.ts";
+
+/** What a change that may wait needs to know of its request. */
+export type Asked = Asking & { readonly query: { readonly queue: "true" | "false" } };
+
+type Changing = {
+  submit(command: Command, request: Asking): Promise<unknown>;
+  change(command: Command, request: Asked): Promise<number>;
+};
+
+type Names = "listNamespaces" | "setQuota" | "removeNamespace" | "removeService" | "removeServices";
+
+/** The handlers of the routes about namespaces, and of those that remove services. */
+export function namespaceHandlers(
+  { facts }: { facts(): Facts },
+  { submit, change }: Changing,
+): Pick<Handlers, Names> {
+  async function remove(command: Command, keys: readonly ServiceKey[], request: Asked) {
+    const volumes = volumesOf(facts().state, keys);
+    const unnamedVolumesOn = nodesWithUnnamedVolumes(facts(), keys);
+    return { index: await change(command, request), removed: [...keys], volumes, unnamedVolumesOn };
+  }
+
+  return {
+    listNamespaces: async () => namespaceViews(facts().state),
+    setQuota: async (request) => {
+      const { namespace } = request.params;
+      const quota = Object.fromEntries(
+        Object.entries(request.body).filter(([, amount]) => amount !== undefined),
+      );
+      await submit({ kind: "set_quota", namespace, quota }, request);
+      return namespaceView(facts().state, namespace);
+    },
+    removeNamespace: async (request) => {
+      const { namespace } = request.params;
+      const { state } = facts();
+      const keys = servicesIn(state, namespace);
+      if (keys.length === 0 && !state.quotas.has(namespace)) {
+        throw new ApiError("not_found", `There is nothing in namespace "${namespace}".`);
+      }
+      return await remove({ kind: "remove_namespace", namespace }, keys, request);
+    },
+    removeService: async (request) => {
+      const key = serviceKey(request.params.namespace, request.params.name);
+      if (!facts().state.services.has(key)) {
+        throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
+      }
+      const seen = expecting({ [key]: request.query.version });
+      return await remove({ kind: "remove_services", services: [key], ...seen }, [key], request);
+    },
+    removeServices: async (request) => {
+      const wanted = request.body.services.map(({ namespace, name }) =>
+        serviceKey(namespace, name),
+      );
+      const services = wanted.filter((key) => facts().state.services.has(key));
+      if (services.length === 0) {
+        throw new ApiError("not_found", `None of these services is there: ${wanted.join(", ")}`);
+      }
+      const seen = expecting(request.body.versions);
+      return await remove({ kind: "remove_services", services, ...seen }, services, request);
+    },
+  };
+}
+
+/** Those that have a service or a quota. */
+function namespaceViews(state: ClusterState): NamespaceView[] {
+  const names = [...state.services.values()].map(({ spec }) => spec.namespace);
+  return [...new Set([...names, ...state.quotas.keys()])]
+    .sort(compareText)
+    .map((namespace) => namespaceView(state, namespace));
+}
+
+function namespaceView(state: ClusterState, namespace: string): NamespaceView {
+  const quota: Quota = state.quotas.get(namespace) ?? {};
+  return { namespace, ...usageOf(state.services, namespace, state.nodes.size), quota };
+}
+
+/** The named volumes of services, and the nodes where their data lies or may lie. */
+function volumesOf(state: ClusterState, keys: readonly ServiceKey[]): KeptVolume[] {
+  const nodes = new Map<string, Set<string>>();
+  const nodesOf = (volume: string) => {
+    const known = nodes.get(volume) ?? new Set<string>();
+    nodes.set(volume, known);
+    return known;
+  };
+  for (const key of keys) {
+    const spec = state.services.get(key)?.spec;
+    if (spec === undefined) continue;
+    const tasks = tasksOf(state, key);
+    for (const { kind, source } of mountsOf(spec.template)) {
+      if (kind !== "volume" || source === undefined) continue;
+      if (tasks.length === 0) nodesOf(volumeName(source, spec, { slot: 1 }));
+      for (const { id, slot, nodeId } of tasks) {
+        const where = { slot, taskId: id, node: state.nodes.get(nodeId) };
+        nodesOf(volumeName(source, spec, where)).add(nodeName(state, nodeId));
+      }
+    }
+  }
+  for (const [place, nodeId] of state.volumeHomes) {
+    nodes.get(place.replace(/#\d+$/, ""))?.add(nodeName(state, nodeId));
+  }
+  return [...nodes]
+    .sort(([a], [b]) => compareText(a, b))
+    .map(([volume, names]) => ({ volume, nodes: [...names].sort(compareText) }));
+}
+
+function nodesWithUnnamedVolumes(
+  { state, observations }: Facts,
+  keys: readonly ServiceKey[],
+): string[] {
+  const names = keys
+    .flatMap((key) => tasksOf(state, key))
+    // Those of a job go with it.
+    .filter((task) => task.run === undefined && statusOf(observations, task)?.holdsVolumes === true)
+    .map(({ nodeId }) => nodeName(state, nodeId));
+  return [...new Set(names)].sort(compareText);
+}

@@ -1,0 +1,91 @@
+import { ApiError } from "../../api/contract/problem.ts";
+import type { Facts } from "../../api/views/views-of-state.ts";
+import {
+  covers,
+  type PortSpec,
+  portFault,
+  portText,
+  type ServiceSpec,
+} from "../../model/spec/index.ts";
+import {
+  compareText,
+  keyOf,
+  noFreePort,
+  splitAddress,
+  withChosenPorts,
+} from "../../model/state/index.ts";
+
+/** Whether a program of this machine has the port. */
+export type IsPortTaken = (port: PortSpec) => Promise<boolean>;
+
+/** After so many ports that other programs had, the next is taken untried. */
+const maxRounds = 200;
+
+/**
+ * The services with the ports that they will have. The log chooses again, should another service
+ * have been faster; it knows nothing of what else runs on machines.
+ * @throws ApiError `invalid`, `port_taken`
+ */
+export async function withSettledPorts(
+  wanted: readonly ServiceSpec[],
+  facts: Facts,
+  isTaken: IsPortTaken,
+  /** Services that are about to be removed, whose ports are to be had. */
+  going: readonly ServiceSpec[] = [],
+): Promise<readonly ServiceSpec[]> {
+  const own = ownPorts(facts);
+  for (const spec of wanted) checkPorts(spec, own);
+  const avoided = new Set(own.map(({ number }) => number));
+  const present = [...wanted, ...going].flatMap(
+    (spec) => facts.state.services.get(keyOf(spec))?.spec.ports ?? [],
+  );
+  const services = new Map(facts.state.services);
+  for (const spec of going) services.delete(keyOf(spec));
+  const isNew = ({ among, published }: PortSpec) =>
+    among !== undefined &&
+    published !== undefined &&
+    !present.some((port) => covers(port, published));
+  for (let round = 0; ; round += 1) {
+    const specs = withChosenPorts(wanted, { services }, avoided);
+    const before = avoided.size;
+    for (const port of specs.flatMap(({ ports }) => ports).filter(isNew)) {
+      if (await isTaken(port)) avoided.add(port.published ?? 0);
+    }
+    if (avoided.size > before && round < maxRounds) continue;
+    const refusal = noFreePort(specs);
+    if (refusal !== undefined) throw new ApiError("port_taken", refusal);
+    return specs;
+  }
+}
+
+type OwnPort = { readonly number: number; readonly node: string; readonly isHttp: boolean };
+
+/** Nodes may differ, and a published port has to answer on each of them. */
+function ownPorts({ state, observations }: Facts): readonly OwnPort[] {
+  return [...state.nodes.values()]
+    .sort((a, b) => compareText(a.name, b.name))
+    .flatMap(({ id, name: node, address }) => [
+      { node, number: observations.reports.get(id)?.httpPort ?? 0, isHttp: true },
+      { node, number: splitAddress(address)?.port ?? 0, isHttp: false },
+    ]);
+}
+
+function checkPorts(spec: ServiceSpec, own: readonly OwnPort[]): void {
+  for (const port of [...spec.ports, ...spec.template.hostPorts]) {
+    const fault = portFault(port);
+    if (fault !== undefined)
+      throw new ApiError("invalid", `Port ${portText(port)} of service ${keyOf(spec)}: ${fault}.`);
+  }
+  for (const port of spec.ports.filter(({ protocol, among }) => protocol === "tcp" && !among)) {
+    // The HTTP port is shared with a service, but long ranges are not read.
+    const needed = own.find(
+      ({ number, isHttp }) => covers(port, number) && (!isHttp || port.count),
+    );
+    if (needed === undefined) continue;
+    const why = needed.isHttp
+      ? `${needed.node} serves host names there. Publish it apart from its range.`
+      : `it is the cluster's own port of ${needed.node}. Publish another port.`;
+    const what = `Service ${keyOf(spec)} cannot be published on port ${needed.number}`;
+    throw new ApiError("port_taken", `${what}: ${why}`);
+  }
+}

@@ -1,0 +1,92 @@
+import type { Asking, RouteRequest } from "../../api/contract/contract.ts";
+import { rejectionError } from "../../api/contract/problem.ts";
+import { serviceKey } from "../../lib/index.ts";
+import { covers, ingressValuesOf, type ServiceSpec } from "../../model/spec/index.ts";
+import {
+  apply,
+  type ClusterState,
+  type Command,
+  findValue,
+  keyOf,
+  type Outcome,
+} from "../../model/state/index.ts";
+
+type Put = Extract<Command, { readonly kind: "put_services" }>;
+
+/** Of those that a submission removes: the ones that are there, and are not submitted anew. */
+export function goingOf(
+  { services, remove = [] }: RouteRequest<"applyServices">["body"],
+  state: ClusterState,
+): readonly ServiceSpec[] {
+  const keys = new Set(remove.map(({ namespace, name }) => serviceKey(namespace, name)));
+  return [...keys.difference(new Set(services.map(keyOf)))].flatMap(
+    (key) => state.services.get(key)?.spec ?? [],
+  );
+}
+
+/**
+ * The commands by which services come and others go, in an order that the agreed state accepts.
+ * The removal is the last of them where that can be: it cannot be taken back, and the configs and
+ * secrets of a renamed service would go with it.
+ * @throws ApiError with the reason for which they cannot come even so.
+ */
+export function stepsToReplace(
+  state: ClusterState,
+  put: Put,
+  going: readonly ServiceSpec[],
+): readonly Command[] {
+  const remove: Command = { kind: "remove_services", services: going.map(keyOf) };
+  const removeAsSeen: Command = { ...remove, ...(put.expected && { expected: put.expected }) };
+  const beside = played(state, [put, removeAsSeen]);
+  if (beside.refusal?.code === "conflict" && put.expected) throw beside.refusal;
+  // One that was chosen from a range would not be refused, but chosen anew.
+  const held = going.flatMap(({ ports }) => ports);
+  const inherits = put.specs
+    .flatMap(({ ports }) => ports)
+    .some(({ published = 0 }) => held.some((port) => covers(port, published)));
+  if (beside.refusal === undefined && !inherits) return beside.steps;
+  // They are in the way: one entry of the log takes from them what their successors get.
+  const instead = played(state, [{ ...put, specs: [...put.specs, ...going.map(emptied)] }, remove]);
+  if (instead.refusal === undefined) return instead.steps;
+  if (instead.refusal.code !== "quota_exceeded") throw instead.refusal;
+  // A quota of services counts the empty ones, too.
+  const after = played(state, [removeAsSeen, put]);
+  if (after.refusal?.code === "quota_exceeded") throw after.refusal;
+  const losesCertificate = put.specs
+    .flatMap(ingressValuesOf)
+    .some((value) => findValue(state, value) && !findValue(after.state, value));
+  if (after.refusal !== undefined || losesCertificate) throw instead.refusal;
+  return after.steps;
+}
+
+/** Resolves with the index at which the services were put. No step is queued for a quorum. */
+export async function takeSteps(
+  steps: readonly Command[],
+  log: { change(command: Command, how: Asking & { readonly mayQueue: boolean }): Promise<Outcome> },
+  { author, from, signal }: Asking,
+): Promise<number> {
+  let putAt = 0;
+  for (const [place, step] of steps.entries()) {
+    // What was begun is finished, also when its client has gone.
+    const until = place === 0 ? signal : new AbortController().signal;
+    const outcome = await log.change(step, { author, from, mayQueue: false, signal: until });
+    if (outcome.kind === "rejected") throw rejectionError(outcome);
+    if (step.kind === "put_services") putAt = outcome.index;
+  }
+  return putAt;
+}
+
+/** Without tasks, ports and host names. */
+function emptied({ autoscale: _scaling, schedule: _times, ...spec }: ServiceSpec): ServiceSpec {
+  return { ...spec, mode: { kind: "replicated", replicas: 0 }, ports: [], ingress: [] };
+}
+
+function played(before: ClusterState, steps: readonly Command[]) {
+  let state = before;
+  for (const step of steps) {
+    const { state: next, outcome } = apply(state, state.index + 1, step);
+    if (outcome.kind === "rejected") return { steps, state, refusal: rejectionError(outcome) };
+    state = next;
+  }
+  return { steps, state, refusal: undefined };
+}

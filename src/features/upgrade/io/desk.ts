@@ -1,0 +1,133 @@
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import {
+  claimMs,
+  type Parcel,
+  type Question,
+  type Standing,
+} from "../../../api/contract/questions.ts";
+import { refuseOlderRules, UpgradeError } from "../index.ts";
+import { replaceFile } from "./durable.ts";
+import { manifestIn, pinnedNode } from "./package.ts";
+import { type ReadPiece, stage } from "./stage.ts";
+import { type State, type Versions, versionIn } from "./versions.ts";
+
+type DeskOptions = {
+  readonly versions: Versions;
+  readonly read: ReadPiece;
+  /** Has the daemon stop and be launched again, which begins the trial. */
+  readonly restart: () => Promise<void>;
+  readonly rulesInForce?: () => number;
+};
+
+/** A machine's half of an upgrade. All that it knows is on the disk, and outlives the daemon. */
+export class Desk {
+  readonly #options: DeskOptions;
+  readonly #versions: Versions;
+  #staging: Promise<void> | undefined;
+
+  constructor(options: DeskOptions) {
+    this.#options = options;
+    this.#versions = options.versions;
+  }
+
+  async answer(question: Question): Promise<Standing> {
+    // Now, while the daemon runs: its launcher would refuse the same after it has stopped.
+    if (question.kind !== "look") this.#versions.refuseOpen();
+    switch (question.kind) {
+      case "look":
+        break;
+      case "claim":
+        this.#claim(question);
+        break;
+      case "release":
+        if (this.#holder()?.run === question.run) rmSync(this.#claimPath);
+        break;
+      case "stage":
+        await this.#stage(question.parcel);
+        break;
+      case "switch": {
+        const { name, round, watchMs } = question;
+        if (!this.#versions.staged().includes(name))
+          throw new UpgradeError("conflict", `${name} has not been brought here.`);
+        await this.#begin({ of: versionIn(join(this.#versions.directory, name)), round, watchMs });
+        break;
+      }
+      case "back": {
+        const { previous } = this.#versions.read();
+        if (previous === undefined)
+          throw new UpgradeError("conflict", "No upgrade is left to take back.");
+        await this.#begin({ of: previous, watchMs: question.watchMs });
+        break;
+      }
+    }
+    return this.standing();
+  }
+
+  standing(): Standing {
+    const { current, previous, round, trial, failure } = this.#versions.read();
+    return {
+      current,
+      previous,
+      round,
+      onTrial: trial && { name: trial.of.name, watchMs: trial.watchMs },
+      failure,
+      staged: this.#versions.staged(),
+      node: pinnedNode(manifestIn(this.#versions.rootOf(current)), process.arch),
+      arch: process.arch,
+      rulesInForce: this.#options.rulesInForce?.(),
+    };
+  }
+
+  /** One at a time: who finds that it was another's asks again. */
+  #stage(parcel: Parcel): Promise<void> {
+    const { current, previous, trial } = this.#versions.read();
+    this.#staging ??= stage(parcel, {
+      directory: this.#versions.directory,
+      kept: [current.name, previous?.name, trial?.of.name],
+      read: this.#options.read,
+    }).finally(() => {
+      this.#staging = undefined;
+    });
+    return this.#staging;
+  }
+
+  async #begin(trial: NonNullable<State["trial"]>): Promise<void> {
+    const state = this.#versions.read();
+    if (state.trial !== undefined)
+      throw new UpgradeError("conflict", `${state.trial.of.name} is on trial here.`);
+    if (state.current.name === trial.of.name) return;
+    refuseOlderRules(trial.of, this.#options.rulesInForce?.());
+    this.#versions.write({ ...state, trial, failure: undefined });
+    try {
+      await this.#options.restart();
+    } catch (error) {
+      this.#versions.write(state);
+      throw error;
+    }
+  }
+
+  get #claimPath(): string {
+    return join(this.#versions.directory, "claim");
+  }
+
+  #holder() {
+    const path = this.#claimPath;
+    if (!existsSync(path) || Math.abs(Date.now() - statSync(path).mtimeMs) > claimMs)
+      return undefined;
+    const [run, by] = readFileSync(path, "utf8").split("\n");
+    return { run, by };
+  }
+
+  #claim({ run, by }: { readonly run: string; readonly by: string }): void {
+    const holder = this.#holder();
+    if (holder !== undefined && holder.run !== run) {
+      throw new UpgradeError(
+        "conflict",
+        `Another upgrade is under way, by ${holder.by}. Wait for its end; if it was killed, ${claimMs / 1_000} s.`,
+      );
+    }
+    mkdirSync(this.#versions.directory, { recursive: true, mode: 0o700 });
+    replaceFile(this.#claimPath, `${run}\n${by}\n`);
+  }
+}

@@ -1,0 +1,39 @@
+import { existsSync, linkSync } from "node:fs";
+import { join } from "node:path";
+import { shellWord } from "../../../lib/index.ts";
+import { replaceFile } from "./durable.ts";
+import { manifestIn, programIn } from "./package.ts";
+
+/** What starts the very package in `root`. */
+export function ownProgramIn(root: string): string {
+  return manifestIn(root).skein === undefined
+    ? join(root, "bin", "skein.installed")
+    : programIn(root);
+}
+
+/**
+ * A package that is older than upgrades would start itself, whatever was chosen. So its `bin/skein`
+ * makes way for one that has `launcher` start the daemon.
+ */
+export function putLauncherBefore(
+  root: string,
+  { launcher, directory }: { readonly launcher: readonly string[]; readonly directory: string },
+): void {
+  const [program, own] = [programIn(root), ownProgramIn(root)];
+  if (program === own) return;
+  if (!existsSync(own)) linkSync(program, own);
+  const script = `#!/bin/sh
+# Written by an upgrade: runs the version that it has brought. The former script is beside this one.
+[ "\${1-}" = daemon ] && exec ${launcher.map(shellWord).join(" ")} "$@"
+versions=${shellWord(directory)}
+if [ -O "\${versions%/*}" ] && [ -O "$versions" ] && [ -O "$versions/command" ] &&
+  read -r name _ <"$versions/command" && [ -O "$versions/$name" ] &&
+  skein_open=$(find -H "\${versions%/*}" "$versions" "$versions/command" "$versions/$name" \\
+    -prune \\( -perm -020 -o -perm -002 \\) 2>/dev/null) && [ -z "$skein_open" ]; then
+  export SKEIN_INSTALLED=${shellWord(root)}
+  exec "$versions/$name/bin/skein" "$@"
+fi
+exec ${shellWord(own)} "$@"
+`;
+  replaceFile(program, script, 0o755);
+}

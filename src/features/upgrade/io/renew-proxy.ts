@@ -1,0 +1,63 @@
+import { once } from "node:events";
+import { whenCell } from "../../../lib/index.ts";
+import { listeningSockets } from "../../../lib/io/listening.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
+import type { Base } from "../../../node/base.ts";
+import { proxyCommand } from "../../../node/start-proxy.ts";
+import { proxyRevision } from "../../../proxy/index.ts";
+import { ControlConnection } from "../../../proxy/io/control/control-connection.ts";
+import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
+import { spawnProxy } from "../../../proxy/io/control/spawn-proxy.ts";
+import { delayNewcomers, stopBetweenRequests } from "./stop-old-proxy.ts";
+
+const pollMs = 20;
+const loadTimeoutMs = 10_000;
+
+/**
+ * Sees to it that the proxy is of this daemon's version, and says how. One that cannot hand over is
+ * restarted only in an upgrade, for that cuts its long connections.
+ */
+export async function renewProxy(
+  base: Base,
+  proxy: ProxyClient,
+): Promise<"kept" | "succeeded" | "restarted"> {
+  const { mainPath, paths, signal } = base;
+  using control = await ControlConnection.open(paths.proxySocket);
+  const { pid, program, revision } = await control.request({ kind: "hello" }, { signal });
+  if (program === mainPath && revision === proxyRevision) return "kept";
+  const command = proxyCommand(mainPath, paths.proxySocket);
+  const replaced = () => whenCell(proxy.pid, (now) => now !== pid, { signal });
+  if (program !== undefined) {
+    await control.request({ kind: "handOver", command }, { signal });
+    await replaced();
+    return "succeeded";
+  }
+  if (base.trial === undefined) return "kept";
+  await refuseBroken(command, base);
+  await using _delay = await delayNewcomers(await listeningSockets(pid), base);
+  await stopBetweenRequests(pid, base);
+  await replaced();
+  await untilServing(base);
+  return "restarted";
+}
+
+/** A proxy says a word when it has loaded, and then waits for its ports. */
+async function refuseBroken(command: readonly string[], { paths }: Base): Promise<void> {
+  const child = await spawnProxy(command, paths.proxyLog);
+  const signal = AbortSignal.timeout(loadTimeoutMs);
+  const hasLoaded = await Promise.race([
+    once(child, "message", { signal }).then(() => true),
+    once(child, "exit").then(() => false),
+  ]).catch(() => false);
+  child.kill("SIGKILL");
+  if (!hasLoaded) throw new Error("it does not start");
+}
+
+async function untilServing({ paths, signal }: Base): Promise<void> {
+  using control = await ControlConnection.open(paths.proxySocket);
+  while ((await control.request({ kind: "hello" }, { signal })).tableVersion === 0) {
+    await clock.sleep(pollMs, { signal });
+  }
+  // Answered after the rules for calls between services stand.
+  await control.request({ kind: "names" }, { signal });
+}

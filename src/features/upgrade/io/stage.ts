@@ -1,0 +1,121 @@
+import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
+import {
+  constants,
+  copyFile,
+  link,
+  mkdir,
+  mkdtemp,
+  readdir,
+  rename,
+  rm,
+  writeFile,
+} from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Parcel } from "../../../api/contract/questions.ts";
+import { messageOf } from "../../../lib/index.ts";
+import type { Bytes, Piece } from "../../../lib/piece.ts";
+import { UpgradeError } from "../index.ts";
+import { syncTree } from "./durable.ts";
+import { lastWords } from "./last-words.ts";
+import { manifestIn, nodePackage, programIn } from "./package.ts";
+import { filesOf } from "./tarball.ts";
+
+const answerTimeoutMs = 30_000;
+
+export type ReadPiece = (piece: Piece) => Bytes;
+
+/**
+ * Unpacks a version with its Node into `directory`, from which earlier ones go that are not `kept`.
+ * One that stands there under its name is whole, on the disk, and has said its version here.
+ */
+export async function stage(
+  parcel: Parcel,
+  {
+    directory,
+    kept,
+    read,
+  }: {
+    readonly directory: string;
+    readonly kept: readonly (string | undefined)[];
+    readonly read: ReadPiece;
+  },
+): Promise<void> {
+  const { name } = parcel;
+  if (existsSync(join(directory, name))) return;
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await prune(directory, kept);
+  const draft = await mkdtemp(join(directory, "skein-draft-"));
+  try {
+    for await (const { path, bytes } of filesOf(read(parcel.package))) {
+      await mkdir(dirname(join(draft, path)), { recursive: true, mode: 0o755 });
+      await writeFile(join(draft, path), bytes, { mode: path.startsWith("bin/") ? 0o755 : 0o644 });
+    }
+    const manifest = { ...manifestIn(draft), version: name };
+    await writeFile(join(draft, "package.json"), JSON.stringify(manifest, undefined, 2));
+    await addNode(draft, parcel.node && read(parcel.node));
+    const said = await versionOf(draft);
+    if (said !== name) throw new Error(`asked for its version, it says "${said.slice(0, 80)}"`);
+    await syncTree(draft);
+    await rename(draft, join(directory, name));
+  } catch (cause) {
+    await rm(draft, { recursive: true, force: true });
+    throw new UpgradeError(
+      "conflict",
+      `${name}, unpacked into ${directory}, cannot be used: ${messageOf(cause)}.`,
+      { cause },
+    );
+  }
+}
+
+async function prune(directory: string, kept: readonly (string | undefined)[]): Promise<void> {
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
+    if (!entry.isDirectory() || kept.includes(entry.name)) continue;
+    if (!wasMadeHere(directory, entry.name)) continue;
+    // Half of a version must not stand under its name.
+    const waste = await mkdtemp(join(directory, "skein-waste-"));
+    await rename(join(directory, entry.name), waste);
+    await rm(waste, { recursive: true });
+  }
+}
+
+/** A data directory that somebody chose may have had a folder `versions` before. */
+function wasMadeHere(directory: string, name: string): boolean {
+  if (/^skein-(draft|waste)-[A-Za-z0-9]{6}$/.test(name)) return true;
+  try {
+    return /\+[0-9a-f]{8}$/.test(name) && manifestIn(join(directory, name)).version === name;
+  } catch {
+    return false;
+  }
+}
+
+async function addNode(root: string, tarball: Bytes | undefined): Promise<void> {
+  const node = join(root, "node_modules", nodePackage(process.arch), "bin", "node");
+  await mkdir(dirname(node), { recursive: true, mode: 0o755 });
+  // A package may bundle it.
+  await rm(node, { force: true });
+  if (tarball === undefined) {
+    await link(process.execPath, node).catch(() =>
+      copyFile(process.execPath, node, constants.COPYFILE_FICLONE),
+    );
+    return;
+  }
+  for await (const { path, bytes } of filesOf(tarball)) {
+    if (path === "bin/node") await writeFile(node, bytes, { mode: 0o755 });
+  }
+  if (!existsSync(node)) throw new Error("the package of its Node has no bin/node");
+}
+
+/** What the command of a package says. */
+export function versionOf(root: string): Promise<string> {
+  const { promise, resolve, reject } = Promise.withResolvers<string>();
+  const options = { timeout: answerTimeoutMs, killSignal: "SIGKILL" } as const;
+  execFile(programIn(root), ["--version"], options, (error, stdout, stderr) => {
+    if (error === null) resolve(stdout.trim());
+    else if (error.killed) reject(new Error("it hangs when asked for its version"));
+    else if (error.code === "EACCES")
+      reject(new Error("nothing may run there (mount it without noexec)"));
+    else reject(new Error(`it fails when asked for its version${lastWords(stderr)}`));
+  });
+  return promise;
+}

@@ -1,0 +1,111 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import {
+  startWithinMs,
+  type Terms,
+  type Trial,
+  termsSchema,
+  trialMs,
+  type Word,
+  wordSchema,
+} from "../../../api/contract/questions.ts";
+import { type Clock, messageOf } from "../../../lib/index.ts";
+import { lastWords } from "./last-words.ts";
+
+/** Holds the terms. Any two versions speak this: a change that one could misread needs another name. */
+const variable = "SKEIN_TRIAL_1";
+const stopTimeoutMs = 6_000;
+const lastWordsMs = 500;
+const pulseMs = 1_000;
+/** With the stop and the next start, well within the time for which the leader waits. */
+const silenceMs = 20_000;
+export type Verdict = Exclude<Word, { kind: "started" | "alive" }> | { readonly kind: "stopped" };
+
+/** Runs a daemon as a child until there is a verdict on it. It has ended when this resolves. */
+export async function tryDaemon(options: {
+  readonly program: string;
+  readonly args: readonly string[];
+  readonly terms: Terms;
+  readonly clock: Clock;
+  readonly onSpawned: (pid: number | undefined) => void;
+}): Promise<Verdict> {
+  const { program, args, terms, clock } = options;
+  using undo = new DisposableStack();
+  const { signal } = undo.adopt(new AbortController(), (over) => over.abort());
+  // Detached, or it would get a terminal's Ctrl-C twice.
+  const child = spawn(program, args, {
+    detached: true,
+    stdio: ["ignore", "inherit", "pipe", "ipc"],
+    env: { ...process.env, [variable]: JSON.stringify(terms) },
+  });
+  undo.defer(() => void child.kill("SIGKILL"));
+  const { promise, resolve } = Promise.withResolvers<Verdict>();
+  const fail = (reason: string) => resolve({ kind: "unwell", reason });
+  const after = (ms: number, act: () => void) =>
+    clock.sleep(ms, { signal }).then(act, () => undefined);
+
+  let said = "";
+  child.stderr?.on("data", (chunk: Buffer) => {
+    process.stderr.write(chunk);
+    said = `${said}${chunk}`.slice(-16_384);
+  });
+  const closed = once(child, "close").catch(() => undefined);
+  const ended = once(child, "exit").then(
+    async ([status, by]) => {
+      // A process that it has started may keep the pipe open.
+      await Promise.race([closed, after(lastWordsMs, () => undefined)]);
+      fail(`it ended with ${by ?? `status ${status}`}${lastWords(said)}`);
+    },
+    (error: unknown) => fail(messageOf(error)),
+  );
+  let hasStarted = false;
+  let pulses = 0;
+  const hearPulse = () => {
+    pulses += 1;
+    const last = pulses;
+    void after(silenceMs, () => hasStarted && pulses === last && fail("it stopped answering"));
+  };
+  child.on("message", (message) => {
+    const word = wordSchema.safeParse(message).data;
+    if (word?.kind === "started") hasStarted = true;
+    else if (word?.kind === "alive") hearPulse();
+    else if (word !== undefined) resolve(word);
+  });
+  void after(
+    startWithinMs,
+    () => hasStarted || fail(`it was not back in the cluster after ${startWithinMs / 1_000} s`),
+  );
+  void after(trialMs(terms.watchMs), () => fail("it stopped answering"));
+
+  let stoppedBy: NodeJS.Signals | undefined;
+  for (const name of ["SIGTERM", "SIGINT", "SIGHUP", "SIGUSR2"] as const) {
+    // They mean what they mean to a daemon.
+    const hear = () => {
+      if (name === "SIGUSR2" || (name === "SIGHUP" && process.stdin.isTTY !== true)) return;
+      stoppedBy = name;
+      resolve({ kind: "stopped" });
+    };
+    process.on(name, hear);
+    undo.defer(() => void process.off(name, hear));
+  }
+  options.onSpawned(child.pid);
+
+  const verdict = await promise;
+  child.kill(stoppedBy === "SIGINT" ? "SIGINT" : "SIGTERM");
+  void after(stopTimeoutMs, () => child.kill("SIGKILL"));
+  await ended;
+  return stoppedBy === undefined ? verdict : { kind: "stopped" };
+}
+
+/** The child's half; undefined in a process that is not on trial. To be asked once. */
+export function ownTrial(): Trial | undefined {
+  const terms = process.env[variable];
+  if (terms === undefined) return undefined;
+  delete process.env[variable];
+  // Who has killed the watcher meant the daemon.
+  process.once("disconnect", () => process.exit(1));
+  process.channel?.unref();
+  const say = (word: Word) => void process.send?.(word);
+  setInterval(() => say({ kind: "alive" }), pulseMs).unref();
+  return { ...termsSchema.parse(JSON.parse(terms)), say };
+}

@@ -1,0 +1,84 @@
+import type { Standing, Version } from "../../api/contract/questions.ts";
+import { refuseOlderRules } from "./rules.ts";
+
+/** Without a standing where its daemon is older than upgrades, and nothing answers for it yet. */
+export type Machine = { readonly name: string; readonly standing: Standing | undefined };
+export type Move<M> = { readonly machine: M; readonly to: Version };
+
+/** Who can be missed best goes first. */
+const roles = ["follower", "learner", "voter", "leader"] as const;
+
+type Member = {
+  readonly name: string;
+  readonly status: string;
+  readonly role: (typeof roles)[number];
+  readonly isSelf: boolean;
+};
+
+/** An upgrade that is taken up again keeps its round, so that it is taken back as one. */
+export function planUpgrade<M extends Machine>(
+  machines: readonly M[],
+  to: Version,
+): { readonly moves: readonly Move<M>[]; readonly round: number } {
+  for (const { standing } of machines) refuseOlderRules(to, standing?.rulesInForce);
+  const isDone = ({ standing }: M) => standing?.current.name === to.name;
+  const isResumed = planOfLastRound(machines).some(({ machine }) => isDone(machine));
+  return {
+    moves: machines.filter((machine) => !isDone(machine)).map((machine) => ({ machine, to })),
+    round: lastRound(machines) + (isResumed ? 0 : 1),
+  };
+}
+
+/** Machines that the last upgrade has not reached stay as they are. */
+export function planRollback<M extends Machine>(machines: readonly M[]): readonly Move<M>[] {
+  const moves = planOfLastRound(machines);
+  const inForce = Math.max(...machines.map(({ standing }) => standing?.rulesInForce ?? 0));
+  for (const { to } of moves) refuseOlderRules(to, inForce);
+  return moves;
+}
+
+/** Those that the way back leaves on the release that it takes back: it was installed there. */
+export function leftBehind<M extends Machine>(
+  machines: readonly M[],
+  moves: readonly Move<M>[],
+): readonly M[] {
+  const releaseOf = ({ standing }: M) => standing?.current.name.split("+")[0];
+  return machines.filter(
+    (each) =>
+      each.standing?.current.isInstalled === true &&
+      moves.some(({ machine }) => releaseOf(machine) === releaseOf(each)) &&
+      !moves.some(({ machine, to }) => machine === each || to.name === each.standing?.current.name),
+  );
+}
+
+function planOfLastRound<M extends Machine>(machines: readonly M[]): readonly Move<M>[] {
+  const last = lastRound(machines);
+  return machines.flatMap((machine) => {
+    const { round, previous } = machine.standing ?? {};
+    return round === last && previous !== undefined ? { machine, to: previous } : [];
+  });
+}
+
+function lastRound(machines: readonly Machine[]): number {
+  return Math.max(0, ...machines.map(({ standing }) => standing?.round ?? 0));
+}
+
+/** The leader last, and the machine through which the others are watched last among its like. */
+export function inTurn<M extends Machine>(
+  moves: readonly Move<M>[],
+  members: readonly Member[],
+): Move<M>[] {
+  const ranks = new Map(
+    members.map(({ name, role, isSelf }) => [name, 2 * roles.indexOf(role) + Number(isSelf)]),
+  );
+  const rankOf = ({ machine }: Move<M>) => ranks.get(machine.name) ?? 0;
+  return moves.toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** Why no daemon may be stopped now; undefined where one may. */
+export function whyUnwell(members: readonly Member[]): string | undefined {
+  const absent = members.filter(({ status }) => status !== "ready");
+  if (absent.length > 0)
+    return absent.map(({ name, status }) => `${name} is not ready (${status})`).join(", ");
+  return members.some(({ role }) => role === "leader") ? undefined : "there is no leader";
+}

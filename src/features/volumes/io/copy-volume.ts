@@ -1,0 +1,185 @@
+import type { RouteRequest } from "../../../api/contract/contract.ts";
+import { ApiError, type VolumeStep, type VolumeView } from "../../../api/contract/index.ts";
+import { runsPerNode } from "../../../model/spec/index.ts";
+import {
+  type ClusterNode,
+  describeUnmet,
+  heldOf,
+  homesOfVolume,
+  statusOf,
+  type Task,
+  unmetConstraint,
+  usesOfVolume,
+  volumesTiedTo,
+} from "../../../model/state/index.ts";
+import { asApiError } from "./errands.ts";
+import {
+  findNode,
+  findSource,
+  refuseForeignUser,
+  type VolumeDesk,
+  volumesOn,
+} from "./find-volumes.ts";
+import { activeTasks } from "./volume-locks.ts";
+
+type Request = RouteRequest<"copyVolume">;
+
+/** Stops, copies, checks, and only then lets the tasks follow. The original is only ever read. */
+export async function* copyVolume(desk: VolumeDesk, request: Request): AsyncGenerator<VolumeStep> {
+  const {
+    params: { volume },
+    body,
+    author,
+    signal,
+  } = request;
+  const { from, to, views } = await planCopy(desk, request);
+  const volumes = views.map(({ name }) => name);
+  const purpose = `copied from ${from.name} to ${to.name}`;
+  await using lock = await desk.locks.take(
+    { volumes, nodes: [from.id, to.id], purpose },
+    { author, signal },
+  );
+  const { services } = lock;
+  const notDone = `${volumes.join(", ")} not ${purpose}; tasks start again on ${from.name}, which has all the data.`;
+  let failure: string | undefined = `${notDone} The command was ended.`;
+  try {
+    yield { step: "stopping", volume, node: from.name, services };
+    await lock.untilStopped();
+    for (const { name, options, labels, isOwn, sizeBytes } of views) {
+      const definition = { name, options, labels, isForeign: !isOwn };
+      const order = { definition, from: from.id, replace: body.replace ?? false };
+      for await (const progress of desk.peers.fill(to.id, order, lock)) {
+        yield { ...progress, volume: name, node: to.name, totalBytes: sizeBytes ?? undefined };
+      }
+    }
+    failure = undefined;
+  } catch (error) {
+    const { code, message } = asApiError(error);
+    if (!signal.aborted) failure = `${notDone} ${message}`;
+    throw new ApiError(code, failure ?? message);
+  } finally {
+    if (failure !== undefined) desk.tell("VolumeWorkFailed", volume, failure);
+  }
+  await lock.settleOn(to.id);
+  for (const name of volumes)
+    desk.tell("VolumeCopied", name, `${name} was ${purpose}; the original stays.`);
+  yield { step: "done", volume, node: to.name, services };
+}
+
+/** Whatever can be refused is, before anything stops. */
+async function planCopy(desk: VolumeDesk, { params: { volume }, body, signal }: Request) {
+  await desk.catchUp({ signal });
+  const to = findNode(desk, body.to);
+  const { node: from, view } = await findSource(
+    desk,
+    { name: volume, on: body.from, flag: "--from" },
+    { signal },
+  );
+  if (from.id === to.id) {
+    throw conflict(
+      `The volume ${volume} is on ${to.name} already. If another machine's copy is meant, name it with --from.`,
+    );
+  }
+  const volumes = volumesTiedTo(desk.state.get(), volume, from.id);
+  const views = [view];
+  for (const name of volumes.slice(1)) {
+    views.push((await findSource(desk, { name, on: from.id, flag: "--from" }, { signal })).view);
+  }
+  for (const each of views) {
+    refuseImmovable(desk, each, to);
+    const [there] = await volumesOn(desk, to, { name: each.name }, { signal });
+    if (there !== undefined) refuseTaken(desk, { source: each, there }, to, body);
+  }
+  const tasks = activeTasks(desk, { volumes, nodes: [from.id] });
+  refuseUnfit(desk, to, tasks);
+  const unnamed = tasks.find((task) => statusOf(desk.observations.get(), task)?.holdsVolumes);
+  if (unnamed !== undefined && !body.leaveUnnamed) {
+    throw conflict(
+      `${unnamed.service} has volumes without a name too, which would be empty on ${to.name}. If their data does not count, add --leave-unnamed.`,
+    );
+  }
+  return { from, to, views };
+}
+
+function refuseImmovable(
+  { state, observations }: VolumeDesk,
+  view: VolumeView,
+  to: ClusterNode,
+): void {
+  const { name, kind, services } = view;
+  if (kind !== "engine") {
+    throw conflict(
+      `The files of ${name} are not the engine's (${kind}), so they are not copied. See: skein volume export VOLUME FILE`,
+    );
+  }
+  refuseForeignUser(view);
+  const uses = usesOfVolume(state.get(), name);
+  if (uses.length === 0 && services.length > 0) {
+    throw conflict(
+      `${name} has no name in the manifest, so no task would follow it. Export it, and import it into a named one.`,
+    );
+  }
+  const known = { node: to, report: observations.get().reports.get(to.id) };
+  for (const { service, spec, mount } of uses) {
+    if (runsPerNode(spec.mode) || mount.source?.includes(".Node.")) {
+      throw conflict(
+        `${service} has a volume ${name} of its own on each machine. See: skein volume export VOLUME FILE`,
+      );
+    }
+    const unmet = unmetConstraint(spec, known);
+    if (unmet === undefined) continue;
+    throw conflict(
+      `${service} may not run on ${to.name}: ${describeUnmet(unmet, known)}. Change that first.`,
+    );
+  }
+}
+
+function refuseTaken(
+  { state }: VolumeDesk,
+  { source, there }: { readonly source: VolumeView; readonly there: VolumeView },
+  to: ClusterNode,
+  { replace }: Request["body"],
+): void {
+  const { name, status } = there;
+  const [ofSource, ofTarget] = [source.node, to.name].map((node) => `${name}-${node}.tgz`);
+  if (["used", "kept"].includes(status) && homesOfVolume(state.get(), name).has(to.id)) {
+    // No task would follow a copy of what was left behind, to whichever machine.
+    const remedy =
+      source.status === "left"
+        ? `To replace that by the data of ${source.node}, first: skein volume export ${name} ${ofSource} --node ${source.node}\nThen: skein volume import ${name} ${ofSource} --node ${to.name} --replace`
+        : "Choose another machine, or let one join.";
+    const use = status === "kept" ? "for a replica that was scaled away" : "in use";
+    throw conflict(`${to.name} has a volume ${name} ${use}, with data of its own. ${remedy}`);
+  }
+  if (status !== "incomplete" && !replace) {
+    throw conflict(
+      `${to.name} has a volume ${name} already, perhaps with data that ${source.node} lacks. To save that: skein volume export ${name} ${ofTarget} --node ${to.name}\nTo delete it for the copy, add --replace.`,
+    );
+  }
+}
+
+function refuseUnfit(desk: VolumeDesk, to: ClusterNode, coming: readonly Task[]): void {
+  if (to.eligibility !== "active") throw conflict(`${to.name} is draining, and takes no tasks.`);
+  const state = desk.state.get();
+  const capacity = desk.observations.get().reports.get(to.id)?.capacity;
+  const there = state.tasks
+    .values()
+    .filter(({ nodeId, desired, result }) => nodeId === to.id && desired === "running" && !result);
+  const held = [...there, ...coming].map((task) => heldOf(state, task));
+  for (const [amount, word] of [
+    ["cpuMillis", "CPU"],
+    ["memoryBytes", "memory"],
+  ] as const) {
+    if (
+      held.reduce((sum, each) => sum + (each[amount] ?? 0), 0) <= (capacity?.[amount] ?? Infinity)
+    )
+      continue;
+    throw conflict(
+      `${to.name} has not the ${word} free that the tasks of the volume reserve. Make room first.`,
+    );
+  }
+}
+
+function conflict(message: string): ApiError {
+  return new ApiError("conflict", message);
+}

@@ -1,0 +1,129 @@
+import { ApiError, type VolumeList, type VolumeView } from "../../../api/contract/index.ts";
+import { messageOf } from "../../../lib/index.ts";
+import {
+  type ClusterNode,
+  compareText,
+  homesOfVolume,
+  nodeName,
+} from "../../../model/state/index.ts";
+import type { VolumeLocks } from "./volume-locks.ts";
+import type { VolumeParts, Wanted } from "./volume-parts.ts";
+import type { VolumePeers } from "./volume-peers.ts";
+
+/** What a command about volumes is carried out with. */
+export type VolumeDesk = VolumeParts & { readonly peers: VolumePeers; readonly locks: VolumeLocks };
+
+type Query = Parameters<VolumePeers["list"]>[1];
+
+const answerTimeoutMs = 20_000;
+
+export async function volumesOn(
+  { peers }: VolumeDesk,
+  node: ClusterNode,
+  query: Query,
+  wanted: Wanted,
+): Promise<VolumeView[]> {
+  const late = AbortSignal.timeout(answerTimeoutMs);
+  try {
+    const signal = AbortSignal.any([wanted.signal, late]);
+    return (await Array.fromAsync(peers.list(node.id, query, { signal }))).flat();
+  } catch (error) {
+    throw late.aborted ? new ApiError("timed_out", `${node.name} gave no answer in time.`) : error;
+  }
+}
+
+export async function gatherVolumes(
+  desk: VolumeDesk,
+  query: Query,
+  wanted: Wanted,
+): Promise<VolumeList> {
+  const unanswered: VolumeList["unanswered"] = [];
+  const lists = await Promise.all(
+    desk.state
+      .get()
+      .nodes.values()
+      .map((node) =>
+        volumesOn(desk, node, query, wanted).catch((error: unknown) => {
+          unanswered.push({ node: node.name, message: messageOf(error) });
+          return [];
+        }),
+      ),
+  );
+  const volumes = lists
+    .flat()
+    .sort((a, b) => compareText(a.name, b.name) || compareText(a.node, b.node));
+  return { volumes, unanswered };
+}
+
+/** The one machine that is meant where none is named; undefined where none has the volume. */
+export async function nodeWith(
+  desk: VolumeDesk,
+  name: string,
+  flag: string,
+  { isReplaced = false, ...wanted }: Wanted & { readonly isReplaced?: boolean },
+): Promise<ClusterNode | undefined> {
+  const state = desk.state.get();
+  // Before what is found: while its home is away, an old copy must not be taken for it.
+  let names = [...homesOfVolume(state, name)].map((id) => nodeName(state, id));
+  if (names.length === 0) {
+    const { volumes, unanswered } = await gatherVolumes(desk, { name }, wanted);
+    const [[found], [silent]] = [volumes, unanswered];
+    if (isReplaced && found !== undefined && silent !== undefined) {
+      throw new ApiError(
+        "conflict",
+        `${found.node} has a volume ${name}, and ${silent.node} may have one too: it does not answer. Say which with ${flag}.`,
+      );
+    }
+    const areOne = volumes.every(({ kind }) => kind === "server");
+    names = (areOne ? volumes.slice(0, 1) : volumes).map(({ node }) => node);
+  }
+  if (names.length <= 1) return names[0] === undefined ? undefined : findNode(desk, names[0]);
+  throw new ApiError(
+    "invalid",
+    `Each of ${names.sort().join(", ")} has a volume ${name}. Say which with ${flag}.`,
+  );
+}
+
+/** A volume whose files are to be read, with its size. */
+export async function findSource(
+  desk: VolumeDesk,
+  {
+    name,
+    on,
+    flag,
+  }: { readonly name: string; readonly on: string | undefined; readonly flag: string },
+  wanted: Wanted,
+): Promise<{ readonly node: ClusterNode; readonly view: VolumeView }> {
+  const node = on === undefined ? await nodeWith(desk, name, flag, wanted) : findNode(desk, on);
+  const [view] =
+    node === undefined ? [] : await volumesOn(desk, node, { name, withSize: true }, wanted);
+  if (node === undefined || view === undefined) throw noVolume(name, node?.name);
+  if (view.status !== "incomplete") return { node, view };
+  throw new ApiError("conflict", `The volume ${name} on ${node.name} is an incomplete copy.`);
+}
+
+export function findNode({ state }: VolumeDesk, text: string): ClusterNode {
+  const node = state
+    .get()
+    .nodes.values()
+    .find(({ id, name }) => name === text || id === text);
+  if (node !== undefined) return node;
+  throw new ApiError("not_found", `There is no node "${text}". See: skein node ls`);
+}
+
+export function noVolume(name: string, where = "any machine that answers"): ApiError {
+  return new ApiError(
+    "not_found",
+    `There is no volume "${name}" on ${where}. See: skein volume ls`,
+  );
+}
+
+/** What is no task cannot be stopped. */
+export function refuseForeignUser({ name, node, containers }: VolumeView): void {
+  const user = containers.find(({ isRunning }) => isRunning);
+  if (user === undefined) return;
+  throw new ApiError(
+    "conflict",
+    `The container ${user.name} on ${node} uses ${name}, and is no task. Stop it first.`,
+  );
+}

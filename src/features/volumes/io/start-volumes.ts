@@ -1,0 +1,125 @@
+import { Cell, messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { systemClock } from "../../../lib/io/system.ts";
+import {
+  maxSoughtVolumes,
+  nodeName,
+  type SoughtVolume,
+  sameValue,
+  soughtVolumes,
+  usesOfVolume,
+} from "../../../model/state/index.ts";
+import type { Base } from "../../../node/base.ts";
+import type { SupplyParts } from "../../prestart/io/supply.ts";
+import { OwnVolumes } from "./own-volumes.ts";
+import { prepareMounts } from "./prepare-mounts.ts";
+import { ScheduledExports } from "./scheduled-exports.ts";
+import { volumeHandlers } from "./volume-handlers.ts";
+import { VolumeLocks } from "./volume-locks.ts";
+import type { VolumeParts, Wanted } from "./volume-parts.ts";
+import { serveVolumes } from "./volume-peers.ts";
+
+/** So late an export may begin, or a volume be noticed that somebody has made by hand. */
+const resyncMs = 30_000;
+/** Enough for a task to be placed again. After that it would only keep replicas from spreading. */
+const offerMs = 60_000;
+
+export function startVolumes(
+  { self, store: { state }, paths, logger }: Base,
+  supplies: SupplyParts,
+  beforeFilling: VolumeParts["beforeFilling"],
+) {
+  const { raft, events, starting } = supplies;
+  const tell: VolumeParts["tell"] = (reason, name, message) =>
+    events.note({
+      reason,
+      object: {
+        kind: "volume",
+        name,
+        namespace: usesOfVolume(state.get(), name)[0]?.spec.namespace,
+      },
+      node: nodeName(state.get(), self),
+      message,
+    });
+  return starting.use(
+    runVolumes({
+      ...supplies,
+      self,
+      state,
+      tell,
+      beforeFilling,
+      catchUp: (wanted) => raft.barrier(wanted),
+      dataDirectory: paths.data,
+      clock: systemClock,
+      logger: logger.child({ part: "volumes" }),
+    }),
+  );
+}
+
+/** Serves this machine's volumes, releases abandoned locks, exports, and looks for external ones. */
+export function runVolumes(given: Omit<VolumeParts, "signal">) {
+  const ending = new AbortController();
+  const parts = { ...given, signal: ending.signal };
+  const { state, observations, isLeader, isSettled, runtime, clock, logger } = parts;
+  const own = new OwnVolumes(parts);
+  const locks = new VolumeLocks(parts);
+  const desk = { ...parts, locks, peers: serveVolumes(parts, own) };
+  const exports = new ScheduledExports(desk, own);
+  const sought = new Cell<readonly SoughtVolume[]>([]);
+
+  async function seek(wanted: Wanted): Promise<void> {
+    const names = soughtVolumes(state.get());
+    const all = names.length === 0 ? [] : ((await runtime.volumes?.list(wanted)) ?? []);
+    const found = names.map((name) => ({
+      name,
+      isThere: all.some((each) => each.name === name) && !own.isIncomplete(name),
+    }));
+    for (const [name, atMs] of own.offeredPaths.get()) {
+      if (clock.monotonic() - atMs < offerMs && found.length < maxSoughtVolumes)
+        found.push({ name, isThere: true });
+    }
+    if (!sameValue(found, sought.get())) sought.set(found);
+  }
+
+  const undo = new AsyncDisposableStack();
+  function loop(
+    wakeup: Wakeup,
+    isConcerned: () => boolean,
+    reconcile: (wanted: Wanted) => Promise<void>,
+  ) {
+    const onError = (error: unknown) =>
+      logger.warn({ reason: messageOf(error) }, "volumes not looked after");
+    const done = runReconcileLoop(
+      wakeup,
+      { reconcile, onError, clock, resyncMs, retryMaxMs: 10_000 },
+      ending.signal,
+    );
+    undo.defer(() => done);
+    const wake = () => void (isConcerned() && wakeup.wake());
+    for (const cell of [state, isSettled, isLeader]) undo.defer(cell.subscribe(wake));
+    return wake;
+  }
+  const isLocked = () => state.get().volumeLocks !== undefined;
+  const isCared = () =>
+    state
+      .get()
+      .services.values()
+      .some(({ spec }) => spec.volumes !== undefined);
+  undo.defer(
+    observations.subscribe(
+      loop(locks.wakeup, isLocked, (wanted) => locks.releaseAbandoned(wanted)),
+    ),
+  );
+  loop(new Wakeup(), isCared, (wanted) => exports.runDue(wanted));
+  const offered = new Wakeup();
+  undo.defer(own.offeredPaths.subscribe(() => offered.wake()));
+  loop(offered, () => isCared() || sought.get().length > 0, seek);
+  undo.defer(() => ending.abort());
+
+  return {
+    sought,
+    warnings: () => exports.warnings(),
+    prepare: prepareMounts(desk, own),
+    handlers: volumeHandlers(desk),
+    [Symbol.asyncDispose]: () => undo.disposeAsync(),
+  };
+}

@@ -1,0 +1,140 @@
+import type { RouteRequest } from "../../../api/contract/contract.ts";
+import { ApiError, type Handlers, type VolumeStep } from "../../../api/contract/index.ts";
+import { messageOf } from "../../../lib/index.ts";
+import { portions } from "../../../lib/portions.ts";
+import { usesOfVolume } from "../../../model/state/index.ts";
+import { copyVolume } from "./copy-volume.ts";
+import { asApiError } from "./errands.ts";
+import {
+  findNode,
+  findSource,
+  gatherVolumes,
+  nodeWith,
+  noVolume,
+  refuseForeignUser,
+  type VolumeDesk,
+  volumesOn,
+} from "./find-volumes.ts";
+import { activeTasks, nodesSharing } from "./volume-locks.ts";
+
+const lineBytes = 256 * 1024;
+
+export function volumeHandlers(
+  desk: VolumeDesk,
+): Pick<Handlers, "listVolumes" | `${"get" | "remove" | "copy" | "export" | "import"}Volume`> {
+  return {
+    listVolumes: (request) => gatherVolumes(desk, {}, request),
+    getVolume: async ({ params, signal }) => {
+      const found = await gatherVolumes(desk, { name: params.volume, withSize: true }, { signal });
+      if (found.volumes.length === 0) throw noVolume(params.volume);
+      return found;
+    },
+    removeVolume: async ({ params, query, signal }) => {
+      const { id } = findNode(desk, query.node);
+      await Array.fromAsync(desk.peers.remove(id, { name: params.volume }, { signal }));
+      return {};
+    },
+    copyVolume: (request) => explained(copyVolume(desk, request)),
+    exportVolume: (request) => explained(exportVolume(desk, request)),
+    importVolume: (request) => explained(importVolume(desk, request)),
+  };
+}
+
+async function* explained(steps: AsyncIterable<VolumeStep>): AsyncGenerator<VolumeStep> {
+  try {
+    yield* steps;
+  } catch (error) {
+    throw asApiError(error);
+  }
+}
+
+async function* exportVolume(
+  desk: VolumeDesk,
+  { params: { volume }, body, author, signal }: RouteRequest<"exportVolume">,
+): AsyncGenerator<VolumeStep> {
+  const { node, view } = await findSource(
+    desk,
+    { name: volume, on: body.node, flag: "--node" },
+    { signal },
+  );
+  const about = { volume, node: node.name, totalBytes: view.sizeBytes ?? undefined };
+  const where = { volumes: [volume], nodes: nodesSharing(desk, volume, node.id) };
+  if (body.stop) {
+    refuseForeignUser(view);
+    if (view.kind === "memory")
+      throw new ApiError("invalid", `${volume} is in memory: --stop would empty it.`);
+  }
+  await using lock = body.stop
+    ? await desk.locks.take({ ...where, purpose: "exported" }, { author, signal })
+    : undefined;
+  if (lock !== undefined) yield { step: "stopping", ...about, services: lock.services };
+  await lock?.untilStopped();
+  let bytes = 0;
+  for await (const portion of portions(
+    desk.peers.read(node.id, volume, lock ?? { signal }),
+    lineBytes,
+  )) {
+    bytes += portion.length;
+    yield { step: "copying", ...about, bytes, data: portion.toString("base64") };
+  }
+  const services = new Set(activeTasks(desk, where).map(({ service }) => service));
+  yield { step: "done", ...about, bytes, services: [...services] };
+}
+
+async function* importVolume(
+  desk: VolumeDesk,
+  { params: { volume }, body, author, signal }: RouteRequest<"importVolume">,
+): AsyncGenerator<VolumeStep> {
+  const { pieces, replace = false } = body;
+  await using uploaded = new AsyncDisposableStack();
+  for (const { digest } of pieces) uploaded.defer(() => desk.content.drop(digest));
+  uploaded.use(desk.content.hold(pieces.map(({ digest }) => digest)));
+  await desk.catchUp({ signal });
+  const meant =
+    body.node ?? (await nodeWith(desk, volume, "--node", { signal, isReplaced: replace }))?.id;
+  const node = findNode(desk, meant ?? desk.self);
+  const where = { volumes: [volume], nodes: nodesSharing(desk, volume, node.id) };
+  const [there] = await volumesOn(desk, node, { name: volume }, { signal });
+  if (there !== undefined) refuseForeignUser(there);
+  if (!replace && there?.status === "used" && activeTasks(desk, where).length > 0) {
+    throw new ApiError(
+      "conflict",
+      `The volume ${volume} on ${node.name} is in use. To stop its tasks and delete its files for the new ones, add --replace.`,
+    );
+  }
+  const { driver, volumeLabels: labels } = usesOfVolume(desk.state.get(), volume)[0]?.mount ?? {};
+  const definition = {
+    name: volume,
+    driver: driver?.name,
+    options: driver?.options,
+    labels,
+    isForeign: false,
+  };
+  const about = {
+    volume,
+    node: node.name,
+    totalBytes: pieces.reduce((sum, { size }) => sum + size, 0),
+  };
+  await using lock = await desk.locks.take({ ...where, purpose: "imported" }, { author, signal });
+  try {
+    yield { step: "stopping", ...about, services: lock.services };
+    await lock.untilStopped();
+    for await (const progress of desk.peers.fill(
+      node.id,
+      { definition, from: desk.self, pieces, replace },
+      lock,
+    )) {
+      yield { ...progress, ...about };
+    }
+    await lock.settleOn(node.id);
+  } catch (error) {
+    desk.tell(
+      "VolumeWorkFailed",
+      volume,
+      `The import of ${volume} on ${node.name} broke off: ${messageOf(error)}`,
+    );
+    throw error;
+  }
+  desk.tell("VolumeImported", volume, `${volume} on ${node.name} has the files of an archive.`);
+  yield { step: "done", ...about, services: lock.services };
+}

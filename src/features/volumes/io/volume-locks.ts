@@ -1,0 +1,177 @@
+import { randomUUID } from "node:crypto";
+import { ApiError } from "../../../api/contract/index.ts";
+import { rejectionError } from "../../../api/contract/problem.ts";
+import { type NodeId, Wakeup, whenCell } from "../../../lib/index.ts";
+import { isSharedVolume, stopTimeMs } from "../../../model/spec/index.ts";
+import {
+  type Command,
+  fullTaskName,
+  nodeName,
+  statusOf,
+  type Task,
+  tasksWithVolumes,
+  templateOf,
+  usesOfVolume,
+  type VolumeLock,
+} from "../../../model/state/index.ts";
+import { isAway } from "./errands.ts";
+import type { VolumeParts, Wanted } from "./volume-parts.ts";
+
+/** Beyond what a task may take by its manifest. */
+const stopPatienceMs = 120_000;
+const releaseTimeoutMs = 5_000;
+
+/** To dispose of it lets the tasks start again where they were. */
+export type HeldLock = AsyncDisposable & {
+  /** Aborts also when the cluster has taken the lock away. */
+  readonly signal: AbortSignal;
+  /** Whose tasks stop. */
+  readonly services: string[];
+  untilStopped(): Promise<void>;
+  /** Lets the tasks start on this node instead. */
+  settleOn(home: NodeId): Promise<void>;
+};
+
+/** Keeps tasks away from volumes for as long as this daemon works on them, and no longer. */
+export class VolumeLocks {
+  /** When {@link releaseAbandoned} may have something to do. */
+  readonly wakeup = new Wakeup();
+  readonly #parts: VolumeParts;
+  readonly #held = new Set<string>();
+
+  constructor(parts: VolumeParts) {
+    this.#parts = parts;
+  }
+
+  async take(
+    what: Omit<VolumeLock, "id" | "holder">,
+    asking: Wanted & { readonly author?: string },
+  ): Promise<HeldLock> {
+    const { state, self } = this.#parts;
+    const tasks = activeTasks(this.#parts, what);
+    const job = tasks.find(({ run }) => run !== undefined);
+    if (job !== undefined) {
+      throw new ApiError(
+        "conflict",
+        `The job ${job.service} is working on the volume. Wait until it has ended.`,
+      );
+    }
+    const id = randomUUID();
+    const isLocked = () => state.get().volumeLocks?.some((lock) => lock.id === id) ?? false;
+    await using undo = new AsyncDisposableStack();
+    const over = undo.adopt(new AbortController(), (controller) => controller.abort());
+    this.#held.add(id);
+    undo.defer(async () => {
+      const signal = AbortSignal.timeout(releaseTimeoutMs);
+      // Where this fails, it is an abandoned one.
+      if (isLocked())
+        await this.#submit({ kind: "unlock_volumes", id }, { signal }).catch(() => undefined);
+      this.#held.delete(id);
+      this.wakeup.wake();
+    });
+    await this.#submit({ kind: "lock_volumes", lock: { ...what, id, holder: self } }, asking);
+    const signal = AbortSignal.any([asking.signal, over.signal]);
+    whenCell(state, () => !isLocked(), { signal }).then(
+      () =>
+        over.abort(
+          new ApiError("conflict", "The cluster had lost this machine, and gave the work up."),
+        ),
+      () => undefined,
+    );
+    const release = undo.move();
+    return {
+      signal,
+      services: [...new Set(tasks.map(({ service }) => service))],
+      untilStopped: () => this.#untilStopped(what, { signal }),
+      settleOn: (home) => this.#submit({ kind: "unlock_volumes", id, home }, asking),
+      [Symbol.asyncDispose]: () => release.disposeAsync(),
+    };
+  }
+
+  /** Those of an earlier daemon of this node and, as the leader, those of nodes that are away. */
+  async releaseAbandoned(wanted: Wanted): Promise<void> {
+    const { state, self, isLeader, isSettled, submit, tell } = this.#parts;
+    if (!isSettled.get()) return;
+    for (const {
+      id,
+      holder,
+      volumes: [volume = ""],
+      purpose,
+    } of state.get().volumeLocks ?? []) {
+      if (holder === self ? this.#held.has(id) : !(isLeader.get() && isAway(this.#parts, holder)))
+        continue;
+      if ((await submit({ kind: "unlock_volumes", id }, wanted)).kind === "rejected") continue;
+      const who = nodeName(state.get(), holder);
+      tell(
+        "VolumeWorkFailed",
+        volume,
+        `${who} went away while ${volume} was being ${purpose}. Its tasks start again where they were.`,
+      );
+    }
+  }
+
+  async #untilStopped(
+    what: Pick<VolumeLock, "volumes" | "nodes">,
+    { signal }: Wanted,
+  ): Promise<void> {
+    const { state, observations, clock } = this.#parts;
+    const left = () => tasksWithVolumes(state.get(), what).filter((task) => !this.#hasEnded(task));
+    const times = left()
+      .flatMap((task) => templateOf(state.get(), task) ?? [])
+      .map(stopTimeMs);
+    const untilMs = clock.monotonic() + Math.max(0, ...times) + stopPatienceMs;
+    const changed = new Wakeup();
+    using undo = new DisposableStack();
+    for (const cell of [state, observations]) undo.defer(cell.subscribe(() => changed.wake()));
+    for (let [task] = left(); task !== undefined; [task] = left()) {
+      const atMostMs = untilMs - clock.monotonic();
+      if (atMostMs <= 0 || isAway(this.#parts, task.nodeId)) {
+        const who = nodeName(state.get(), task.nodeId);
+        throw new ApiError(
+          "timed_out",
+          `${who} does not confirm that ${fullTaskName(state.get(), task)} has stopped.`,
+        );
+      }
+      changed.reset();
+      await changed.wait(clock, { atMostMs, signal });
+      signal.throwIfAborted();
+    }
+  }
+
+  #hasEnded(task: Task): boolean {
+    const observations = this.#parts.observations.get();
+    const report = observations.reports.get(task.nodeId);
+    if (report === undefined || report.isEngineSilent) return false;
+    const knows =
+      task.result !== undefined || report.appliedIndex >= (task.stoppedAtIndex ?? Infinity);
+    return (
+      knows && ["completed", "failed", undefined].includes(statusOf(observations, task)?.phase)
+    );
+  }
+
+  async #submit(command: Command, asking: Wanted): Promise<void> {
+    const outcome = await this.#parts.submit(command, asking);
+    if (outcome.kind === "rejected") throw rejectionError(outcome);
+    await whenCell(this.#parts.state, ({ index }) => index >= outcome.index, asking);
+  }
+}
+
+/** Those that should run now with one of some volumes. */
+export function activeTasks(
+  { state }: VolumeParts,
+  where: Pick<VolumeLock, "volumes" | "nodes">,
+): readonly Task[] {
+  return tasksWithVolumes(state.get(), where).filter(
+    ({ desired, result }) => desired === "running" && result === undefined,
+  );
+}
+
+/** The nodes whose tasks see the files that `node` has in a volume. */
+export function nodesSharing(
+  { state }: VolumeParts,
+  volume: string,
+  node: NodeId,
+): readonly NodeId[] {
+  const isShared = usesOfVolume(state.get(), volume).some(({ mount }) => isSharedVolume(mount));
+  return isShared ? [...state.get().nodes.keys()] : [node];
+}

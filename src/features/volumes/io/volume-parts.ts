@@ -1,0 +1,28 @@
+import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
+import type { Clock, Logger, NodeId, ReadableCell } from "../../../lib/index.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
+import type { EventDraft } from "../../events/index.ts";
+import type { SupplyParts } from "../../prestart/io/supply.ts";
+
+export type Wanted = { readonly signal: AbortSignal };
+
+/** What the care of volumes needs of the daemon. */
+export type VolumeParts = Pick<
+  SupplyParts,
+  "network" | "observations" | "isLeader" | "isSettled" | "content" | "submit"
+> & {
+  readonly self: NodeId;
+  readonly state: ReadableCell<ClusterState>;
+  readonly runtime: Pick<ContainerRuntime, "volumes" | "remove">;
+  /** Resolves once this node knows all that is agreed. */
+  readonly catchUp: (wanted: Wanted) => Promise<unknown>;
+  /** Records an event about a volume, or a directory. */
+  readonly tell: (reason: EventDraft["reason"], volume: string, message: string) => void;
+  /** Before a volume gets the files of a copy or an import. */
+  readonly beforeFilling: (volume: string, wanted: Wanted) => Promise<void>;
+  readonly dataDirectory: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Aborts when the daemon ends. */
+  readonly signal: AbortSignal;
+};

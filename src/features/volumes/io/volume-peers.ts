@@ -1,0 +1,177 @@
+import { z } from "zod";
+import { fingerprintOf, whole } from "../../../agent/runtime/io/docker/tar-entries.ts";
+import { ApiError } from "../../../api/contract/index.ts";
+import { volumeViewSchema } from "../../../api/contract/volume-views.ts";
+import { type NodeId, nodeId } from "../../../lib/index.ts";
+import { type Piece, pieceSchema } from "../../../lib/piece.ts";
+import { oneAhead, portions } from "../../../lib/portions.ts";
+import { errand } from "./errands.ts";
+import { fillVolume } from "./fill-volume.ts";
+import type { OwnVolumes } from "./own-volumes.ts";
+import type { VolumeParts, Wanted } from "./volume-parts.ts";
+
+/** One at a time lies on each disk, so that a copy needs no room beside the volume. */
+const pieceBytes = 16 * 2 ** 20;
+const viewsPerAnswer = 200;
+const progressMs = 500;
+
+const named = z.object({ name: z.string() });
+const texts = z.record(z.string(), z.string()).optional();
+const fillSchema = z.object({
+  definition: named.extend({
+    driver: z.string().optional(),
+    options: texts,
+    labels: texts,
+    isForeign: z.boolean(),
+  }),
+  from: z.string().transform(nodeId),
+  /** Absent: the volume of the same name on that node. */
+  pieces: z.array(pieceSchema).optional(),
+  replace: z.boolean(),
+});
+const progressSchema = z.object({ step: z.string(), bytes: z.number() });
+
+export type VolumePeers = ReturnType<typeof serveVolumes>;
+
+/** What every member does with its volumes for any other. */
+export function serveVolumes(parts: VolumeParts, own: OwnVolumes) {
+  const list = {
+    request: named.partial().extend({ withSize: z.boolean().optional() }),
+    answer: z.array(volumeViewSchema),
+  };
+  return {
+    list: errand(parts, "list", list, async function* ({ name, withSize }, wanted) {
+      const views = await own.views(name, wanted);
+      for (const view of withSize ? views : [])
+        view.sizeBytes = (await own.store.size(view.name, wanted)) ?? null;
+      while (views.length > 0) yield views.splice(0, viewsPerAnswer);
+    }),
+    remove: errand(
+      parts,
+      "remove",
+      { request: named, answer: named },
+      async function* ({ name }, wanted) {
+        await own.remove(name, wanted);
+        yield { name };
+      },
+    ),
+    hasPath: errand(
+      parts,
+      "path",
+      { request: named, answer: z.boolean() },
+      async function* ({ name }, wanted) {
+        yield await own.offerPath(name, wanted);
+      },
+    ),
+    ...serveFiles(parts, own),
+  };
+}
+
+function serveFiles(parts: VolumeParts, own: OwnVolumes) {
+  const { content, self } = parts;
+  const filling = new Set<string>();
+
+  const send = errand(
+    parts,
+    "send",
+    { request: named, answer: pieceSchema },
+    async function* ({ name }, wanted) {
+      for await (const portion of oneAhead(portions(read(self, name, wanted), pieceBytes))) {
+        const piece = await content.put([portion], wanted);
+        await using _lent = lent(piece);
+        yield piece;
+      }
+    },
+  );
+
+  const fingerprint = errand(
+    parts,
+    "fingerprint",
+    { request: named, answer: z.string() },
+    async function* ({ name }, wanted) {
+      yield await fingerprintOf(own.store.read(name, wanted));
+    },
+  );
+
+  /** The archive of a volume of any node. */
+  function read(node: NodeId, name: string, wanted: Wanted): AsyncIterable<Uint8Array> {
+    if (node === self) return whole(own.store.read(name, wanted));
+    return fetched(node, send(node, { name }, wanted), wanted);
+  }
+
+  async function* fetched(
+    node: NodeId,
+    pieces: AsyncIterable<Piece> | Piece[],
+    { signal }: Wanted,
+  ) {
+    for await (const piece of pieces) {
+      await using _lent = lent(piece);
+      await content.fetch(piece, { from: [node], signal });
+      yield* content.read(piece.digest);
+    }
+  }
+
+  function lent({ digest }: Piece): AsyncDisposable {
+    const undo = new AsyncDisposableStack();
+    undo.defer(() => content.drop(digest));
+    undo.use(content.hold([digest]));
+    return undo;
+  }
+
+  /** Both are read anew, which shows a change of the original too. */
+  async function compare(from: NodeId, name: string, wanted: Wanted): Promise<void> {
+    const both = await Promise.all(
+      [from, self].map((node) => Array.fromAsync(fingerprint(node, { name }, wanted))),
+    );
+    if (new Set(both.flat()).size === 1) return;
+    throw new ApiError(
+      "conflict",
+      `The copy of ${name} on ${own.node} differs from the original. Does something else write to it?`,
+    );
+  }
+
+  const fill = errand(
+    parts,
+    "fill",
+    { request: fillSchema, answer: progressSchema },
+    async function* ({ definition, from, pieces, replace }, asked) {
+      const { name } = definition;
+      if (filling.has(name))
+        throw new ApiError("conflict", `${own.node} is still writing to ${name}. Try again.`);
+      const over = new AbortController();
+      const wanted = { signal: AbortSignal.any([asked.signal, over.signal]) };
+      const progress = { step: "copying", bytes: 0 };
+      async function* archive() {
+        const source = pieces ? fetched(from, pieces, wanted) : read(from, name, wanted);
+        for await (const bytes of oneAhead(portions(source, pieceBytes))) {
+          progress.bytes += bytes.length;
+          yield bytes;
+        }
+      }
+      const check = async (checking: Wanted) => {
+        if (pieces !== undefined) return;
+        progress.step = "checking";
+        await compare(from, name, checking);
+      };
+      filling.add(name);
+      const work = fillVolume(
+        parts,
+        own,
+        { definition, archive: archive(), replace, check },
+        wanted,
+      );
+      const ended = Promise.allSettled([work]).then(() => filling.delete(name));
+      try {
+        while (!(await Promise.race([ended, parts.clock.sleep(progressMs, wanted)])))
+          yield { ...progress };
+        await work;
+        yield progress;
+      } finally {
+        over.abort();
+        await ended;
+      }
+    },
+  );
+
+  return { read, fill };
+}

@@ -1,0 +1,24 @@
+import type { WatchDocument } from "../../api/contract/index.ts";
+import { isShown, type Reader } from "./reader.ts";
+import type { Change } from "./tables.ts";
+
+type Parts = Omit<WatchDocument, "kind" | "index" | "time">;
+
+/** What a reader is told of some changes, by topic. A snapshot has also the topics without rows. */
+export function partsFor(
+  reader: Reader,
+  changes: readonly Change[],
+  { isSnapshot }: { readonly isSnapshot: boolean },
+): Parts {
+  const shown = Map.groupBy(
+    changes.filter(({ topic, row }) => isShown(reader, topic, row)),
+    ({ topic }) => topic,
+  );
+  const parts = [...(isSnapshot ? reader.topics : shown.keys())].map((topic) => {
+    const own = shown.get(topic) ?? [];
+    const put = own.flatMap(({ row, isGone }) => (isGone ? [] : [row]));
+    const gone = own.flatMap(({ row, isGone }) => (isGone ? [row.id] : []));
+    return [topic, topic === "cluster" ? put[0] : { put, gone }];
+  });
+  return Object.fromEntries(parts);
+}

@@ -1,0 +1,118 @@
+import type { Attention, WatchDocument } from "../../api/contract/index.ts";
+import type { Facts } from "../../api/views/views-of-state.ts";
+import {
+  type Clock,
+  type Logger,
+  type Random,
+  type ReadableCell,
+  randomName,
+  Wakeup,
+} from "../../lib/index.ts";
+import { type Circumstances, Lookout, type Outlook } from "../alerts/index.ts";
+import type { ApiBackend } from "../services/handlers.ts";
+import { Feed, type FeedOptions } from "./feed.ts";
+import { type Asking, isShown, readerOf } from "./reader.ts";
+import { Recollection } from "./recollection.ts";
+import { attentionRow, RowMaker } from "./row-maker.ts";
+import { Tables } from "./tables.ts";
+
+/** After its last reader, the rows are kept for so long: one that comes back needs no snapshot. */
+export const keptMs = 120_000;
+/** An answer waits so long for the history to tell why an update has failed. */
+const recallMs = 500;
+
+export type LiveOptions = {
+  readonly backend: Pick<ApiBackend, "facts" | "events" | "followEvents"> & {
+    readonly intents: Pick<ApiBackend["intents"], "views">;
+  };
+  /** When one of these changes, the facts may have. */
+  readonly cells: readonly ReadableCell<unknown>[];
+  /** What only the daemon knows of itself. */
+  readonly own: () => Pick<Circumstances, "warnings" | "startedAtMs" | "leaderlessSinceMs">;
+  /** How many changes of rows are kept. */
+  readonly backlog?: number;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Ends all. */
+  readonly signal: AbortSignal;
+};
+
+/** Answers the watch, and what needs a person. It does nothing while nobody asks. */
+export class Live {
+  readonly #options: LiveOptions;
+  readonly #lookout = new Lookout();
+  readonly #recollection: Recollection;
+  #feed: Feed | undefined;
+  #keeping: AbortController | undefined;
+
+  constructor(options: LiveOptions) {
+    const { backend, clock, signal } = options;
+    const onFound = () => this.#feed?.wake();
+    this.#options = options;
+    this.#recollection = new Recollection({ history: backend, clock, onFound, signal });
+  }
+
+  async listAttention(asking: Asking): Promise<Attention[]> {
+    const { backend, clock } = this.#options;
+    let outlook = this.#look(backend.facts());
+    const { answered } = this.#recollection;
+    if (answered !== undefined) {
+      const come = new Wakeup();
+      void answered.then(() => come.wake());
+      await come.wait(clock, { atMostMs: recallMs, signal: asking.signal });
+      outlook = this.#look(backend.facts());
+    }
+    if (this.#feed === undefined) this.#lookout.rest();
+    const reader = readerOf(asking);
+    return outlook.concerns.map(attentionRow).filter((row) => isShown(reader, "attention", row));
+  }
+
+  async *watch(
+    asking: Asking & { readonly query: { readonly after?: string | undefined } },
+  ): AsyncIterable<WatchDocument> {
+    this.#keeping?.abort();
+    this.#feed ??= this.#newFeed();
+    const feed = this.#feed;
+    try {
+      yield* feed.documents(readerOf(asking), { after: asking.query.after, signal: asking.signal });
+    } finally {
+      if (!feed.hasReaders) this.#dropLater();
+    }
+  }
+
+  #look(facts: Facts, options?: { readonly looksAgain: boolean }): Outlook {
+    const { backend, own, clock } = this.#options;
+    const { self, state, observations, log, nowMs = clock.now() } = facts;
+    const { recall } = this.#recollection;
+    const intents = backend.intents.views();
+    const circumstances = { self, state, observations, log, nowMs, intents, recall, ...own() };
+    return this.#lookout.look(circumstances, options);
+  }
+
+  #newFeed(): Feed {
+    const { backend, cells, backlog, clock, random, logger } = this.#options;
+    const maker = new RowMaker();
+    const read: FeedOptions["read"] = (options) => {
+      const facts = backend.facts();
+      const intents = backend.intents.views().map((view) => ({ id: String(view.number), ...view }));
+      return { ...maker.rows(facts, this.#look(facts, options)), intents };
+    };
+    const tables = new Tables(randomName(random, 8), backlog);
+    return new Feed({ tables, read, cells, history: backend, clock, logger });
+  }
+
+  #dropLater(): void {
+    const { clock } = this.#options;
+    this.#keeping?.abort();
+    this.#keeping = new AbortController();
+    const drop = () => {
+      if (this.#feed?.hasReaders) return;
+      this.#feed = undefined;
+      this.#lookout.rest();
+    };
+    const signal = AbortSignal.any([this.#keeping.signal, this.#options.signal]);
+    // Rejects only by the abort.
+    clock.sleep(keptMs, { signal }).then(drop, () => undefined);
+  }
+}

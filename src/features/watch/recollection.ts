@@ -1,0 +1,67 @@
+import type { EventView } from "../../api/contract/index.ts";
+import type { Clock } from "../../lib/index.ts";
+import type { Circumstances } from "../alerts/index.ts";
+import type { EventsBackend } from "../events/event-handlers.ts";
+
+/** The machine that knows may have been away. */
+const askAgainMs = 30_000;
+const maxRemembered = 200;
+
+type Options = {
+  readonly history: Pick<EventsBackend, "events">;
+  readonly clock: Clock;
+  readonly onFound: () => void;
+  readonly signal: AbortSignal;
+};
+
+/**
+ * Why a revision failed whose tasks the agreed state has forgotten. Only the history knows, and
+ * has to be asked: the first answer is none, and `onFound` tells when there is a better one.
+ */
+export class Recollection {
+  readonly #options: Options;
+  readonly #answers = new Map<string, { message?: string; readonly askedAtMs: number }>();
+  readonly #asking = new Set<Promise<void>>();
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** Resolves when all that was asked for is answered; undefined when nothing is open. */
+  get answered(): Promise<unknown> | undefined {
+    return this.#asking.size === 0 ? undefined : Promise.all(this.#asking);
+  }
+
+  readonly recall: Circumstances["recall"] = (key, { revision, atMs }) => {
+    const { history, clock, onFound, signal } = this.#options;
+    const id = `${key} ${revision} ${atMs}`;
+    const known = this.#answers.get(id);
+    if (known?.message !== undefined) return known.message;
+    if (known !== undefined && clock.monotonic() - known.askedAtMs < askAgainMs) return undefined;
+    const [oldest = ""] = this.#answers.keys();
+    if (this.#answers.size >= maxRemembered) this.#answers.delete(oldest);
+    const askedAtMs = clock.monotonic();
+    this.#answers.set(id, { askedAtMs });
+    const reasons = ["Restarted", "StartFailed", "Unhealthy", "Failed"];
+    const query = { objects: [key], reasons, types: [], sinceMs: atMs, limit: 50 };
+    const asking = history
+      .events(query, { signal })
+      .then(({ events }) => {
+        const last = events.findLast((event) => event.revision === revision);
+        if (last === undefined) return;
+        this.#answers.set(id, { askedAtMs, message: nodesWords(last) });
+        onFound();
+      })
+      // It is told without its cause, and asked for again.
+      .catch(() => undefined)
+      .finally(() => this.#asking.delete(asking));
+    this.#asking.add(asking);
+    return undefined;
+  };
+}
+
+/** As the task's node had reported it. */
+function nodesWords({ reason, message }: EventView): string {
+  if (reason === "Unhealthy") return `The container is unhealthy: ${message}`;
+  return message.replace(/(?: \(exit code \d+\))? (?:Restart|Attempt) \d+, [^,]*$/, "");
+}

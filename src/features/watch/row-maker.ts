@@ -1,0 +1,158 @@
+import type {
+  Attention,
+  LiveNode,
+  LiveService,
+  LiveTask,
+  NodeView,
+  TaskView,
+} from "../../api/contract/index.ts";
+import { nodeViews } from "../../api/views/node-views-of-state.ts";
+import { quorumView } from "../../api/views/status-view.ts";
+import { type Facts, serviceView, taskView } from "../../api/views/views-of-state.ts";
+import type { ServiceKey } from "../../lib/index.ts";
+import { timeText } from "../../lib/time-text.ts";
+import { earlierRevisions, nodeName, type Service } from "../../model/state/index.ts";
+import type { Concern, Outlook, Sighting } from "../alerts/index.ts";
+import type { Contents } from "./tables.ts";
+
+const none: readonly Sighting[] = [];
+
+/** Makes the rows of the watch from the API's views; a row anew only when its facts have changed. */
+export class RowMaker {
+  readonly #services = new WeakMap<Service, Memo<LiveService>>();
+  readonly #tasks = new WeakMap<Sighting, Memo<LiveTask>>();
+  readonly #tasksOfService = new WeakMap<readonly Sighting[], Memo<readonly LiveTask[]>>();
+  readonly #allTasks = new Memo<readonly LiveTask[]>();
+  readonly #nodes = new Memo<readonly LiveNode[]>();
+
+  rows(facts: Facts, outlook: Outlook): Contents {
+    const { state, log } = facts;
+    const machines = machinesText(facts);
+    // Where it answers changes with machines, and with the time when a certificate ends.
+    const around = [machines, state.nodes, state.https, Math.floor((facts.nowMs ?? 0) / 60_000)];
+    const roles = [log.leader, log.voters.join(), log.learners.join()];
+    return {
+      cluster: [
+        {
+          id: state.clusterId,
+          name: state.name ?? null,
+          version: facts.version,
+          node: nodeName(state, facts.self),
+          leader: log.leader === undefined ? null : nodeName(state, log.leader),
+          quorum: quorumView(facts),
+        },
+      ],
+      attention: outlook.concerns.map(attentionRow),
+      services: [...state.services].map(([key, service]) => {
+        const sightings = outlook.sightings.get(key) ?? none;
+        const unplaced = outlook.unplaced.get(key) ?? 0;
+        return memoOf(this.#services, service).of([sightings, unplaced, ...around], () =>
+          serviceRow(facts, { key, service, sightings, unplaced }),
+        );
+      }),
+      tasks: this.#allTasks.of([outlook.sightings, state.services], () =>
+        // Many times as fast as `flatMap`, which looks at every element.
+        ([] as LiveTask[]).concat(
+          ...[...outlook.sightings].map(([key, list]) => this.#taskRows(facts, key, list)),
+        ),
+      ),
+      nodes: this.#nodes.of([machines, state.nodes, state.tasks, ...roles], () =>
+        nodeViews(facts).map(nodeRow),
+      ),
+    };
+  }
+
+  #taskRows(facts: Facts, key: ServiceKey, list: readonly Sighting[]): readonly LiveTask[] {
+    const from = [facts.state.services.get(key)];
+    return memoOf(this.#tasksOfService, list).of(from, () =>
+      list.map((sighting) =>
+        memoOf(this.#tasks, sighting).of(from, () => taskRow(taskView(facts, sighting.task))),
+      ),
+    );
+  }
+}
+
+export function attentionRow({ sinceMs, actions, ...told }: Concern): Attention {
+  return { ...told, since: timeText(sinceMs), actions: [...actions] };
+}
+
+function serviceRow(
+  facts: Facts,
+  of: {
+    readonly key: ServiceKey;
+    readonly service: Service;
+    readonly sightings: readonly Sighting[];
+    readonly unplaced: number;
+  },
+): LiveService {
+  const { key, service, sightings, unplaced } = of;
+  const tasks = sightings.map(({ task }) => task);
+  const view = serviceView(facts, key, service, tasks);
+  const isStopped = service.spec.isStopped === true;
+  const nextDueAt = view.job?.nextDueAt ?? null;
+  return {
+    id: key,
+    ...pick(view, ["namespace", "name", "mode", "image", "endpoints", "updatedAt"]),
+    ...pick(view, ["desired", "running", "updated", "completed", "stopping"]),
+    ...pick(view, ["revision", "version", "rollout", "pauseCause"]),
+    ...(view.isAsleep && { isAsleep: true }),
+    ...{ isStopped, unplaced, nextDueAt },
+    canRollBack: earlierRevisions(service).length > 0,
+  };
+}
+
+function taskRow(view: TaskView): LiveTask {
+  return {
+    ...pick(view, ["id", "name", "namespace", "service", "slot", "revision", "run", "node"]),
+    ...pick(view, ["desired", "status", "health", "isStandby", "restarts", "exitCode"]),
+    ...pick(view, ["message", "createdAt"]),
+    ...(view.hasStopped && { hasStopped: true }),
+    ...(view.isPaused && { isPaused: true }),
+  };
+}
+
+function nodeRow(view: NodeView): LiveNode {
+  return {
+    ...pick(view, ["id", "name", "status", "eligibility", "role", "tasks"]),
+    ...pick(view, ["address", "labels", "version"]),
+    cpu: pick(view.cpu, ["capacityMillis", "reservedMillis"]),
+    memory: pick(view.memory, ["capacityBytes", "reservedBytes"]),
+  };
+}
+
+/** A row has only what is named: a view may have a whole specification. */
+function pick<View, Key extends keyof View>(view: View, keys: readonly Key[]): Pick<View, Key> {
+  return Object.fromEntries(keys.map((key) => [key, view[key]])) as Pick<View, Key>;
+}
+
+/** All that machines say of themselves which shows in a row. Their reports change for much else. */
+function machinesText({ state, observations }: Facts): string {
+  let text = "";
+  for (const id of state.nodes.keys()) {
+    text += `${observations.members.get(id)?.status};`;
+    const report = observations.reports.get(id);
+    if (report === undefined) continue;
+    const { skeinVersion, capacity, platform, httpPort, httpsPort, portProblems } = report;
+    text += `${skeinVersion} ${capacity.cpuMillis} ${capacity.memoryBytes} ${platform.arch} ${httpPort} ${httpsPort} ${portProblems?.length};`;
+  }
+  return text;
+}
+
+/** A value, kept for as long as it is made from the very same things. */
+class Memo<Value> {
+  #kept: { readonly from: readonly unknown[]; readonly value: Value } | undefined;
+
+  of(from: readonly unknown[], make: () => Value): Value {
+    const kept = this.#kept;
+    if (kept !== undefined && from.every((each, i) => each === kept.from[i])) return kept.value;
+    this.#kept = { from, value: make() };
+    return this.#kept.value;
+  }
+}
+
+function memoOf<Key extends object, Value>(
+  memos: WeakMap<Key, Memo<Value>>,
+  key: Key,
+): Memo<Value> {
+  return memos.getOrInsertComputed(key, () => new Memo());
+}

@@ -1,0 +1,271 @@
+import { networkName, usualAttachment } from "../network-names.ts";
+import { portText } from "../port-claims.ts";
+import type { MountSpec, ServiceSpec, TaskTemplate } from "../service-spec.ts";
+import { shownOption } from "../volume-drivers.ts";
+import { describeChange } from "./change-line.ts";
+import { renderStrategy } from "./render-rollout.ts";
+import { renderHttps, renderRouteOptions } from "./route-keys.ts";
+
+/**
+ * The canonical text of a template: equal for templates that make equal containers,
+ * whatever the order of their keys, and different for others.
+ */
+export function specRevisionFingerprint(template: TaskTemplate): string {
+  return canonical(template);
+}
+
+/** Whether both make the same container, so that no new revision is needed. */
+export function sameTemplate(left: TaskTemplate, right: TaskTemplate): boolean {
+  return canonical(left) === canonical(right);
+}
+
+function canonical(value: unknown): string {
+  return JSON.stringify(value, (_key, inner: unknown) => {
+    if (typeof inner !== "object" || inner === null || Array.isArray(inner)) return inner;
+    return Object.fromEntries(
+      Object.entries(inner).sort(([left], [right]) => (left < right ? -1 : 1)),
+    );
+  });
+}
+
+/**
+ * Facts whose values may be secret, whatever they are called: who asks for a plan, or for the
+ * history, has them in a log or on a screen.
+ */
+const privateFacts =
+  /^(?:service label|ingress \S+ (?:basic_auth|request_headers)|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
+
+/** `hasValues`: also those of variables, commands and the like, which may be secret. */
+export type DifferenceOptions = { readonly hasValues?: boolean };
+
+/**
+ * What changes from one service to another, a line each: `image web:1 -> web:2`.
+ * `undefined` stands for a service that is not there. Empty when nothing changes.
+ */
+export function describeDifference(
+  before: ServiceSpec | undefined,
+  after: ServiceSpec | undefined,
+  { hasValues = false }: DifferenceOptions = {},
+): readonly string[] {
+  if (before === undefined) return after === undefined ? [] : [`new service ${after.name}`];
+  if (after === undefined) return [`remove service ${before.name}`];
+  const old = facts(before);
+  const lines: string[] = [];
+  const current = facts(after);
+  for (const name of new Set([...old.keys(), ...current.keys()])) {
+    const isPrivate = hasValues
+      ? [old, current].some((side) => holdsPassword(name, side.get(name)))
+      : privateFacts.test(name);
+    const line = describeChange(name, {
+      isPrivate,
+      before: old.get(name),
+      after: current.get(name),
+    });
+    if (line !== undefined) lines.push(line);
+  }
+  return lines;
+}
+
+/** That of a file server is not shown even on request: no `secrets` entry can take its place. */
+function holdsPassword(fact: string, value = ""): boolean {
+  const option = /^(?:container \S+ )?volume options at .* (\S+)$/s.exec(fact)?.[1];
+  return option !== undefined && shownOption(option, value, "") !== value;
+}
+
+/** Everything that a service says, under the names that a user knows. */
+function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
+  const { template, mode, placement } = spec;
+  const facts = new Map<string, string>();
+  const set = (name: string, value: unknown) => flatten(facts, name, value);
+  const { pod, ...main } = template;
+  set("image", template.image);
+  set("mode", mode.kind);
+  const { kind: _kind, ...amounts } = mode;
+  set("", amounts);
+  set("autoscale", spec.autoscale);
+  set("stopped", spec.isStopped);
+  set("schedule", spec.schedule);
+  each(facts, "service label", Object.entries(spec.labels));
+  each(
+    facts,
+    "port",
+    [...spec.ports, ...template.hostPorts].map((port) => [
+      portText(port),
+      `${port.mode} ${port.isH2c ? "h2c" : port.appProtocol}${port.isSticky ? " sticky" : ""}`,
+    ]),
+  );
+  for (const port of spec.ports) set(`port ${portText(port)} proxy protocol`, port.proxyProtocol);
+  set("exposed ports", template.exposedPorts);
+  containerFacts(facts, "", main);
+  set("main container", pod?.main);
+  set("other containers", pod?.others.map(({ name }) => name).join(", "));
+  for (const { name, ...other } of pod?.others ?? []) {
+    set(`container ${name} image`, other.image);
+    containerFacts(facts, `container ${name} `, other);
+  }
+  ingressFacts(facts, spec);
+  networkFacts(facts, spec);
+  set("update", { ...spec.update, strategy: undefined, ...renderStrategy(spec) });
+  set("rollback", spec.rollback);
+  set("balance", spec.balance);
+  set("failover", spec.failover);
+  for (const [name, care] of Object.entries(spec.volumes ?? {})) set(`volume ${name}`, care);
+  set("paths that must exist", spec.requiredPaths);
+  each(
+    facts,
+    "depends on",
+    (spec.dependsOn ?? []).map(({ service, condition, isRequired, restart }) => [
+      service,
+      [condition, !isRequired && "(not required)", restart && "(restarts with it)"]
+        .filter((word) => word !== false)
+        .join(" "),
+    ]),
+  );
+  each(
+    facts,
+    "constraint",
+    placement.constraints.map(({ key, operator, value }) => [`${key} ${operator} ${value}`, "set"]),
+  );
+  set("max replicas per node", placement.maxReplicasPerNode);
+  set("spread over", placement.preferences?.map(({ spread }) => spread).join(", "));
+  set("placement strategy", placement.strategy);
+  set("priority", placement.priority);
+  each(
+    facts,
+    "extension",
+    Object.entries(spec.extensions ?? {}).map(([key, value]) => [key, JSON.stringify(value)]),
+  );
+  return facts;
+}
+
+function ingressFacts(facts: Map<string, string>, { ingress }: ServiceSpec): void {
+  for (const { host, path, port, options, https } of ingress) {
+    flatten(facts, `ingress ${host}${path}`, port);
+    const keys = Object.entries({ ...renderHttps(https), ...renderRouteOptions(options) });
+    each(
+      facts,
+      `ingress ${host}${path}`,
+      keys.map(([key, value]) => [key, typeof value === "string" ? value : JSON.stringify(value)]),
+    );
+  }
+}
+
+function networkFacts(facts: Map<string, string>, { namespace, network = {} }: ServiceSpec): void {
+  const { attachments = [usualAttachment], aliases, allow, links = {}, externals = {} } = network;
+  for (const on of attachments) {
+    const name = `network ${on.key}`;
+    const kinds = `${on.isExternal ? " (external)" : ""}${on.isInternal ? " (internal)" : ""}`;
+    facts.set(name, networkName(namespace, on) + kinds);
+    flatten(facts, `${name} aliases`, on.aliases?.join(", "));
+    each(facts, `${name} label`, Object.entries(on.labels ?? {}));
+  }
+  flatten(facts, "other names", aliases?.join(", "));
+  flatten(facts, "allowed callers", allow && (allow.join(", ") || "(none)"));
+  each(facts, "link", Object.entries(links));
+  each(facts, "external name", Object.entries(externals));
+}
+
+/** What one container says beside its image and its ports. */
+function containerFacts(
+  facts: Map<string, string>,
+  prefix: string,
+  container: Omit<TaskTemplate, "pod">,
+): void {
+  const { image: _image, exposedPorts: _exposed, hostPorts: _ports, ...said } = container;
+  const { mounts, environment, labels, volumesFrom = [], values = [], ...rest } = said;
+  each(facts, `${prefix}environment`, Object.entries(environment));
+  each(facts, `${prefix}label`, Object.entries(labels));
+  each(
+    facts,
+    `${prefix}mount`,
+    mounts.map((mount) => [
+      mount.target,
+      [mount.kind, mount.source, mount.readOnly && "(read-only)", ...mountOptions(mount)]
+        .filter((word) => word !== undefined && word !== false)
+        .join(" "),
+    ]),
+  );
+  for (const { target, driver, volumeLabels = {} } of mounts) {
+    each(facts, `${prefix}volume options at ${target}`, Object.entries(driver?.options ?? {}));
+    each(facts, `${prefix}volume labels at ${target}`, Object.entries(volumeLabels));
+  }
+  for (const { delivery } of mounts) {
+    const digest = delivery?.pieces[0]?.digest.slice("sha256:".length).slice(0, 12);
+    if (delivery !== undefined) facts.set(`${prefix}files ${delivery.path}`, digest ?? "(none)");
+  }
+  each(
+    facts,
+    `${prefix}mounts of`,
+    volumesFrom.map((each) => [each.container, each.readOnly ? "read-only" : "writable"]),
+  );
+  for (const { kind, name, version, target, mode, ...owner } of values) {
+    const file = `${prefix}${kind} ${target}`;
+    facts.set(file, version === undefined ? name : `${name} v${version}`);
+    flatten(facts, file, { ...owner, mode: mode?.toString(8).padStart(4, "0") });
+  }
+  const { test, ...timing } = rest.healthCheck ?? {};
+  if (test !== undefined) facts.set(`${prefix}health check test`, testText(test));
+  flatten(facts, prefix.trimEnd(), { ...rest, healthCheck: timing });
+}
+
+function testText(test: NonNullable<TaskTemplate["healthCheck"]>["test"]): string {
+  return test.kind === "command" ? JSON.stringify(test.argv) : canonical(test);
+}
+
+function mountOptions({
+  propagation,
+  noCopy,
+  sizeBytes,
+  mode,
+  ...mount
+}: MountSpec): readonly string[] {
+  const { driver, subpath, recursive, createsSource, isShared, tmpfsOptions = [] } = mount;
+  const named = {
+    driver: driver?.name,
+    subpath,
+    recursive,
+    create: createsSource,
+    shared: isShared,
+  };
+  return [
+    ...Object.entries(named).flatMap(([name, value]) => (value ? [`${name}=${value}`] : [])),
+    ...tmpfsOptions,
+    ...(propagation === undefined ? [] : [propagation]),
+    ...(noCopy === true ? ["nocopy"] : []),
+    ...(sizeBytes === undefined ? [] : [`size=${sizeBytes}`]),
+    ...(mode === undefined ? [] : [`mode=${mode.toString(8)}`]),
+  ];
+}
+
+function each(
+  facts: Map<string, string>,
+  name: string,
+  entries: readonly (readonly [string, string])[],
+): void {
+  for (const [key, value] of entries) facts.set(`${name} ${key}`, value);
+}
+
+/** `{limits: {memoryBytes: 1}}` as `limits memory bytes`: field names become words. */
+function flatten(facts: Map<string, string>, name: string, value: unknown): void {
+  if (value === undefined) return;
+  if (typeof value !== "object" || value === null) {
+    facts.set(name.replace(/ (?:ms|bytes)$/, ""), withUnit(name, value));
+  } else if (Array.isArray(value)) {
+    facts.set(name, JSON.stringify(value));
+  } else {
+    for (const [key, inner] of Object.entries(value)) {
+      const word = key.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+      flatten(facts, name === "" ? word : `${name} ${word}`, inner);
+    }
+  }
+}
+
+function withUnit(name: string, value: unknown): string {
+  if (typeof value === "number" && name.endsWith(" ms")) {
+    return value % 1_000 === 0 ? `${value / 1_000}s` : `${value}ms`;
+  }
+  if (typeof value === "number" && name.endsWith(" bytes")) {
+    return value % 2 ** 20 === 0 ? `${value / 2 ** 20}M` : `${value}`;
+  }
+  return String(value);
+}

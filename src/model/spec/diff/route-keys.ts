@@ -1,0 +1,109 @@
+import type { RouteOptions } from "../ingress-spec.ts";
+import type { FileSpec, IngressRule, Json, ServiceSpec } from "../service-spec.ts";
+import { bytes, duration, present } from "./render-values.ts";
+
+/** All keys of a manifest that bear on the requests of one rule. */
+export function routeKeys(
+  spec: ServiceSpec,
+  { https, options }: IngressRule,
+): Record<string, Json> {
+  return present({
+    ...renderHttps(https),
+    ...renderRouteOptions(options),
+    "x-balance": renderBalance(spec),
+  });
+}
+
+export function renderHttps(
+  https: IngressRule["https"],
+  secrets: readonly FileSpec[] = [],
+): Record<string, Json> {
+  const keyOf = (name?: string) => secrets.find((each) => each.name === name)?.key ?? name;
+  const { mode, redirects, certificate, key } = https ?? {};
+  return {
+    ...present({ tls: mode, certificate: keyOf(certificate), key: keyOf(key) }),
+    ...(redirects !== undefined && { https_redirect: redirects }),
+  };
+}
+
+export function renderBalance({ balance = {} }: ServiceSpec): Readonly<Record<string, Json>> {
+  return present({
+    strategy: balance.strategy,
+    prefer_local: balance.preferLocal,
+    slow_start: balance.slowStartMs === undefined ? undefined : duration(balance.slowStartMs),
+    max_fails: balance.maxFails,
+    retry_budget: balance.retryBudget,
+    per_request: balance.isPerRequest,
+  });
+}
+
+/** How a field of {@link RouteOptions} stands in an entry of `x-ingress`. */
+type Option<Value> = {
+  readonly key: string;
+  /** Absent: as it is stored. */
+  readonly render?: (value: Value) => Json;
+};
+
+type Field = keyof RouteOptions;
+
+const time: Omit<Option<number>, "key"> = {
+  render: duration,
+};
+
+const headers: Omit<Option<NonNullable<RouteOptions["requestHeaders"]>>, "key"> = {
+  render: (rules) => Object.fromEntries(rules.map(({ name, value }) => [name, value])),
+};
+
+export const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>> } = {
+  isSticky: { key: "sticky" },
+  weight: { key: "weight" },
+  isH2c: {
+    key: "app_protocol",
+    render: () => "h2c",
+  },
+  stripsPrefix: { key: "strip_prefix" },
+  rewrite: { key: "rewrite" },
+  redirect: {
+    key: "redirect",
+    render: ({ to, isPermanent, dropsPath }) =>
+      present({ to, permanent: isPermanent, keep_path: dropsPath && false }),
+  },
+  requestHeaders: { key: "request_headers", ...headers },
+  responseHeaders: { key: "response_headers", ...headers },
+  maxBodyBytes: { key: "max_body", render: bytes },
+  timeoutMs: { key: "timeout", ...time },
+  idleTimeoutMs: { key: "idle_timeout", ...time },
+  rateLimit: {
+    key: "rate_limit",
+    render: ({ requests, perMs, burst }) => ({ requests, per: duration(perMs), burst }),
+  },
+  users: {
+    key: "basic_auth",
+    render: (users) => users.map(({ name, hash }) => `${name}:${hash}`),
+  },
+  compresses: { key: "compress" },
+  isInMaintenance: { key: "maintenance" },
+  maintenancePage: { key: "maintenance_page" },
+  hsts: {
+    key: "hsts",
+    render: ({ maxAgeMs, includesSubdomains, isPreloaded }) =>
+      present({
+        max_age: duration(maxAgeMs),
+        include_subdomains: includesSubdomains,
+        preload: isPreloaded,
+      }),
+  },
+  trustedProxies: { key: "trusted_proxies" },
+};
+
+export const fields = Object.keys(table) as readonly Field[];
+
+/** As the keys of a manifest. */
+export function renderRouteOptions(options: RouteOptions = {}): Record<string, Json> {
+  return Object.fromEntries(fields.flatMap((field) => rendered(field, options[field])));
+}
+
+function rendered<F extends Field>(field: F, value: RouteOptions[F]): readonly [string, Json][] {
+  const { key, render } = table[field];
+  return value === undefined ? [] : [[key, render === undefined ? (value as Json) : render(value)]];
+}

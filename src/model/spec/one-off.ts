@@ -1,0 +1,88 @@
+import { containersOf, type TaskContainer } from "./pod.ts";
+import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
+import { filledText } from "./templates/swarm-templates.ts";
+import { templateFacts } from "./templates/template-facts.ts";
+
+/** Names the service of its namespace that a one-off was made of. */
+const originLabel = "skein.one-off-of";
+
+export function originOf({ labels }: ServiceSpec): string | undefined {
+  return labels[originLabel];
+}
+
+/**
+ * A job that runs one container of a service once, with what that has and may reach. Nothing that
+ * is meant for the service comes to it: it has no ports, no routes, and none of its names.
+ */
+export function oneOffOf(
+  service: ServiceSpec,
+  { name, container }: { readonly name: string; readonly container: TaskContainer },
+): ServiceSpec {
+  const { namespace, labels, update, placement, network, volumes, requiredPaths } = service;
+  const { attachments, links, externals, allow } = network ?? {};
+  // `{{.Service.Name}}` and `{{.Task.Slot}}` in a source mean the service's first replica.
+  const sourceOf = (text: string) => filledText(text, () => templateFacts(service, { slot: 1 }));
+  const mounts = mountsWithShared(service.template, container).map((mount) =>
+    mount.source === undefined ? mount : { ...mount, source: sourceOf(mount.source) },
+  );
+  const external = Object.entries(volumes ?? {}).flatMap(([source, { isExternal }]) =>
+    isExternal ? [[sourceOf(source), { isExternal }] as const] : [],
+  );
+  const { strategy: _strategy, ...batchwise } = update;
+  const { networkMode } = service.template;
+  return {
+    namespace,
+    name,
+    labels: { ...labels, [originLabel]: service.name },
+    mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 },
+    template: { ...aloneAndOnce(container.template), mounts, ...(networkMode && { networkMode }) },
+    ports: [],
+    ingress: [],
+    ...((attachments ?? links ?? externals ?? allow) && {
+      network: {
+        ...(attachments && {
+          attachments: attachments.map(({ aliases: _names, address: _address, ...on }) => on),
+        }),
+        ...(links && { links }),
+        ...(externals && { externals }),
+        ...(allow && { allow }),
+      },
+    }),
+    update: batchwise,
+    placement,
+    ...(external.length > 0 && { volumes: Object.fromEntries(external) }),
+    ...(requiredPaths && { requiredPaths: requiredPaths.map(sourceOf) }),
+  };
+}
+
+/** Checks and hooks are about the service's own program, which mostly is not what runs here. */
+function aloneAndOnce({
+  pod: _pod,
+  volumesFrom: _volumesFrom,
+  hostname: _hostname,
+  healthCheck: _healthCheck,
+  imageHealthTiming: _imageHealthTiming,
+  postStart: _postStart,
+  preStop: _preStop,
+  ...template
+}: TaskTemplate): TaskTemplate {
+  return {
+    ...template,
+    exposedPorts: [],
+    hostPorts: [],
+    isHealthCheckDisabled: true,
+    restart: { condition: "none", delayMs: 0, windowMs: 0 },
+  };
+}
+
+/** Its own, and those that `volumes_from` gives it of other containers of its pod. */
+function mountsWithShared(pod: TaskTemplate, { template }: TaskContainer): readonly MountSpec[] {
+  const shared = (template.volumesFrom ?? []).flatMap(({ container, readOnly }) =>
+    containersOf(pod)
+      .filter(({ name }) => name === container)
+      .flatMap((each) => mountsWithShared(pod, each))
+      .map((mount) => ({ ...mount, readOnly: readOnly || mount.readOnly })),
+  );
+  const byTarget = new Map([...shared, ...template.mounts].map((mount) => [mount.target, mount]));
+  return [...byTarget.values()].sort((left, right) => (left.target < right.target ? -1 : 1));
+}

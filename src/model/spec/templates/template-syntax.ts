@@ -1,0 +1,175 @@
+import { CodedError } from "../../../lib/index.ts";
+
+/** The syntax of Go's `text/template`, in which Swarm's templates are written. */
+
+export class TemplateError extends CodedError<"bad_template"> {
+  constructor(message: string) {
+    super("bad_template", message);
+  }
+}
+
+export type Term =
+  | { readonly kind: "constant"; readonly value: string | number | boolean }
+  /** Fields of a variable; `.` is the one that `with` and `range` set. */
+  | { readonly kind: "path"; readonly variable: string; readonly fields: readonly string[] }
+  | { readonly kind: "call"; readonly name: string; readonly operands: readonly Term[] };
+
+export type Action = {
+  readonly line: number;
+  readonly term: Term;
+  /** They take the value, which is then not printed. */
+  readonly variables: readonly string[];
+  readonly isDeclaration: boolean;
+};
+
+export type Block = Action & {
+  readonly kind: "if" | "with" | "range";
+  readonly body: readonly Part[];
+  readonly otherwise: readonly Part[];
+};
+
+export type Part = string | (Action & { readonly kind: "value" }) | Block;
+
+const maxDepth = 100;
+const closing = /\s+-\}\}\s*|\s*\}\}/y;
+const word = /\s*("(?:[^"\\\n]|\\.)*"|`[^`]*`|:=|[=|(),]|-\d+|[$.\p{L}\p{N}_]+)/uy;
+
+/** Throws a {@link TemplateError} that names the line, and quotes nothing: it may be a secret. */
+export function parseTemplate(text: string): readonly Part[] {
+  return new Parser(text).all();
+}
+
+class Parser {
+  readonly #text: string;
+  #at = 0;
+  #line = 1;
+  /** What is left of the action that is being read, the next one last. */
+  #words: string[] = [];
+  #lineOfWords = 1;
+
+  constructor(text: string) {
+    this.#text = text;
+  }
+
+  all(): readonly Part[] {
+    const parts = this.#parts(0);
+    if (this.#next !== undefined) this.#fail(`\`${this.#next}\` belongs to nothing`);
+    return parts;
+  }
+
+  /** Up to `else`, `end`, or the end of the text. */
+  #parts(depth: number): Part[] {
+    const parts: Part[] = [];
+    for (;;) {
+      const start = this.#text.indexOf("{{", this.#at);
+      const plain = this.#advance(start < 0 ? this.#text.length : start);
+      if (start < 0) return [...parts, plain];
+      parts.push(this.#match(/\{\{(-\s)?/y)?.[1] ? plain.trimEnd() : plain);
+      if (this.#match(/\/\*.*?\*\/(?:\s-\}\}\s*|\}\})/sy)) continue;
+      this.#readWords();
+      if (this.#next === "else" || this.#next === "end") return parts;
+      parts.push(this.#block(depth + 1) ?? { kind: "value", ...this.#action(depth) });
+    }
+  }
+
+  #readWords(): void {
+    this.#lineOfWords = this.#line;
+    while (!this.#match(closing)) {
+      this.#words.push(this.#match(word)?.[1] ?? this.#fail("`{{` is not closed by `}}`"));
+    }
+    this.#words.reverse();
+  }
+
+  #block(depth: number): Block | undefined {
+    const kind = this.#next;
+    if (kind !== "if" && kind !== "with" && kind !== "range") return undefined;
+    this.#words.pop();
+    const head = { kind, ...this.#action(depth), body: this.#parts(depth) } as const;
+    const hasElse = this.#take("else");
+    // `else if` shares its `end` with the first `if`.
+    const chained = hasElse && this.#block(depth + 1);
+    if (chained) return { ...head, otherwise: [chained] };
+    if (hasElse) this.#expectNoMore();
+    const otherwise = hasElse ? this.#parts(depth) : [];
+    if (!this.#take("end")) this.#fail(`\`${kind}\` has no \`end\``, head.line);
+    this.#expectNoMore();
+    return { ...head, otherwise };
+  }
+
+  #action(depth: number): Action {
+    const sign = this.#words.findLastIndex((each) => each === ":=" || each === "=");
+    const [operator, ...left] = sign < 0 ? [] : this.#words.splice(sign);
+    const variables = left.reverse().filter((each) => each !== ",");
+    if (!variables.every((each) => /^\$[^.]*$/.test(each))) this.#fail("only `$name` can be set");
+    const term = this.#pipeline(depth);
+    this.#expectNoMore();
+    return { line: this.#lineOfWords, term, variables, isDeclaration: operator === ":=" };
+  }
+
+  /** `a | f b` is `f b a`. */
+  #pipeline(depth: number, piped?: Term): Term {
+    if (depth > maxDepth) this.#fail(`it is nested more than ${maxDepth} deep`);
+    const isGroup = this.#next === "(";
+    let term = this.#term(depth);
+    const operands: Term[] = [];
+    while (![undefined, "|", ")"].includes(this.#next)) operands.push(this.#term(depth));
+    if (piped !== undefined) operands.push(piped);
+    if (term.kind === "call" && !isGroup) term = { ...term, operands };
+    else if (operands.length > 0) this.#fail("only a function takes arguments");
+    return this.#take("|") ? this.#pipeline(depth + 1, term) : term;
+  }
+
+  #term(depth: number): Term {
+    const text = this.#words.pop() ?? "";
+    if (text === "(") {
+      const inner = this.#pipeline(depth + 1);
+      return this.#take(")") ? inner : this.#fail("`(` is not closed");
+    }
+    const value = constantOf(text);
+    if (value !== undefined) return { kind: "constant", value };
+    if (/^[a-z_]\w*$/i.test(text)) return { kind: "call", name: text, operands: [] };
+    if (!/^[.$]/.test(text)) this.#fail("a value is missing, or cannot be read");
+    const [variable, ...fields] = text === "." ? [] : text.split(".");
+    return { kind: "path", variable: variable || ".", fields };
+  }
+
+  get #next(): string | undefined {
+    return this.#words.at(-1);
+  }
+
+  #take(expected: string): boolean {
+    return this.#next === expected && this.#words.pop() !== undefined;
+  }
+
+  #expectNoMore(): void {
+    if (this.#next !== undefined) this.#fail("there is too much before `}}`");
+  }
+
+  #match(pattern: RegExp): RegExpExecArray | null {
+    pattern.lastIndex = this.#at;
+    const match = pattern.exec(this.#text);
+    if (match !== null) this.#advance(pattern.lastIndex);
+    return match;
+  }
+
+  #advance(to: number): string {
+    const passed = this.#text.slice(this.#at, to);
+    this.#line += passed.split("\n").length - 1;
+    this.#at = to;
+    return passed;
+  }
+
+  #fail(what: string, line = this.#lineOfWords): never {
+    throw new TemplateError(`in line ${line} of the template, ${what}`);
+  }
+}
+
+function constantOf(text: string): string | number | boolean | undefined {
+  if (text.startsWith("`")) return text.slice(1, -1);
+  if (!/^(?:"|-?\d|true$|false$)/.test(text)) return undefined;
+  try {
+    return JSON.parse(text.replace(/\\./g, (sign) => (sign === "\\x" ? "\\u00" : sign)));
+  } catch {
+    return undefined;
+  }
+}

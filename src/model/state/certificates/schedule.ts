@@ -1,0 +1,89 @@
+import type { ClusterState, HostCertificate, HostRecord } from "../index.ts";
+import { CertificateError } from "./errors.ts";
+import type { Wish } from "./wanted.ts";
+
+const minuteMs = 60_000;
+const hourMs = 60 * minuteMs;
+export const dayMs = 24 * hourMs;
+
+/** Let's Encrypt takes 300 in this time; the rest is room for those that are under way. */
+const maxOrders = 280;
+const orderWindowMs = 3 * hourMs;
+const maxWaitMs = 7 * dayMs;
+
+/** A third of its time is left for an issuer that is away. */
+export function renewalAtMs({ sinceMs, untilMs }: HostCertificate): number {
+  return Math.round(untilMs - (untilMs - sinceMs) / 3);
+}
+
+/** From when on something is to be done for a name. */
+export function dueAtMs({ source, secrets }: Wish, record: HostRecord, nowMs: number): number {
+  const { certificate, problem, order, isRenewalAsked } = record;
+  const retryAtMs = problem?.source === source ? (problem.retryAtMs ?? 0) : 0;
+  // No wait is that long: it was set by a clock that was ahead.
+  const notBeforeMs = retryAtMs > nowMs + maxWaitMs + dayMs ? 0 : retryAtMs;
+  if (certificate?.source !== source || order?.source === source) return notBeforeMs;
+  if (secrets.length > 0) return Number.POSITIVE_INFINITY;
+  // It was signed by a clock that was ahead, and is not valid yet.
+  const isEarly = source === "local" && certificate.sinceMs > nowMs + dayMs;
+  return Math.max(notBeforeMs, isRenewalAsked || isEarly ? 0 : renewalAtMs(certificate));
+}
+
+/**
+ * Until when the record of a name without a route is kept: `down` and `up` must neither order
+ * again nor shorten a wait.
+ */
+export function keptUntilMs({ certificate, problem, orderedAtMs = [] }: HostRecord): number {
+  const lastOrderMs = orderedAtMs.at(-1);
+  if (lastOrderMs === undefined) return 0;
+  return Math.max(certificate?.untilMs ?? 0, problem?.retryAtMs ?? 0, lastOrderMs + dayMs);
+}
+
+export function recentOrders({ orderedAtMs = [] }: HostRecord, nowMs: number): readonly number[] {
+  return orderedAtMs.filter((atMs) => Math.abs(nowMs - atMs) < orderWindowMs);
+}
+
+/** @throws CertificateError where one more order would be too many. */
+export function requireRoomForOrder({ https }: ClusterState, nowMs: number): void {
+  const times = [...(https?.hosts.values() ?? [])].flatMap(({ record }) =>
+    recentOrders(record, nowMs),
+  );
+  if (times.length < maxOrders) return;
+  throw new CertificateError("limit", {
+    cause: `${maxOrders} certificates were ordered within three hours, and issuers take few more`,
+    remedy: "It is ordered later by itself. A wildcard serves many names with one certificate.",
+    waitMs: times.reduce((a, b) => Math.min(a, b)) + orderWindowMs - nowMs,
+  });
+}
+
+/** The record after a failure, with the time of the next try. */
+export function afterFailure(
+  record: HostRecord,
+  error: CertificateError,
+  { source, nowMs }: { readonly source: string; readonly nowMs: number },
+): HostRecord {
+  const { code: kind, message: cause, remedy, waitMs } = error;
+  const problem = { source, kind, cause, remedy };
+  if (kind === "setup") return { ...record, problem };
+  const { failures = { away: 0, refused: 0 } } = record;
+  const ownMs = {
+    away: Math.min(5_000 * 2 ** failures.away, 30 * minuteMs),
+    // Four in the first hour, where Let's Encrypt bears five.
+    refused: Math.min(minuteMs * 4 ** failures.refused, 12 * hourMs),
+    limit: waitMs === undefined ? hourMs : minuteMs,
+  }[kind];
+  const retryAtMs = nowMs + Math.max(ownMs, Math.min(waitMs ?? 0, maxWaitMs));
+  const { order: _dead, ...withoutOrder } = record;
+  return {
+    ...(kind === "refused" ? withoutOrder : record),
+    problem: { ...problem, retryAtMs },
+    ...(kind !== "limit" && { failures: { ...failures, [kind]: failures[kind] + 1 } }),
+  };
+}
+
+export function withCertificate(
+  { orderedAtMs }: HostRecord,
+  certificate: HostCertificate,
+): HostRecord {
+  return { certificate, ...(orderedAtMs && { orderedAtMs }) };
+}

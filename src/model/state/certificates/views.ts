@@ -1,0 +1,103 @@
+import { counted } from "../../../lib/index.ts";
+import type { IngressRule } from "../../spec/index.ts";
+import { type ClusterState, compareText, storedHost } from "../index.ts";
+import { toStore } from "./own-secrets.ts";
+import { dayMs, renewalAtMs } from "./schedule.ts";
+import { ingressRules, type Wish, wantedHosts } from "./wanted.ts";
+
+type CertificateView = {
+  readonly host: string;
+  /** A `valid` one has a problem too while its renewal fails. */
+  readonly state: "valid" | "pending" | "failing" | "expired" | "off";
+  /** `local`, `own`, `off` or the URL of a directory. */
+  readonly issuer: string;
+  readonly endsAt?: string;
+  readonly renewsAt?: string;
+  readonly problem?: { readonly cause: string; readonly remedy: string; readonly retryAt?: string };
+};
+
+const maxWarnings = 5;
+
+/** Of each name that a rule has, as the rule has it. */
+export function certificateViews(
+  state: ClusterState,
+  nowMs: number,
+): ReadonlyMap<string, CertificateView> {
+  const wishes = wantedHosts(state);
+  const hosts = [...new Set(ingressRules(state).map(({ host }) => host))].sort(compareText);
+  return new Map(
+    hosts.map((host) => {
+      const wish = wishes.get(host);
+      return [host, wish ? viewOf(state, wish, nowMs) : { host, state: "off", issuer: "off" }];
+    }),
+  );
+}
+
+function viewOf(state: ClusterState, wish: Wish, nowMs: number): CertificateView {
+  const { certificate } = storedHost(state, wish.host).record;
+  const problem = problemOf(state, wish, nowMs);
+  const [issuer = ""] = (certificate ?? wish).source.split(" ");
+  const view = { host: wish.host, issuer, ...(problem && { problem }) };
+  if (certificate === undefined) return { ...view, state: problem ? "failing" : "pending" };
+  return {
+    ...view,
+    state: certificate.untilMs > nowMs ? "valid" : "expired",
+    endsAt: timeText(certificate.untilMs),
+    ...(issuer !== "own" && { renewsAt: timeText(renewalAtMs(certificate)) }),
+  };
+}
+
+function problemOf(state: ClusterState, wish: Wish, nowMs: number): CertificateView["problem"] {
+  const { certificate, problem } = storedHost(state, wish.host).record;
+  if (problem?.source === wish.source) {
+    const { cause, remedy, retryAtMs } = problem;
+    return { cause, remedy, ...(retryAtMs !== undefined && { retryAt: timeText(retryAtMs) }) };
+  }
+  if (wish.secrets.length === 0 || certificate?.source !== wish.source) return undefined;
+  if (certificate.untilMs - nowMs > 30 * dayMs) return undefined;
+  return {
+    cause: "An own certificate is not renewed by the cluster.",
+    remedy: `Of its successor, store ${toStore(wish.secrets)}`,
+  };
+}
+
+/** For `skein status`. */
+export function certificateWarnings(state: ClusterState, nowMs: number): readonly string[] {
+  const all = [...certificateViews(state, nowMs).values()].flatMap((view) => {
+    const { host, endsAt, problem } = view;
+    const isOver = view.state === "expired";
+    if (problem === undefined && !isOver) return [];
+    const what =
+      endsAt === undefined
+        ? `${host} has no certificate.`
+        : `The certificate of ${host} ${isOver ? "ended" : "ends"} on ${endsAt.slice(0, 10)}.`;
+    return problem ? `${what} ${problem.cause} ${problem.remedy}` : what;
+  });
+  if (all.length <= maxWarnings) return all;
+  const more = counted(all.length - maxWarnings, "more name");
+  return [...all.slice(0, maxWarnings), `The like for ${more}. See: skein certificate ls`];
+}
+
+export function servesHttps(
+  state: ClusterState,
+  { host, https }: IngressRule,
+  nowMs: number,
+): boolean {
+  const { certificate } = storedHost(state, host).record;
+  if (certificate === undefined || certificate.untilMs <= nowMs) return false;
+  return https?.mode !== "off" && state.https?.issuer !== "off";
+}
+
+/** Unasked, nobody is sent to a certificate that he has not been told to trust. */
+export function redirectsToHttps(state: ClusterState, rule: IngressRule, nowMs: number): boolean {
+  if (!servesHttps(state, rule, nowMs)) return false;
+  const { host, https } = rule;
+  const { certificate } = storedHost(state, host).record;
+  const { plainHosts = [] } = state.https ?? {};
+  return https?.redirects ?? (certificate?.source !== "local" && !plainHosts.includes(host));
+}
+
+function timeText(ms: number): string {
+  // biome-ignore lint/style/noRestrictedGlobals: formats the given time
+  return new Date(ms).toISOString();
+}

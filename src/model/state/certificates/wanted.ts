@@ -1,0 +1,65 @@
+import type { ReadableCell } from "../../../lib/index.ts";
+import { certificateSecretsOf, type IngressRule } from "../../spec/index.ts";
+import { type ClusterState, findVersion } from "../index.ts";
+
+/** Where the certificate of a name is to come from. Another `source` asks for another one. */
+export type Wish = {
+  readonly host: string;
+  readonly source: string;
+  /** Of an own certificate: those that hold its chain and key. */
+  readonly secrets: readonly string[];
+};
+
+/** Nobody but the machine itself, and addresses. */
+const neverOrdered = /(?:^|\.)(?:localhost|\d+)$/;
+/** RFC 2606, 6762, 7686, 8375 and 9476, ICANN's `internal`, and what is in private use by habit. */
+const reserved =
+  /^(?:\*\.)?[^.]+$|(?:^|\.)(?:test|example|example\.(?:com|net|org)|invalid|local|onion|arpa|alt|internal|intranet|private|corp|home|lan|localdomain|docker)$/;
+const publicIssuer = /^https:\/\/[^/]+\.letsencrypt\.org\//;
+
+export function isAcme(source: string): boolean {
+  return source.startsWith("https://");
+}
+
+/** The names that are served over TLS. Where rules of one name differ: own, local, automatic. */
+export function wantedHosts(state: ClusterState): ReadonlyMap<string, Wish> {
+  const { issuer = "off" } = state.https ?? {};
+  if (issuer === "off") return new Map();
+  const rules = ingressRules(state).filter(({ https }) => https?.mode !== "off");
+  const wishes = new Map<string, Wish>();
+  for (const [host, own] of Map.groupBy(rules, (rule) => rule.host)) {
+    const secrets = own.map(certificateSecretsOf).find(({ length }) => length > 0) ?? [];
+    const isLocal = own.some(({ https }) => https?.mode === "local") || !mayOrder(host, issuer);
+    const automatic = isLocal ? "local" : issuer;
+    const source = secrets.length > 0 ? ownSource(state, secrets) : automatic;
+    wishes.set(host, { host, source, secrets });
+  }
+  return wishes;
+}
+
+export function ingressRules({ services }: ClusterState): readonly IngressRule[] {
+  return [...services.values()].flatMap(({ spec }) => spec.ingress);
+}
+
+function mayOrder(host: string, issuer: string): boolean {
+  return !neverOrdered.test(host) && !(publicIssuer.test(issuer) && reserved.test(host));
+}
+
+/** With the time: a secret that is removed and made again counts from 1 again. */
+function ownSource(state: ClusterState, secrets: readonly string[]): string {
+  const versions = secrets.map((name) => {
+    const { version = 0, atMs = 0 } = findVersion(state, { kind: "secret", name }) ?? {};
+    return `${name}:${version}:${atMs}`;
+  });
+  return ["own", ...versions].join(" ");
+}
+
+/** Tells of the changes that may concern certificates, which those of tasks do not. Returns the undo. */
+export function watchHttps(state: ReadableCell<ClusterState>, listener: () => void): () => void {
+  let last = state.get();
+  return state.subscribe(() => {
+    const { services, https, values } = last;
+    last = state.get();
+    if (last.services !== services || last.https !== https || last.values !== values) listener();
+  });
+}

@@ -1,0 +1,78 @@
+import type { ServiceKey } from "../../../lib/index.ts";
+import { isAlike } from "../alike.ts";
+import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import { type ClusterState, rolloutOf, type Service, tasksOf } from "../cluster-state.ts";
+import { templatesBefore, withFailure, withRevision } from "./apply-rollback.ts";
+import type { RolloutChange } from "./command.ts";
+import { unexpectedChange } from "./expected-versions.ts";
+
+/** What the planner decided about a roll-out: halted, undone, or going on. */
+export function withRollout(service: Service, change: RolloutChange, index: number): Service {
+  if (change.state === "rolled_back") return rolledBack(service, change, index);
+  const { pauseCause: _before, ...before } = service;
+  const rest =
+    change.promoted === undefined ? before : { ...before, promotedRevision: change.promoted };
+  if (change.state === "normal") {
+    const { forgivenRestarts = rest.forgivenRestarts } = change;
+    const forgiven = forgivenRestarts === undefined ? {} : { forgivenRestarts };
+    return { ...rest, ...forgiven, rollout: "normal" };
+  }
+  const pauseCause = change.cause ?? "failed";
+  return { ...withFailure(rest, pauseCause === "failed"), rollout: "paused", pauseCause };
+}
+
+/** The last revision that did not fail, brought back as a new one: history only goes forward. */
+function rolledBack(service: Service, { atMs }: RolloutChange, index: number): Service {
+  const failed = withFailure(service, true);
+  const [before] = templatesBefore(failed);
+  if (before === undefined) return { ...failed, rollout: "paused", pauseCause: "failed" };
+  const [source, template] = before;
+  const time = atMs === undefined ? {} : { atMs };
+  const next = withRevision(failed, template, { index, ...time, cause: "failed", source });
+  return { ...next, rollout: "rolled_back" };
+}
+
+/** A person halts a roll-out, or lets a halted one go on: its failures so far are forgiven. */
+export function steerRollout(
+  state: ClusterState,
+  { service: key, action, nowMs, expected }: CommandOf<"steer_rollout">,
+): Applied {
+  const service = state.services.get(key);
+  if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
+  const unexpected = unexpectedChange(state, key, expected);
+  if (unexpected !== undefined) return rejected(state, "conflict", unexpected);
+  const isPaused = service.rollout === "paused";
+  if (action === "pause" && isPaused) {
+    return rejected(state, "conflict", `The roll-out of ${key} is paused already.`);
+  }
+  if (action === "pause" && !isRollingOut(state, key, service)) {
+    return rejected(state, "conflict", `No roll-out of ${key} is going on.`);
+  }
+  const isHeld = service.pauseCause === "canary" || (!isPaused && hasCanary(service));
+  if (action === "resume" && !isPaused && !isHeld) {
+    return rejected(state, "conflict", `The roll-out of ${key} is not paused.`);
+  }
+  const { pauseCause: _cause, forgivenRestarts: _forgiven, ...rest } = service;
+  const changed = { ...rest, version: state.index, updatedAtMs: nowMs };
+  const next: Service =
+    action === "pause"
+      ? { ...changed, rollout: "paused", pauseCause: "asked" }
+      : {
+          ...withFailure(changed, false),
+          rollout: "normal",
+          resumedAtIndex: state.index,
+          ...(isHeld ? { promotedRevision: service.revision } : {}),
+        };
+  return accepted({ ...state, services: withEntry(state.services, key, next) });
+}
+
+/** Until the new tasks have shown that they serve, one of before is remembered. */
+function isRollingOut(state: ClusterState, key: ServiceKey, service: Service): boolean {
+  return tasksOf(state, key).some((task) => !isAlike(service, task.revision, service.revision));
+}
+
+function hasCanary(service: Service): boolean {
+  return (
+    rolloutOf(service).strategy?.kind === "canary" && service.promotedRevision !== service.revision
+  );
+}

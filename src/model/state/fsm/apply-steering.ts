@@ -1,0 +1,56 @@
+import { isJobMode, type ServiceSpec } from "../../spec/index.ts";
+import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import { withRevision, withVerdict } from "./apply-rollback.ts";
+import { unexpectedChange } from "./expected-versions.ts";
+
+/** Restarts, stops and starts a service, whose description stays as it is. */
+export function steerService(
+  state: ClusterState,
+  { service: key, action, nowMs, expected }: CommandOf<"steer_service">,
+): Applied {
+  const service = state.services.get(key);
+  if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
+  if (isJobMode(service.spec.mode)) {
+    return rejected(state, "invalid", `${key} is a job. ${adviceOnJob(key, service, action)}`);
+  }
+  const changed = unexpectedChange(state, key, expected);
+  if (changed !== undefined) return rejected(state, "conflict", changed);
+  const isStopped = service.spec.isStopped === true;
+  if (action === "restart" && isStopped) {
+    return rejected(state, "conflict", `${key} is stopped. Start it with: skein start ${key}`);
+  }
+  if (isStopped === (action === "stop") && action !== "restart") return accepted(state);
+  const next = steered(service, action, { state, nowMs });
+  return accepted({ ...state, services: withEntry(state.services, key, next) });
+}
+
+function adviceOnJob(
+  key: string,
+  { spec: { schedule }, runs = [] }: Service,
+  action: CommandOf<"steer_service">["action"],
+): string {
+  if (action !== "stop") {
+    const isUnderWay = runs.some(({ state }) => state === "active");
+    return isUnderWay ? "It runs now." : `Run it with: skein job run ${key}`;
+  }
+  return schedule === undefined
+    ? `It ends by itself. To end it now, and remove it: skein rm ${key}`
+    : `Stop its schedule with: skein cron suspend ${key}`;
+}
+
+function steered(
+  service: Service,
+  action: CommandOf<"steer_service">["action"],
+  { state, nowMs }: { readonly state: ClusterState; readonly nowMs: number },
+): Service {
+  const { index } = state;
+  if (action === "restart") {
+    const record = { index, atMs: nowMs, cause: "restart" } as const;
+    const next = withRevision(withVerdict(state, service), service.spec.template, record);
+    return { ...next, updatedAtMs: nowMs, rollout: "normal" };
+  }
+  const { isStopped: _before, ...rest } = service.spec;
+  const spec: ServiceSpec = action === "stop" ? { ...rest, isStopped: true } : rest;
+  return { ...service, spec, version: index, updatedAtMs: nowMs };
+}

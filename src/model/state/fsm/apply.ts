@@ -1,0 +1,135 @@
+import { assertNever } from "../../../lib/index.ts";
+import { type Applied, accepted, rejected } from "../applied.ts";
+import { type Authority, endOfAccess } from "../authority.ts";
+import type { ClusterState } from "../cluster-state.ts";
+import { bindVolume } from "../delivered-volumes.ts";
+import { setQuota } from "../quota.ts";
+import { withAddresses } from "./apply-addresses.ts";
+import { putHosts, putHttps } from "./apply-https.ts";
+import { suspendSchedule, triggerJob } from "./apply-jobs.ts";
+import { removeNamespace } from "./apply-namespaces.ts";
+import {
+  admitNode,
+  bootstrap,
+  labelNode,
+  putToken,
+  raiseRules,
+  recover,
+  removeNode,
+  revokeToken,
+  setEligibility,
+} from "./apply-nodes.ts";
+import { rollBackService } from "./apply-rollback.ts";
+import { steerRollout } from "./apply-rollout.ts";
+import { autoscaleService } from "./apply-scaling.ts";
+import { putServices, removeServices, scaleService } from "./apply-services.ts";
+import { steerService } from "./apply-steering.ts";
+import { updateTasks } from "./apply-tasks.ts";
+import { putValue, removeValue, withValuesSettled } from "./apply-values.ts";
+import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
+import type { Command } from "./command.ts";
+import { rulesOf } from "./rules.ts";
+
+/**
+ * Applies one command at one log index. Every node calls it in the same order and must end
+ * in the same state: it reads no clock, draws no random number and never throws for bad
+ * input. A rejected command changes nothing but the index.
+ */
+export function apply(before: ClusterState, index: number, command: Command): Applied {
+  const applied = withValuesSettled(before, command, applyCommand({ ...before, index }, command));
+  return withAddresses(before, command, applied);
+}
+
+function applyCommand(state: ClusterState, command: Command): Applied {
+  switch (command.kind) {
+    case "bootstrap":
+      return bootstrap(state, command);
+    case "raise_rules":
+      return raiseRules(state, command);
+    case "set_max_voters":
+      return accepted({ ...state, maxVoters: command.maxVoters });
+    case "name_cluster":
+      return accepted({ ...state, name: command.name });
+    case "note_deed":
+      return accepted(state);
+    case "admit_node":
+      return admitNode(state, command);
+    case "set_eligibility":
+      return setEligibility(state, command);
+    case "label_node":
+      return labelNode(state, command);
+    case "remove_node":
+      return removeNode(state, command);
+    case "recover":
+      return recover(state, command);
+    case "lock_volumes":
+      return lockVolumes(state, command);
+    case "unlock_volumes":
+      return unlockVolumes(state, command);
+    case "forget_volume":
+      return forgetVolume(state, command);
+    case "put_token":
+      return putToken(state, command);
+    case "revoke_token":
+      return revokeToken(state, command);
+    case "put_services":
+      return putServices(state, command);
+    case "scale_service":
+      return scaleService(state, command);
+    case "autoscale_service":
+      return autoscaleService(state, command);
+    case "remove_services":
+      return removeServices(state, command);
+    case "remove_namespace":
+      return removeNamespace(state, command);
+    case "set_quota":
+      return setQuota(state, command);
+    case "put_value":
+      return putValue(state, command);
+    case "remove_value":
+      return removeValue(state, command);
+    case "put_https":
+      return putHttps(state, command);
+    case "put_hosts":
+      return putHosts(state, command);
+    case "bind_volume":
+      return bindVolume(state, command);
+    case "update_tasks":
+      return updateTasks(state, command);
+    case "roll_back_service":
+      return rollBackService(state, command);
+    case "steer_service":
+      return steerService(state, command);
+    case "steer_rollout":
+      return steerRollout(state, command);
+    case "trigger_job":
+      return triggerJob(state, command);
+    case "suspend_schedule":
+      return suspendSchedule(state, command);
+    default:
+      return assertNever(command);
+  }
+}
+
+/**
+ * The same for what was asked for with a token: it is done only where the token is good when the
+ * log comes to it, however long it was under way.
+ */
+export function applyFor(
+  authority: Authority | undefined,
+  before: ClusterState,
+  index: number,
+  command: Command,
+): Applied {
+  const refusal =
+    authority === undefined || rulesOf(before) < 2
+      ? undefined
+      : endOfAccess(before.tokens.get(authority.tokenId), authority.nowMs);
+  if (refusal === undefined) return apply(before, index, command);
+  return rejected({ ...before, index }, "token_invalid", refusal);
+}
+
+/** What becomes of an entry that no command can be read from: the same on every node. */
+export function applyUnreadable(before: ClusterState, index: number): Applied {
+  return rejected({ ...before, index }, "invalid", "The log entry holds no command.");
+}

@@ -1,0 +1,346 @@
+import { Packr } from "msgpackr";
+import { z } from "zod";
+import { nodeId, type ServiceKey, taskId } from "../../../lib/index.ts";
+import { serviceSpecSchema } from "../../spec/service-spec.ts";
+import { rangeProblem } from "../address-range.ts";
+import type { Authority } from "../authority.ts";
+import { type Asker, askerSchema, deedCommandSchema } from "../deed.ts";
+import { httpsCommandSchemas } from "../https.ts";
+import { namespaceProblem, serviceNameProblem } from "../names.ts";
+import { maxListeningPorts } from "../task.ts";
+import { voterCounts } from "../voter-counts.ts";
+import type { Command } from "./command.ts";
+import { valueCommandSchemas } from "./value-codec.ts";
+
+/** Records of msgpackr would make the bytes depend on what was encoded before: plain maps only. */
+const packr = new Packr({ useRecords: false });
+
+const nodeIdSchema = z.string().max(128).transform(nodeId);
+const taskIdSchema = z.string().max(64).transform(taskId);
+const serviceKeySchema = z
+  .string()
+  .max(256)
+  .regex(/^[^/]+\/[^/]+$/)
+  .transform((text) => text as ServiceKey);
+
+const labelName = z.string().min(1).max(128);
+const labelValue = z.string().max(256);
+
+const nodeSchema = z.object({
+  id: nodeIdSchema,
+  name: z.string().min(1).max(253),
+  address: z.string().max(300),
+  labels: z.record(z.string(), z.string()),
+  assignedLabels: z.record(labelName, labelValue.nullable()).optional(),
+  eligibility: z.enum(["active", "drain"]),
+  admittedAtMs: z.number(),
+});
+
+const tokenSchema = z.object({
+  id: z.string().max(64),
+  role: z.enum(["node", "viewer", "deploy", "admin"]),
+  name: z.string().max(256).optional(),
+  namespaces: z.array(z.string().max(128)).optional(),
+  secretHash: z.string().length(64),
+  publicKey: z.string().length(43).optional(),
+  expiresAtMs: z.number(),
+  usesLeft: z.number().int().optional(),
+  createdAtMs: z.number(),
+});
+
+const taskSchema = z.object({
+  id: taskIdSchema,
+  service: serviceKeySchema,
+  slot: z.number().int().positive(),
+  revision: z.number().int().positive(),
+  nodeId: nodeIdSchema,
+  desired: z.enum(["running", "stopped"]),
+  stoppedAtIndex: z.number().int().optional(),
+  reason: z.string(),
+  stopReason: z.string().optional(),
+  createdAtMs: z.number(),
+  placement: z.string().max(1_000).optional(),
+  replaces: taskIdSchema.optional(),
+  run: z.number().int().positive().optional(),
+});
+
+const resultSchema = z.object({
+  outcome: z.enum(["succeeded", "failed"]),
+  exitCode: z.number().int().optional(),
+  message: z.string().max(2_000),
+  atMs: z.number(),
+});
+
+const runChangeSchema = z.discriminatedUnion("kind", [
+  z.object({
+    kind: z.literal("start"),
+    run: z.object({
+      number: z.number().int().positive(),
+      trigger: z.enum(["deploy", "schedule", "manual"]),
+      dueAtMs: z.number().optional(),
+      revision: z.number().int().positive(),
+      startedAtMs: z.number(),
+      state: z.enum(["active", "skipped"]),
+      endedAtMs: z.number().optional(),
+      message: z.string().max(2_000),
+    }),
+  }),
+  z.object({
+    kind: z.literal("end"),
+    number: z.number().int().positive(),
+    state: z.enum(["succeeded", "failed", "replaced"]),
+    atMs: z.number(),
+    message: z.string().max(2_000),
+    counts: z
+      .object({ succeeded: z.number().int().min(0), failed: z.number().int().min(0) })
+      .optional(),
+  }),
+]);
+
+const namespaceSchema = z.string().min(1).max(128);
+const expectedSchema = z.record(z.string().max(256), z.array(z.number()).max(1_000)).optional();
+
+const rulesSchema = z.int().positive();
+const rangeSchema = z.string().refine((text) => rangeProblem(text) === undefined);
+
+/** Unknown fields of a newer version are dropped, not refused: nodes are upgraded one by one. */
+const commandSchema = z.discriminatedUnion("kind", [
+  z.object({
+    kind: z.literal("bootstrap"),
+    clusterId: z.string(),
+    node: nodeSchema,
+    maxVoters: z.literal(voterCounts).optional(),
+    rules: rulesSchema.optional(),
+    addressRange: rangeSchema.optional(),
+  }),
+  z.object({
+    kind: z.literal("raise_rules"),
+    rules: rulesSchema,
+    addressRange: rangeSchema.optional(),
+  }),
+  z.object({ kind: z.literal("set_max_voters"), maxVoters: z.literal(voterCounts) }),
+  z.object({ kind: z.literal("name_cluster"), name: z.string().min(1).max(128) }),
+  z.object({
+    kind: z.literal("admit_node"),
+    node: nodeSchema,
+    tokenId: z.string().optional(),
+    nowMs: z.number(),
+  }),
+  z.object({
+    kind: z.literal("set_eligibility"),
+    nodeId: nodeIdSchema,
+    eligibility: z.enum(["active", "drain"]),
+  }),
+  z.object({
+    kind: z.literal("remove_node"),
+    nodeId: nodeIdSchema,
+    onlyIfUnused: z.boolean().optional(),
+  }),
+  z.object({
+    kind: z.literal("label_node"),
+    nodeId: nodeIdSchema,
+    labels: z.record(labelName, labelValue.nullable()),
+  }),
+  z.object({ kind: z.literal("recover"), lost: z.array(nodeIdSchema).max(10_000) }),
+  z.object({
+    kind: z.literal("lock_volumes"),
+    lock: z.object({
+      id: z.string().max(64),
+      holder: nodeIdSchema,
+      volumes: z.array(z.string()),
+      nodes: z.array(nodeIdSchema),
+      purpose: z.string(),
+    }),
+  }),
+  z.object({
+    kind: z.literal("unlock_volumes"),
+    id: z.string().max(64),
+    home: nodeIdSchema.optional(),
+  }),
+  z.object({ kind: z.literal("forget_volume"), volume: z.string(), nodeId: nodeIdSchema }),
+  z.object({ kind: z.literal("put_token"), token: tokenSchema }),
+  z.object({ kind: z.literal("revoke_token"), tokenId: z.string() }),
+  z.object({
+    kind: z.literal("put_services"),
+    specs: z.array(serviceSpecSchema),
+    onlyNew: z.boolean().optional(),
+    nowMs: z.number(),
+    expected: expectedSchema,
+  }),
+  z.object({
+    kind: z.literal("scale_service"),
+    service: serviceKeySchema,
+    replicas: z.number().int().min(0).max(10_000),
+    nowMs: z.number(),
+    expected: expectedSchema,
+  }),
+  z.object({
+    kind: z.literal("autoscale_service"),
+    service: serviceKeySchema,
+    basedOn: z.number(),
+    replicas: z.int().nonnegative(),
+    reason: z.string().max(1_000),
+    ports: z
+      .record(z.enum(["tcp", "udp"]), z.array(z.int().min(1).max(65_535)).max(maxListeningPorts))
+      .optional(),
+  }),
+  z.object({
+    kind: z.literal("remove_services"),
+    services: z.array(serviceKeySchema),
+    expected: expectedSchema,
+  }),
+  z.object({
+    kind: z.literal("remove_namespace"),
+    namespace: namespaceSchema,
+    expected: expectedSchema,
+  }),
+  z.object({ kind: z.literal("bind_volume"), taskId: taskIdSchema, volume: z.string() }),
+  z.object({
+    kind: z.literal("set_quota"),
+    namespace: namespaceSchema,
+    quota: z.object({
+      cpuMillis: z.int().nonnegative().optional(),
+      memoryBytes: z.int().nonnegative().optional(),
+      tasks: z.int().nonnegative().optional(),
+      services: z.int().nonnegative().optional(),
+    }),
+  }),
+  z.object({
+    kind: z.literal("update_tasks"),
+    basedOn: z.record(z.string(), z.number()),
+    create: z.array(taskSchema),
+    stop: z.array(z.object({ id: taskIdSchema, reason: z.string() })),
+    forget: z.array(taskIdSchema),
+    rollouts: z.array(
+      z.object({
+        service: serviceKeySchema,
+        state: z.enum(["normal", "paused", "rolled_back"]),
+        promoted: z.number().int().positive().optional(),
+        cause: z.enum(["failed", "canary", "asked"]).optional(),
+        forgivenRestarts: z.record(taskIdSchema, z.number().int().nonnegative()).optional(),
+        atMs: z.number().optional(),
+      }),
+    ),
+    traffic: z
+      .array(
+        z.object({
+          service: serviceKeySchema,
+          revision: z.number().int().positive(),
+          atMs: z.number(),
+        }),
+      )
+      .optional(),
+    runs: z.array(z.object({ service: serviceKeySchema, change: runChangeSchema })).optional(),
+    results: z.array(z.object({ id: taskIdSchema, result: resultSchema })).optional(),
+    remove: z.array(serviceKeySchema).optional(),
+  }),
+  z.object({
+    kind: z.literal("roll_back_service"),
+    service: serviceKeySchema,
+    revision: z.number().int().positive().optional(),
+    nowMs: z.number(),
+    expected: expectedSchema,
+  }),
+  z.object({
+    kind: z.literal("steer_service"),
+    service: serviceKeySchema,
+    action: z.enum(["restart", "stop", "start"]),
+    nowMs: z.number(),
+    expected: expectedSchema,
+  }),
+  z.object({
+    kind: z.literal("steer_rollout"),
+    service: serviceKeySchema,
+    action: z.enum(["pause", "resume"]),
+    nowMs: z.number(),
+    expected: expectedSchema,
+  }),
+  ...valueCommandSchemas,
+  ...httpsCommandSchemas,
+  deedCommandSchema,
+  z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),
+  z.object({
+    kind: z.literal("suspend_schedule"),
+    service: serviceKeySchema,
+    isSuspended: z.boolean(),
+    nowMs: z.number(),
+  }),
+]);
+
+/**
+ * Why a command may not be proposed: it would bring in a name that keys cannot hold, and every
+ * later command about it would be unreadable. The schemas above do not say so, because what is in
+ * a log already is read by them: nodes of different versions must make the same of it.
+ */
+export function proposalProblem(command: Command): string | undefined {
+  switch (command.kind) {
+    case "put_services":
+      return command.specs
+        .map(({ namespace, name }) => namespaceProblem(namespace) ?? serviceNameProblem(name))
+        .find((problem) => problem !== undefined);
+    case "set_quota":
+      return namespaceProblem(command.namespace);
+    default:
+      return undefined;
+  }
+}
+
+/** What stands beside a command in the log. */
+export type EntryFacts = {
+  /** The proposer's wall clock, ms: for people to read, nothing is decided by it. */
+  readonly atMs?: number | undefined;
+  /** Absent where nobody asked, or whoever has the machine. */
+  readonly authority?: Authority | undefined;
+  /** For the audit and for events; absent where a daemon has proposed it by itself. */
+  readonly asker?: Asker | undefined;
+};
+
+export function encodeCommand(
+  command: Command,
+  atMs?: number,
+  authority?: Authority,
+  asker?: Asker,
+): Uint8Array {
+  return packr.pack({
+    ...command,
+    ...(atMs === undefined ? {} : { atMs }),
+    ...(authority === undefined ? {} : { authority }),
+    ...(asker === undefined ? {} : { asker }),
+  });
+}
+
+/** Undefined when the bytes hold no command that this version understands. */
+export function decodeCommand(bytes: Uint8Array): Command | undefined {
+  return decodeEntry(bytes)?.command;
+}
+
+const factsSchema = z.object({
+  atMs: z.number().nonnegative().optional().catch(undefined),
+  authority: z.object({ tokenId: z.string().max(64), nowMs: z.number() }).optional(),
+  asker: askerSchema.optional().catch(undefined),
+});
+
+/** The command, and what was noted beside it. */
+export function decodeEntry(
+  bytes: Uint8Array,
+): ({ readonly command: Command } & EntryFacts) | undefined {
+  let value: unknown;
+  try {
+    value = packr.unpack(bytes);
+  } catch {
+    return undefined;
+  }
+  const parsed = commandSchema.safeParse(value);
+  if (!parsed.success) return undefined;
+  const command = withoutUndefined(parsed.data) as Command;
+  const facts = factsSchema.safeParse(value);
+  return facts.success ? { command, ...facts.data } : { command };
+}
+
+/** zod keeps optional keys absent or undefined; the model knows only absent. */
+function withoutUndefined(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutUndefined);
+  if (typeof value !== "object" || value === null) return value;
+  const entries = Object.entries(value).filter(([, each]) => each !== undefined);
+  return Object.fromEntries(entries.map(([key, each]) => [key, withoutUndefined(each)]));
+}

@@ -1,0 +1,42 @@
+import type { ServiceKey } from "../../../lib/index.ts";
+import { describeDifference } from "../../spec/index.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import { replicasOf } from "../scaling.ts";
+import type { ExpectedVersions } from "./command.ts";
+
+const maxToldDifferences = 5;
+
+/** Says how a service differs from what the one who decided had seen. */
+export function unexpectedChange(
+  { services }: ClusterState,
+  key: ServiceKey,
+  expected: ExpectedVersions | undefined,
+): string | undefined {
+  const service = services.get(key);
+  const seen = expected?.[key] ?? [0];
+  if (expected === undefined || seen.includes(service?.version ?? 0)) return;
+  if (service === undefined) return `${key} was removed since.`;
+  const { revision, version } = service;
+  const since = `${key} was changed since: it is at revision ${revision} by entry ${version} of the log.`;
+  return `${since} ${whatChanged(service, Math.max(...seen))}`.trimEnd();
+}
+
+/** Of earlier versions only templates are kept. Of the rest, it is told how it is now. */
+function whatChanged(service: Service, seen: number): string {
+  const { spec, revisions = [], templates, rollout } = service;
+  if (seen === 0) return "It was not there before.";
+  const then = revisions.findLast(({ index }) => index <= seen);
+  const template = then && templates.get(then.revision);
+  const lines = template === undefined ? [] : describeDifference({ ...spec, template }, spec);
+  const more = lines.length - maxToldDifferences;
+  const news = [...lines.slice(0, maxToldDifferences), ...(more > 0 ? [`${more} more`] : [])];
+  const present = [
+    ...(spec.mode.kind === "replicated" ? [`replicas ${replicasOf(service)}`] : []),
+    ...(spec.isStopped ? ["stopped"] : []),
+    ...(rollout === "normal" ? [] : [`roll-out ${rollout.replace("_", " ")}`]),
+  ];
+  return [
+    ...(news.length > 0 ? [`New: ${news.join(", ")}.`] : []),
+    ...(present.length > 0 ? [`Now: ${present.join(", ")}.`] : []),
+  ].join(" ");
+}

@@ -1,0 +1,121 @@
+import { Packr } from "msgpackr";
+import type { NodeId, ServiceKey } from "../../../lib/index.ts";
+import type { AddressBook } from "../address-book.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import type { Https } from "../https.ts";
+import type { Values } from "../values.ts";
+import { knownRules, rulesOf } from "./rules.ts";
+import type { StoredDigest } from "./state-digest.ts";
+
+const packr = new Packr({ useRecords: false });
+
+type Entries<M> =
+  M extends ReadonlyMap<infer Key, infer Value> ? readonly (readonly [Key, Value])[] : never;
+
+/** Maps travel as lists of entries: plain maps of msgpack have text keys only. */
+type StoredService = Omit<Service, "templates"> & {
+  readonly templates: Entries<Service["templates"]>;
+};
+
+type Stored = {
+  /**
+   * The rules that the state goes by: who does not know them can neither read all of it nor
+   * apply what follows.
+   */
+  readonly formatVersion: number;
+  readonly index: number;
+  readonly clusterId: string;
+  readonly name?: string;
+  readonly nodes: Entries<ClusterState["nodes"]>;
+  readonly services: readonly (readonly [ServiceKey, StoredService])[];
+  readonly tasks: Entries<ClusterState["tasks"]>;
+  readonly tokens: Entries<ClusterState["tokens"]>;
+  /** Absent in snapshots from before nodes could be removed. */
+  readonly removedNodes?: readonly NodeId[];
+  readonly maxVoters?: number;
+  /** Absent in snapshots from before volumes were followed. */
+  readonly volumeHomes?: Entries<ClusterState["volumeHomes"]>;
+  readonly volumeLocks?: ClusterState["volumeLocks"];
+  /** Absent where no namespace has one. */
+  readonly quotas?: Entries<ClusterState["quotas"]>;
+  readonly addresses?: Omit<AddressBook, "services"> & {
+    readonly services: Entries<AddressBook["services"]>;
+  };
+  readonly values?: Entries<Values>;
+  readonly https?: Omit<Https, "hosts"> & { readonly hosts: Entries<Https["hosts"]> };
+  /** Absent in what is digested itself, and in snapshots from before there were digests. */
+  readonly digest?: StoredDigest;
+};
+
+/** The whole agreed state as bytes. */
+export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Array {
+  const stored: Stored = {
+    formatVersion: rulesOf(state),
+    index: state.index,
+    clusterId: state.clusterId,
+    ...(state.name !== undefined && { name: state.name }),
+    nodes: [...state.nodes],
+    services: [...state.services].map(([key, service]) => [
+      key,
+      { ...service, templates: [...service.templates] },
+    ]),
+    tasks: [...state.tasks],
+    tokens: [...state.tokens],
+    removedNodes: [...state.removedNodes],
+    ...(state.maxVoters === undefined ? {} : { maxVoters: state.maxVoters }),
+    volumeHomes: [...state.volumeHomes],
+    ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
+    ...(state.quotas.size === 0 ? {} : { quotas: [...state.quotas] }),
+    ...(state.addresses && {
+      addresses: { ...state.addresses, services: [...state.addresses.services] },
+    }),
+    ...(state.values && { values: [...state.values] }),
+    ...(state.https && { https: { ...state.https, hosts: [...state.https.hosts] } }),
+    ...(digest === undefined ? {} : { digest }),
+  };
+  return packr.pack(stored);
+}
+
+/**
+ * Reads back what {@link encodeState} wrote. The bytes come from this node's own disk or
+ * from the leader, checked by checksum or by the authenticated channel.
+ * @throws Error when a newer daemon wrote them.
+ */
+export function decodeState(bytes: Uint8Array): {
+  readonly state: ClusterState;
+  readonly digest: StoredDigest | undefined;
+} {
+  const stored = packr.unpack(bytes) as Stored;
+  const rules = stored.formatVersion;
+  if (rules > knownRules) {
+    throw new Error(
+      `The snapshot has format ${rules}, this daemon reads up to ${knownRules}. Upgrade it.`,
+    );
+  }
+  const state = {
+    index: stored.index,
+    clusterId: stored.clusterId,
+    ...(stored.name !== undefined && { name: stored.name }),
+    nodes: new Map(stored.nodes),
+    services: new Map(
+      stored.services.map(([key, service]) => [
+        key,
+        { ...service, templates: new Map(service.templates) },
+      ]),
+    ),
+    tasks: new Map(stored.tasks),
+    tokens: new Map(stored.tokens),
+    removedNodes: new Set(stored.removedNodes ?? []),
+    ...(stored.maxVoters === undefined ? {} : { maxVoters: stored.maxVoters }),
+    volumeHomes: new Map(stored.volumeHomes ?? []),
+    ...(stored.volumeLocks && { volumeLocks: stored.volumeLocks }),
+    quotas: new Map(stored.quotas ?? []),
+    ...(rules === rulesOf({}) ? {} : { rules }),
+    ...(stored.values && { values: new Map(stored.values) }),
+    ...(stored.https && { https: { ...stored.https, hosts: new Map(stored.https.hosts) } }),
+    ...(stored.addresses && {
+      addresses: { ...stored.addresses, services: new Map(stored.addresses.services) },
+    }),
+  };
+  return { state, digest: stored.digest };
+}

@@ -1,0 +1,26 @@
+import { z } from "zod";
+import { valueKinds } from "../../spec/value-spec.ts";
+
+const value = z.object({ kind: z.enum(valueKinds), name: z.string().min(1).max(400) });
+const optionalTrue = z.literal(true).optional();
+
+/** The commands about configs, secrets and logins, as the log holds them. */
+export const valueCommandSchemas = [
+  z.object({
+    kind: z.literal("put_value"),
+    value,
+    version: z.int().positive(),
+    body: z
+      .discriminatedUnion("kind", [
+        z.object({ kind: z.literal("piece"), digest: z.string().max(80), size: z.int().min(0) }),
+        z.object({ kind: z.literal("sealed"), key: z.string().max(256), box: z.string() }),
+      ])
+      .optional(),
+    isTemplate: optionalTrue,
+    labels: z.record(z.string(), z.string()).optional(),
+    isStaged: optionalTrue,
+    goesWithUsers: optionalTrue,
+    nowMs: z.number(),
+  }),
+  z.object({ kind: z.literal("remove_value"), value }),
+] as const;

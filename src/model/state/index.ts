@@ -1,0 +1,208 @@
+/** The facts: what the cluster agreed on, how commands change it, and what nodes report. */
+
+export { placeOf, type ServiceAddresses, serviceAddress, taskAddress } from "./address-book.ts";
+export {
+  type AddressRange,
+  addressNumber,
+  addressText,
+  defaultAddressRange,
+  isInRange,
+  rangeOf,
+  rangeProblem,
+  reservedAddresses,
+} from "./address-range.ts";
+export { isAlike } from "./alike.ts";
+export {
+  type Asked,
+  adminRemedy,
+  askerOf,
+  authorOf,
+  endOfAccess,
+  type Grant,
+  grantOf,
+  roles,
+  tokenIdOf,
+  withoutAdminRemedy,
+} from "./authority.ts";
+export { noFreePort, withChosenPorts } from "./chosen-ports.ts";
+export {
+  type ClusterNode,
+  type ClusterState,
+  compareText,
+  defaultMaxVoters,
+  effectiveLabels,
+  emptyClusterState,
+  keyOf,
+  type ListeningPorts,
+  type PauseCause,
+  type Quota,
+  type RevisionRecord,
+  type RolloutState,
+  rolloutOf,
+  type Service,
+  type Token,
+  type Traffic,
+  tasksOf,
+  templateOf,
+} from "./cluster-state.ts";
+export {
+  type Asker,
+  askerSchema,
+  type Deed,
+  type DeedCommand,
+  deedCommandSchema,
+  detailsSchema,
+  maxDetailLength,
+  maxDetails,
+} from "./deed.ts";
+export { isRoaming, writesDeliveries } from "./delivered-volumes.ts";
+export { apply } from "./fsm/apply.ts";
+export { servicesIn } from "./fsm/apply-namespaces.ts";
+export { refusalOf } from "./fsm/apply-nodes.ts";
+export { earlierRevisions } from "./fsm/apply-rollback.ts";
+export {
+  type AppliedEntry,
+  ClusterStore,
+  type StoreWitness,
+  unknownOutcome,
+} from "./fsm/cluster-store.ts";
+export type {
+  Command,
+  ExpectedVersions,
+  Outcome,
+  RejectionCode,
+  RolloutChange,
+  TrafficMove,
+} from "./fsm/command.ts";
+export { decodeCommand, encodeCommand } from "./fsm/command-codec.ts";
+export {
+  httpsRules,
+  imageRules,
+  knownRules,
+  membersWithout,
+  namesRules,
+  rolesRules,
+  rulesOf,
+  upgradeNeeded,
+  upgradeRemedy,
+} from "./fsm/rules.ts";
+export type { StateDigest } from "./fsm/state-digest.ts";
+export { heldBy, heldOf, holdersOf, staticHostPorts } from "./held.ts";
+export {
+  type HostCertificate,
+  type HostProblem,
+  type HostRecord,
+  type HttpsCommand,
+  type StoredHost,
+  storedHost,
+} from "./https.ts";
+export { imagesAhead, imagesAheadOn, imagesOf } from "./images-ahead.ts";
+export {
+  countResults,
+  type JobRun,
+  type JobRunState,
+  type RunChange,
+  type TaskResult,
+} from "./job-run.ts";
+export { type NeededVolume, neededVolumesOn, placesOf } from "./needed-volumes.ts";
+export { attributeOf, describeUnmet, unmetConstraint } from "./node-attributes.ts";
+export { type Standing, splitAddress, standingOf, standings, wayToNode } from "./node-ways.ts";
+export {
+  type ImageAhead,
+  isWithinReach,
+  type MachineUsage,
+  type Member,
+  type MemberStatus,
+  maxAwaitedTasks,
+  maxImagesAhead,
+  maxPendingReasons,
+  maxPendingServices,
+  maxPortProblems,
+  maxReasonLength,
+  maxWarnings,
+  memberStatus,
+  type NodeReport,
+  noObservations,
+  type Observations,
+  type Onset,
+  type PendingService,
+  type PortProblem,
+  type SoughtVolume,
+  statusOf,
+  unknownAfterMs,
+} from "./observations.ts";
+export {
+  engineAwayWarning,
+  fullDiskPercent,
+  onsetKeys,
+  onsetsOf,
+  ownEnds,
+  taskOnsetMemoryMs,
+} from "./onsets.ts";
+export type { CommandLog, LogStatus, LogStatusCell, StateMachine, SubmitOptions } from "./ports.ts";
+export { type NamespaceUsage, usageOf } from "./quota.ts";
+export { withRealAddresses } from "./real-addresses.ts";
+export { decodeReport, encodeReport } from "./report-codec.ts";
+export { sameValue } from "./same-value.ts";
+export {
+  autoscaleOf,
+  awakeWithin,
+  isAsleep,
+  isMetered,
+  mostReplicas,
+  replicasOf,
+  scalingVersion,
+} from "./scaling.ts";
+export {
+  type BoundHostPort,
+  type ContainerStatus,
+  failedPrefix,
+  type Held,
+  isFinal,
+  isServing,
+  maxListeningPorts,
+  phaseOrder,
+  type Task,
+  type TaskEndpoint,
+  type TaskHealth,
+  type TaskNetwork,
+  type TaskPhase,
+  type TaskStatus,
+} from "./task.ts";
+export { factsOfTask } from "./task-facts.ts";
+export { containerNames, fullTaskName, nodeName, taskName } from "./task-name.ts";
+export { getsTraffic, hadTraffic, hasMoved } from "./traffic.ts";
+export {
+  loginsOf,
+  referencesOf,
+  supposedValues,
+  valueUsers,
+  withValueVersions,
+} from "./value-uses.ts";
+export {
+  type Envelope,
+  findValue,
+  findVersion,
+  lastVersion,
+  missingValueText,
+  type StoredValue,
+  type ValueBody,
+  type ValueName,
+  type ValueReference,
+  type ValueVersion,
+  valueKey,
+} from "./values.ts";
+export { boundVolumes, type VolumeHomes, type VolumeLock, volumeName } from "./volume-homes.ts";
+export {
+  homesOfVolume,
+  isHomeOfReplica,
+  maxSoughtNameLength,
+  maxSoughtVolumes,
+  mayName,
+  soughtVolumes,
+  tasksWithVolumes,
+  usesOfVolume,
+  volumesOfTask,
+  volumesTiedTo,
+} from "./volume-uses.ts";
+export { voterCounts } from "./voter-counts.ts";

@@ -1,0 +1,208 @@
+import { Packr } from "msgpackr";
+import { z } from "zod";
+import { nodeId, type ServiceKey, taskId } from "../../lib/index.ts";
+import {
+  maxAwaitedTasks,
+  maxImagesAhead,
+  maxPendingReasons,
+  maxPendingServices,
+  maxPortProblems,
+  maxReasonLength,
+  maxWarnings,
+  type NodeReport,
+} from "./observations.ts";
+import { maxOnsetKeyLength, maxOnsets } from "./onsets.ts";
+import { sameValue } from "./same-value.ts";
+import { maxListeningPorts } from "./task.ts";
+import { maxSoughtNameLength, maxSoughtVolumes } from "./volume-uses.ts";
+
+const packr = new Packr({ useRecords: false });
+
+/** A node cannot run more than this, whatever a peer claims. */
+const maxTasksPerNode = 5_000;
+
+/** A repository's name, its tag and its digest. */
+const maxImageLength = 1_000;
+
+const port = z.number().int().min(0).max(65_535);
+
+/** As many as there are: a manifest may name whole ranges. What bounds a report is its size. */
+const maxPorts = 65_535;
+
+/** More than a pod may have. */
+const maxContainers = 64;
+
+const health = z.enum(["none", "starting", "healthy", "unhealthy"]);
+
+const containerSchema = z.object({
+  name: z.string().max(64),
+  role: z.enum(["init", "main", "companion"]),
+  state: z.enum(["waiting", "running", "succeeded", "failed"]),
+  health,
+  containerId: z.string().max(128).optional(),
+  exitCode: z.number().int().optional(),
+});
+
+const protocol = z.enum(["tcp", "udp"]);
+const endpointSchema = z.object({ target: port, address: z.string().max(64), port });
+const listening = z.array(port.min(1)).max(maxListeningPorts);
+
+const networkSchema = z.object({
+  address: z.string().max(64).optional(),
+  pid: z.int().positive().optional(),
+  tcp: listening,
+  udp: listening,
+  sockets: z
+    .array(endpointSchema.extend({ protocol }))
+    .max(2 * maxListeningPorts)
+    .optional(),
+  hostname: z.string().max(64).optional(),
+  hasNames: z.literal(true).optional(),
+});
+
+const statusSchema = z.object({
+  taskId: z.string().max(64).transform(taskId),
+  phase: z.enum(["preparing", "starting", "running", "stopping", "completed", "failed"]),
+  health,
+  restarts: z.number().int().nonnegative(),
+  containerId: z.string().max(128).optional(),
+  endpoints: z.array(endpointSchema).max(maxPorts),
+  network: networkSchema.optional(),
+  hostPorts: z
+    .array(
+      z.object({ target: port, hostPort: port, protocol, address: z.string().max(64).optional() }),
+    )
+    .max(maxPorts),
+  exitCode: z.number().int().optional(),
+  containers: z.array(containerSchema).max(maxContainers).optional(),
+  message: z.string().max(2_000),
+  sinceMs: z.number(),
+  interruptions: z.number().int().nonnegative().optional(),
+  startFailures: z.number().int().nonnegative().optional(),
+  retryAtMs: z.number().optional(),
+  throttledPercent: z.number().min(0).max(100).optional(),
+  isPaused: z.literal(true).optional(),
+  holdsVolumes: z.literal(true).optional(),
+});
+
+const amount = z.number().nonnegative();
+
+const equipmentSchema = z.object({
+  drivers: z.array(z.string()),
+  devices: z.array(z.string()).optional(),
+  resources: z.array(z.object({ kind: z.string(), count: z.number() })),
+});
+
+/**
+ * Fields of a newer version are not refused: nodes are upgraded one by one. They are of no use
+ * here; the record that they came in is handed on as it is.
+ */
+const reportSchema = z.object({
+  nodeId: z.string().max(128).transform(nodeId),
+  skeinVersion: z.string().max(64),
+  isUpgrading: z.boolean().exactOptional(),
+  proxyPid: z.int().exactOptional(),
+  runtime: z.string().max(32),
+  runtimeVersion: z.string().max(64),
+  platform: z.object({ os: z.string().max(32), arch: z.string().max(32) }),
+  capacity: z.object({ cpuMillis: z.number(), memoryBytes: z.number() }),
+  equipment: equipmentSchema.optional(),
+  usage: z
+    .object({
+      cpuMillis: amount,
+      memoryBytes: amount,
+      diskBytes: amount,
+      diskCapacityBytes: amount,
+    })
+    .optional(),
+  httpPort: port,
+  httpsPort: port.optional(),
+  issuer: z.string().max(300).optional(),
+  routesIndex: z.number(),
+  awaited: z.array(z.string().max(64).transform(taskId)).max(maxAwaitedTasks).optional(),
+  appliedIndex: z.number(),
+  rules: z.int().positive().optional(),
+  logIndex: z.int().nonnegative().optional(),
+  isDialOutOnly: z.boolean().optional(),
+  isEngineSilent: z.boolean().optional(),
+  feeder: z.string().max(128).transform(nodeId).optional(),
+  digest: z.object({ index: z.int().nonnegative(), value: z.int().nonnegative() }).optional(),
+  images: z
+    .array(
+      z.object({
+        image: z.string().max(maxImageLength),
+        isThere: z.boolean(),
+        failures: z.int().nonnegative(),
+        message: z.string().max(maxReasonLength).optional(),
+      }),
+    )
+    .max(maxImagesAhead)
+    .optional(),
+  volumes: z
+    .array(z.object({ name: z.string().max(maxSoughtNameLength), isThere: z.boolean() }))
+    .max(maxSoughtVolumes)
+    .optional(),
+  tasks: z.array(statusSchema).max(maxTasksPerNode),
+  eventsHead: z.int().nonnegative().optional(),
+  portAddresses: z.record(z.string().max(64), z.boolean()).optional(),
+  portProblems: z
+    .array(
+      z.object({
+        port,
+        protocol: z.literal("udp").optional(),
+        address: z.string().max(64).optional(),
+        message: z.string().max(maxReasonLength),
+      }),
+    )
+    .max(maxPortProblems)
+    .optional(),
+  warnings: z.array(z.string().max(maxReasonLength)).max(maxWarnings).optional(),
+  pending: z
+    .array(
+      z.object({
+        service: z
+          .string()
+          .max(256)
+          .transform((text) => text as ServiceKey),
+        reasons: z.array(z.string().max(maxReasonLength)).max(maxPendingReasons),
+      }),
+    )
+    .max(maxPendingServices)
+    .optional(),
+  onsets: z
+    .array(
+      z.object({
+        key: z.string().max(maxOnsetKeyLength),
+        sinceMs: z.number(),
+        endsBefore: z.int().optional(),
+      }),
+    )
+    .max(maxOnsets)
+    .optional(),
+});
+
+export function encodeReport(report: NodeReport): Uint8Array {
+  return packr.pack(report);
+}
+
+/**
+ * Undefined when the bytes hold no report of that node. Tasks are most of a report, and mostly
+ * those of the one `before`: then they are taken from there, and not checked and copied again.
+ */
+export function decodeReport(
+  bytes: Uint8Array,
+  owner: string,
+  before?: NodeReport,
+): NodeReport | undefined {
+  let value: unknown;
+  try {
+    value = packr.unpack(bytes);
+  } catch {
+    return undefined;
+  }
+  if (typeof value !== "object" || value === null || !("tasks" in value)) return undefined;
+  const known = before && sameValue(value.tasks, before.tasks) ? before.tasks : undefined;
+  const parsed = reportSchema.safeParse(known ? { ...value, tasks: [] } : value);
+  if (!parsed.success || parsed.data.nodeId !== owner) return undefined;
+  return { ...parsed.data, tasks: known ?? parsed.data.tasks } as NodeReport;
+}

@@ -1,0 +1,49 @@
+import { existsSync } from "node:fs";
+import { hostname } from "node:os";
+import type { Clock, ReadableCell } from "../../lib/index.ts";
+import type { ClusterState } from "../../model/state/index.ts";
+import { defaultName } from "../settings.ts";
+
+/** A supervisor starts a copy again and again; after so long without one nobody does any more. */
+const toldMs = 600_000;
+
+type Copy = { readonly where: string; readonly atMs: number; readonly isSeenTo: () => boolean };
+
+/** Remembers that a copy of this node was started, until that is seen to, or for a while. */
+export class TwinWatch {
+  readonly #clock: Clock;
+  readonly #state: ReadableCell<ClusterState>;
+  #last: Copy | undefined;
+
+  constructor(clock: Clock, state: ReadableCell<ClusterState>) {
+    this.#clock = clock;
+    this.#state = state;
+  }
+
+  /** `where`: `DIRECTORY on HOST`. Of another machine's disk nothing shows here but its joining. */
+  readonly met = (where: string): void => {
+    const [, directory = "", host = ""] = /^(.*) on (\S+)$/s.exec(where) ?? [];
+    const isHere = host === hostname() && existsSync(directory);
+    const before = this.#state.get().nodes;
+    const hasJoined = () =>
+      this.#state
+        .get()
+        .nodes.values()
+        .some(({ id, name }) => name === defaultName(host) && !before.has(id));
+    const isSeenTo = isHere ? () => !existsSync(directory) : hasJoined;
+    this.#last = { where, atMs: this.#clock.monotonic(), isSeenTo };
+  };
+
+  /** What a person has to look at. */
+  warnings(): readonly string[] {
+    if (this.#last === undefined) return [];
+    const { where, atMs, isSeenTo } = this.#last;
+    if (this.#clock.monotonic() - atMs > toldMs || isSeenTo()) {
+      this.#last = undefined;
+      return [];
+    }
+    return [
+      `a copy of this node's data directory was started in the last ten minutes: ${where}. It refused to run. Delete the copy; that machine can join with a directory of its own`,
+    ];
+  }
+}

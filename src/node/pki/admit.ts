@@ -1,0 +1,49 @@
+import { CodedError, type NodeId, type ReadableCell } from "../../lib/index.ts";
+import { type ClusterState, type Command, type Outcome, rulesOf } from "../../model/state/index.ts";
+import type { Admission } from "../../transport/io/join-messages.ts";
+import { hashSecret, joinRefusal } from "./tokens.ts";
+
+const tooOld =
+  "its Skein is older than the cluster's, whose machines have all been upgraded. Install the version that `skein node ls` shows there, then join again.";
+
+type Member = { readonly nodeId: NodeId; readonly address: string };
+
+/**
+ * Agrees with the cluster that a machine is let in. The secret is checked here; the log
+ * then checks again what may have changed meanwhile, and takes one use of the token.
+ */
+export function admitter(options: {
+  readonly state: ReadableCell<ClusterState>;
+  readonly submit: (
+    command: Command,
+    options: { readonly signal: AbortSignal },
+  ) => Promise<Outcome>;
+  /** By which tokens end, wall clock, ms. */
+  readonly now: (tokenId: string) => number;
+}): (
+  admission: Admission,
+  options: { readonly signal: AbortSignal },
+) => Promise<readonly Member[]> {
+  const { state, submit, now } = options;
+  return async ({ nodeId, name, address, labels, tokenId, secret, ...known }, { signal }) => {
+    if (rulesOf(known) < rulesOf(state.get())) throw new CodedError("invalid", tooOld);
+    const nowMs = now(tokenId);
+    const secretHash = hashSecret(secret);
+    const refusal = joinRefusal(state.get(), { nodeId, tokenId, secretHash }, nowMs);
+    if (refusal !== undefined) throw new CodedError("token_invalid", refusal);
+    const node = {
+      id: nodeId,
+      name,
+      address,
+      labels,
+      eligibility: "active",
+      admittedAtMs: nowMs,
+    } as const;
+    const outcome = await submit({ kind: "admit_node", node, tokenId, nowMs }, { signal });
+    if (outcome.kind === "rejected") throw new CodedError(outcome.code, outcome.message);
+    return [...state.get().nodes.values()].map(({ id, address: where }) => ({
+      nodeId: id,
+      address: where,
+    }));
+  };
+}

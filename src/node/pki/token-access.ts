@@ -1,0 +1,59 @@
+import type { ApiAccess, TokenUse } from "../../api/server/server.ts";
+import type { Clock, NodeId, ReadableCell } from "../../lib/index.ts";
+import { type ClusterState, endOfAccess, type Grant, grantOf } from "../../model/state/index.ts";
+import { apiRefusal } from "./tokens.ts";
+
+/** The machine's clock may be set while something is open. */
+const maxSleepMs = 60_000;
+
+type TokenAccessOptions = {
+  readonly self: NodeId;
+  readonly state: ReadableCell<ClusterState>;
+  /** By which tokens end. */
+  readonly now: (tokenId: string) => number;
+  readonly clock: Clock;
+};
+
+/** Lets holders of clients' tokens use the API, for as long as their tokens are good. */
+export class TokenAccess implements ApiAccess {
+  readonly #options: TokenAccessOptions;
+
+  constructor(options: TokenAccessOptions) {
+    this.#options = options;
+  }
+
+  refusalOf(bearer: string | undefined, use?: TokenUse): string | undefined {
+    const { self, state, now } = this.#options;
+    const [tokenId = ""] = bearer?.split(".") ?? [];
+    return apiRefusal(state.get(), bearer, { self, nowMs: now(tokenId), ...use });
+  }
+
+  grantOf(tokenId: string): Grant | undefined {
+    return grantOf(this.#options.state.get().tokens.get(tokenId));
+  }
+
+  watch(tokenId: string, onEnd: (reason: string) => void): () => void {
+    const { state, now } = this.#options;
+    const over = new AbortController();
+    const look = () => {
+      const reason = endOfAccess(state.get().tokens.get(tokenId), now(tokenId));
+      if (reason === undefined || over.signal.aborted) return;
+      over.abort();
+      onEnd(reason);
+    };
+    over.signal.addEventListener("abort", state.subscribe(look), { once: true });
+    void this.#lookAtExpiry(tokenId, look, over.signal);
+    return () => over.abort();
+  }
+
+  async #lookAtExpiry(tokenId: string, look: () => void, signal: AbortSignal): Promise<void> {
+    const { state, now, clock } = this.#options;
+    while (!signal.aborted) {
+      const leftMs = (state.get().tokens.get(tokenId)?.expiresAtMs ?? 0) - now(tokenId);
+      await clock
+        .sleep(Math.min(Math.max(leftMs, 1), maxSleepMs), { signal })
+        .catch(() => undefined);
+      look();
+    }
+  }
+}

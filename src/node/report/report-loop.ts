@@ -1,0 +1,259 @@
+import { onChange } from "../../lib/coalesce.ts";
+import type { Clock, NodeId, ReadableCell, ServiceKey, TaskId } from "../../lib/index.ts";
+import {
+  type ClusterState,
+  encodeReport,
+  type ImageAhead,
+  maxImagesAhead,
+  maxPendingReasons,
+  maxPendingServices,
+  maxPortProblems,
+  maxReasonLength,
+  maxWarnings,
+  type NodeReport,
+  onsetsOf,
+  type PendingService,
+  type PortProblem,
+  type TaskStatus,
+} from "../../model/state/index.ts";
+import { hasProgressed, hasWoken, isDue, isUrgent, warnsAlike } from "./urgency.ts";
+
+/** Changes within this time travel as one report. */
+const coalesceMs = 20;
+/** What nobody decides by: how far a start is, and that there are new events to ask for. */
+const progressDelayMs = 500;
+/** Most warnings are not announced, and some only pass with time. */
+const glanceMs = 1_000;
+/** Progress of the log alone is not worth a message to everybody each time. */
+const quietIntervalMs = 5_000;
+
+export type UpgradeNews = Pick<NodeReport, "isUpgrading" | "proxyPid" | "isDialOutOnly">;
+
+type ReportOptions = {
+  readonly self: NodeId;
+  readonly fixed: Pick<
+    NodeReport,
+    | "skeinVersion"
+    | "rules"
+    | "runtime"
+    | "runtimeVersion"
+    | "platform"
+    | "capacity"
+    | "equipment"
+    | "httpPort"
+    | "httpsPort"
+    | "issuer"
+  >;
+  readonly state: ReadableCell<ClusterState>;
+  readonly statuses: ReadableCell<readonly TaskStatus[]>;
+  /**
+   * Whether this node has seen its containers. Until then it says nothing, and what it said
+   * before holds: a report without tasks would tell that they have ended, unless it says too
+   * that the engine is silent.
+   */
+  readonly hasLooked: ReadableCell<boolean>;
+  readonly routesIndex: ReadableCell<number>;
+  /** What a roll-out waits for and this node does not know to serve yet. */
+  readonly awaited: ReadableCell<readonly TaskId[]>;
+  readonly log: ReadableCell<{
+    readonly appliedIndex: number;
+    readonly feeder?: NodeId | undefined;
+  }>;
+  /** Only shown: nobody decides by it. */
+  readonly usage: ReadableCell<NodeReport["usage"]>;
+  readonly isDialOutOnly: ReadableCell<boolean>;
+  /** Whether the container engine has not answered for long. */
+  readonly isEngineSilent: ReadableCell<boolean>;
+  /** What updates wait for here. */
+  readonly images: ReadableCell<readonly ImageAhead[]>;
+  /** Whether this node has the external ones. */
+  readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
+  readonly upgrade?: ReadableCell<UpgradeNews>;
+  readonly digest: () => NodeReport["digest"];
+  readonly portProblems: ReadableCell<readonly PortProblem[]>;
+  readonly portAddresses: ReadableCell<NodeReport["portAddresses"]>;
+  /** What a person has to look at on this machine. */
+  readonly warnings: () => readonly string[];
+  /** What they follow at once; else they are read every second. */
+  readonly warnedBy?: readonly ReadableCell<unknown>[];
+  readonly eventsHead: ReadableCell<number>;
+  /** Empty on others than the leader. */
+  readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
+  readonly publish: (body: Uint8Array) => void;
+  readonly clock: Clock;
+};
+
+/**
+ * Publishes this node's report: at once when a task runs, ends or fails, or when somebody waits
+ * for this proxy's confirmation of new routes; a little later when a start has come further; else
+ * now and then.
+ */
+export function startReportLoop(options: ReportOptions): Disposable {
+  const {
+    self,
+    fixed,
+    state,
+    statuses,
+    hasLooked,
+    routesIndex,
+    awaited,
+    log,
+    usage,
+    images,
+    digest,
+    pending,
+    isDialOutOnly,
+    isEngineSilent,
+    portProblems,
+    portAddresses,
+    warnings,
+    eventsHead,
+    publish,
+    clock,
+  } = options;
+  let last: NodeReport | undefined;
+  /** Whether it was sent or not. */
+  let seen: NodeReport | undefined;
+  let sentAtMs = 0;
+  let isProgressDue = false;
+  const stopping = new AbortController();
+
+  function current(): NodeReport {
+    const report = facts();
+    const isDraining = state.get().nodes.get(self)?.eligibility === "drain";
+    const onsets = onsetsOf(report, seen, { nowMs: clock.now(), isDraining });
+    seen = { ...report, ...optional("onsets", onsets) };
+    return seen;
+  }
+
+  function facts(): NodeReport {
+    const digested = digest();
+    const addresses = portAddresses.get();
+    const used = usage.get();
+    const { appliedIndex, feeder } = log.get();
+    return {
+      nodeId: self,
+      ...fixed,
+      ...options.upgrade?.get(),
+      routesIndex: routesIndex.get(),
+      ...optional("awaited", awaited.get()),
+      appliedIndex: state.get().index,
+      logIndex: appliedIndex,
+      ...(isDialOutOnly.get() ? { isDialOutOnly: true } : {}),
+      ...(isEngineSilent.get() ? { isEngineSilent: true } : {}),
+      ...(feeder === undefined ? {} : { feeder }),
+      ...(used === undefined ? {} : { usage: used }),
+      ...(digested === undefined ? {} : { digest: digested }),
+      ...optional("portProblems", portProblems.get().slice(0, maxPortProblems).map(shortProblem)),
+      ...(addresses && { portAddresses: addresses }),
+      ...optional("warnings", shortWarnings()),
+      ...optional("images", images.get().slice(0, maxImagesAhead).map(shortImage)),
+      ...optional("volumes", options.volumes?.get() ?? []),
+      tasks: statuses.get(),
+      eventsHead: eventsHead.get(),
+      pending: shortened(pending.get()),
+    };
+  }
+
+  function shortWarnings(): readonly string[] {
+    return warnings().slice(0, maxWarnings).map(shortText);
+  }
+
+  function send(report: NodeReport): void {
+    last = report;
+    sentAtMs = clock.monotonic();
+    publish(encodeReport(report));
+  }
+
+  function look(): void {
+    if (!hasLooked.get() && !isEngineSilent.get()) return;
+    const report = current();
+    if (last === undefined || isUrgent(state.get(), report, last)) {
+      send(report);
+    } else if (hasProgressed(report, last) && !isProgressDue) {
+      isProgressDue = true;
+      clock.sleep(progressDelayMs, { signal: stopping.signal }).then(sendProgress, () => undefined);
+    }
+  }
+
+  function sendProgress(): void {
+    isProgressDue = false;
+    const report = current();
+    if (last === undefined || hasProgressed(report, last)) send(report);
+  }
+
+  const changing = [
+    ...[options.volumes, options.upgrade].filter((cell) => cell !== undefined),
+    ...(options.warnedBy ?? []),
+    state,
+    statuses,
+    hasLooked,
+    routesIndex,
+    awaited,
+    images,
+    pending,
+    isDialOutOnly,
+    eventsHead,
+    isEngineSilent,
+    portProblems,
+    portAddresses,
+  ];
+  const stop = onChange(changing, look, {
+    delayMs: coalesceMs,
+    clock,
+  });
+  const stopHurrying = statuses.subscribe(() => {
+    if (last !== undefined && hasWoken(state.get(), statuses.get(), last.tasks)) look();
+  });
+  const sendNowAndThen = () => {
+    if (hasLooked.get()) {
+      const report = current();
+      if (last === undefined || isDue(report, last, clock.monotonic() - sentAtMs)) send(report);
+    }
+    // Rejects only by the end of the loop.
+    clock
+      .sleep(quietIntervalMs, { slackMs: quietIntervalMs / 10, signal: stopping.signal })
+      .then(sendNowAndThen, () => undefined);
+  };
+  sendNowAndThen();
+  const glance = () => {
+    const used = usage.get();
+    const now = { warnings: shortWarnings(), ...(used && { usage: used }) };
+    if (last !== undefined && !warnsAlike(now, last)) look();
+    clock
+      .sleep(glanceMs, { slackMs: glanceMs / 4, signal: stopping.signal })
+      .then(glance, () => undefined);
+  };
+  glance();
+  return {
+    [Symbol.dispose]: () => {
+      stop();
+      stopHurrying();
+      stopping.abort();
+    },
+  };
+}
+
+/** Most nodes have none to tell of, and every report goes to everybody. */
+function optional<K extends string, T>(key: K, list: readonly T[]) {
+  return list.length === 0 ? {} : ({ [key]: list } as { readonly [key in K]?: readonly T[] });
+}
+
+function shortText(text: string): string {
+  return text.slice(0, maxReasonLength);
+}
+
+function shortImage({ message, ...image }: ImageAhead): ImageAhead {
+  return message === undefined ? image : { ...image, message: shortText(message) };
+}
+
+function shortProblem({ message, ...port }: PortProblem): PortProblem {
+  return { ...port, message: shortText(message) };
+}
+
+function shortened(pending: ReadonlyMap<ServiceKey, readonly string[]>): readonly PendingService[] {
+  return [...pending].slice(0, maxPendingServices).map(([service, reasons]) => ({
+    service,
+    reasons: reasons.slice(0, maxPendingReasons).map(shortText),
+  }));
+}

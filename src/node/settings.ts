@@ -1,0 +1,326 @@
+import { isIP } from "node:net";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { z } from "zod";
+import { validationText } from "../api/contract/validation-text.ts";
+import { CodedError, logLevels } from "../lib/index.ts";
+import { isAddressRange, rangeShapes } from "../model/spec/index.ts";
+import { readPort } from "../model/spec/values.ts";
+import { rangeProblem, voterCounts } from "../model/state/index.ts";
+import { nameWays } from "../proxy/discovery/index.ts";
+import { proxyWorkersMax } from "../proxy/index.ts";
+
+/** A setting that cannot be used; the message names it and the remedy. */
+export class SettingsError extends CodedError<"usage"> {}
+
+const labelPattern = /^([A-Za-z0-9][\w./-]{0,127})=(.{0,255})$/;
+const votersHint = "voters: 1, 3, 5 or 7, an even number bears no more failures";
+const httpHint = "--http-port: a port up to 65535";
+const httpsHint = "--https-port: a port from 1 to 65535, or off";
+const accountPattern = /^[^-:][^:]*$/;
+const namePattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
+
+/** What `skein daemon` is started with. The only place where defaults stand. */
+const settingsSchema = z.strictObject({
+  name: z
+    .string()
+    .toLowerCase()
+    .regex(namePattern, "a name has lower-case letters, digits and dashes, at most 63"),
+  dataDirectory: z.string().min(1),
+  /** `host` is {@link everyAddress} unless one was given. */
+  listen: z.object({ host: z.string(), port: z.number().int().min(0).max(65_535) }),
+  /** Where others reach this node; found out by itself when absent. */
+  advertise: z.string().optional(),
+  join: z.array(z.string()),
+  token: z.string().optional(),
+  /** Holds the token. Read only to join: whoever has joined may delete it. */
+  tokenFile: z.string().optional(),
+  httpPort: z.int(httpHint).min(0, httpHint).max(65_535, httpHint),
+  /** Absent: this machine serves no HTTPS. */
+  httpsPort: z.int(httpsHint).min(1, httpsHint).max(65_535, httpsHint).optional(),
+  /** Nobody has asked for that port, so it is left to another program that has it. */
+  isHttpsPortDefault: z.boolean().optional(),
+  /** Proxies in front that are believed about their clients, and where they send a PROXY header. */
+  trustedProxies: z.array(z.string()).optional(),
+  proxyProtocolPorts: z.array(z.number()).optional(),
+  /** Absent: by the cores, and by the traffic. */
+  proxyWorkers: z.number().optional(),
+  runtime: z.enum(["docker", "process", "auto"]),
+  /** Engine network that tasks attach to; the engine's default bridge when absent. */
+  dockerNetwork: z.string().optional(),
+  /** The best way to names that is tried; those after it are, where it is not to be had. */
+  names: z.enum(nameWays),
+  /** From which services get their addresses, in a cluster that has none yet. */
+  addressRange: z.string().optional(),
+  /** A program that is told which ports are to be open. */
+  firewallHook: z.string().optional(),
+  labels: z.record(z.string(), z.string()),
+  timing: z.enum(["local", "lan", "wan"]),
+  /** How many nodes of a cluster that this node creates may vote. */
+  maxVoters: z.literal(voterCounts, votersHint).optional(),
+  /** Of the certificates that this node issues; they are renewed when a third of it is over. */
+  certificateLifetimeMs: z
+    .number("certificate lifetime: a number and s, m, h or d, such as 90d")
+    .min(10_000, "certificate lifetime: at least 10s"),
+  /** Of the certificates of host names. Absent: what other machines say, else Let's Encrypt. */
+  issuer: z
+    .string()
+    .refine(isIssuer, "--issuer: local, or the https:// URL of an ACME directory")
+    .optional(),
+  issuerEmail: z.email("--issuer-email: an address such as admin@example.com").optional(),
+  /** Asked where a name leads before it is ordered. Absent: the resolver of this machine. */
+  issuerResolver: z
+    .string()
+    .refine(isResolver, "--issuer-resolver: an IP address, or ADDRESS:PORT")
+    .optional(),
+  dnsHook: z.string().startsWith("/", "--dns-hook: the whole path of a program").optional(),
+  /** Who may use this machine's socket beside root. */
+  operator: z.string().regex(accountPattern, "--operator: the name of a user").optional(),
+  operatorGroup: z
+    .string()
+    .regex(accountPattern, "--operator-group: the name of a group")
+    .optional(),
+  logLevel: z.enum(logLevels),
+});
+
+export type Settings = Readonly<z.infer<typeof settingsSchema>>;
+
+/** The flags as commander hands them over. */
+export type DaemonFlags = {
+  readonly name?: string;
+  readonly dataDir?: string;
+  readonly listen?: string;
+  readonly advertise?: string;
+  readonly join?: string;
+  readonly token?: string;
+  readonly tokenFile?: string;
+  readonly httpPort?: string;
+  readonly httpsPort?: string;
+  readonly trustedProxy?: readonly string[];
+  readonly proxyProtocol?: string;
+  readonly proxyWorkers?: string;
+  readonly runtime?: string;
+  readonly dockerNetwork?: string;
+  readonly names?: string;
+  readonly addressRange?: string;
+  readonly firewallHook?: string;
+  readonly label?: readonly string[];
+  readonly timing?: string;
+  readonly voters?: string;
+  readonly certificateLifetime?: string;
+  readonly issuer?: string;
+  readonly issuerEmail?: string;
+  readonly issuerResolver?: string;
+  readonly dnsHook?: string;
+  readonly operator?: string;
+  readonly operatorGroup?: string;
+  readonly logLevel?: string;
+};
+
+const defaultPort = 7946;
+/** Of IPv4 and, where the machine has it, of IPv6. */
+export const everyAddress = "*";
+
+/**
+ * Flag, then environment (`SKEIN_…`), then default.
+ * @throws SettingsError
+ */
+export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv): Settings {
+  const from = (flag: string | undefined, variable: string, fallback: string): string =>
+    flag ?? environment[variable] ?? fallback;
+  const advertise = flags.advertise ?? environment["SKEIN_ADVERTISE"];
+  const join = from(flags.join, "SKEIN_JOIN", "");
+  const dockerNetwork = flags.dockerNetwork ?? environment["SKEIN_DOCKER_NETWORK"];
+  const firewallHook = from(flags.firewallHook, "SKEIN_FIREWALL_HOOK", "");
+  const voters = flags.voters ?? environment["SKEIN_VOTERS"];
+  const listen = parseAddress(from(flags.listen, "SKEIN_LISTEN", everyAddress), "--listen");
+  const httpPort = Number(from(flags.httpPort, "SKEIN_HTTP_PORT", "80"));
+  const parsed = settingsSchema.safeParse({
+    name: from(flags.name, "SKEIN_NAME", defaultName()),
+    dataDirectory: from(flags.dataDir, "SKEIN_DATA_DIR", defaultDataDirectory(environment)),
+    listen,
+    ...(advertise === undefined ? {} : { advertise: normalAddress(advertise, "--advertise") }),
+    join: join
+      .split(",")
+      .map((each) => each.trim())
+      .filter((each) => each !== "")
+      .map((each) => normalAddress(each, "--join")),
+    ...tokenOf(flags, environment),
+    httpPort,
+    ...httpsSetting(flags.httpsPort ?? environment["SKEIN_HTTPS_PORT"], httpPort, listen.port),
+    ...proxiesInFront(
+      from(flags.trustedProxy?.join(), "SKEIN_TRUSTED_PROXY", ""),
+      from(flags.proxyProtocol, "SKEIN_PROXY_PROTOCOL", ""),
+    ),
+    ...readWorkers(from(flags.proxyWorkers, "SKEIN_PROXY_WORKERS", "auto")),
+    runtime: from(flags.runtime, "SKEIN_RUNTIME", "auto"),
+    ...(dockerNetwork === undefined ? {} : { dockerNetwork }),
+    names: from(flags.names, "SKEIN_NAMES", "nftables"),
+    ...rangeSetting(flags.addressRange ?? environment["SKEIN_ADDRESS_RANGE"]),
+    ...(firewallHook && { firewallHook }),
+    labels: parseLabels(flags.label ?? splitList(environment["SKEIN_LABELS"])),
+    timing: from(flags.timing, "SKEIN_TIMING", "lan"),
+    ...(voters === undefined ? {} : { maxVoters: Number(voters) }),
+    certificateLifetimeMs: durationMs(
+      from(flags.certificateLifetime, "SKEIN_CERTIFICATE_LIFETIME", "90d"),
+    ),
+    ...optionalSettings(flags, environment),
+    logLevel: from(flags.logLevel, "SKEIN_LOG_LEVEL", "info"),
+  });
+  if (parsed.success) return parsed.data;
+  throw new SettingsError("usage", validationText(parsed.error));
+}
+
+/** Who was moved from port 80 shares the machine with a web server, or with other daemons. */
+function httpsSetting(
+  given: string | undefined,
+  httpPort: number,
+  clusterPort: number,
+): Pick<Settings, "httpsPort" | "isHttpsPortDefault"> {
+  if (given === "off") return {};
+  const httpsPort = Number(given ?? 443);
+  const isTaken = httpsPort === httpPort || httpsPort === clusterPort;
+  if (given === undefined)
+    return httpPort === 80 && !isTaken ? { httpsPort, isHttpsPortDefault: true } : {};
+  if (!isTaken) return { httpsPort };
+  const other = httpsPort === httpPort ? "--http-port" : "--listen";
+  throw new SettingsError("usage", `--https-port: ${given} is that of ${other}. Choose another`);
+}
+
+function optionalSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
+  const all = {
+    issuer: flags.issuer ?? environment["SKEIN_ISSUER"],
+    issuerEmail: flags.issuerEmail ?? environment["SKEIN_ISSUER_EMAIL"],
+    issuerResolver: flags.issuerResolver ?? environment["SKEIN_ISSUER_RESOLVER"],
+    dnsHook: flags.dnsHook ?? environment["SKEIN_DNS_HOOK"],
+    operator: flags.operator ?? environment["SKEIN_OPERATOR"],
+    operatorGroup: flags.operatorGroup ?? environment["SKEIN_OPERATOR_GROUP"],
+  };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+}
+
+function isIssuer(text: string): boolean {
+  return text === "local" || (/^https:\/\/\S{1,290}$/.test(text) && URL.canParse(text));
+}
+
+function isResolver(text: string): boolean {
+  const [, v6, v4, port] = /^(?:\[(.+)\]|([\d.]+)):([1-9]\d*)$/.exec(text) ?? [];
+  return isIP(v6 ?? v4 ?? text) !== 0 && Number(port ?? 53) <= 65_535;
+}
+
+function rangeSetting(addressRange: string | undefined): Pick<Settings, "addressRange"> {
+  if (addressRange === undefined) return {};
+  const problem = rangeProblem(addressRange);
+  if (problem !== undefined) throw new SettingsError("usage", `--address-range: ${problem}`);
+  return { addressRange };
+}
+
+function proxiesInFront(
+  ranges: string,
+  ports: string,
+): Pick<Settings, "trustedProxies" | "proxyProtocolPorts"> {
+  const trustedProxies = splitList(ranges).map((each) => {
+    if (isAddressRange(each.trim())) return each.trim();
+    throw new SettingsError("usage", `--trusted-proxy: "${each}" is not ${rangeShapes}`);
+  });
+  const proxyProtocolPorts = splitList(ports).map((each) => {
+    const port = readPort(each.trim());
+    if (port !== undefined) return port;
+    throw new SettingsError("usage", `--proxy-protocol: "${each}" is no port. Write 80,443`);
+  });
+  if (trustedProxies.length > 0) return { trustedProxies, proxyProtocolPorts };
+  if (proxyProtocolPorts.length === 0) return {};
+  throw new SettingsError("usage", "--proxy-protocol: name who sends it with --trusted-proxy");
+}
+
+function readWorkers(text: string): Pick<Settings, "proxyWorkers"> {
+  if (text === "auto") return {};
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= proxyWorkersMax)
+    return { proxyWorkers: Number(text) };
+  throw new SettingsError(
+    "usage",
+    `--proxy-workers: "${text}" is not auto or a number from 1 to ${proxyWorkersMax}`,
+  );
+}
+
+const unitMs: Readonly<Record<string, number>> = {
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+};
+
+/** Not a number for what is no duration. */
+function durationMs(text: string): number {
+  const match = /^(\d+)([smhd])$/.exec(text);
+  return Number(match?.[1]) * (unitMs[match?.[2] ?? ""] ?? Number.NaN);
+}
+
+/** A token on the command line shows in `ps`: the environment and a file do not. */
+function tokenOf(
+  flags: DaemonFlags,
+  environment: NodeJS.ProcessEnv,
+): Pick<z.input<typeof settingsSchema>, "token" | "tokenFile"> {
+  const tokenFile = flags.tokenFile ?? environment["SKEIN_TOKEN_FILE"];
+  if (flags.token === undefined && tokenFile !== undefined) return { tokenFile };
+  const token = flags.token ?? environment["SKEIN_TOKEN"];
+  return token === undefined ? {} : { token };
+}
+
+/** What a machine of that host name is called, unless it is told otherwise. */
+export function defaultName(host = hostname()): string {
+  const short = host.split(".")[0] ?? "";
+  const cleaned = short.toLowerCase().replace(/[^a-z0-9-]/g, "-");
+  return cleaned === "" ? "node" : cleaned;
+}
+
+/** `/var/lib/skein` as root; without root a place that the user owns. */
+export function defaultDataDirectory(environment: NodeJS.ProcessEnv): string {
+  const isRoot = process.getuid?.() === 0;
+  if (isRoot) return "/var/lib/skein";
+  return join(environment["HOME"] ?? ".", ".local", "share", "skein");
+}
+
+/** `HOST:PORT`, `[V6]:PORT` or `HOST` (then port 7946). */
+export function parseAddress(
+  text: string,
+  setting: string,
+): { readonly host: string; readonly port: number } {
+  const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^:\s]+))(?::(\d{1,5}))?$/.exec(text);
+  const host = match?.[1] ?? match?.[2];
+  const port = match?.[3] === undefined ? defaultPort : Number(match[3]);
+  if (host === undefined || port > 65_535) {
+    throw new SettingsError("usage", `${setting}: "${text}" is no address. Write HOST:PORT`);
+  }
+  return { host, port };
+}
+
+export function formatAddress({
+  host,
+  port,
+}: {
+  readonly host: string;
+  readonly port: number;
+}): string {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+function normalAddress(text: string, setting: string): string {
+  return formatAddress(parseAddress(text, setting));
+}
+
+function parseLabels(pairs: readonly string[]): Record<string, string> {
+  const labels: Record<string, string> = {};
+  for (const pair of pairs) {
+    const match = labelPattern.exec(pair);
+    if (match?.[1] === undefined) {
+      throw new SettingsError("usage", `--label: "${pair}" is not NAME=VALUE`);
+    }
+    labels[match[1]] = match[2] ?? "";
+  }
+  return labels;
+}
+
+function splitList(text: string | undefined): readonly string[] {
+  return (text ?? "").split(",").filter((each) => each !== "");
+}

@@ -1,0 +1,105 @@
+import { availableParallelism } from "node:os";
+import { gossipTimings } from "../gossip/index.ts";
+import { systemClock as clock } from "../lib/io/system.ts";
+import type { ProxyConfiguration } from "../proxy/index.ts";
+import { ProxyClient } from "../proxy/io/control/proxy-client.ts";
+import type { Credentials } from "../transport/io/credentials.ts";
+import type { Libp2pNetwork } from "../transport/io/libp2p-network.ts";
+import { trustAnchor } from "../transport/io/trust-anchor.ts";
+import type { Base } from "./base.ts";
+import { everyAddress, type Settings } from "./settings.ts";
+
+export async function startProxy(base: Base, network: Libp2pNetwork): Promise<ProxyClient> {
+  const { mainPath, paths, credentials, logger } = base;
+  return await ProxyClient.start({
+    socketPath: paths.proxySocket,
+    command: proxyCommand(mainPath, paths.proxySocket),
+    logPath: paths.proxyLog,
+    configuration: proxyConfiguration(base, network, credentials),
+    logger: logger.child({ part: "proxy" }),
+    clock,
+  });
+}
+
+export function proxyCommand(mainPath: string, socketPath: string): readonly string[] {
+  return [
+    process.execPath,
+    "--disable-sigusr1",
+    "--expose-gc",
+    // Little survives a request: waiting for other threads to get a core takes longer than the work.
+    "--no-parallel-scavenge",
+    // For the same reason V8 would keep the young generation tiny, and pause all the more often.
+    "--min-semi-space-size=4",
+    // A crowd of connections does survive, and would grow it until one collection takes 80 ms.
+    "--max-semi-space-size=8",
+    // Nothing here has an AsyncLocalStorage, whose context each read would save and restore.
+    "--no-async-context-frame",
+    mainPath,
+    "proxy",
+    "--socket",
+    socketPath,
+  ];
+}
+
+export function proxyConfiguration(
+  { settings, paths, self }: Base,
+  network: Libp2pNetwork,
+  credentials: Credentials,
+): ProxyConfiguration {
+  const isEverywhere = settings.listen.host === everyAddress;
+  return {
+    nodeId: self,
+    // A proxy that is older than the choice goes on with IPv4.
+    listenAddress: isEverywhere ? "0.0.0.0" : settings.listen.host,
+    isEverywhere,
+    edgePort: settings.listen.port,
+    httpPort: settings.httpPort,
+    httpsPort: settings.httpsPort,
+    ...(settings.isHttpsPortDefault && { httpsLeftPath: paths.httpsLeft }),
+    trustedProxies: settings.trustedProxies,
+    proxyProtocolPorts: settings.proxyProtocolPorts,
+    workers: workersOf(settings),
+    tls: tlsFiles(credentials),
+    libp2p: { host: "127.0.0.1", port: network.listenPort },
+    apiSocketPath: paths.remoteApiSocket,
+    clientsSocketPath: paths.clientsSocket,
+    detourSocketPath: paths.detourSocket,
+    machinePatienceMs: gossipTimings[settings.timing].pingTimeoutMs,
+    names: {
+      way: settings.names,
+      seatPath: paths.resolver,
+      hasChosenNetwork: (settings.dockerNetwork ?? "bridge") !== "bridge",
+    },
+  };
+}
+
+const unaskedWorkersMax = 8;
+
+/** Unasked, half of the cores are left to the replicas. Only Linux deals out a port's connections. */
+function workersOf({ proxyWorkers }: Settings): ProxyConfiguration["workers"] {
+  const count = proxyWorkers ?? Math.min(unaskedWorkersMax, Math.floor(availableParallelism() / 2));
+  return count > 1 && process.platform === "linux"
+    ? { count, isOnDemand: proxyWorkers === undefined }
+    : undefined;
+}
+
+/** What this node's proxy shows to others, and what it measures them by. */
+export function tlsFiles({ tlsKeyPem, tlsCertificatePem, caPem }: Credentials) {
+  return {
+    key: tlsKeyPem,
+    // The CA goes with it, so that clients who pin it by fingerprint can see it.
+    cert: `${tlsCertificatePem}\n${caPem}`,
+    ca: trustAnchor(caPem),
+  };
+}
+
+const loopbackOf: ReadonlyMap<string, string> = new Map([
+  [everyAddress, "127.0.0.1"],
+  ["0.0.0.0", "127.0.0.1"],
+  ["::", "::1"],
+]);
+
+/** Where this node's own one port is reached from here. */
+export function ownEdge({ listen }: Settings): { readonly host: string; readonly port: number } {
+  return { host: loopbackOf.get(listen.host) ?? listen.host, port: listen.port };
+}

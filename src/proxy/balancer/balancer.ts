@@ -1,0 +1,160 @@
+import { usualBalance } from "../../model/spec/balance-spec.ts";
+import type { Backend, Balancing } from "../route-table.ts";
+import { closestTo, hashOf, StickyCookie, tokenOf } from "./affinity.ts";
+import { EvenDraws } from "./even-draws.ts";
+import { Pool, type Replica } from "./pool.ts";
+import type { Stays } from "./stays.ts";
+
+/** The retries of so many requests can be saved up, and are there at the start. */
+const savedRequestsMax = 100;
+
+/** What may tie a request or a connection to a replica. */
+export type Asker = { readonly address: string; readonly stays?: Stays | undefined };
+
+/**
+ * Chooses among a backend's endpoints. First counts a cookie or the client's address, where that
+ * was asked for; then the share of a canary; then the replica of a kept connection; then load.
+ */
+export class Balancer<E extends Replica> {
+  readonly #proven: Pool<E>;
+  readonly #canary: Pool<E>;
+  readonly #draws: EvenDraws;
+  #endpoints: readonly E[] = [];
+  #balancing: Balancing = {};
+  #canaryShare = 0;
+  #cookie: StickyCookie | undefined;
+  #byToken: ReadonlyMap<string, E> | undefined;
+  #savedRequests = savedRequestsMax;
+
+  /** `start` is where the first turn begins; random, so that nodes do not all begin alike. */
+  constructor(endpoints: readonly E[], start: number) {
+    this.#proven = new Pool(start);
+    this.#canary = new Pool(start);
+    this.#draws = new EvenDraws(start);
+    this.replace(endpoints);
+  }
+
+  get size(): number {
+    return this.#endpoints.length;
+  }
+
+  /** Of a backend whose clients stay by one. */
+  get cookie(): StickyCookie | undefined {
+    return this.#cookie;
+  }
+
+  get goesByAddress(): boolean {
+    return this.#balancing.affinity === "address";
+  }
+
+  replace(endpoints: readonly E[], backend?: Omit<Backend, "endpoints">): void {
+    const { service = "", balancing = {} } = backend ?? {};
+    const { canary, affinity } = balancing;
+    const { young = [], proven = [] } = Object.groupBy(endpoints, ({ taskId }) =>
+      canary?.taskIds.includes(taskId) ? "young" : "proven",
+    );
+    this.#endpoints = endpoints;
+    this.#balancing = balancing;
+    this.#proven.replace(proven, balancing);
+    this.#canary.replace(young, balancing);
+    this.#canaryShare = canary?.share ?? 0;
+    this.#cookie = affinity === "cookie" ? new StickyCookie(service) : undefined;
+    this.#byToken = undefined;
+  }
+
+  /** Whether any endpoint is known to be worth asking. */
+  isServing(nowMs: number): boolean {
+    return this.#endpoints.some(({ health }) => !health.isDown(nowMs));
+  }
+
+  /** The endpoint that a cookie names, unless it is gone. */
+  named(token: string | undefined, nowMs: number): E | undefined {
+    if (token === undefined) return undefined;
+    this.#byToken ??= new Map(this.#endpoints.map((each) => [tokenOf(each.taskId), each]));
+    const endpoint = this.#byToken.get(token);
+    return endpoint?.health.isDown(nowMs) ? undefined : endpoint;
+  }
+
+  /** The endpoint for the first attempt of a request. */
+  first(nowMs: number, asker: Asker, token?: string): E | undefined {
+    if (this.#savedRequests < savedRequestsMax) this.#savedRequests += 1;
+    const named = this.named(token, nowMs);
+    if (named !== undefined) return named;
+    const stays = this.#staysOf(asker);
+    if (stays === undefined) return this.next(nowMs, undefined, asker);
+    const pool = this.#drawPool();
+    const kept = stays.find(pool, nowMs);
+    if (kept !== undefined) return kept;
+    const picked = pool.pick(nowMs);
+    if (picked === undefined) return this.#any(nowMs);
+    stays.keep(pool, picked, nowMs);
+    return picked;
+  }
+
+  /**
+   * The endpoint to try next, none of `tried`. When all that are left are ejected, the one
+   * whose pause ends first: a last chance beats a certain refusal.
+   */
+  next(nowMs: number, tried?: ReadonlySet<E>, asker?: Asker): E | undefined {
+    const wanted =
+      asker !== undefined && this.goesByAddress
+        ? this.#closestTo(hashOf(asker.address), nowMs, tried)
+        : this.#drawPool().pick(nowMs, tried);
+    return wanted ?? this.#any(nowMs, tried);
+  }
+
+  /** A request has ended up at another endpoint than its first: its connection follows. */
+  moved(asker: Asker, endpoint: E, nowMs: number): void {
+    const pool = this.#canary.replicas.includes(endpoint) ? this.#canary : this.#proven;
+    this.#staysOf(asker)?.keep(pool, endpoint, nowMs);
+  }
+
+  /** At most half are set aside: where more fail, the cause is not theirs, and the rest would drown. */
+  answered({ health }: E, status: number, clock: { readonly nowMs: () => number }): void {
+    const isError = status >= 500 && status <= 504 && status !== 501;
+    if (!isError && health.isSound) return;
+    const nowMs = clock.nowMs();
+    health.succeeded(nowMs);
+    if (health.isAside(nowMs)) return;
+    if (!isError) {
+      health.answeredWell(nowMs);
+      return;
+    }
+    const { maxFails = usualBalance.maxFails } = this.#balancing;
+    if (maxFails === 0 || health.answeredBadly() < maxFails) return;
+    const out = this.#endpoints.filter((each) => each.health.isEjected(nowMs)).length;
+    if (out + 1 <= this.size / 2) health.setAside(nowMs);
+  }
+
+  /** Takes one retry from the budget, if there is one. */
+  spendRetry(): boolean {
+    const price = 1 / (this.#balancing.retryBudget ?? usualBalance.retryBudget);
+    if (this.#savedRequests < price) return false;
+    this.#savedRequests -= price;
+    return true;
+  }
+
+  #staysOf({ stays }: Asker): Stays | undefined {
+    return this.#balancing.isPerRequest || this.goesByAddress ? undefined : stays;
+  }
+
+  #drawPool(): Pool<E> {
+    const share = this.#canaryShare;
+    return share > 0 && this.#draws.next() < share ? this.#canary : this.#proven;
+  }
+
+  #closestTo(client: number, nowMs: number, tried: ReadonlySet<E> | undefined): E | undefined {
+    const isUsable = (each: E) => !(tried?.has(each) || each.health.isDown(nowMs));
+    const { replicas } = client / 2 ** 32 < this.#canaryShare ? this.#canary : this.#proven;
+    return closestTo(client, replicas, isUsable) ?? closestTo(client, this.#endpoints, isUsable);
+  }
+
+  #any(nowMs: number, tried?: ReadonlySet<E>): E | undefined {
+    return (
+      this.#proven.pick(nowMs, tried) ??
+      this.#canary.pick(nowMs, tried) ??
+      this.#proven.lastChance(tried) ??
+      this.#canary.lastChance(tried)
+    );
+  }
+}

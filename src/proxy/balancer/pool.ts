@@ -1,0 +1,106 @@
+import { type Random, randomBelow, seededRandom } from "../../lib/index.ts";
+import { type BalanceSpec, usualBalance } from "../../model/spec/balance-spec.ts";
+import type { EndpointHealth } from "./endpoint-health.ts";
+
+/** An endpoint, as far as choosing it goes. */
+export type Replica = {
+  readonly taskId: string;
+  readonly isLocal: boolean;
+  /** What this proxy has under way to it. */
+  readonly load: number;
+  readonly health: EndpointHealth;
+};
+
+/** The part of its share with which a new replica begins. */
+const coldest = 0.1;
+
+/**
+ * Replicas that are each other's equals. The one whose turn it is is compared with one drawn by
+ * chance, and a tie goes to the turn: without load, that is round robin.
+ */
+export class Pool<E extends Replica> {
+  readonly #random: Random;
+  #replicas: readonly E[] = [];
+  #members: ReadonlySet<Replica> | undefined;
+  #spec: BalanceSpec = {};
+  #cursor: number;
+
+  constructor(start: number) {
+    this.#cursor = start;
+    this.#random = seededRandom(start);
+  }
+
+  get replicas(): readonly E[] {
+    return this.#replicas;
+  }
+
+  get slowStartMs(): number {
+    return this.#spec.slowStartMs ?? usualBalance.slowStartMs;
+  }
+
+  replace(replicas: readonly E[], spec: BalanceSpec): void {
+    this.#replicas = replicas;
+    this.#members = undefined;
+    this.#spec = spec;
+  }
+
+  has(replica: Replica): replica is E {
+    this.#members ??= new Set(this.#replicas);
+    return this.#members.has(replica);
+  }
+
+  /** None of `tried`, and none that is ejected. */
+  pick(nowMs: number, tried?: ReadonlySet<E>): E | undefined {
+    const count = this.#replicas.length;
+    for (let i = 0; i < count; i += 1) {
+      const index = (this.#cursor + i) % count;
+      const turn = this.#usable(index, nowMs, tried);
+      if (turn === undefined) continue;
+      // Behind this one, not the skipped one, so that its successor is not favoured.
+      this.#cursor = (index + 1) % count;
+      const other = (index + 1 + randomBelow(this.#random, count - 1)) % count;
+      const chosen = this.#better(turn, this.#usable(other, nowMs, tried) ?? turn, nowMs);
+      chosen.health.chosen(nowMs);
+      return chosen;
+    }
+    return undefined;
+  }
+
+  /** Of ejected ones, the one whose pause ends first. */
+  lastChance(tried?: ReadonlySet<E>): E | undefined {
+    const count = this.#replicas.length;
+    let best: E | undefined;
+    for (let i = 0; i < count; i += 1) {
+      const each = this.#replicas[(this.#cursor + i) % count];
+      if (each === undefined || tried?.has(each)) continue;
+      if (best === undefined || each.health.skipUntilMs < best.health.skipUntilMs) best = each;
+    }
+    return best;
+  }
+
+  #usable(index: number, nowMs: number, tried: ReadonlySet<E> | undefined): E | undefined {
+    const replica = this.#replicas[index];
+    return replica?.health.isEjected(nowMs) === false && !tried?.has(replica) ? replica : undefined;
+  }
+
+  #better(turn: E, rival: E, nowMs: number): E {
+    const { slowStartMs, strategy } = this.#spec;
+    // Only on request does an idle replica lose turns: who has just scaled up expects to see it.
+    if (slowStartMs !== undefined) {
+      const ratio = this.#warmth(turn, nowMs) / this.#warmth(rival, nowMs);
+      if (this.#random.next() >= Math.min(ratio, 1 / ratio)) return ratio < 1 ? rival : turn;
+    }
+    if (turn.load === 0 || strategy === "round-robin") return turn;
+    return this.#cost(rival, nowMs) < this.#cost(turn, nowMs) ? rival : turn;
+  }
+
+  #cost(replica: E, nowMs: number): number {
+    const distance = replica.isLocal ? 0 : (this.#spec.preferLocal ?? usualBalance.preferLocal);
+    return (replica.load * (1 + distance)) / this.#warmth(replica, nowMs);
+  }
+
+  #warmth({ health }: E, nowMs: number): number {
+    const ageMs = nowMs - health.sinceMs;
+    return ageMs >= this.slowStartMs ? 1 : Math.max(coldest, ageMs / this.slowStartMs);
+  }
+}

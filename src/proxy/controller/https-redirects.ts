@@ -1,0 +1,24 @@
+import { redirectsToHttps } from "../../model/state/certificates/views.ts";
+import { ingressRules } from "../../model/state/certificates/wanted.ts";
+import type { ClusterState } from "../../model/state/index.ts";
+import type { RoutePlan } from "../index.ts";
+
+/** Marks the routes whose clients are sent on to HTTPS. */
+export function withRedirects(plan: RoutePlan, state: ClusterState, nowMs: number): RoutePlan {
+  const rules = ingressRules(state).filter((rule) => redirectsToHttps(state, rule, nowMs));
+  if (rules.length === 0) return plan;
+  const places = new Set(rules.map(({ host, path }) => host + path));
+  const hostRoutes = plan.hostRoutes.map((route) =>
+    places.has(route.host + route.path) ? { ...route, redirectsToHttps: true } : route,
+  );
+  return { ...plan, hostRoutes };
+}
+
+/** All that this follows from besides the services: a redirect ends with its certificate. */
+export function redirectFacts({ https }: ClusterState, nowMs: number): readonly unknown[] {
+  let valid = 0;
+  for (const { record } of https?.hosts.values() ?? []) {
+    if ((record.certificate?.untilMs ?? 0) > nowMs) valid += 1;
+  }
+  return [https, valid];
+}

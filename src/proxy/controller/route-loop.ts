@@ -1,0 +1,169 @@
+import {
+  Cell,
+  type Clock,
+  type Logger,
+  messageOf,
+  type NodeId,
+  type ReadableCell,
+  runReconcileLoop,
+  type TaskId,
+  Wakeup,
+} from "../../lib/index.ts";
+import type { ClusterState, Observations, PortProblem } from "../../model/state/index.ts";
+import { sameValue } from "../../model/state/index.ts";
+import { expectationOf } from "../discovery/index.ts";
+import { planRoutes, type RoutePlan, type RoutingFacts } from "../index.ts";
+import { awaitedTasks } from "./awaited-tasks.ts";
+import { redirectFacts, withRedirects } from "./https-redirects.ts";
+import type { StartGate } from "./start-gate.ts";
+
+/** The daemon's end of the proxy process. */
+interface RouteSink {
+  setTable(
+    table: RoutePlan,
+    options: { readonly signal: AbortSignal },
+  ): Promise<{ readonly problems: readonly PortProblem[] }>;
+  /** Ports that cannot be served at the moment, as far as the proxy tells. */
+  problems(options: { readonly signal: AbortSignal }): Promise<readonly PortProblem[]>;
+  /** What it did before this daemon fed it. */
+  readonly found?: RoutePlan | undefined;
+}
+
+type RouteLoopOptions = {
+  readonly self: NodeId;
+  readonly httpPort?: number;
+  readonly httpsPort?: number | undefined;
+  readonly state: ReadableCell<ClusterState>;
+  readonly observations: ReadableCell<Observations>;
+  readonly proxy: RouteSink;
+  /** Until it is true the proxy keeps the table that it has. */
+  readonly isReady: ReadableCell<boolean>;
+  /** Told when the proxy expects the containers that are about to start. */
+  readonly gate?: Pick<StartGate, "starting" | "confirmed">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+const problemMs = 1_500;
+
+export type RouteLoop = AsyncDisposable & {
+  /** Index of the agreed state whose routes this node's proxy has confirmed. */
+  readonly routesIndex: ReadableCell<number>;
+  /** Tasks that a roll-out waits for and that the confirmed table does not know to serve. */
+  readonly awaited: ReadableCell<readonly TaskId[]>;
+  /** Why ports of this node do not answer. */
+  readonly problems: ReadableCell<readonly PortProblem[]>;
+};
+
+/** Keeps the proxy's route table as the facts say. */
+export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
+  const { self, httpPort, state, observations, proxy, isReady, gate, clock, logger } = options;
+  const routesIndex = new Cell(0);
+  const awaited = new Cell<readonly TaskId[]>([]);
+  const wakeup = new Wakeup();
+  const starting = gate?.starting ?? new Cell(new Set<TaskId>());
+  const stops = [state, observations, isReady, starting].map((cell) =>
+    cell.subscribe(() => wakeup.wake()),
+  );
+  const stopping = new AbortController();
+  let confirmed: Omit<RoutePlan, "stateIndex"> | undefined;
+  const problems = new Cell<readonly PortProblem[]>([]);
+  const setProblems = (found: readonly PortProblem[]) => {
+    if (!sameValue(found, problems.get())) problems.set(found);
+  };
+  /** What the confirmed table was planned from. */
+  let confirmedFrom: readonly unknown[] = [];
+
+  /** Until then the proxy has tried again; who reads of the problem is not to read it for long. */
+  function lookAgainSoon(): void {
+    clock.sleep(problemMs, { signal: stopping.signal }).then(
+      () => wakeup.wake(),
+      () => undefined,
+    );
+  }
+
+  const done = runReconcileLoop(
+    wakeup,
+    {
+      reconcile: async ({ signal }) => {
+        if (!isReady.get()) return;
+        const { found } = proxy;
+        const facts = {
+          state: state.get(),
+          observations: observations.get(),
+          self,
+          httpPort,
+          httpsPort: options.httpsPort,
+          found,
+        };
+        const coming = starting.get();
+        const nowMs = clock.now();
+        const from = [coming, ...routedFacts(facts), ...redirectFacts(facts.state, nowMs)];
+        // Most changes are of no route: with many nodes, planning for each would cost the most.
+        const isSame = confirmed !== undefined && areIdentical(from, confirmedFrom);
+        if (isSame && problems.get().length === 0) {
+          routesIndex.set(facts.state.index);
+          return;
+        }
+        const table = expecting(withRedirects(planRoutes(facts), facts.state, nowMs), coming);
+        const { stateIndex, ...routes } = table;
+        if (!sameValue(routes, confirmed)) {
+          const answer = await proxy.setTable(table, { signal });
+          if (answer.problems.length > 0 && !sameValue(answer.problems, problems.get())) {
+            logger.warn({ problems: answer.problems }, "some ports cannot be served");
+          }
+          setProblems(answer.problems);
+          confirmed = routes;
+        } else if (problems.get().length > 0) {
+          // The proxy tries again by itself; a port that answers by now is no problem any more.
+          setProblems(await proxy.problems({ signal }));
+        }
+        if (problems.get().length > 0) lookAgainSoon();
+        const unknown = awaitedTasks(facts.state, facts.observations);
+        if (!sameValue(unknown, awaited.get())) awaited.set(unknown);
+        routesIndex.set(stateIndex);
+        gate?.confirmed.set(coming);
+        confirmedFrom = from;
+      },
+      onError: (error, retryInMs) => {
+        confirmed = undefined;
+        logger.warn({ error: messageOf(error), retryInMs }, "routes not set");
+      },
+      clock,
+      resyncMs: 10_000,
+      retryMaxMs: 2_000,
+    },
+    stopping.signal,
+  );
+  return {
+    routesIndex,
+    awaited,
+    problems,
+    [Symbol.asyncDispose]: async () => {
+      for (const stop of stops) stop();
+      stopping.abort();
+      await done;
+    },
+  };
+}
+
+function expecting(plan: RoutePlan, starting: ReadonlySet<TaskId>): RoutePlan {
+  const { names } = plan;
+  const expects = names && expectationOf(names, starting);
+  return expects ? { ...plan, names: { ...names, expects } } : plan;
+}
+
+/** All that routes follow from, as it is held: none of it changes in place. */
+function routedFacts({
+  state: { services, tasks, nodes, removedNodes, addresses },
+  observations: { members, reports },
+}: Pick<RoutingFacts, "state" | "observations">): readonly unknown[] {
+  const facts: unknown[] = [services, tasks, nodes, removedNodes, addresses, members];
+  for (const [node, report] of reports)
+    facts.push(node, report.tasks, report.isDialOutOnly, report.proxyPid);
+  return facts;
+}
+
+function areIdentical(left: readonly unknown[], right: readonly unknown[]): boolean {
+  return left.length === right.length && left.every((each, i) => each === right[i]);
+}

@@ -1,0 +1,40 @@
+import { codeOf } from "../../lib/index.ts";
+import type { PortSpec } from "../../model/spec/index.ts";
+import type { NamedService, Opening, Protocol } from "./name-table.ts";
+
+type Published = Pick<NamedService, "published" | "openings">;
+
+/** The published ports whose traffic travels as calls do: datagrams, and long ranges. */
+export function planOpenings(ports: readonly PortSpec[]): Published {
+  const all = ports.flatMap(({ mode, protocol, address, published: port, target, count }) =>
+    mode === "ingress" && port !== undefined && (protocol === "udp" || count !== undefined)
+      ? { protocol, ...(address && { address }), port, target, count: count ?? 1 }
+      : [],
+  );
+  const { plain, openings } = Object.groupBy(all, ({ protocol, address, count }) =>
+    protocol === "udp" && address === undefined && count === 1 ? "plain" : "openings",
+  );
+  return {
+    ...(plain && { published: plain.map(({ port, target }) => ({ port, target })) }),
+    ...(openings && { openings }),
+  };
+}
+
+export function openingsOf({ published = [], openings = [] }: Published): readonly Opening[] {
+  return [
+    ...published.map((each) => ({ ...each, protocol: "udp", count: 1 }) as const),
+    ...openings,
+  ];
+}
+
+/** Whether a published port leads to this one of the container. */
+export function isPublished(service: Published, protocol: Protocol, port: number): boolean {
+  return openingsOf(service).some(
+    (each) => each.protocol === protocol && each.target <= port && port < each.target + each.count,
+  );
+}
+
+/** Whether binding has failed since the machine does not have the address, or no IPv6 at all. */
+export function isAbsentAddress(error: unknown): boolean {
+  return ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(codeOf(error) ?? "");
+}

@@ -1,0 +1,165 @@
+import { type NodeId, nodeId, type TaskId } from "../../lib/index.ts";
+import { filledText, holdsSwarmTemplate } from "../../model/spec/index.ts";
+import {
+  addressNumber,
+  addressText,
+  type ClusterState,
+  compareText,
+  factsOfTask,
+  getsTraffic,
+  isAsleep,
+  nodeName,
+  type Observations,
+  placeOf,
+  rangeOf,
+  replicasOf,
+  type Service,
+  type ServiceAddresses,
+  standingOf,
+  type Task,
+  type TaskStatus,
+  wayToNode,
+} from "../../model/state/index.ts";
+import { type NamedTask, type NameTable, ranks } from "./name-table.ts";
+import { describeServices, plainName } from "./named-services.ts";
+import { planWaking } from "./waking.ts";
+
+export type NamingFacts = {
+  readonly state: ClusterState;
+  readonly observations: Observations;
+  readonly self: NodeId;
+  /** What the proxy went by when this daemon found it: it counts for nodes not heard from since. */
+  readonly found?: NameTable | undefined;
+};
+
+/**
+ * Names and addresses from what is agreed, and who is behind them from what is observed.
+ * Undefined until all machines are upgraded. The same facts give the same table.
+ */
+export function planNames(facts: NamingFacts): NameTable | undefined {
+  const { state, self } = facts;
+  const book = state.addresses;
+  if (book === undefined) return undefined;
+  const { first } = rangeOf(book.range);
+  const unended = state.tasks.values().filter(({ result }) => result === undefined);
+  const tasksOf = Map.groupBy(unended, ({ service }) => service);
+  const name = taskNamer(facts);
+  const services = describeServices(state).flatMap((described) => {
+    const entry = book.services.get(described.key);
+    if (entry === undefined) return [];
+    const tasks = tasksOf.get(described.key) ?? [];
+    const service = state.services.get(described.key);
+    const places = placesInUse(entry, tasks, service);
+    const addresses = new Map(
+      places.map(([place, offset]) => [place, addressText(first + offset)]),
+    );
+    return {
+      ...described,
+      ...(service && planWaking(service)),
+      address: addressText(first + entry.own),
+      places: [...addresses].map(([place, address]) => ({
+        name: nodeName(state, nodeId(place)),
+        address,
+      })),
+      tasks: tasks.flatMap((task) => {
+        const address = addresses.get(placeOf(entry, task));
+        return address === undefined
+          ? []
+          : { ...name(task, address), ...filledHostname(task, facts) };
+      }),
+    };
+  });
+  const others = new Set(services.flatMap(({ tasks }) => tasks.map((task) => task.nodeId)));
+  others.delete(self);
+  return {
+    range: book.range,
+    self,
+    services: services.sort((a, b) => compareText(a.key, b.key)),
+    nodes: [...others].sort(compareText).flatMap((node) => wayToNode(facts, node) ?? []),
+  };
+}
+
+/** Where a template gives each task a host name of its own. */
+function filledHostname(task: Task, { state, observations }: NamingFacts) {
+  const written = state.services.get(task.service)?.templates.get(task.revision)?.hostname;
+  if (written === undefined || !holdsSwarmTemplate(written)) return undefined;
+  const facts = factsOfTask(state, task.id, observations.reports.get(task.nodeId)?.platform);
+  return facts && { hostname: plainName(filledText(written, () => facts)) };
+}
+
+/** A slot that was scaled away keeps its address for later, and has no name meanwhile. */
+function placesInUse(
+  entry: ServiceAddresses,
+  tasks: readonly Task[],
+  service: Service | undefined,
+) {
+  // Who calls the first replica wakes it too.
+  const replicas = service === undefined ? 0 : isAsleep(service) ? 1 : replicasOf(service);
+  const taken = new Set(tasks.map((task) => placeOf(entry, task)));
+  return Object.entries(entry.places).filter(
+    ([place]) => Number(place) <= replicas || taken.has(place),
+  );
+}
+
+function taskNamer(facts: NamingFacts): (task: Task, address: string) => NamedTask {
+  const { observations, self, found } = facts;
+  const before = new Map(
+    found?.services.flatMap(({ tasks }) => tasks.map((each) => [each.id, each])),
+  );
+  const statuses = new Map<NodeId, ReadonlyMap<TaskId, TaskStatus>>();
+  for (const [node, { tasks }] of observations.reports) {
+    statuses.set(node, new Map(tasks.map((status) => [status.taskId, status])));
+  }
+  return (task, address) => {
+    const bare = { id: task.id, nodeId: task.nodeId, address, tcp: [], udp: [] };
+    const reported = statuses.get(task.nodeId);
+    if (reported === undefined) return asFound(task, before.get(task.id) ?? bare);
+    const status = reported.get(task.id);
+    if (status?.network === undefined) return bare;
+    const { tcp, udp, address: real, pid, sockets, hostname } = status.network;
+    const isOwn = real !== undefined && !Number.isNaN(addressNumber(real));
+    const here = {
+      ...(isOwn && { address: real }),
+      ...(pid && { pid }),
+      ...(sockets && { sockets }),
+    };
+    const rank = rankOf(task, status, facts);
+    return {
+      ...bare,
+      tcp,
+      udp,
+      ...(rank !== undefined && { rank }),
+      ...(hostname !== undefined && { hostname }),
+      ...(real === undefined && { isOnMachine: true }),
+      ...(task.nodeId === self && { here }),
+    };
+  };
+}
+
+function asFound({ desired }: Task, { rank, ...found }: NamedTask): NamedTask {
+  if (rank === undefined || desired !== "running") return found;
+  return { ...found, rank: rank | ranks.unattended };
+}
+
+const standingRanks = { alive: 0, ended: ranks.unattended, suspect: ranks.suspect };
+const healthRanks = { none: 0, healthy: 0, starting: ranks.starting, unhealthy: ranks.unhealthy };
+
+function rankOf(
+  task: Task,
+  { phase, health }: TaskStatus,
+  { state, observations, self }: NamingFacts,
+): number | undefined {
+  const service = state.services.get(task.service);
+  // A node that the others cannot see still serves its own replicas.
+  const standing =
+    task.nodeId === self ? "alive" : standingOf(observations.members.get(task.nodeId));
+  if (service === undefined || standing === undefined || task.desired !== "running")
+    return undefined;
+  // The main container of a pod runs while its task still starts.
+  if (phase !== "running" && phase !== "starting") return undefined;
+  return (
+    standingRanks[standing] +
+    healthRanks[phase === "running" ? health : "starting"] +
+    (getsTraffic(service, task.revision) ? 0 : ranks.standby)
+  );
+}

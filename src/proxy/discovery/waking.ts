@@ -1,0 +1,20 @@
+import { isMetered, type Service } from "../../model/state/index.ts";
+import type { Entry } from "./directory.ts";
+import { type NamedService, ranks } from "./name-table.ts";
+import { isPublished } from "./openings.ts";
+import type { Door } from "./wiring.ts";
+
+export function planWaking(service: Service): Pick<NamedService, "isMetered" | "wakesAt"> {
+  if (!isMetered(service)) return {};
+  if (service.spec.autoscale?.min !== 0) return { isMetered: true };
+  return { isMetered: true, wakesAt: service.scaling?.slept?.ports ?? { tcp: [], udp: [] } };
+}
+
+/** Whether a call has to wait: a task that still starts may listen, and not be able to answer. */
+export function isStillWaking({ service, tasks }: Entry, { protocol, port }: Door): boolean {
+  if (service.wakesAt === undefined) return false;
+  const serving = tasks.filter(({ rank }) => rank !== undefined && rank < ranks.starting);
+  if (service.wakesAt[protocol].includes(port))
+    return !serving.some((task) => task[protocol].includes(port));
+  return serving.length === 0 && isPublished(service, protocol, port);
+}

@@ -1,0 +1,95 @@
+import { addressBits } from "../../model/spec/index.ts";
+import { readAddress } from "../../model/spec/port-address.ts";
+
+/** The header of HAProxy's PROXY protocol, by which a relay says whose connection it passes on. */
+
+type End = { readonly address: string; readonly port: number };
+export type Ends = { readonly source: End; readonly destination: End };
+
+type ProxyHeader =
+  /** Without `ends` the relay speaks for itself, as in a health check. */
+  | { readonly kind: "header"; readonly length: number; readonly ends?: Ends }
+  | { readonly kind: "incomplete" | "malformed" };
+
+const textStart = Buffer.from("PROXY ");
+const textMaxBytes = 107;
+const binaryStart = Buffer.from("\r\n\r\n\0\r\nQUIT\n");
+const binaryFixedBytes = 16;
+/** With the extensions of any balancer, which are skipped. */
+const binaryMaxBytes = 4_096;
+const commands = { local: 0x20, proxy: 0x21 };
+const families = { tcp4: 0x11, tcp6: 0x21 };
+
+export function readProxyHeader(bytes: Buffer): ProxyHeader {
+  const beginsAs = (start: Buffer) =>
+    start.subarray(0, bytes.length).equals(bytes.subarray(0, start.length));
+  if (beginsAs(textStart)) return readText(bytes.toString("latin1", 0, textMaxBytes));
+  return beginsAs(binaryStart) ? readBinary(bytes) : { kind: "malformed" };
+}
+
+function readText(text: string): ProxyHeader {
+  const length = text.indexOf("\n") + 1;
+  if (length === 0) return { kind: text.length < textMaxBytes ? "incomplete" : "malformed" };
+  if (/^PROXY UNKNOWN\b.*\r\n/.test(text)) return { kind: "header", length };
+  const [, from = "", to = "", ...ports] =
+    /^PROXY TCP[46] (\S+) (\S+) (\d{1,5}) (\d{1,5})\r\n/.exec(text) ?? [];
+  return headerOf(length, endOf(from, Number(ports[0])), endOf(to, Number(ports[1])));
+}
+
+function readBinary(bytes: Buffer): ProxyHeader {
+  if (bytes.length < binaryFixedBytes) return { kind: "incomplete" };
+  const [command, family] = bytes.subarray(binaryStart.length);
+  const length = binaryFixedBytes + bytes.readUInt16BE(binaryFixedBytes - 2);
+  const isKnown = command === commands.local || command === commands.proxy;
+  if (!isKnown || length > binaryMaxBytes) return { kind: "malformed" };
+  if (bytes.length < length) return { kind: "incomplete" };
+  const isTcp = family === families.tcp4 || family === families.tcp6;
+  if (command === commands.local || !isTcp) return { kind: "header", length };
+  const width = family === families.tcp4 ? 4 : 16;
+  const body = bytes.subarray(binaryFixedBytes, length);
+  if (body.length < 2 * width + 4) return { kind: "malformed" };
+  const [source, destination] = [0, 1].map((index) => {
+    const octets = body.subarray(index * width, (index + 1) * width);
+    const text = width === 4 ? octets.join(".") : inGroups(octets.toString("hex"));
+    return endOf(text, body.readUInt16BE(2 * width + 2 * index));
+  });
+  return headerOf(length, source, destination);
+}
+
+function headerOf(length: number, source?: End, destination?: End): ProxyHeader {
+  return source && destination
+    ? { kind: "header", length, ends: { source, destination } }
+    : { kind: "malformed" };
+}
+
+function endOf(text: string, port: number): End | undefined {
+  const address = readAddress(text);
+  return address !== undefined && port <= 65_535 ? { address: address || text, port } : undefined;
+}
+
+export function writeProxyHeader(version: "v1" | "v2", { source, destination }: Ends): Buffer {
+  const ends = [source, destination];
+  const isV4 = ends.every(({ address }) => !address.includes(":"));
+  if (version === "v1") {
+    const [from, to] = ends.map(({ address }) =>
+      isV4 || address.includes(":") ? address : inGroups(hexOf(address)),
+    );
+    return Buffer.from(
+      `PROXY TCP${isV4 ? 4 : 6} ${from} ${to} ${source.port} ${destination.port}\r\n`,
+    );
+  }
+  const body = Buffer.concat([
+    ...ends.map(({ address }) => Buffer.from(hexOf(address), "hex").subarray(isV4 ? 12 : 0)),
+    ...ends.map(({ port }) => Buffer.of(port >> 8, port & 0xff)),
+  ]);
+  const family = isV4 ? families.tcp4 : families.tcp6;
+  return Buffer.concat([binaryStart, Buffer.of(commands.proxy, family, 0, body.length), body]);
+}
+
+function hexOf(address: string): string {
+  return (addressBits(address) ?? 0n).toString(16).padStart(32, "0");
+}
+
+function inGroups(hex: string): string {
+  return hex.replace(/.{4}(?!$)/g, "$&:");
+}

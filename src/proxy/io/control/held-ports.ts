@@ -1,0 +1,89 @@
+import type { ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { createServer, type Server, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { codeOf } from "../../../lib/index.ts";
+import { heldConnectionsMax } from "../limits.ts";
+import type { Asked, Binding } from "../listeners/bindings.ts";
+import { bind } from "../sockets/bind.ts";
+import { absorbErrors } from "../sockets/connect-tcp.ts";
+
+/** The kernel may need a moment to let go of the ports of a process that was killed. */
+const bindTries = 20;
+const bindPauseMs = 2;
+
+/** What accompanies each handle; `done` ends them. */
+export type Handover =
+  | ({ readonly kind: "listener" | "connection" } & Asked)
+  | { readonly kind: "done" };
+
+/**
+ * The ports of a proxy that died, kept open until the next one takes them over: clients who
+ * connect meanwhile wait, and are not refused.
+ */
+export class HeldPorts implements Disposable {
+  readonly #servers = new Map<Asked, Server>();
+  readonly #waiting = new Map<Socket, Asked>();
+
+  /** Resolves when all ports are held that can be. */
+  async hold(ports: readonly Binding[]): Promise<void> {
+    await Promise.all(ports.map((port) => this.#hold(port)));
+  }
+
+  /** Resolves when the new proxy has all of them; rejects when `signal` ends the wait. */
+  async handOver(proxy: ChildProcess, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+    // Each message that is sent would let this process end before the answer.
+    proxy.channel?.ref();
+    // It says so once it listens to messages.
+    await once(proxy, "message", { signal });
+    for (const [port, server] of this.#servers) {
+      await send(proxy, { kind: "listener", ...port }, server);
+      // Shared by now: what comes next is the new proxy's to accept.
+      server.close();
+    }
+    for (const [socket, port] of this.#waiting) {
+      if (!socket.destroyed) await send(proxy, { kind: "connection", ...port }, socket);
+    }
+    const taken = once(proxy, "message", { signal });
+    await send(proxy, { kind: "done" });
+    await taken;
+    this.#servers.clear();
+    this.#waiting.clear();
+  }
+
+  [Symbol.dispose](): void {
+    for (const server of this.#servers.values()) server.close();
+    for (const socket of this.#waiting.keys()) socket.destroy();
+    this.#servers.clear();
+    this.#waiting.clear();
+  }
+
+  async #hold({ host, sharing, ...asked }: Binding): Promise<void> {
+    const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
+      absorbErrors(socket);
+      if (this.#waiting.size >= heldConnectionsMax) socket.destroy();
+      else this.#waiting.set(socket, asked);
+    });
+    for (let i = 0; i < bindTries; i += 1) {
+      try {
+        await bind(server, host, asked.port, sharing);
+        absorbErrors(server);
+        this.#servers.set(asked, server);
+        return;
+      } catch (error) {
+        if (codeOf(error) !== "EADDRINUSE") return;
+        await sleep(bindPauseMs);
+      }
+    }
+  }
+}
+
+async function send(
+  proxy: ChildProcess,
+  message: Handover,
+  handle?: Server | Socket,
+): Promise<void> {
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  proxy.send(message, handle, (error) => (error === null ? resolve() : reject(error)));
+  await promise;
+}

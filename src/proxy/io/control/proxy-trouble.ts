@@ -1,0 +1,74 @@
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { Cell, messageOf, type ReadableCell } from "../../../lib/index.ts";
+import type { ProxyClientOptions, Session } from "./proxy-sessions.ts";
+import { ownerOfSocket } from "./socket-owner.ts";
+
+/** Leaves room for the remedy in a report. */
+const maxReasonLength = 300;
+
+/** Why no port of this machine answers, for a person. */
+export class ProxyTrouble {
+  readonly #options: ProxyClientOptions;
+  readonly #text = new Cell<string | undefined>(undefined);
+  readonly text: ReadableCell<string | undefined> = this.#text;
+  /** Counts what was learnt, so that a search for the process does not undo later news. */
+  #news = 0;
+  /** There while the proxy hangs: people restart the daemon then, and the next must not wait. */
+  readonly #markPath: string;
+
+  constructor(options: ProxyClientOptions) {
+    this.#options = options;
+    this.#markPath = `${options.socketPath}.hangs`;
+  }
+
+  /** As this daemon or the one before it found last. */
+  get hasHung(): boolean {
+    return existsSync(this.#markPath);
+  }
+
+  /** All is well while this one answers. */
+  attached({ connection, pid }: Session): void {
+    const look = () => (connection.isSilent.get() ? this.#hangs(pid) : this.#set(undefined));
+    const stop = connection.isSilent.subscribe(look);
+    void connection.closed.then(stop);
+    look();
+  }
+
+  /** A process does not even say which it is. Never rejects. */
+  async foundHung(): Promise<void> {
+    const news = this.#news;
+    const pid = await ownerOfSocket(this.#options.socketPath);
+    if (news === this.#news) this.#hangs(pid);
+  }
+
+  /** No process could be attached to, or started. */
+  failed(error: unknown): void {
+    const reason = messageOf(error).slice(0, maxReasonLength).replace(/\.$/, "");
+    this.#set(
+      `the proxy of this machine does not start, and its ports are closed. ${reason}. Mend that on this machine; the daemon keeps trying`,
+    );
+  }
+
+  #hangs(pid: number | undefined): void {
+    const { socketPath, logger } = this.#options;
+    const remedy =
+      pid === undefined
+        ? `End the process that listens on ${socketPath}, and the daemon starts another`
+        : `End it, and the daemon starts another: sudo kill -9 ${pid}`;
+    logger.error({ remedy }, "proxy hangs");
+    this.#set(`the proxy of this machine hangs, and no port of it answers. ${remedy}`, {
+      hangs: true,
+    });
+  }
+
+  #set(text: string | undefined, { hangs = false } = {}): void {
+    this.#news += 1;
+    this.#text.set(text);
+    try {
+      if (hangs) writeFileSync(this.#markPath, "");
+      else rmSync(this.#markPath, { force: true });
+    } catch (error) {
+      this.#options.logger.warn({ error: messageOf(error) }, "the proxy's state is not noted");
+    }
+  }
+}

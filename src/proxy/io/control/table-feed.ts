@@ -1,0 +1,82 @@
+import { Cell, type Logger, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
+import type { NamesStatus } from "../../discovery/index.ts";
+import type { PortProblem, RoutePlan, TableAck } from "../../index.ts";
+import { planFor } from "../../older-proxy.ts";
+import type { Session } from "./proxy-sessions.ts";
+
+/** A table that was sent, by its place in the order of `set` calls. */
+type Acknowledged = { readonly sequence: number; readonly ack: TableAck };
+
+type FeedOptions = {
+  readonly session: ReadableCell<Session | undefined>;
+  readonly onNames: (status: NamesStatus | undefined) => void;
+  /** All problems, given those that the proxy has told. */
+  readonly problemsOf: (session: Session, told: readonly PortProblem[]) => readonly PortProblem[];
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+};
+
+/** Numbers route tables, and brings the newest to whichever proxy process is there. */
+export class TableFeed {
+  readonly #options: FeedOptions;
+  readonly #acknowledged = new Cell<Acknowledged | undefined>(undefined);
+  #wanted: { readonly sequence: number; readonly plan: RoutePlan } | undefined;
+  #isSending = false;
+
+  constructor(options: FeedOptions) {
+    this.#options = options;
+  }
+
+  get newest(): RoutePlan | undefined {
+    return this.#wanted?.plan;
+  }
+
+  async set(plan: RoutePlan, signal: AbortSignal): Promise<TableAck> {
+    const sequence = (this.#wanted?.sequence ?? 0) + 1;
+    this.#wanted = { sequence, plan };
+    this.send();
+    const either = AbortSignal.any([signal, this.#options.signal]);
+    const isReached = (value: Acknowledged | undefined) =>
+      value !== undefined && value.sequence >= sequence;
+    const acknowledged = await whenCell(this.#acknowledged, isReached, { signal: either });
+    return acknowledged?.ack ?? { version: 0, problems: [] };
+  }
+
+  /** Sends the newest table, one at a time. */
+  send(): void {
+    const session = this.#options.session.get();
+    if (this.#isSending || session === undefined || this.#wanted === undefined) return;
+    this.#isSending = true;
+    void this.#sendNewest(session).finally(() => {
+      this.#isSending = false;
+      // The session ended while a table was on its way: the next one sends it again.
+      if (this.#options.session.get() !== session) this.send();
+    });
+  }
+
+  async #sendNewest(session: Session): Promise<void> {
+    let sent = 0;
+    try {
+      while (this.#wanted !== undefined && this.#wanted.sequence !== sent) {
+        const { sequence, plan } = this.#wanted;
+        const table = { ...planFor(session.revision, plan), version: session.version + 1 };
+        const { version, problems, names } = await session.connection.request(
+          { kind: "table", table },
+          { signal: this.#options.signal },
+        );
+        session.version = version;
+        this.#options.onNames(names);
+        sent = sequence;
+        this.#acknowledged.set({
+          sequence,
+          ack: { version, problems: this.#options.problemsOf(session, problems) },
+        });
+      }
+    } catch (error) {
+      if (this.#options.signal.aborted) return;
+      this.#options.logger.warn({ error: messageOf(error) }, "routes not delivered");
+      // A session on which a table fails is not trusted any more; the next one starts afresh.
+      session.connection[Symbol.dispose]();
+    }
+  }
+}

@@ -1,0 +1,302 @@
+import { tickAt, ticksBetween } from "../../../lib/stats/index.ts";
+import { tokenOf } from "../../balancer/affinity.ts";
+import type { ProxyContext } from "../context.ts";
+import { H2cUpstream } from "../http2/h2c-upstream.ts";
+import { resendsMax } from "../limits.ts";
+import type {
+  AnswerHook,
+  ClientExchange,
+  Exchange,
+  ExchangeClient,
+  ExchangeFailure,
+  UpstreamFailure,
+} from "../upstream/exchange.ts";
+import { describeFailure } from "../upstream/exchange.ts";
+import { hasDied, type LiveBackend, whyNoEndpoint } from "../upstream/find-endpoint.ts";
+import type { UpstreamConnection } from "../upstream/upstream-connection.ts";
+import type { UpstreamEndpoint } from "../upstream/upstream-endpoint.ts";
+import { UpstreamSearch } from "../upstream/upstream-search.ts";
+import { lendTo } from "./answer-body.ts";
+import type { Origin } from "./origin.ts";
+import { sendLent } from "./request-body.ts";
+
+/** A request in the form in which it travels on. */
+export type ForwardedRequest = {
+  /** Head, and body where it is short and already here: then it is the whole request. */
+  readonly text: string;
+  readonly origin: Origin;
+  readonly isWhole: boolean;
+  /** Sending it twice is the same as sending it once. */
+  readonly isIdempotent: boolean;
+  readonly isHead: boolean;
+  readonly isHttp10: boolean;
+  readonly asksUpgrade: boolean;
+  readonly keepsAlive: boolean;
+  readonly onAnswer?: AnswerHook | undefined;
+  /** Lines for the head of the answer that tells of a failure. */
+  readonly ownFields?: (() => string) | undefined;
+};
+
+/** As nginx has it: the client did not wait for the answer. */
+const clientLeft = 499;
+
+/**
+ * One request and its answer: finds an endpoint, sends, and sends again when that is safe
+ * and no answer has begun.
+ */
+export class HttpExchange implements Exchange, ClientExchange {
+  readonly isHead: boolean;
+  readonly isHttp10: boolean;
+  readonly asksUpgrade: boolean;
+  keepsAlive: boolean;
+  place = 0;
+  readonly #text: string;
+  readonly #origin: Origin;
+  /** Of the cookie by which it asks for a replica. */
+  readonly #token: string | undefined;
+  readonly #onAnswer: AnswerHook | undefined;
+  readonly #ownFields: ForwardedRequest["ownFields"];
+  readonly #isRepeatable: boolean;
+  readonly #isH2c: boolean;
+  readonly #backend: LiveBackend;
+  readonly #context: ProxyContext;
+  readonly #client: ExchangeClient;
+  #search: UpstreamSearch | undefined;
+  #isSent: boolean;
+  #resends = 0;
+  /** Negative before the start. */
+  #startTick = -1;
+  /** With which it was counted; 0 until then. */
+  #status = 0;
+  #wasDropped = false;
+  #isOver = false;
+  #endpoint: UpstreamEndpoint | undefined;
+  #upstream: UpstreamConnection | H2cUpstream | undefined;
+
+  constructor(
+    request: ForwardedRequest,
+    backend: LiveBackend,
+    { context, client }: { readonly context: ProxyContext; readonly client: ExchangeClient },
+  ) {
+    this.isHead = request.isHead;
+    this.isHttp10 = request.isHttp10;
+    this.asksUpgrade = request.asksUpgrade;
+    this.keepsAlive = request.keepsAlive;
+    this.#text = request.text;
+    this.#origin = request.origin;
+    this.#token = backend.balancer.cookie?.tokenIn(request.text);
+    this.#onAnswer = request.onAnswer;
+    this.#ownFields = request.ownFields;
+    this.#isSent = request.isWhole;
+    this.#isRepeatable = request.isWhole && request.isIdempotent;
+    // Few servers take WebSockets by HTTP/2, and most that speak it speak HTTP/1 as well.
+    this.#isH2c = (backend.isH2c ?? request.origin.isGrpc) === true && !request.asksUpgrade;
+    this.#backend = backend;
+    this.#context = context;
+    this.#client = client;
+  }
+
+  /** Sends the request; calls `upstreamReady` when it could, perhaps before it returns. */
+  start(): void {
+    this.#context.counters.requests += 1;
+    const nowMs = this.#context.nowMs();
+    this.#startTick = tickAt(nowMs);
+    const endpoint = this.#backend.balancer.first(nowMs, this.#origin, this.#token);
+    if (!(endpoint && this.#takeFree(endpoint, nowMs))) this.#searching().queueFor(endpoint);
+  }
+
+  /** Sends more of the body. `false`: wait for `upstreamDrained`. */
+  write(data: string | Buffer): boolean {
+    this.#endpoint?.vigil?.asked(this.#endpoint);
+    return this.#upstream?.write(data) ?? true;
+  }
+
+  writeLent(lent: Buffer): boolean {
+    this.#endpoint?.vigil?.asked(this.#endpoint);
+    return this.#upstream === undefined || sendLent(this.#upstream, lent);
+  }
+
+  /** The body has been sent completely. */
+  requestSent(): void {
+    this.#isSent = true;
+    // HTTP/1 has told the end within the body.
+    if (this.#isH2c) this.#upstream?.endTunnel();
+  }
+
+  get isSent(): boolean {
+    return this.#isSent;
+  }
+
+  /** The client's connection ends with this exchange, if its answer can still say so. */
+  endsConnection(): void {
+    if (this.#upstream?.hasAnswered !== true) this.keepsAlive = false;
+  }
+
+  /** The client can take more of the answer. */
+  clientDrained(): void {
+    this.#upstream?.resume();
+  }
+
+  /** The client ended its side of a tunnel. */
+  endTunnel(): void {
+    this.#upstream?.endTunnel();
+  }
+
+  /** The client is gone, or its request was broken: no answer is wanted. */
+  abort(status = clientLeft): void {
+    this.#count(status);
+    this.#isOver = true;
+    this.#search?.cancel();
+    this.#upstream?.destroy();
+    this.#upstream = undefined;
+  }
+
+  answerHead(status: number, head: string): string {
+    this.#count(status);
+    const ruled = this.#onAnswer === undefined ? head : this.#onAnswer(status, head);
+    const endpoint = this.#endpoint;
+    if (endpoint === undefined) return ruled;
+    const { balancer } = this.#backend;
+    balancer.answered(endpoint, status, this.#context);
+    if (balancer.cookie === undefined) return ruled;
+    const token = tokenOf(endpoint.taskId);
+    return token === this.#token ? ruled : ruled + balancer.cookie.field(token, this.#origin.isTls);
+  }
+
+  respond(data: string | Buffer): boolean {
+    this.#endpoint?.vigil?.heard();
+    return this.#client.respond(data);
+  }
+
+  respondLent(before: string, lent: Buffer, after: string): boolean {
+    this.#endpoint?.vigil?.heard();
+    return lendTo(this.#client, before, lent, after);
+  }
+
+  upgraded(): void {
+    this.#client.upgraded();
+  }
+
+  upstreamDrained(): void {
+    this.#client.upstreamDrained();
+  }
+
+  tunnelEnded(): void {
+    this.#client.tunnelEnded();
+  }
+
+  responseEnded({ isReusable }: { readonly isReusable: boolean }): void {
+    const upstream = this.#upstream;
+    this.#upstream = undefined;
+    this.#isOver = true;
+    // An answer that came before the end of the request leaves neither side usable.
+    if (isReusable && this.#isSent) upstream?.release(this.#context.nowMs());
+    else upstream?.destroy();
+    this.#client.exchangeEnded({ keepsAlive: this.keepsAlive && this.#isSent });
+  }
+
+  upstreamFailed(failure: UpstreamFailure): void {
+    const { kind, hasAnswered, endsAtClose, wasReused } = failure;
+    const endpoint = this.#endpoint;
+    this.#upstream = undefined;
+    if (this.#isOver || endpoint === undefined) return;
+    if (!wasReused && !hasAnswered) endpoint.health.failed(this.#context.nowMs());
+    if (kind !== "malformed" && !hasAnswered && this.#isRepeatable && this.#resends < resendsMax) {
+      void this.#resend(endpoint, wasReused);
+      return;
+    }
+    const { service } = this.#backend;
+    this.#fail({ hasAnswered, endsAtClose, message: describeFailure(service, failure) });
+  }
+
+  nodeIsSilent({ isLost }: { readonly isLost: boolean }): void {
+    const upstream = this.#upstream;
+    if (upstream === undefined) return;
+    const mayMove = this.#isRepeatable && !upstream.hasAnswered;
+    if (!isLost && !mayMove) return;
+    const { hasAnswered, endsAtClose } = upstream;
+    upstream.destroy();
+    this.upstreamFailed({ kind: "closed", hasAnswered, endsAtClose, wasReused: true });
+  }
+
+  machineIsMute(): void {
+    const upstream = this.#upstream;
+    if (upstream === undefined) return;
+    const { hasAnswered, endsAtClose } = upstream;
+    upstream.destroy();
+    this.upstreamFailed({ kind: "mute", hasAnswered, endsAtClose, wasReused: false });
+  }
+
+  /** Once is free, and so is each time that a replica has died: the budget is against storms. */
+  async #resend(endpoint: UpstreamEndpoint, wasReused: boolean): Promise<void> {
+    const { balancer, service } = this.#backend;
+    const isAllowed =
+      wasReused ||
+      !this.#wasDropped ||
+      balancer.spendRetry() ||
+      (await hasDied(endpoint, this.#context));
+    if (this.#isOver) return;
+    if (!isAllowed) {
+      const message = `Replicas of ${service} close connections before they answer, too often to try again.`;
+      this.#fail({ hasAnswered: false, endsAtClose: false, message });
+      return;
+    }
+    this.#resends += 1;
+    this.#context.counters.retries += 1;
+    const search = this.#searching();
+    // A kept connection may just have timed out, which ends no session; a new one that dies says more.
+    if (wasReused) return await search.connect(endpoint.isRetired ? undefined : endpoint);
+    this.#wasDropped = true;
+    search.avoid(endpoint);
+    await search.connect(undefined);
+  }
+
+  #takeFree(endpoint: UpstreamEndpoint, nowMs: number): boolean {
+    const free = this.#isH2c
+      ? H2cUpstream.take(endpoint, this.#context.dialer)
+      : endpoint.takeIdle({ mustBeFresh: !this.#isRepeatable, nowMs });
+    if (free !== undefined) this.#send(endpoint, free);
+    return free !== undefined;
+  }
+
+  /** Most requests need none. */
+  #searching(): UpstreamSearch {
+    this.#search ??= new UpstreamSearch(this.#backend, this.#context, {
+      asker: this.#origin,
+      isH2c: this.#isH2c,
+      takeFree: (endpoint) => this.#takeFree(endpoint, this.#context.nowMs()),
+      send: (endpoint, upstream) => this.#send(endpoint, upstream),
+      giveUp: () =>
+        this.#fail({ hasAnswered: false, endsAtClose: false, ...whyNoEndpoint(this.#backend) }),
+    });
+    return this.#search;
+  }
+
+  #send(endpoint: UpstreamEndpoint, upstream: UpstreamConnection | H2cUpstream): void {
+    this.#endpoint = endpoint;
+    this.#upstream = upstream;
+    endpoint.vigil?.asked(endpoint);
+    upstream.begin(this, this.#text);
+    this.#client.upstreamReady();
+  }
+
+  /** Once, when its answer begins: a download or a WebSocket may last for as long as it likes. */
+  #count(status: number): void {
+    if (this.#status !== 0) return;
+    this.#status = status;
+    const { tally } = this.#backend;
+    if (this.#startTick < 0) tally.count(status);
+    else tally.time(status, ticksBetween(this.#startTick, tickAt(this.#context.nowMs())));
+  }
+
+  #fail(failure: ExchangeFailure): void {
+    this.#isOver = true;
+    const { failures, nowMs } = this.#context;
+    // That is how every tunnel ends.
+    const isTunnel = this.asksUpgrade && failure.hasAnswered;
+    if (this.#status === 0) this.#count(failure.status ?? 502);
+    else if (!isTunnel && this.#status < 500) this.#backend.tally.brokeOff();
+    if (!isTunnel) failures.note(failure.message, nowMs(), this.#endpoint?.endpoint.taskId);
+    this.#client.exchangeFailed({ ...failure, fields: this.#ownFields?.() });
+  }
+}

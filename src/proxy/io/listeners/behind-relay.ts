@@ -1,0 +1,69 @@
+import type { Socket } from "node:net";
+import { readProxyHeader } from "../../http/proxy-header.ts";
+import type { ProxyContext } from "../context.ts";
+import { noteEnds, originOf } from "../http1/origin.ts";
+import { headTimeoutMs } from "../limits.ts";
+import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
+
+/**
+ * At the ports that are named for it, a trusted proxy must begin with a PROXY header. If it might
+ * do without, its clients could send one of their own. Everybody else is served as ever.
+ */
+export function behindRelay(port: number, serve: ServeSocket, context: ProxyContext): ServeSocket {
+  const { gate } = context;
+  return (socket) =>
+    gate.expectsHeaderAt(port) && gate.trusts(originOf(socket).address)
+      ? new AwaitedHeader(socket, serve, context)
+      : serve(socket);
+}
+
+class AwaitedHeader implements ServedConnection {
+  readonly #socket: Socket;
+  readonly #deadlineMs: number;
+  #served: ServedConnection | undefined;
+
+  constructor(socket: Socket, serve: ServeSocket, { failures, nowMs }: ProxyContext) {
+    this.#socket = socket;
+    this.#deadlineMs = nowMs() + headTimeoutMs;
+    let bytes = Buffer.alloc(0);
+    const onEnd = () => socket.destroy();
+    const onData = (chunk: Buffer) => {
+      bytes = Buffer.concat([bytes, chunk]);
+      const header = readProxyHeader(bytes);
+      if (header.kind === "malformed") {
+        const message = `The trusted proxy ${originOf(socket).address} sent no PROXY header to port ${socket.localPort}. Have it send one, or take the port out of --proxy-protocol.`;
+        failures.note(message, nowMs());
+        socket.destroy();
+      }
+      if (header.kind !== "header") return;
+      socket.off("data", onData).off("end", onEnd).pause().unshift(bytes.subarray(header.length));
+      if (header.ends !== undefined) noteEnds(socket, header.ends);
+      this.#served = serve(socket);
+      // Listening does not wake a socket that was paused.
+      if (socket.listenerCount("data") > 0) socket.resume();
+    };
+    socket.on("data", onData).on("end", onEnd).resume();
+  }
+
+  get idleSinceMs(): number | undefined {
+    return this.#served?.idleSinceMs;
+  }
+
+  drain(): void {
+    if (this.#served === undefined) this.destroy();
+    else this.#served.drain();
+  }
+
+  drainSoon(): void {
+    this.#served?.drainSoon();
+  }
+
+  destroy(): void {
+    (this.#served ?? this.#socket).destroy();
+  }
+
+  checkDeadline(nowMs: number): void {
+    if (this.#served !== undefined) this.#served.checkDeadline(nowMs);
+    else if (nowMs >= this.#deadlineMs) this.destroy();
+  }
+}

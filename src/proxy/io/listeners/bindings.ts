@@ -1,0 +1,59 @@
+import { atAddress } from "../../../model/spec/port-address.ts";
+import type { ProxyConfiguration } from "../../control-protocol.ts";
+import { type NarrowPort, portsOf, type RoutePlan } from "../../route-table.ts";
+import { everyAddress, type Sharing } from "../sockets/bind.ts";
+
+/** A port as services ask for it: on one address, or wherever the node listens. */
+export type Asked = Pick<NarrowPort, "port" | "address">;
+/** With the host that is bound for it. */
+export type Binding = Asked & { readonly host: string; readonly sharing?: Sharing | undefined };
+
+export function keyOfPort({ address, port }: Asked): string {
+  return atAddress(address, port);
+}
+
+export function bindingOf(
+  { listenAddress, isEverywhere }: ProxyConfiguration,
+  { port, address }: Asked,
+): Binding {
+  return { port, address, host: address ?? (isEverywhere === true ? everyAddress : listenAddress) };
+}
+
+/** Undefined while there is nothing to serve there. */
+export function wantedHttpsPort(
+  { httpsPort }: ProxyConfiguration,
+  { hostRoutes }: RoutePlan,
+): number | undefined {
+  return hostRoutes.some(({ hasNoTls }) => !hasNoTls) ? httpsPort : undefined;
+}
+
+/** Whether its connections arrive at a listener for host names, beside which it can have none. */
+export function sharesHostsPort(
+  configuration: ProxyConfiguration,
+  httpsPort: number | undefined,
+  { port, address }: Asked,
+): boolean {
+  if (port !== configuration.httpPort && port !== httpsPort) return false;
+  const { host } = bindingOf(configuration, { port });
+  if (address === undefined || [address, everyAddress, "::"].includes(host)) return true;
+  return host === "0.0.0.0" && !address.includes(":");
+}
+
+/** All that a proxy with these routes listens on. */
+export function allBindings(
+  configuration: ProxyConfiguration,
+  plan: RoutePlan | undefined,
+): readonly Binding[] {
+  const httpsPort =
+    plan && !plan.httpsPortHolder ? wantedHttpsPort(configuration, plan) : undefined;
+  const published = (plan ? portsOf(plan) : []).filter(
+    (port) => !sharesHostsPort(configuration, httpsPort, port),
+  );
+  const own = [configuration.edgePort, configuration.httpPort, httpsPort].flatMap((port) =>
+    port === undefined ? [] : { port },
+  );
+  return [...own, ...published].map((port) => {
+    const isOfAll = configuration.workers !== undefined && port.port !== configuration.edgePort;
+    return { ...bindingOf(configuration, port), ...(isOfAll && { sharing: "first" }) };
+  });
+}

@@ -1,0 +1,103 @@
+import { constants, hash } from "node:crypto";
+import { createSecureContext, type SecureContext } from "node:tls";
+import { type Logger, messageOf } from "../../../lib/index.ts";
+import { wildcardOf } from "../../http/server-name.ts";
+import type { ServingKeys } from "../../serving-keys.ts";
+
+const challengePath = "/.well-known/acme-challenge/";
+const sessionSeconds = 86_400;
+
+/** Of TLS 1.2 only those with forward secrecy that HTTP/2 allows (RFC 9113 §9.2.2). */
+const ciphers = [
+  "TLS_AES_128_GCM_SHA256",
+  "TLS_AES_256_GCM_SHA384",
+  "TLS_CHACHA20_POLY1305_SHA256",
+  "ECDHE+AESGCM",
+  "ECDHE+CHACHA20",
+].join(":");
+
+type Entry = {
+  readonly chainPem: string;
+  readonly keyPem: string;
+  /** Made for the first client: a thousand at once would hold up all traffic. */
+  context?: SecureContext | "unusable";
+};
+
+/** The certificates of host names and the answers to issuers, in memory only. */
+export class KeyRing {
+  readonly #logger: Logger;
+  #certificates = new Map<string, Entry>();
+  #proofs = new Map<string, Entry>();
+  #answers = new Map<string, string>();
+  #ticketKeys = Buffer.alloc(0);
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** Whether there is anything to show in a handshake. */
+  get hasCertificates(): boolean {
+    return this.#certificates.size + this.#proofs.size > 0;
+  }
+
+  /** Counts from the next handshake; connections that are open stay so. */
+  replace({ certificates, challenges, ticketKeys = Buffer.alloc(0) }: ServingKeys): void {
+    const reusable = this.#ticketKeys.equals(ticketKeys) ? [...this.#certificates.values()] : [];
+    const before = new Map(reusable.map((entry) => [entry.chainPem, entry]));
+    this.#ticketKeys = Buffer.from(ticketKeys);
+    this.#certificates = new Map();
+    for (const { names, chainPem, keyPem } of certificates.toReversed()) {
+      const known = before.get(chainPem);
+      const entry = known?.keyPem === keyPem ? known : { chainPem, keyPem };
+      for (const name of names) this.#certificates.set(name, entry);
+    }
+    this.#proofs = new Map(challenges.alpn.map(({ name, ...entry }) => [name, entry]));
+    this.#answers = new Map(
+      challenges.http.map(({ token, answer }) => [`${challengePath}${token}`, answer]),
+    );
+  }
+
+  /** That of the name itself before a wildcard. */
+  certificateFor(name: string): SecureContext | undefined {
+    const all = this.#certificates;
+    return this.#contextOf(name, all.get(name) ?? all.get(wildcardOf(name)));
+  }
+
+  /** What an issuer is shown that asks by TLS-ALPN-01. */
+  proofFor(name: string): SecureContext | undefined {
+    return this.#contextOf(name, this.#proofs.get(name));
+  }
+
+  /** The same by HTTP-01. Other tokens are left to services that order certificates themselves. */
+  answerTo(target: string): string | undefined {
+    return this.#answers.size === 0 ? undefined : this.#answers.get(target);
+  }
+
+  #contextOf(name: string, entry: Entry | undefined): SecureContext | undefined {
+    if (entry === undefined) return undefined;
+    entry.context ??= this.#load(name, entry);
+    return entry.context === "unusable" ? undefined : entry.context;
+  }
+
+  #load(name: string, { chainPem, keyPem }: Entry): SecureContext | "unusable" {
+    try {
+      return createSecureContext({
+        cert: chainPem,
+        key: keyPem,
+        // Or the public authorities would be loaded, to which no client is held.
+        ca: [],
+        minVersion: "TLSv1.2",
+        ciphers,
+        secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_PRIORITIZE_CHACHA,
+        honorCipherOrder: true,
+        // A session is resumed only under the certificate that it began with.
+        sessionIdContext: hash("sha256", chainPem).slice(0, 32),
+        sessionTimeout: sessionSeconds,
+        ...(this.#ticketKeys.length > 0 && { ticketKeys: this.#ticketKeys }),
+      });
+    } catch (error) {
+      this.#logger.error({ host: name, error: messageOf(error) }, "certificate not usable");
+      return "unusable";
+    }
+  }
+}

@@ -1,0 +1,130 @@
+import { createServer, type Server, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Roster } from "../../roster.ts";
+import { drainTimeoutMs, retiredIdleMs, sweptAtOnce } from "../limits.ts";
+import { bind, hostOf, type Sharing, takeOver } from "../sockets/bind.ts";
+import { absorbErrors } from "../sockets/connect-tcp.ts";
+import { letEndWait, letGo } from "../sockets/direct-io.ts";
+import { turn } from "../sockets/turn.ts";
+import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
+import type { InheritedPort } from "./inherited-ports.ts";
+
+/** A connection that a listener has accepted, as long as it is open. */
+export interface ServedConnection extends CountedConnection {
+  /** Its port is going away: end when nothing is lost by it. */
+  drain(): void;
+  /** The whole process is: where nothing tells such a moment, the first silence has to do. */
+  drainSoon(): void;
+  checkDeadline(nowMs: number): void;
+}
+
+export type ServeSocket = (socket: Socket) => ServedConnection;
+
+type ListenerOptions = {
+  readonly host: string;
+  readonly port: number;
+  readonly sharing?: Sharing | undefined;
+  readonly serve: ServeSocket;
+  readonly limit: ConnectionLimit;
+  readonly inherited?: InheritedPort | undefined;
+};
+
+/** A bound port and the connections that came in through it. */
+export class TcpListener {
+  readonly #server: Server;
+  readonly #connections = new Roster<ServedConnection>();
+  #drainTimer: NodeJS.Timeout | undefined;
+  #isChecking = false;
+
+  /** Rejects when the port cannot be bound. */
+  static async open(options: ListenerOptions): Promise<TcpListener> {
+    const listener = new TcpListener(options);
+    const server = listener.#server;
+    const { host, port, sharing, inherited } = options;
+    if (inherited === undefined) await bind(server, host, port, sharing);
+    else await takeOver(server, inherited.server);
+    // Running out of file descriptors is reported here; the next accept may succeed again.
+    absorbErrors(server);
+    for (const socket of inherited?.waiting ?? []) {
+      socket.allowHalfOpen = true;
+      socket.setNoDelay(true);
+      server.emit("connection", socket);
+    }
+    return listener;
+  }
+
+  private constructor({ serve, limit }: ListenerOptions) {
+    this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+      absorbErrors(socket);
+      if (!limit.makeRoom()) {
+        socket.destroy();
+        return;
+      }
+      turn.onAccepted();
+      letEndWait(socket);
+      const connection = serve(socket);
+      const place = this.#connections.add(connection);
+      const placeOfAll = limit.enter(connection);
+      socket.on("close", () => {
+        limit.leave(connection, placeOfAll);
+        this.#connections.remove(connection, place);
+        this.#endDrainWhenEmpty();
+        letGo(socket);
+      });
+    });
+  }
+
+  get host(): string {
+    return hostOf(this.#server);
+  }
+
+  checkDeadlines(nowMs: number): void {
+    if (!(this.isEmpty || this.#isChecking)) void this.#checkInParts(nowMs);
+  }
+
+  /** Thousands at once would hold up every request for milliseconds. */
+  async #checkInParts(nowMs: number): Promise<void> {
+    this.#isChecking = true;
+    for (const part of this.#connections.inParts(sweptAtOnce)) {
+      for (const connection of part) connection.checkDeadline(nowMs);
+      if (this.#connections.size > sweptAtOnce) await nextTurn();
+    }
+    this.#isChecking = false;
+  }
+
+  /** Lets end what a silence ends. */
+  drainSoon(): void {
+    for (const connection of this.#connections.all()) connection.drainSoon();
+  }
+
+  /** Accepts no more, and lets what is open finish, for a bounded time. */
+  drain(): void {
+    this.#server.close();
+    for (const connection of this.#connections.all()) connection.drain();
+    this.#drainTimer = setTimeout(() => this.destroy(), drainTimeoutMs);
+    this.#endDrainWhenEmpty();
+  }
+
+  /** Another process accepts from now on. Who seems idle may have sent a request, and is given time. */
+  retire(): void {
+    this.#server.close();
+    this.#drainTimer = setTimeout(() => {
+      for (const connection of this.#connections.all()) connection.drain();
+    }, retiredIdleMs);
+    this.#endDrainWhenEmpty();
+  }
+
+  destroy(): void {
+    clearTimeout(this.#drainTimer);
+    this.#server.close();
+    for (const connection of this.#connections.all()) connection.destroy();
+  }
+
+  get isEmpty(): boolean {
+    return this.#connections.size === 0;
+  }
+
+  #endDrainWhenEmpty(): void {
+    if (this.isEmpty) clearTimeout(this.#drainTimer);
+  }
+}

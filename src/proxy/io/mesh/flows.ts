@@ -1,0 +1,82 @@
+import { createSocket, type Socket } from "node:dgram";
+import { once } from "node:events";
+import { isIPv6 } from "node:net";
+import { type Frame, frameKinds } from "../../call-frames.ts";
+import type { Destination } from "../../discovery/index.ts";
+import type { Flow, FlowListener } from "../../discovery/io/carrier.ts";
+import { queuedDatagramsMax } from "../limits.ts";
+import { absorbErrors } from "../sockets/connect-tcp.ts";
+import type { Link, Stream } from "./link.ts";
+
+/** A socket that exchanges datagrams with one task of this machine, and with nobody else. */
+export async function connectUdp({
+  address,
+  port,
+  from,
+}: Destination): Promise<Socket | undefined> {
+  const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
+  absorbErrors(socket);
+  try {
+    if (from !== undefined) await Promise.all([once(socket, "listening"), socket.bind(0, from)]);
+    const connected = once(socket, "connect");
+    socket.connect(port, address);
+    await connected;
+    return socket;
+  } catch {
+    socket.close();
+    return undefined;
+  }
+}
+
+/** It ends by itself when the kernel reports that nobody listens. */
+export function socketFlow(socket: Socket, listener: FlowListener): Flow {
+  let isOpen = true;
+  const close = () => {
+    if (!isOpen) return;
+    isOpen = false;
+    socket.close(listener.onClose);
+  };
+  socket.on("message", (datagram) => listener.onDatagram(datagram));
+  socket.on("error", close);
+  const send = (datagram: Uint8Array) => {
+    if (isOpen && socket.getSendQueueCount() < queuedDatagramsMax) socket.send(datagram);
+  };
+  return { send, close };
+}
+
+/** A flow over a link, a datagram in each frame. It needs no credit, as nothing of it ever waits. */
+export class FlowStream implements Stream, Flow {
+  readonly #link: Link;
+  readonly #id: number;
+  readonly #listener: FlowListener;
+  #isOpen = true;
+
+  constructor(link: Link, id: number, listener: FlowListener) {
+    this.#link = link;
+    this.#id = id;
+    this.#listener = listener;
+  }
+
+  send(datagram: Uint8Array): void {
+    if (this.#isOpen && !this.#link.isCongested)
+      this.#link.send(frameKinds.data, this.#id, datagram);
+  }
+
+  close(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.#link.detach(this.#id, frameKinds.reset);
+    // Not before who has opened the flow has got it.
+    setImmediate(this.#listener.onClose);
+  }
+
+  onFrame({ kind, payload }: Frame): boolean {
+    if (kind !== frameKinds.data) return false;
+    this.#listener.onDatagram(Buffer.from(payload));
+    return true;
+  }
+
+  onReset(): void {
+    this.close();
+  }
+}

@@ -1,0 +1,256 @@
+import type { Socket } from "node:net";
+import {
+  isKeptAlive,
+  keptFields,
+  parseResponseHead,
+  type ResponseHead,
+} from "../../http/http-head.ts";
+import { mendAnswer } from "../../http/mend-answer.ts";
+import { AnswerBody } from "../http1/answer-body.ts";
+import { endOfHead } from "../http1/answers.ts";
+import { interimAnswersMax } from "../limits.ts";
+import { restOf, Wire } from "../sockets/wire.ts";
+import type { EndpointUse, Exchange } from "./exchange.ts";
+
+/** What a connection belongs to: its endpoint. */
+export interface ConnectionOwner {
+  beginUse(use: EndpointUse): void;
+  endUse(use: EndpointUse): void;
+  release(connection: UpstreamConnection): void;
+  forget(connection: UpstreamConnection): void;
+}
+
+type Phase = "head" | "body" | "tunnel";
+
+/**
+ * A connection to an endpoint that carries one exchange after another. Bytes beyond an answer, or
+ * between two, end the connection, so that no client gets another one's answer.
+ */
+export class UpstreamConnection {
+  readonly #socket: Socket;
+  readonly #wire: Wire;
+  readonly #body = new AnswerBody();
+  readonly #endpoint: ConnectionOwner;
+  #exchange: Exchange | undefined;
+  #phase: Phase = "head";
+  #pending: Buffer | undefined;
+  #interimAnswers = 0;
+  #endsAtClose = false;
+  #wasReused = false;
+  #isReusable = true;
+  #idleSinceMs = 0;
+
+  constructor(socket: Socket, endpoint: ConnectionOwner) {
+    this.#socket = socket;
+    this.#endpoint = endpoint;
+    this.#wire = new Wire(socket);
+    socket.on("drain", () => this.#exchange?.upstreamDrained());
+    socket.on("end", () => this.#onEnd());
+    socket.on("close", () => this.#onClose());
+    this.#wire.read(this);
+  }
+
+  get idleSinceMs(): number {
+    return this.#idleSinceMs;
+  }
+
+  get isUnused(): boolean {
+    return this.#exchange === undefined;
+  }
+
+  /** Whether the client has got the final head. */
+  get hasAnswered(): boolean {
+    return this.#phase !== "head";
+  }
+
+  get endsAtClose(): boolean {
+    return this.#phase === "body" && this.#endsAtClose;
+  }
+
+  /** Starts an exchange; `text` is the request's head, with its body when that is short. */
+  begin(exchange: Exchange, text: string): void {
+    this.#exchange = exchange;
+    this.#phase = "head";
+    this.#interimAnswers = 0;
+    this.#isReusable = true;
+    this.#endpoint.beginUse(exchange);
+    this.#wire.write(text);
+    // Destroyed between being chosen and being used: its close event has been and gone.
+    if (this.#wire.isDestroyed) queueMicrotask(() => this.#onClose());
+  }
+
+  /** Sends more of the request. `false`: wait for `upstreamDrained`. */
+  write(data: string | Buffer): boolean {
+    return this.#wire.write(data);
+  }
+
+  writeLent(lent: Buffer): boolean {
+    return this.#wire.writeLent("", lent, "");
+  }
+
+  resume(): void {
+    this.#wire.resume();
+  }
+
+  /** The client ended its side of a tunnel. */
+  endTunnel(): void {
+    this.#wire.end();
+  }
+
+  /** Back to the idle ones of its endpoint. */
+  release(nowMs: number): void {
+    this.#wasReused = true;
+    this.#idleSinceMs = nowMs;
+    this.#wire.resume();
+    this.#endpoint.release(this);
+  }
+
+  /** Closes it without telling its exchange. */
+  destroy(): void {
+    const isAwaited = this.#exchange !== undefined && this.#phase !== "tunnel";
+    this.#finish();
+    this.#endpoint.forget(this);
+    // Another node would take a proper end for that of the request, and go on waiting.
+    if (isAwaited && "encrypted" in this.#socket) this.#wire.reset();
+    else this.#wire.destroy();
+  }
+
+  onData(lent: Buffer): void {
+    const exchange = this.#exchange;
+    if (exchange === undefined) this.destroy();
+    else if (this.#phase === "head") this.#readHead(exchange, lent);
+    else this.#pass(exchange, "", lent);
+  }
+
+  #readHead(exchange: Exchange, lent: Buffer): void {
+    const bytes = this.#pending === undefined ? lent : Buffer.concat([this.#pending, lent]);
+    this.#pending = undefined;
+    const head = parseResponseHead(bytes, 0, bytes.length);
+    if (head.kind === "response") {
+      if (head.status >= 200) this.#startAnswer(exchange, head, bytes);
+      else if (head.status === 101) this.#startTunnel(exchange, head, bytes);
+      else this.#passInterim(exchange, head, bytes);
+      return;
+    }
+    const other = head.kind === "malformed" ? mendAnswer(bytes) : head;
+    if (other.kind === "incomplete") this.#pending = Buffer.from(bytes);
+    else if (other.kind === "mended") this.#readHead(exchange, other.bytes);
+    else this.#fail(other.fault);
+  }
+
+  #passInterim(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
+    this.#interimAnswers += 1;
+    if (this.#interimAnswers > interimAnswersMax) {
+      this.#fail(`more than ${interimAnswersMax} interim answers came before it`);
+      return;
+    }
+    if (!exchange.isHttp10) exchange.respond(`${headText(head)}\r\n`);
+    if (head.end < bytes.length) this.onData(bytes.subarray(head.end));
+  }
+
+  #startTunnel(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
+    if (!exchange.asksUpgrade) {
+      this.#fail("it switches protocols unasked");
+      return;
+    }
+    this.#phase = "tunnel";
+    this.#body.begin(Number.POSITIVE_INFINITY);
+    // As it came: Connection and Upgrade are what the client waits for.
+    exchange.respond(`${exchange.answerHead(101, head.text.slice(0, -2))}\r\n`);
+    if (head.end < bytes.length) this.#pass(exchange, "", bytes.subarray(head.end));
+    exchange.upgraded();
+  }
+
+  #startAnswer(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
+    const { status, isChunked, contentLength } = head;
+    const isBodyless = exchange.isHead || status === 204 || status === 304;
+    this.#phase = "body";
+    this.#body.begin(isBodyless ? 0 : lengthOf(head));
+    const isUnchunked = isChunked && exchange.isHttp10;
+    this.#endsAtClose = this.#body.endsAtClose || (isUnchunked && !isBodyless);
+    // Some applications send the body that such an answer only announces, and late: the next
+    // exchange would take it for its answer.
+    const mayGoOn = isBodyless && (isChunked || contentLength > 0);
+    // The request asked for the end as well when its client speaks HTTP/1.0.
+    this.#isReusable = isKeptAlive(head) && !exchange.isHttp10 && !this.#endsAtClose && !mayGoOn;
+    // What the client still sends of its request has nowhere to go after the answer.
+    if (!exchange.isSent || this.#endsAtClose) exchange.keepsAlive = false;
+    let text = headText(head);
+    if (isUnchunked) text = text.replace(/^transfer-encoding:.*\r\n/im, "");
+    this.#pass(
+      exchange,
+      exchange.answerHead(status, text) + endOfHead(exchange),
+      restOf(bytes, head.end),
+    );
+  }
+
+  #pass(exchange: Exchange, head: string, lent: Buffer): void {
+    const progress = this.#body.pass(exchange, head, lent);
+    // The client may have given up over these octets.
+    if (progress === "open" || this.#exchange !== exchange) return;
+    if (progress === "client-is-slow") this.#wire.pause();
+    else if (progress === "broken") {
+      // The head has not left either, so there is still room for a 502.
+      if (head !== "") this.#phase = "head";
+      this.#fail("a chunk of its body is malformed");
+    } else {
+      if (progress === "overrun") this.#isReusable = false;
+      this.#end(exchange);
+    }
+  }
+
+  #end(exchange: Exchange): void {
+    this.#finish();
+    exchange.responseEnded({ isReusable: this.#isReusable });
+  }
+
+  #onEnd(): void {
+    this.#wire.deliver();
+    const exchange = this.#exchange;
+    if (exchange !== undefined && this.#phase === "tunnel") {
+      exchange.tunnelEnded();
+    } else if (exchange !== undefined && this.#phase === "body" && this.#body.endsAtClose) {
+      this.#end(exchange);
+    } else {
+      this.#onClose();
+    }
+  }
+
+  #onClose(): void {
+    this.#wire.deliver();
+    if (this.#exchange === undefined) this.destroy();
+    else this.#fail();
+  }
+
+  /** Without a `fault` of the answer, the connection has closed. */
+  #fail(fault?: string): void {
+    const exchange = this.#exchange;
+    const { hasAnswered, endsAtClose } = this;
+    this.destroy();
+    exchange?.upstreamFailed({
+      kind: fault === undefined ? "closed" : "malformed",
+      fault,
+      hasAnswered,
+      endsAtClose,
+      wasReused: this.#wasReused,
+    });
+  }
+
+  #finish(): void {
+    const exchange = this.#exchange;
+    this.#exchange = undefined;
+    this.#pending = undefined;
+    this.#phase = "head";
+    if (exchange !== undefined) this.#endpoint.endUse(exchange);
+  }
+}
+
+/** Status line and kept fields; what the client gets is always HTTP/1.1. */
+function headText(head: ResponseHead): string {
+  return head.isHttp10 ? `HTTP/1.1${keptFields(head, 8)}` : keptFields(head, 0);
+}
+
+function lengthOf({ isChunked, contentLength }: ResponseHead): number | "chunked" {
+  if (isChunked) return "chunked";
+  return contentLength < 0 ? Number.POSITIVE_INFINITY : contentLength;
+}

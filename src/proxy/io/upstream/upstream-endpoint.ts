@@ -1,0 +1,179 @@
+import { EndpointHealth } from "../../balancer/endpoint-health.ts";
+import type { Endpoint } from "../../index.ts";
+import { Roster } from "../../roster.ts";
+import { H2cSessions } from "../http2/h2c-sessions.ts";
+import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "../limits.ts";
+import { DialQueue } from "./dial-queue.ts";
+import type { EndpointUse } from "./exchange.ts";
+import type { LocalUsage } from "./local-usage.ts";
+import type { NodeVigil } from "./node-vigil.ts";
+import type { ServiceDemand } from "./service-demand.ts";
+import type { ConnectionOwner, UpstreamConnection } from "./upstream-connection.ts";
+
+/** Tells endpoints apart: the same task at another address is another endpoint. */
+export function endpointKey({ taskId, target, via }: Endpoint): string {
+  return via.kind === "local"
+    ? `${taskId}:${target} local ${via.address} ${via.port}`
+    : `${taskId}:${target} node ${via.nodeId} ${via.host} ${via.port} ${via.proxyPid}${via.isDetour ? " detour" : ""}`;
+}
+
+/**
+ * One endpoint of the present route table: its health, its idle connections (the last one
+ * used is used next), and what is using it.
+ */
+export class UpstreamEndpoint implements ConnectionOwner {
+  readonly endpoint: Endpoint;
+  readonly health: EndpointHealth;
+  readonly taskId: string;
+  readonly isLocal: boolean;
+  /** Connections that are being made to it. */
+  dials = 0;
+  /** Over its machine, where that is another one and can be connected to. */
+  vigil: NodeVigil | undefined;
+  readonly #usage: LocalUsage;
+  readonly #idle: UpstreamConnection[] = [];
+  readonly #uses = new Roster<EndpointUse>();
+  readonly #retiredListeners = new Set<() => void>();
+  /** Those that keep connections: a walk over thousands of others would hold up requests. */
+  readonly #keepers: Set<UpstreamEndpoint> | undefined;
+  #isKeeper = false;
+  #h2c: H2cSessions | undefined;
+  #queue: DialQueue | undefined;
+  #isRetired = false;
+  #demand: ServiceDemand | undefined;
+
+  constructor(endpoint: Endpoint, usage: LocalUsage, nowMs = 0, keepers?: Set<UpstreamEndpoint>) {
+    this.health = new EndpointHealth(nowMs);
+    this.taskId = endpoint.taskId;
+    this.isLocal = endpoint.via.kind === "local";
+    this.endpoint = endpoint;
+    this.#usage = usage;
+    this.#keepers = keepers;
+  }
+
+  /** Whether it has left the table. */
+  get isRetired(): boolean {
+    return this.#isRetired;
+  }
+
+  get load(): number {
+    return this.#uses.size + this.dials + (this.#queue?.size ?? 0);
+  }
+
+  /** None where there is nothing to wait for. */
+  get queue(): DialQueue | undefined {
+    if (this.#isRetired) return undefined;
+    this.#queue ??= new DialQueue({
+      uses: () => this.#uses.size,
+      nowMs: () => performance.now(),
+      onWaiting: (change) => this.#demand?.count(change),
+    });
+    return this.#queue;
+  }
+
+  /** Its connections of HTTP/2. */
+  get h2c(): H2cSessions {
+    this.#h2c ??= new H2cSessions();
+    if (this.#isRetired) this.#h2c.retire();
+    else this.#beKeeper(true);
+    return this.#h2c;
+  }
+
+  get isInUse(): boolean {
+    return this.#uses.size > 0;
+  }
+
+  /** Of a service that scales by its uses, those under way included. */
+  countInto(demand: ServiceDemand | undefined): void {
+    const open = this.#uses.size + (this.#queue?.size ?? 0);
+    if (demand !== this.#demand && open > 0) demand?.count(open);
+    this.#demand = demand;
+  }
+
+  /** Counts a use, until `endUse`. */
+  beginUse(use: EndpointUse): void {
+    use.place = this.#uses.add(use);
+    this.#demand?.count(1);
+    if (this.endpoint.via.kind === "local") this.#usage.begin(this.endpoint.taskId);
+  }
+
+  endUse(use: EndpointUse): void {
+    if (!this.#uses.remove(use, use.place)) return;
+    this.#demand?.count(-1);
+    this.#queue?.review();
+    if (this.endpoint.via.kind === "local") this.#usage.end(this.endpoint.taskId);
+  }
+
+  /** For who holds a connection to it without using it. */
+  onRetired(listener: () => void): void {
+    this.#retiredListeners.add(listener);
+  }
+
+  offRetired(listener: () => void): void {
+    this.#retiredListeners.delete(listener);
+  }
+
+  /** An idle connection, if there is one; `mustBeFresh` when the request cannot be repeated. */
+  takeIdle({ mustBeFresh, nowMs }: { readonly mustBeFresh: boolean; readonly nowMs: number }) {
+    const connection = this.#idle.at(-1);
+    if (connection === undefined || this.vigil?.isInDoubt) return undefined;
+    if (mustBeFresh && nowMs - connection.idleSinceMs > freshIdleMs) return undefined;
+    this.#idle.pop();
+    return connection;
+  }
+
+  /** Keeps a connection for later, or closes it when nobody will want it. */
+  release(connection: UpstreamConnection): void {
+    if (this.#isRetired || this.#idle.length >= idlePerEndpointMax) connection.destroy();
+    else {
+      this.#idle.push(connection);
+      this.#beKeeper(true);
+    }
+  }
+
+  forget(connection: UpstreamConnection): void {
+    const index = this.#idle.indexOf(connection);
+    if (index >= 0) this.#idle.splice(index, 1);
+  }
+
+  closeIdleSince(nowMs: number): void {
+    this.#h2c?.closeIdleSince(nowMs);
+    // The longest idle ones are at the bottom.
+    while (this.#idle[0] && nowMs - this.#idle[0].idleSinceMs > upstreamIdleTimeoutMs) {
+      this.#idle.shift()?.destroy();
+    }
+    this.#beKeeper(this.#h2c !== undefined || this.#idle.length > 0);
+  }
+
+  /** No connection could be made. */
+  refused(nowMs: number): void {
+    this.health.failed(nowMs);
+    this.#queue?.dismiss();
+  }
+
+  /** It left the table: nothing new goes there, and what is idle is closed. */
+  retire(): void {
+    this.#isRetired = true;
+    this.#beKeeper(false);
+    this.#h2c?.retire();
+    for (const connection of this.#idle.splice(0)) connection.destroy();
+    for (const listener of [...this.#retiredListeners]) listener();
+    this.#queue?.dismiss();
+  }
+
+  machineIsMute(): void {
+    for (const connection of this.#idle.splice(0)) connection.destroy();
+    for (const use of this.#uses.all()) use.machineIsMute?.();
+  }
+
+  nodeIsSilent(options: { readonly isLost: boolean }): void {
+    for (const use of this.#uses.all()) use.nodeIsSilent(options);
+  }
+
+  #beKeeper(isKeeper: boolean): void {
+    if (isKeeper === this.#isKeeper) return;
+    this.#isKeeper = isKeeper;
+    if (isKeeper) this.#keepers?.add(this);
+    else this.#keepers?.delete(this);
+  }
+}

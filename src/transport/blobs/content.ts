@@ -1,0 +1,188 @@
+import { z } from "zod";
+import { codeOf, type NodeId } from "../../lib/index.ts";
+import { type Bytes, type Piece, pieceSchema } from "../../lib/piece.ts";
+import { PeerCodec } from "../index.ts";
+import { serveChecks } from "./damage.ts";
+import { ContentError } from "./errors.ts";
+import { Fetcher, type FetcherOptions, type FetchOptions, failureText } from "./fetcher.ts";
+import { servePieces } from "./transfer.ts";
+
+/** Asks a member to fetch pieces from the asker; answered when it has them. */
+const takeProtocol = "/skein/content-take/1";
+const piecesPerRequest = 1_000;
+const takeSchema = z.object({ pieces: z.array(pieceSchema).max(piecesPerRequest) });
+const codec = new PeerCodec();
+/** A request may take 30 s, many files longer: the next one goes on where it has ended. */
+const turnMs = 25_000;
+/** A line that takes less is given up. */
+const leastBytesPerTurn = 2 ** 20;
+
+const fetchesAtOnce = 8;
+/** From an upload to the change that names it, and from a cut transfer to the next try. */
+export const unusedForMs = 3_600_000;
+
+type Wanted = { readonly signal: AbortSignal };
+type Roots = (wanted: Wanted) => Iterable<Piece> | Promise<Iterable<Piece>>;
+
+/** The pieces of a cluster, as one machine sees them. Failures are {@link ContentError}s. */
+export class Content {
+  readonly #options: FetcherOptions;
+  readonly #fetcher: Fetcher;
+  readonly #roots: Roots[] = [];
+  readonly #holds = new Map<string, number>();
+  /** Monotonic, ms. */
+  readonly #usedAtMs = new Map<string, number>();
+
+  constructor(options: FetcherOptions) {
+    this.#options = options;
+    this.#fetcher = new Fetcher(options);
+    const { store, network } = options;
+    servePieces(
+      (digest, offset) => (this.has(digest) ? store.readFrom(digest, offset) : undefined),
+      options,
+    );
+    serveChecks(store, network);
+    network.handle(takeProtocol, async (from, body, { signal }) => {
+      await this.fetchAll(takeSchema.parse(codec.unpack(body)).pieces, { from: [from], signal });
+      return codec.pack({});
+    });
+  }
+
+  /** Whether it is on this machine. To ask counts as a use. */
+  has(digest: string): boolean {
+    const { store, clock } = this.#options;
+    if (store.has(digest)) this.#usedAtMs.set(digest, clock.monotonic());
+    return store.has(digest);
+  }
+
+  async put(bytes: Bytes, options: Wanted & { readonly expected?: Piece }): Promise<Piece> {
+    const piece = await this.#options.store.put(bytes, options);
+    this.#usedAtMs.set(piece.digest, this.#options.clock.monotonic());
+    return piece;
+  }
+
+  /** Of a piece that is on this machine. It throws at its end where the disk has damaged it. */
+  async *read(digest: string): AsyncIterable<Uint8Array> {
+    using _held = this.hold([digest]);
+    yield* this.#options.store.read(digest);
+  }
+
+  /** Resolves when it is on this machine. What came before a failure does not come again. */
+  async fetch(piece: Piece, options: FetchOptions): Promise<void> {
+    using _held = this.hold([piece.digest]);
+    await this.#fetcher.fetch(piece, options);
+  }
+
+  /** Some at a time. One that nobody has does not keep the others from coming. */
+  async fetchAll(
+    pieces: Iterable<Piece>,
+    options: Omit<FetchOptions, "onProgress">,
+  ): Promise<void> {
+    const queue = [...pieces].filter(({ digest }) => !this.has(digest)).values();
+    let missing: unknown;
+    const work = async () => {
+      for (const piece of queue) {
+        await this.fetch(piece, options).catch((error: unknown) => {
+          if (!(error instanceof ContentError && error.code === "not_found")) throw error;
+          missing ??= error;
+        });
+      }
+    };
+    await Promise.all(Array.from({ length: fetchesAtOnce }, work));
+    if (missing !== undefined) throw missing;
+  }
+
+  /** Resolves when they are as safe as what is agreed: on the disks of a majority of the voters. */
+  async spread(pieces: readonly Piece[], wanted: Wanted): Promise<void> {
+    await this.fetchAll(pieces, wanted);
+    const voters = this.#options.voters();
+    const majority = Math.floor(voters.length / 2) + 1;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const failures: string[] = [];
+    let copies = 0;
+    const count = () => {
+      if (copies >= majority) resolve();
+      if (voters.length - failures.length >= majority) return;
+      const what = "The files did not reach a majority of the voters. See: skein status";
+      reject(new ContentError("no_quorum", [what, ...failures].join("\n")));
+    };
+    count();
+    for (const voter of voters) {
+      void this.#handTo(voter, pieces, wanted)
+        .then(
+          () => (copies += 1),
+          (error: unknown) =>
+            failures.push(`${this.#options.nameOf(voter)}: ${failureText(error)}`),
+        )
+        .then(count);
+    }
+    await promise.finally(() => wanted.signal.throwIfAborted());
+  }
+
+  /** They stay on this machine until the result is disposed of. */
+  hold(digests: readonly string[]): Disposable {
+    const count = (by: number) => {
+      for (const digest of digests) {
+        const holds = (this.#holds.get(digest) ?? 0) + by;
+        if (holds > 0) this.#holds.set(digest, holds);
+        else this.#holds.delete(digest);
+        this.#usedAtMs.set(digest, this.#options.clock.monotonic());
+      }
+    };
+    count(1);
+    const undo = new DisposableStack();
+    undo.defer(() => count(-1));
+    return undo;
+  }
+
+  /** Adds to what the agreed state needs: that is never removed, and voters see to having it. */
+  keep(roots: Roots): void {
+    this.#roots.push(roots);
+  }
+
+  async kept(wanted: Wanted): Promise<ReadonlyMap<string, Piece>> {
+    const kept = new Map<string, Piece>();
+    for (const roots of this.#roots) {
+      for (const { digest, size } of await roots(wanted)) kept.set(digest, { digest, size });
+    }
+    return kept;
+  }
+
+  /** Frees the room of a piece on this machine now, unless it is held or kept. */
+  async drop(digest: string): Promise<void> {
+    const kept = await this.kept(this.#options);
+    if (!kept.has(digest) && !this.#holds.has(digest)) await this.#options.store.remove(digest);
+  }
+
+  /** Removes what has been neither needed nor used for {@link unusedForMs}. */
+  async sweep(isNeeded: (digest: string) => boolean): Promise<void> {
+    const { store, clock } = this.#options;
+    const nowMs = clock.monotonic();
+    const isOld = (usedAtMs: number) => nowMs - usedAtMs >= unusedForMs;
+    for (const digest of store.digests()) {
+      if (isNeeded(digest) || this.#holds.has(digest)) this.#usedAtMs.set(digest, nowMs);
+      else if (isOld(this.#usedAtMs.getOrInsert(digest, nowMs))) await store.remove(digest);
+    }
+    for (const [digest, atMs] of this.#usedAtMs) if (isOld(atMs)) this.#usedAtMs.delete(digest);
+  }
+
+  async #handTo(node: NodeId, pieces: readonly Piece[], wanted: Wanted): Promise<void> {
+    if (node === this.#options.network.self) return;
+    for (let first = 0; first < pieces.length; first += piecesPerRequest) {
+      await this.#askToTake(node, pieces.slice(first, first + piecesPerRequest), wanted);
+    }
+  }
+
+  async #askToTake(node: NodeId, pieces: readonly Piece[], wanted: Wanted): Promise<void> {
+    const bytes = pieces.reduce((sum, { size }) => sum + size, 0);
+    for (let turnsLeft = Math.ceil(bytes / leastBytesPerTurn); ; turnsLeft -= 1) {
+      const signal = AbortSignal.any([wanted.signal, AbortSignal.timeout(turnMs)]);
+      try {
+        await this.#options.network.request(node, takeProtocol, codec.pack({ pieces }), { signal });
+        return;
+      } catch (error) {
+        if (turnsLeft === 0 || wanted.signal.aborted || codeOf(error) !== "timed_out") throw error;
+      }
+    }
+  }
+}

@@ -1,0 +1,162 @@
+import { createHash, randomUUID } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { codeOf } from "../../../lib/index.ts";
+import { type Bytes, digestSchema, type Piece } from "../../../lib/piece.ts";
+import { ContentError } from "../errors.ts";
+import type { PieceStore } from "../piece-store.ts";
+import { lookForRoomEveryBytes, requireRoom } from "./disk-room.ts";
+import { noteMoved } from "./heap-room.ts";
+
+const chunkBytes = 2 ** 19;
+
+type Writing = { readonly expected?: Piece; readonly signal: AbortSignal };
+
+/** A file for each piece, named by its digest; `.part` while it comes from another machine. */
+export async function openFileStore(directory: string): Promise<PieceStore> {
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const names = await readdir(directory);
+  for (const name of names) if (name.endsWith(".new")) await rm(join(directory, name));
+  return new FileStore(directory, names);
+}
+
+class FileStore implements PieceStore {
+  readonly #directory: string;
+  readonly #whole = new Set<string>();
+  readonly #begun = new Set<string>();
+  /** A piece that comes again waits, or it would go with the old one. */
+  readonly #removals = new Map<string, Promise<unknown>>();
+
+  constructor(directory: string, names: readonly string[]) {
+    this.#directory = directory;
+    for (const name of names) {
+      const [, hex, part] = /^([0-9a-f]{64})(\.part)?$/.exec(name) ?? [];
+      if (hex !== undefined) (part ? this.#begun : this.#whole).add(`sha256:${hex}`);
+    }
+  }
+
+  has(digest: string): boolean {
+    return this.#whole.has(digest);
+  }
+
+  digests(): readonly string[] {
+    return [...this.#whole.union(this.#begun)];
+  }
+
+  async put(bytes: Bytes, options: Writing): Promise<Piece> {
+    const path = join(this.#directory, `${randomUUID()}.new`);
+    try {
+      return await this.#complete(path, () => bytes, options);
+    } catch (error) {
+      await rm(path, { force: true });
+      throw error;
+    }
+  }
+
+  async resume(piece: Piece, rest: (offset: number) => Bytes, { signal }: Writing): Promise<void> {
+    const path = `${this.#pathOf(piece.digest)}.part`;
+    await this.#removals.get(piece.digest);
+    this.#begun.add(piece.digest);
+    try {
+      await this.#complete(path, rest, { expected: piece, signal });
+      this.#begun.delete(piece.digest);
+    } catch (error) {
+      if (codeOf(error) === "invalid") await rm(path, { force: true });
+      throw error;
+    }
+  }
+
+  async *read(digest: string): AsyncIterable<Uint8Array> {
+    const hash = createHash("sha256");
+    for await (const chunk of this.readFrom(digest, 0)) {
+      hash.update(chunk);
+      yield chunk;
+    }
+    if (`sha256:${hash.digest("hex")}` === digest) return;
+    await this.remove(digest);
+    const what = `${this.#pathOf(digest)} was damaged and is removed. Look at the disk, and try again.`;
+    throw new ContentError("invalid", what);
+  }
+
+  async *readFrom(digest: string, start: number): AsyncIterable<Uint8Array> {
+    try {
+      const chunks = createReadStream(this.#pathOf(digest), { start, highWaterMark: chunkBytes });
+      for await (const chunk of chunks) {
+        noteMoved(chunk.byteLength);
+        yield chunk;
+      }
+    } catch (cause) {
+      if (codeOf(cause) !== "ENOENT") throw cause;
+      this.#whole.delete(digest);
+      throw new ContentError("not_found", `This machine does not have ${digest}.`, { cause });
+    }
+  }
+
+  async remove(digest: string): Promise<void> {
+    const path = this.#pathOf(digest);
+    this.#whole.delete(digest);
+    this.#begun.delete(digest);
+    await this.#removals.getOrInsertComputed(digest, () =>
+      Promise.all([path, `${path}.part`].map((each) => rm(each, { force: true }))).finally(() =>
+        this.#removals.delete(digest),
+      ),
+    );
+  }
+
+  /** Adds the rest to a file, and makes a piece of it. */
+  async #complete(
+    path: string,
+    rest: (offset: number) => Bytes,
+    { expected, signal }: Writing,
+  ): Promise<Piece> {
+    await using file = await open(path, "a", 0o600);
+    let { size } = await file.stat();
+    const hash = createHash("sha256");
+    const before = size > 0 ? createReadStream(path, { highWaterMark: chunkBytes, signal }) : [];
+    for await (const chunk of before) hash.update(chunk);
+    await requireRoom(this.#directory, (expected?.size ?? 0) - size);
+    let lookedAt = size;
+    let flushed = Promise.resolve();
+    for await (const chunk of rest(size)) {
+      signal.throwIfAborted();
+      size += chunk.byteLength;
+      noteMoved(chunk.byteLength);
+      if (size > (expected?.size ?? size)) break;
+      const written = file.appendFile(chunk);
+      hash.update(chunk);
+      await written;
+      if (size - lookedAt < lookForRoomEveryBytes) continue;
+      lookedAt = size;
+      // Gigabytes that are flushed at once would hold up the writes of the log.
+      await Promise.all([requireRoom(this.#directory), flushed]);
+      // The next bytes come meanwhile; a failure shows when it is waited for.
+      flushed = file.datasync();
+      flushed.catch(() => undefined);
+    }
+    await flushed;
+    const piece = { digest: `sha256:${hash.digest("hex")}`, size };
+    if (expected !== undefined) requireSame(piece, expected);
+    await file.datasync();
+    await this.#enter(path, piece.digest);
+    return piece;
+  }
+
+  async #enter(path: string, digest: string): Promise<void> {
+    await this.#removals.get(digest);
+    await rename(path, this.#pathOf(digest));
+    await using directory = await open(this.#directory);
+    await directory.sync();
+    this.#whole.add(digest);
+  }
+
+  #pathOf(digest: string): string {
+    return join(this.#directory, digestSchema.parse(digest).slice("sha256:".length));
+  }
+}
+
+function requireSame(piece: Piece, { digest, size }: Piece): void {
+  if (piece.digest === digest && piece.size === size) return;
+  const what = `What came as ${digest} is something else: it changed while it was read, or is damaged. Try again.`;
+  throw new ContentError("invalid", what);
+}

@@ -1,0 +1,153 @@
+import { z } from "zod";
+import type { Clock, NodeId } from "../../lib/index.ts";
+import { type Bytes, digestSchema, type Piece } from "../../lib/piece.ts";
+import { NetworkError, PeerCodec, type PeerNetwork, type PeerStream } from "../index.ts";
+import { askToCheck } from "./damage.ts";
+import { ContentError } from "./errors.ts";
+import { Pace, type Portion } from "./pace.ts";
+
+/** One piece a stream: the question, whether it is there, then its bytes, each frame for a receipt. */
+const protocol = "/skein/content/1";
+const questionSchema = z.object({ digest: digestSchema, offset: z.int().nonnegative() });
+const answerSchema = z.object({ isThere: z.boolean() });
+const codec = new PeerCodec();
+const receipt = new Uint8Array(1);
+
+/** A line that was cut looks open for minutes. */
+const silenceMs = 15_000;
+
+type Line = { readonly network: PeerNetwork; readonly clock: Clock; readonly signal: AbortSignal };
+
+/** Hands pieces to members that ask. `open` gives undefined for one that is not here. */
+export function servePieces(
+  open: (digest: string, offset: number) => AsyncIterable<Uint8Array> | undefined,
+  line: Line,
+): void {
+  const paces = new Map<NodeId, { readonly pace: Pace; streams: number }>();
+  line.network.handleStream(protocol, async (to, stream) => {
+    using ending = new DisposableStack();
+    const watch = ending.use(new SilenceWatch(line));
+    watch.guard(stream);
+    const frames = stream.frames()[Symbol.asyncIterator]();
+    const { digest, offset } = questionSchema.parse(codec.unpack((await frames.next()).value));
+    const chunks = open(digest, offset);
+    await stream.send(codec.pack({ isThere: chunks !== undefined }), watch);
+
+    const shared = paces.getOrInsertComputed(to, () => ({
+      pace: new Pace(line.clock),
+      streams: 0,
+    }));
+    shared.streams += 1;
+    ending.defer(() => {
+      shared.streams -= 1;
+      if (shared.streams === 0) paces.delete(to);
+    });
+    await sendPaced(chunks ?? [], { stream, receipts: frames, pace: shared.pace, watch });
+    watch.finish();
+  });
+}
+
+async function sendPaced(
+  chunks: Bytes,
+  over: {
+    readonly stream: PeerStream;
+    readonly receipts: AsyncIterator<Uint8Array>;
+    readonly pace: Pace;
+    readonly watch: SilenceWatch;
+  },
+): Promise<void> {
+  const { stream, receipts, pace, watch } = over;
+  const underWay: Portion[] = [];
+  const hear = async () => {
+    while (!(await receipts.next()).done) {
+      watch.moved();
+      underWay.shift()?.settle("arrived");
+    }
+  };
+  // A stream that breaks ends the wait for room, too.
+  const heard = hear().catch(() => watch[Symbol.dispose]());
+  try {
+    for await (let rest of chunks) {
+      while (rest.byteLength > 0) {
+        const portion = await pace.take(rest.byteLength, watch);
+        underWay.push(portion);
+        await stream.send(rest.subarray(0, portion.bytes), watch);
+        rest = rest.subarray(portion.bytes);
+      }
+    }
+    await stream.close(watch);
+    await heard;
+  } finally {
+    for (const { settle } of underWay.splice(0)) settle("lost");
+  }
+}
+
+/** The rest of a piece from one member. @throws ContentError `not_found`, NetworkError */
+export async function* restFrom(
+  node: NodeId,
+  { digest, size, offset }: Piece & { readonly offset: number },
+  line: Line,
+): AsyncIterable<Uint8Array> {
+  using watch = new SilenceWatch(line);
+  const stream = await line.network.openStream(node, protocol, watch);
+  watch.guard(stream);
+  await stream.send(codec.pack({ digest, offset }), watch);
+  let isThere: boolean | undefined;
+  let left = size - offset;
+  for await (const frame of stream.frames()) {
+    watch.moved();
+    if (isThere === undefined) ({ isThere } = answerSchema.parse(codec.unpack(frame)));
+    else {
+      left -= frame.byteLength;
+      await stream.send(receipt, watch);
+      yield frame;
+    }
+  }
+  await stream.close(watch);
+  watch.finish();
+  if (isThere === false) throw new ContentError("not_found", "It does not have it.");
+  if (left <= 0) return;
+  await askToCheck(node, digest, line); // Its file may have been cut short.
+  throw new NetworkError("unreachable", `${left} bytes did not come.`);
+}
+
+/** Breaks a stream on which nothing moves, or that is left before its end. */
+class SilenceWatch implements Disposable {
+  readonly signal: AbortSignal;
+  readonly #over = new AbortController();
+  #stream: PeerStream | undefined;
+  #hasMoved = true;
+
+  constructor({ clock, signal }: Line) {
+    this.signal = AbortSignal.any([signal, this.#over.signal]);
+    this.#watch(clock).catch((reason: Error) => {
+      this.#over.abort(reason);
+      this.#stream?.abort(reason);
+    });
+  }
+
+  guard(stream: PeerStream): void {
+    this.#stream = stream;
+    if (this.signal.aborted) stream.abort(this.signal.reason);
+  }
+
+  moved(): void {
+    this.#hasMoved = true;
+  }
+
+  finish(): void {
+    this.#stream = undefined;
+  }
+
+  [Symbol.dispose](): void {
+    this.#over.abort(new NetworkError("unreachable", "The transfer was given up."));
+  }
+
+  async #watch(clock: Clock): Promise<never> {
+    while (this.#hasMoved) {
+      this.#hasMoved = false;
+      await clock.sleep(silenceMs, { signal: this.signal });
+    }
+    throw new NetworkError("timed_out", `Nothing moved for ${silenceMs / 1000} s.`);
+  }
+}

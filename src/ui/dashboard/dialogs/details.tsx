@@ -1,0 +1,40 @@
+import { useState } from "preact/hooks";
+import { paramsOf } from "../../model/index.ts";
+import { seldomMs, useAnswer } from "../hooks.ts";
+import { usePage } from "../page.ts";
+import { Answered, Facts } from "../parts/bits.tsx";
+import { settingsOf } from "../settings.ts";
+import { CloseButton, Dialog } from "./dialog.tsx";
+
+/** All that a service is set to. Others may see the screen: values are hidden until asked for. */
+export function Details({ service }: { readonly service: string }) {
+  const { role } = usePage();
+  const [hasValues, setValues] = useState(false);
+  const answer = useAnswer(
+    (client, signal) => client.call("getService", { params: paramsOf(service), signal }),
+    [],
+    seldomMs,
+  );
+  return (
+    <Dialog title={`Details of ${service}`} class="broad">
+      <div class="acts">
+        {role !== "viewer" && (
+          <button type="button" class="act" onClick={() => setValues(!hasValues)}>
+            {hasValues ? "Hide values" : "Show values"}
+          </button>
+        )}
+        <CloseButton />
+      </div>
+      <Answered answer={answer}>
+        {({ spec: { template, namespace: _, name: __, ...rest } }) => (
+          <Facts
+            of={settingsOf({ ...template, ...rest }, hasValues).map(([name, value]) => [
+              name,
+              <code key={name}>{value}</code>,
+            ])}
+          />
+        )}
+      </Answered>
+    </Dialog>
+  );
+}

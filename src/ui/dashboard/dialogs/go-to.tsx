@@ -1,0 +1,59 @@
+import { useState } from "preact/hooks";
+import { destinations, type Place } from "../../model/index.ts";
+import { useLive } from "../hooks.ts";
+import { update, usePage } from "../page.ts";
+import { Nothing } from "../parts/bits.tsx";
+import { Dialog } from "./dialog.tsx";
+
+export function GoTo() {
+  const page = usePage();
+  const [{ typed, at }, setState] = useState({ typed: "", at: 0 });
+  useLive(({ mirror }) => [mirror.services.all, mirror.nodes.all, mirror.tasks.all.length]);
+  const found = destinations(typed, page.live.mirror);
+  const go = (place: Place | undefined) => {
+    if (place === undefined) return;
+    update(page, { overlay: undefined });
+    page.go(place);
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    const by = { ArrowDown: 1, ArrowUp: found.length - 1 }[event.key];
+    if (by !== undefined) setState({ typed, at: (at + by) % found.length || 0 });
+    else if (event.key === "Enter") go(found[at]?.place);
+    else return;
+    event.preventDefault();
+  };
+  return (
+    <Dialog title="Go to" class="go-to">
+      <input
+        role="combobox"
+        aria-label="A view, a service, a task or a machine"
+        aria-expanded={found.length > 0}
+        aria-controls="destinations"
+        aria-activedescendant={found[at] && `destination-${at}`}
+        placeholder="A view, a service, a task or a machine; or: logs web"
+        autocomplete="off"
+        autocapitalize="off"
+        spellcheck={false}
+        value={typed}
+        onInput={(event) => setState({ typed: event.currentTarget.value, at: 0 })}
+        onKeyDown={onKeyDown}
+      />
+      <div id="destinations" role="listbox" aria-label="Found" hidden={found.length === 0}>
+        {found.map(({ text, what, place }, index) => (
+          <button
+            key={`${what} ${text} ${index}`}
+            type="button"
+            role="option"
+            id={`destination-${index}`}
+            tabIndex={-1}
+            aria-selected={index === at}
+            onClick={() => go(place)}
+          >
+            {text} <span class="quiet">{what}</span>
+          </button>
+        ))}
+      </div>
+      {found.length === 0 && <Nothing>Nothing is called so.</Nothing>}
+    </Dialog>
+  );
+}

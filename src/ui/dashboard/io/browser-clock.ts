@@ -1,0 +1,19 @@
+import type { Clock } from "../../../lib/index.ts";
+
+/** A longer timer would end at once; no view waits for weeks. */
+const longestMs = 2 ** 31 - 1;
+
+export const browserClock: Clock = {
+  now: () => Date.now(),
+  monotonic: () => performance.now(),
+  sleep: async (ms, { signal }) => {
+    signal.throwIfAborted();
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    const timer = setTimeout(resolve, Math.min(ms, longestMs));
+    signal.addEventListener("abort", resolve);
+    await promise;
+    clearTimeout(timer);
+    signal.removeEventListener("abort", resolve);
+    signal.throwIfAborted();
+  },
+};

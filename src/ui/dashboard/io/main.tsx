@@ -1,0 +1,150 @@
+import { render, type VNode } from "preact";
+import { BareClient } from "../../../api/client/client.ts";
+import { Cell, codeOf, messageOf, whenCell } from "../../../lib/index.ts";
+import { Live } from "../../model/index.ts";
+import { addressOf, placeOf } from "../address.ts";
+import { App } from "../app.tsx";
+import { noteRow, returnToRow } from "../left-rows.ts";
+import { noFigures, type Page, PageContext, type Screen, unchosen, update } from "../page.ts";
+import { SignIn } from "../sign-in.tsx";
+import { browserClock as clock } from "./browser-clock.ts";
+import { fetchTransport } from "./fetch-transport.ts";
+import type { HeadStart } from "./head-start.ts";
+import { findDoor, signInWithToken, signOut } from "./session.ts";
+
+/** Where the page begins: plugs the browser into the views. */
+
+const isSeen = new Cell(!document.hidden);
+document.addEventListener("visibilitychange", () => isSeen.set(!document.hidden));
+
+const screen = new Cell<Screen>({
+  ...unchosen,
+  place: placeOf(location.hash),
+  shell: undefined,
+  wraps: true,
+  hasTimes: true,
+  hasKeys: localStorage.getItem("skein-keys") !== "off",
+});
+screen.subscribe(() => localStorage.setItem("skein-keys", screen.get().hasKeys ? "on" : "off"));
+
+history.replaceState(history.state ?? "first", "");
+addEventListener("hashchange", () => {
+  if (location.hash.startsWith("#ticket=")) location.reload();
+  if (history.state === null) {
+    history.replaceState("inner", "");
+    scrollTo(0, 0);
+  } else void returnToRow();
+  update({ screen }, { ...unchosen, place: placeOf(location.hash) });
+});
+addEventListener("focusin", ({ target }) => target instanceof Element && noteRow(target));
+addEventListener("click", ({ target }) => {
+  for (const menu of document.querySelectorAll("details.menu[open]")) {
+    if (!menu.firstElementChild?.contains(target as Node)) menu.removeAttribute("open");
+  }
+});
+// Another tab has signed in, or out.
+addEventListener("storage", ({ key }) => key === "skein-key" && location.reload());
+
+async function start(key: string, ahead?: HeadStart): Promise<void> {
+  const client = new BareClient(fetchTransport(key, ahead?.asked));
+  const live = new Live(
+    ({ after, signal }) => client.stream("watch", { query: { after }, signal }),
+    clock,
+  );
+  // At once: the first view waits for nothing as long as for the snapshot.
+  const unfollow = followWhileSeen(live);
+  const failed = new AbortController();
+  const [door, { role: granted, namespaces }] = await Promise.all([
+    ahead?.door ?? findDoor(),
+    client.call("whoami", { signal: AbortSignal.timeout(30_000) }),
+    // A frame without the cluster would only hold up the one with it.
+    whenCell(live.changes, () => live.link.kind !== "connecting", failed),
+  ]).catch((error: unknown) => {
+    failed.abort();
+    unfollow();
+    throw error;
+  });
+  const stop = live.changes.subscribe(() => {
+    if (live.link.kind !== "cut_off" || live.link.code !== "unauthorized") return;
+    stop();
+    unfollow();
+    askToSignIn(sessionEnded).catch(showFailure);
+  });
+  const role = door.takes === "ticket" && door.isReadOnly ? "viewer" : granted;
+  const page: Page = {
+    ...{ client, clock, live, isSeen, screen, role },
+    figures: new Cell(noFigures),
+    seconds: new Cell(0),
+    seesAll: namespaces === null,
+    go: (place) => {
+      location.hash = addressOf(place);
+    },
+    runShell: async (...asked) => await (await import("./terminal.ts")).runShell(key, ...asked),
+    signOut: () => void signOut().then(() => location.reload()),
+  };
+  const draw = () =>
+    show(
+      <PageContext.Provider value={page}>
+        <App />
+      </PageContext.Provider>,
+    );
+  // From the top: Preact holds the tree that it was last handed, with all rows of that moment.
+  page.figures.subscribe(draw);
+  draw();
+}
+
+/** In place of the document's own words, for which the browser has loaded its fonts meanwhile. */
+function show(all: VNode): void {
+  document.getElementById("before")?.remove();
+  render(all, document.body);
+}
+
+/** One watch for a tab, and none while it is hidden. Returns what ends it. */
+function followWhileSeen(live: Live): () => void {
+  let over = new AbortController();
+  const follow = () => {
+    over.abort();
+    over = new AbortController();
+    if (isSeen.get()) void live.follow(over.signal);
+  };
+  const unsubscribe = isSeen.subscribe(follow);
+  follow();
+  return () => {
+    unsubscribe();
+    over.abort();
+  };
+}
+
+const sessionEnded = "The session is over: its token has ended, or what served it was restarted.";
+
+async function askToSignIn(reason: string): Promise<void> {
+  document.title = "Sign in · Skein";
+  update({ screen }, { overlay: undefined, shell: undefined });
+  const door = await findDoor();
+  // What has ended a session may have been an upgrade, with another page.
+  const goOn = reason === "" ? start : () => location.reload();
+  const signIn =
+    door.takes === "token"
+      ? (token: string) => signInWithToken(token, door.nodeId).then(goOn)
+      : undefined;
+  show(<SignIn reason={reason} signIn={signIn} />);
+}
+
+function showFailure(error: unknown): void {
+  show(
+    <main class="sign-in">
+      <h1>No answer</h1>
+      <p role="alert">{messageOf(error)}</p>
+      <button type="button" class="act" onClick={() => location.reload()}>
+        Try again
+      </button>
+    </main>,
+  );
+}
+
+skeinHeadStart
+  .then((ahead) => (ahead.key === undefined ? askToSignIn(ahead.refusal) : start(ahead.key, ahead)))
+  .catch((error) =>
+    codeOf(error) === "unauthorized" ? askToSignIn(sessionEnded) : Promise.reject(error),
+  )
+  .catch(showFailure);

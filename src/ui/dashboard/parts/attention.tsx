@@ -1,0 +1,91 @@
+import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Action, Attention } from "../../../api/contract/index.ts";
+import { mayChange, meaningOf, objectName, placeOfObject } from "../../model/index.ts";
+import { addressOf } from "../address.ts";
+import { focusView } from "../keyboard.ts";
+import { type Overlay, update, usePage } from "../page.ts";
+import { Age, Icon, Link, Name } from "./bits.tsx";
+
+const mostAtFirst = 6;
+
+/** What needs a person, in the daemon's own words. Nothing at all when nothing does. */
+export function Needs(props: {
+  readonly all: readonly Attention[];
+  /** More on the first of them. */
+  readonly children?: ComponentChildren;
+}) {
+  const [most, setMost] = useState(mostAtFirst);
+  const { all } = props;
+  const box = useRef<HTMLElement>(null);
+  const hadFocus = box.current?.contains(document.activeElement);
+  // A remedy that helps takes its own button away.
+  useLayoutEffect(() => {
+    if (hadFocus && document.activeElement === document.body) focusView();
+  });
+  if (all.length === 0) return null;
+  return (
+    <section ref={box} class="needs" aria-label="What needs you">
+      <ul>
+        {all.slice(0, most).map(({ id, severity, object, since, cause, remedy, actions }, at) => (
+          <li key={id} class={`is-${severity}`} data-row>
+            <Icon name={severity} />
+            <div class="what">
+              <Link to={placeOfObject(object)}>
+                <Name of={objectName(object)} />
+              </Link>
+              <p class="quiet">
+                <span class="unseen">{severity} </span>for <Age since={since} />
+              </p>
+            </div>
+            <div class="words">
+              <p class="cause">{cause}</p>
+              <p class="remedy">{remedy}</p>
+              {at === 0 && props.children}
+            </div>
+            <div class="acts">
+              {actions.map((action) => (
+                <ActionButton key={action.command} action={action} />
+              ))}
+            </div>
+          </li>
+        ))}
+      </ul>
+      {all.length > most && (
+        <button type="button" class="more" onClick={() => setMost(most + 50)}>
+          {all.length - most} more
+        </button>
+      )}
+    </section>
+  );
+}
+
+function ActionButton({ action }: { readonly action: Action }) {
+  const page = usePage();
+  const { label, command, target } = action;
+  const { change, place } = meaningOf(action);
+  if (place !== undefined) {
+    const isHere = addressOf(place) === addressOf(page.screen.get().place);
+    const isBarred = place.kind === "doctor" && !page.seesAll;
+    return isHere || isBarred ? null : (
+      <Link to={place} class="act">
+        {label}
+      </Link>
+    );
+  }
+  const isHis = page.role === "admin" || (page.role === "deploy" && target.includes("/"));
+  if (!(change ? mayChange(page, change) : isHis)) return null;
+  const overlay: Overlay = change
+    ? { kind: "question", change }
+    : { kind: "command", label, command };
+  return (
+    <button
+      type="button"
+      class="act"
+      disabled={change && page.live.condition === "cut_off"}
+      onClick={() => update(page, { overlay })}
+    >
+      {label}…
+    </button>
+  );
+}

@@ -1,0 +1,188 @@
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import {
+  ageText,
+  clockText,
+  namesText,
+  type Phrase,
+  type Place,
+  type Polled,
+} from "../../model/index.ts";
+import { addressOf } from "../address.ts";
+import { useParts } from "../hooks.ts";
+import { usePage } from "../page.ts";
+
+/** The small things that every view is made of. */
+
+type Parent = { readonly children?: ComponentChildren };
+
+const disc = "M8 0a8 8 0 1 0 0 16A8 8 0 0 0 8 0";
+/** A shape, and strokes on it. */
+const icons = {
+  good: [disc, "m4.7 8.3 2.3 2.3 4.3-4.9"],
+  broken: [disc, "m5.3 5.3 5.4 5.4m0-5.4-5.4 5.4"],
+  warning: [
+    "M6.7 1.2a1.5 1.5 0 0 1 2.6 0l6.5 11.6a1.5 1.5 0 0 1-1.3 2.2h-13a1.5 1.5 0 0 1-1.3-2.2",
+    "M8 5.3v3.7m0 3v.01",
+  ],
+  find: ["", "M7 2.5a4.5 4.5 0 1 0 0 9 4.5 4.5 0 0 0 0-9m3.4 7.9 3.1 3.1"],
+  skein: ["", "M8 3.5v.01M4.8 8v.01M11.2 8v.01M1.6 12.5v.01M14.4 12.5v.01"],
+} as const;
+
+export function Icon({ name }: { readonly name: keyof typeof icons }) {
+  return (
+    <svg class={`icon ${name}`} viewBox="0 0 16 16" aria-hidden="true">
+      <path d={icons[name][0]} />
+      <path class="strokes" d={icons[name][1]} />
+    </svg>
+  );
+}
+
+export function Link(
+  props: Parent & {
+    readonly to: Place;
+    readonly class?: string;
+    readonly isCurrent?: boolean;
+    /** For a screen reader, where it would hear the text in pieces. */
+    readonly label?: string;
+  },
+) {
+  return (
+    <a
+      href={addressOf(props.to)}
+      class={props.class}
+      aria-current={props.isCurrent && "page"}
+      aria-label={props.label}
+    >
+      {props.children}
+    </a>
+  );
+}
+
+/** `shop/web`, the namespace in the background. */
+export function Name({ of }: { readonly of: string }) {
+  const at = of.indexOf("/") + 1;
+  return (
+    <>
+      <span class="within">{of.slice(0, at)}</span>
+      {of.slice(at)}
+    </>
+  );
+}
+
+export function Said({ phrase }: { readonly phrase: Phrase }) {
+  return <span class={phrase.tone}>{phrase.text}</span>;
+}
+
+export function Time({ of }: { readonly of: string }) {
+  return <time dateTime={of}>{clockText(of, usePage().live.now())}</time>;
+}
+
+/** It grows older by itself. */
+export function Age({ since }: { readonly since: string | null }) {
+  const { live, seconds } = usePage();
+  const [text] = useParts(seconds, () => [ageText(since, live.now())]);
+  return text;
+}
+
+/** The key that does the same. */
+export function Key({ children }: Parent) {
+  return (
+    <span class="key" aria-hidden="true">
+      {children}
+    </span>
+  );
+}
+
+export function Section(
+  props: Parent & { readonly title: string; readonly beside?: ComponentChildren },
+) {
+  return (
+    <section>
+      <div class="head">
+        <h2>{props.title}</h2>
+        {props.beside}
+      </div>
+      {props.children}
+    </section>
+  );
+}
+
+/** Names with their values; those without one are left out. */
+export function Facts({ of }: { readonly of: readonly (readonly [string, ComponentChildren])[] }) {
+  return (
+    <dl class="facts">
+      {of
+        .filter(([, value]) => value || value === 0)
+        .map(([name, value]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+    </dl>
+  );
+}
+
+export function Command({ text }: { readonly text: string }) {
+  const [copied, setCopied] = useState("");
+  const copy = () =>
+    navigator.clipboard.writeText(text).then(
+      () => setCopied(text),
+      () => undefined,
+    );
+  return (
+    <p class="command">
+      <code>{text}</code>
+      <button type="button" onClick={() => void copy()}>
+        {copied === text ? "Copied" : "Copy"}
+      </button>
+    </p>
+  );
+}
+
+export function Nothing({ children, isAsking }: Parent & { readonly isAsking?: boolean }) {
+  return (
+    <p class="nothing" aria-busy={isAsking}>
+      {isAsking ? "Asking…" : children}
+    </p>
+  );
+}
+
+/** What is made of an answer, once there is one; else why not. */
+export function Answered<T>(props: {
+  readonly answer: Polled<T> | undefined;
+  readonly children: (value: T) => ComponentChildren;
+}) {
+  const { answer } = props;
+  if (answer?.value !== undefined) return <>{props.children(answer.value)}</>;
+  return <Nothing isAsking={answer === undefined}>{answer?.error}</Nothing>;
+}
+
+/** Whose share of an answer is missing. */
+export function Silent({ nodes }: { readonly nodes: Iterable<string> }) {
+  const names = namesText(nodes);
+  return names ? (
+    <p class="warning note">No answer from {names}: what is kept there is missing here.</p>
+  ) : null;
+}
+
+/** `image web:1 -> web:2`, with what goes and what comes set off. */
+export function Difference({ line }: { readonly line: string }) {
+  const [, name, before, after] = /^(.*) (\S+) -> (\S+)$/.exec(line) ?? [];
+  const [, fact, verb, rest] = /^(.*?) (added|removed)(: .*| \(was .*|)$/.exec(line) ?? [];
+  const Change = verb === "added" ? "ins" : "del";
+  if (verb !== undefined)
+    return (
+      <>
+        {fact} <Change>{verb}</Change>
+        {rest}
+      </>
+    );
+  if (name === undefined) return <>{line}</>;
+  return (
+    <>
+      {name} <del>{before}</del> → <ins>{after}</ins>
+    </>
+  );
+}

@@ -1,0 +1,117 @@
+import { useState } from "preact/hooks";
+import { clockText } from "../../model/index.ts";
+import { usePage } from "../page.ts";
+
+export type Moment = { readonly atMs: number; readonly label: string };
+
+export type ChartProps = {
+  readonly title: string;
+  /** The oldest first; null where nothing is known, which is a gap and not a 0. */
+  readonly values: readonly (number | null)[];
+  /** As the tables have it: the last of the values is the mean of a step. */
+  readonly now: number | null | undefined;
+  readonly fromMs: number;
+  readonly stepMs: number;
+  readonly format: (value: number | null | undefined) => string;
+  /** The top of the scale where there is a natural one; else the least that it shows. */
+  readonly top?: number;
+  readonly least?: number;
+  /** A level to compare with. */
+  readonly level?: { readonly value: number; readonly label: string };
+  readonly moments?: readonly Moment[];
+  readonly isBad?: boolean;
+};
+
+/** One figure over time. The caption has the newest value, or the one that is pointed at. */
+export function Chart(props: ChartProps) {
+  const { title, values, fromMs, stepMs, format, level, moments = [] } = props;
+  const nowMs = usePage().live.now();
+  const [pointed, setPointed] = useState<number>();
+  const last = values.length - 1;
+  const known = values.filter((value) => value !== null);
+  const highest = Math.max(0, ...known);
+  const top = Math.max(props.top ?? roundedUp(Math.max(highest * 1.2, props.least ?? 1)), highest);
+  const xOf = (at: number) => (100 * at) / last;
+  const yOf = (value: number) => 100 - (100 * value) / top;
+  const timeAt = (at: number) => clockText(fromMs + at * stepMs, nowMs);
+  const runs = runsOf(values, (value, at) => [xOf(at), yOf(value)]);
+  const marked = moments
+    .map(({ atMs, label }) => ({ x: xOf((atMs - fromMs) / stepMs), label }))
+    .filter(({ x }) => x >= 0);
+  const point = ({ offsetX, currentTarget }: PointerEvent) =>
+    setPointed(Math.round((last * offsetX) / (currentTarget as Element).clientWidth));
+  const shown = format(pointed === undefined ? props.now : values[pointed]);
+  const range = `from ${format(Math.min(...known))} to ${format(highest)}`;
+  const told = [known.length > 0 ? range : "not known", ...marked.map(({ label }) => label)];
+  return (
+    <figure class={props.isBad && highest > 0 ? "chart bad" : "chart"}>
+      <figcaption>
+        {title}
+        <b>{shown}</b>
+      </figcaption>
+      <div
+        class="plot"
+        role="img"
+        aria-label={`${title} since ${timeAt(0)}: ${told.join("; ")}`}
+        onPointerMove={point}
+        onPointerLeave={() => setPointed(undefined)}
+      >
+        <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
+          <path class="grid" d="M0 0H100M0 50H100" />
+          <path
+            class="area"
+            d={runs.map(({ from, line }) => `M${from} 100L${line}V100`).join("")}
+          />
+          <path class="curve" d={runs.map(({ line }) => `M${line}h0`).join("")} />
+          <path
+            class="curve lone"
+            d={runs.map(({ line, isLone }) => (isLone ? `M${line}h0` : "")).join("")}
+          />
+          {level && level.value > 0 && <path class="level" d={`M0 ${yOf(level.value)}H100`} />}
+          {pointed !== undefined && <path class="cursor" d={`M${xOf(pointed)} 0V100`} />}
+        </svg>
+        <span class="scale">{known.length > 0 ? format(top) : "No history"}</span>
+        {marked.map(({ x, label }, at) => (
+          <span
+            key={label}
+            class={`moment ${x > 60 ? "late" : ""} ${x < 25 ? "early" : ""}`}
+            style={{ left: `${Math.min(x, 100)}%` }}
+          >
+            {marked.slice(0, at).every((newer) => newer.x - x > 30) && <span>{label}</span>}
+          </span>
+        ))}
+      </div>
+      <p class="axis">
+        <span>{timeAt(0).slice(0, -3)}</span>
+        <span class="level">
+          {level && level.value > 0 && `${format(level.value)} ${level.label}`}
+        </span>
+        <span>{pointed === undefined ? "now" : timeAt(pointed)}</span>
+      </p>
+    </figure>
+  );
+}
+
+/** To a number with one digit and zeros. */
+function roundedUp(value: number): number {
+  const power = 10 ** Math.floor(Math.log10(value));
+  return ([1, 2, 3, 4, 6, 8].find((step) => step * power >= value) ?? 10) * power;
+}
+
+/** The stretches without a gap: where each begins, and its points. */
+function runsOf(
+  values: ChartProps["values"],
+  pointOf: (value: number, at: number) => readonly [number, number],
+): readonly { readonly from: number; readonly line: string; readonly isLone: boolean }[] {
+  const runs: { from: number; line: string; isLone: boolean }[] = [];
+  values.forEach((value, at) => {
+    if (value === null) return;
+    const [x, y] = pointOf(value, at);
+    const text = `${x.toFixed(2)} ${y.toFixed(1)}`;
+    const run = typeof values[at - 1] === "number" ? runs.at(-1) : undefined;
+    if (run === undefined)
+      runs.push({ from: x, line: text, isLone: typeof values[at + 1] !== "number" });
+    else run.line += ` ${text}`;
+  });
+  return runs;
+}

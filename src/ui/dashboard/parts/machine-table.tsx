@@ -1,0 +1,123 @@
+import type { LiveNode } from "../../../api/contract/index.ts";
+import { coresText, cpuUseText, machineState, sizeText, unknown } from "../../model/index.ts";
+import { usePage } from "../page.ts";
+import { Link, Said } from "./bits.tsx";
+import { Table } from "./table.tsx";
+
+export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] }) {
+  const { live, figures } = usePage();
+  const stateOf = (node: LiveNode) => machineState(node, live.mirror);
+  const figuresOf = ({ name }: LiveNode) => figures.get().of(`node/${name}`);
+  return (
+    <div class="machines">
+      <Table
+        label="Machines"
+        rows={nodes}
+        besideOf={(node) => [figuresOf(node), live.mirror.attentionOf(`node/${node.name}`)]}
+        columns={[
+          { title: "Name", class: "short", order: "name", cell: (node) => <Named node={node} /> },
+          {
+            ...{ title: "State", class: "word roomy" },
+            cell: (node) => <Said phrase={stateOf(node)} />,
+          },
+          { title: "Role", class: "short wide quiet", cell: ({ role }) => role },
+          { title: "Tasks", class: "figure few", cell: ({ tasks }) => tasks },
+          {
+            ...{ title: "CPU", class: "load", order: "cpu" },
+            cell: (node) =>
+              node.status === "ready" ? (
+                <Load
+                  all={node.cpu.capacityMillis}
+                  reserved={node.cpu.reservedMillis}
+                  used={figuresOf(node)?.cpuMillis}
+                  texts={[cpuUseText, coresText]}
+                />
+              ) : (
+                <>
+                  <span class="narrow">
+                    <Said phrase={stateOf(node)} />
+                  </span>
+                  <span class="roomy">{unknown}</span>
+                </>
+              ),
+          },
+          {
+            ...{ title: "Memory", class: "load", order: "memory" },
+            cell: (node) =>
+              node.status === "ready" ? (
+                <Load
+                  all={node.memory.capacityBytes}
+                  reserved={node.memory.reservedBytes}
+                  used={figuresOf(node)?.memoryBytes}
+                  texts={[sizeText, sizeText]}
+                />
+              ) : (
+                unknown
+              ),
+          },
+          { title: "Address", class: "word apart wide quiet", cell: ({ address }) => address },
+          {
+            title: "Version",
+            class: "short wide quiet",
+            cell: ({ version }) => version || unknown,
+          },
+          { title: "Labels", class: "word widest quiet", cell: labelsText },
+        ]}
+      />
+      <ul class="legend" aria-label="Bars">
+        <li>
+          <Bar used="60%" reserved="0" /> in use
+        </li>
+        <li>
+          <Bar used="0" reserved="60%" /> reserved
+        </li>
+      </ul>
+    </div>
+  );
+}
+
+export function labelsText({ labels }: LiveNode): string {
+  return Object.entries(labels)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(", ");
+}
+
+function Named({ node }: { readonly node: LiveNode }) {
+  const { tone } = machineState(node, usePage().live.mirror);
+  const note = node.eligibility === "drain" ? "drain" : node.role === "leader" && "leads";
+  return (
+    <>
+      <Link to={{ kind: "machine", name: node.name }}>
+        <i class={`dot ${tone}`} />
+        {node.name}
+      </Link>{" "}
+      <span class="narrow quiet">{note}</span>
+    </>
+  );
+}
+
+type Format = (figure: number | null | undefined) => string;
+
+/** Reserved and used are two figures: a machine that idles can still be full. */
+function Load(props: {
+  readonly all: number;
+  readonly reserved: number;
+  readonly used: number | null | undefined;
+  /** Of what is measured, and of what is set. */
+  readonly texts: readonly [Format, Format];
+}) {
+  const { all, reserved, used, texts } = props;
+  const share = (part: number) => `${Math.min(100, (100 * part) / (all || 1)).toFixed(1)}%`;
+  const rest = `of ${texts[1](all)}, ${texts[1](reserved)} reserved`;
+  return (
+    <span class="gauge" title={`${texts[0](used)} ${rest}`}>
+      <Bar used={share(used ?? 0)} reserved={share(reserved)} />
+      <span class="used">{texts[0](used)}</span>
+      <span class="quiet of">{rest}</span>
+    </span>
+  );
+}
+
+function Bar({ used, reserved }: { readonly used: string; readonly reserved: string }) {
+  return <span class="bar" style={{ "--used-share": used, "--reserved-share": reserved }} />;
+}

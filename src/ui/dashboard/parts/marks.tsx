@@ -1,0 +1,50 @@
+import type { LiveService } from "../../../api/contract/index.ts";
+import { type Mark, marks, marksOf, mostMarks, serviceState } from "../../model/index.ts";
+import { useLive } from "../hooks.ts";
+import { usePage } from "../page.ts";
+import { Said } from "./bits.tsx";
+
+const kinds = Object.keys(marks) as Mark[];
+
+/** A mark for each task, or a bar for many; then the same in words. */
+export function ServiceMarks({ service }: { readonly service: LiveService }) {
+  const { live } = usePage();
+  const { mirror } = live;
+  useLive(() => [mirror.tasksOf(service.id), mirror.attentionOf(`service/${service.id}`)]);
+  const all = marksOf(service, mirror);
+  const counts = kinds
+    .map((mark) => ({ mark, count: all.filter((each) => each === mark).length }))
+    .filter(({ count }) => count > 0);
+  const label = counts.map(({ mark, count }) => `${marks[mark].text}: ${count}`).join(", ");
+  const { count, note } = serviceState(service, mirror, live.now());
+  const isBar = all.length > mostMarks / 2;
+  return (
+    <span class="state">
+      <span class={isBar ? "marks many" : "marks"} role="img" aria-label={label} title={label}>
+        {isBar
+          ? counts.map(({ mark, count }) => (
+              <i key={mark} class={`mark ${mark}`} style={{ flexGrow: count }} />
+            ))
+          : all.map((mark, at) => <i key={at} class={`mark ${mark}`} />)}
+      </span>
+      {count.text && <b class={`tally ${count.tone}`}>{count.text}</b>}
+      {note.text && <Said phrase={note} />}
+    </span>
+  );
+}
+
+/** One for all times, which is never drawn again. */
+export const legend = <Legend />;
+
+function Legend() {
+  return (
+    <ul class="legend" aria-label="Marks of tasks">
+      {kinds.map((mark) => (
+        <li key={mark}>
+          <i class={`mark ${mark}`} />
+          {marks[mark].text}
+        </li>
+      ))}
+    </ul>
+  );
+}

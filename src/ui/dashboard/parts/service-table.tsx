@@ -1,0 +1,98 @@
+import type { Figures, LiveService } from "../../../api/contract/index.ts";
+import {
+  failedShare,
+  imageText,
+  isServiceTroubled,
+  latencyText,
+  percentText,
+  rateText,
+  searched,
+  serviceState,
+} from "../../model/index.ts";
+import { usePage } from "../page.ts";
+import { Age, Link, Name } from "./bits.tsx";
+import { legend, ServiceMarks } from "./marks.tsx";
+import { narrowed, Table, usageColumns } from "./table.tsx";
+
+export function ServiceTable({ services }: { readonly services: readonly LiveService[] }) {
+  const { live, figures, screen } = usePage();
+  const figuresOf = ({ id }: LiveService) => figures.get().of(`service/${id}`);
+  const { failing } = figures.get();
+  // That of a job names the day of its next run, until this is near.
+  const noteOf = (service: LiveService) => serviceState(service, live.mirror, live.now()).note.text;
+  const rows = narrowed(services, screen.get(), {
+    textOf: (service) => searched.service(service, live.mirror),
+    isTroubled: (service) => isServiceTroubled(service, live.mirror, figures.get()),
+    figuresOf,
+  });
+  return (
+    <>
+      <Table
+        label="Services"
+        rows={rows}
+        besideOf={(service) => [figuresOf(service), noteOf(service)]}
+        columns={[
+          {
+            ...{ title: "Name", class: "name", order: "name" },
+            cell: ({ id }) => (
+              <Link to={{ kind: "service", service: id }}>
+                <Name of={id} />
+              </Link>
+            ),
+          },
+          {
+            ...{ title: "Tasks", class: "standing" },
+            cell: (service) => (
+              <>
+                <ServiceMarks service={service} />
+                {/* It stands in for its column where that has no room. */}
+                {failing.has(service.id) && (
+                  <span class="narrow failing broken">{failing.get(service.id)}</span>
+                )}
+              </>
+            ),
+          },
+          {
+            ...{ title: "Image", class: "text wide quiet" },
+            cell: ({ image }) => <code title={image}>{lastPart(imageText(image))}</code>,
+          },
+          {
+            ...{ title: "Reached at", class: "text widest quiet" },
+            cell: ({ endpoints }) => endpoints.join(" ").replaceAll(/https?:\/\//g, ""),
+          },
+          {
+            ...{ title: "Req/s", class: "figure roomy" },
+            cell: (service) => rateText(figuresOf(service)?.requestsPerSecond),
+          },
+          {
+            ...{ title: "Failed", class: "figure roomy" },
+            cell: (service) => (
+              <span class={failing.has(service.id) ? "broken" : undefined}>
+                {failedText(figuresOf(service))}
+              </span>
+            ),
+          },
+          {
+            ...{ title: "p95", class: "figure widest" },
+            cell: (service) => latencyText(figuresOf(service)?.p95Ms),
+          },
+          ...usageColumns(figuresOf),
+          {
+            ...{ title: "Changed", class: "figure roomy quiet" },
+            cell: ({ updatedAt }) => <Age since={updatedAt} />,
+          },
+        ]}
+      />
+      {rows.length > 0 && legend}
+    </>
+  );
+}
+
+function failedText(figures: Figures | undefined): string {
+  return percentText(failedShare(figures?.failuresPerSecond, figures?.requestsPerSecond));
+}
+
+/** The end of an image's name says most, and a narrow column would cut it off. */
+function lastPart(image: string): string {
+  return image.slice(image.lastIndexOf("/") + 1);
+}

@@ -1,0 +1,76 @@
+import { useState } from "preact/hooks";
+import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
+import { imageText, paramsOf } from "../../model/index.ts";
+import { useAnswer } from "../hooks.ts";
+import { usePage } from "../page.ts";
+import { Answered, Difference, Section, Time } from "../parts/bits.tsx";
+import { ChangeButton } from "../parts/heading.tsx";
+
+/** The newest first. Values are not even fetched until they are asked for. */
+export function useHistory({ id, version, rollout }: LiveService, hasValues: boolean) {
+  const asked = { params: paramsOf(id), query: { values: hasValues ? "true" : "false" } } as const;
+  return useAnswer(
+    (client, signal) => client.call("serviceHistory", { ...asked, signal }),
+    [version, rollout, hasValues],
+    30_000,
+  );
+}
+
+const causes: Readonly<Record<RevisionView["by"], string>> = {
+  submitted: "submitted",
+  restart: "a restart",
+  rollback: "a roll-back",
+  failed: "put back, as the one before had failed",
+};
+
+export function History({ service }: { readonly service: LiveService }) {
+  const isViewer = usePage().role === "viewer";
+  const [hasValues, setValues] = useState(false);
+  const history = useHistory(service, hasValues);
+  const toggle = !isViewer && (
+    <button type="button" class="act" onClick={() => setValues(!hasValues)}>
+      {hasValues ? "Hide values" : "Show values"}
+    </button>
+  );
+  return (
+    <Section title="Revisions, each against the one before" beside={toggle}>
+      <Answered answer={history}>
+        {(revisions) => (
+          <ol class="history">
+            {revisions.map(({ revision, status, hasFailed, by, createdAt, image, ...lines }) => (
+              <li key={revision} class={status}>
+                <div>
+                  <h3>
+                    Revision {revision} {status === "current" && <span class="tag">current</span>}{" "}
+                    {hasFailed && <span class="tag broken">failed</span>}
+                  </h3>
+                  <p class="quiet">
+                    {createdAt && <Time of={createdAt} />} {causes[by]}
+                  </p>
+                </div>
+                <ul class="changes">
+                  {lines.changes.map((line) => (
+                    <li key={line}>
+                      <Difference line={line} />
+                    </li>
+                  ))}
+                  {lines.changes.length === 0 && (
+                    <li class="quiet">
+                      {image ? `image ${imageText(image)}` : "not kept any more"}
+                    </li>
+                  )}
+                </ul>
+                {lines.changesBack && !isViewer && (
+                  <ChangeButton
+                    label={`Roll back to ${revision}`}
+                    change={{ kind: "rollback", service: service.id, revision }}
+                  />
+                )}
+              </li>
+            ))}
+          </ol>
+        )}
+      </Answered>
+    </Section>
+  );
+}

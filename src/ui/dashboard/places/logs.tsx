@@ -1,0 +1,100 @@
+import { maxMatchLength } from "../../../api/contract/index.ts";
+import { logObject, namespacesOf, type Place } from "../../model/index.ts";
+import { useLive, useSettled } from "../hooks.ts";
+import { usePage } from "../page.ts";
+import { Link } from "../parts/bits.tsx";
+import { Heading } from "../parts/heading.tsx";
+import { LogBox } from "../parts/log-box.tsx";
+import { Filter, Toggle } from "../parts/table.tsx";
+
+type LogsPlace = Extract<Place, { readonly kind: "logs" }>;
+
+/** So many lines are asked for at first, shared among the tasks. */
+const firstLines = 2_000;
+/** What is sought may all be in one of them. */
+const leastFound = 500;
+
+/** Any choice of tasks in one stream. */
+export function Logs({ place }: { readonly place: LogsPlace }) {
+  const { screen, live } = usePage();
+  const { objects, namespace, container } = place;
+  const match = useSettled(screen.get().filter);
+  const tasks =
+    objects.length === 0
+      ? live.mirror.tasks.all.length
+      : objects.reduce((sum, object) => sum + (live.mirror.tasksOf(object).length || 1), 0);
+  return (
+    <div class="whole">
+      <Heading title="Logs" line={<Sources place={place} />}>
+        <div class="tools">
+          <Toggle label="Times" of="hasTimes" />
+          <Toggle label="Wrap" of="wraps" />
+          <Filter label="Search logs" maxLength={maxMatchLength} />
+        </div>
+      </Heading>
+      <LogBox
+        {...{ objects, namespace, match, container }}
+        tail={Math.max(match ? leastFound : 1, Math.floor(firstLines / (tasks || 1)))}
+      />
+    </div>
+  );
+}
+
+/** What is chosen, each to be taken away; and what can be added. */
+function Sources({ place: { objects, namespace } }: { readonly place: LogsPlace }) {
+  const { live, go } = usePage();
+  const { mirror } = live;
+  const serviceOf = (object: string) => object.split("/", 2).join("/");
+  const [services, ...ofChosen] = useLive(() => [
+    mirror.services.all,
+    ...[...new Set(objects.map(serviceOf))].map((id) => mirror.tasksOf(id)),
+  ]);
+  const groups = {
+    Tasks: [...new Set(ofChosen.flat().map(logObject))],
+    Services: services.map(({ id }) => id),
+    Namespaces: namespacesOf(mirror),
+  };
+  const add = (object: string) => {
+    // A task takes the place of its service, and a service that of its tasks.
+    const others = objects.filter(
+      (each) => each !== serviceOf(object) && serviceOf(each) !== object,
+    );
+    const isNamespace = !object.includes("/");
+    go({
+      kind: "logs",
+      ...(isNamespace ? { objects: [], namespace: object } : { objects: [...others, object] }),
+    });
+  };
+  const chosen = objects.length === 0 && namespace ? [namespace] : objects;
+  return (
+    <span class="chips">
+      {chosen.length === 0 && <span>Of all tasks</span>}
+      {chosen.map((object) => (
+        <Link
+          key={object}
+          class="chip"
+          to={{ kind: "logs", objects: objects.filter((each) => each !== object) }}
+        >
+          <span class="unseen">Leave out </span>
+          {object} <span aria-hidden="true">×</span>
+        </Link>
+      ))}
+      <select
+        aria-label="Add to the choice"
+        value=""
+        onChange={(event) => add(event.currentTarget.value)}
+      >
+        <option value="">{chosen.length === 0 ? "Choose…" : "Add…"}</option>
+        {Object.entries(groups).map(([label, names]) => (
+          <optgroup key={label} label={label} hidden={names.length === 0}>
+            {names.map((name) => (
+              <option key={name} disabled={objects.includes(name)}>
+                {name}
+              </option>
+            ))}
+          </optgroup>
+        ))}
+      </select>
+    </span>
+  );
+}

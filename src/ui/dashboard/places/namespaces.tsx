@@ -1,0 +1,61 @@
+import type { Figures } from "../../../api/contract/index.ts";
+import { counted } from "../../../lib/index.ts";
+import {
+  cpuUseText,
+  type NamespaceRow,
+  namespaceRows,
+  rateText,
+  sizeText,
+} from "../../model/index.ts";
+import { useLive } from "../hooks.ts";
+import { usePage } from "../page.ts";
+import { Link } from "../parts/bits.tsx";
+import { Heading } from "../parts/heading.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+
+/** Each with the sums of its services. */
+export function Namespaces() {
+  const { live, figures } = usePage();
+  useLive(({ mirror }) => [mirror.services.all, mirror.attention.all]);
+  const rows = namespaceRows(live.mirror);
+  const summed = (title: string, name: keyof Figures, format: typeof rateText) =>
+    ({
+      ...{ title, class: "figure roomy" },
+      cell: ({ services }) => {
+        const known = services.flatMap(({ id }) => figures.get().of(`service/${id}`)?.[name] ?? []);
+        return format(known.length === 0 ? undefined : known.reduce((sum, each) => sum + each));
+      },
+    }) satisfies Column<NamespaceRow>;
+  return (
+    <>
+      <Heading title="Namespaces" line={counted(rows.length, "namespace")} />
+      <Table
+        label="Namespaces"
+        rows={rows}
+        columns={[
+          {
+            ...{ title: "Name", class: "name" },
+            cell: ({ id }) => <Link to={{ kind: "services", namespace: id }}>{id}</Link>,
+          },
+          { title: "Services", class: "short roomy", cell: ({ services }) => services.length },
+          {
+            ...{ title: "Tasks run", class: "short" },
+            cell: ({ running, desired }) => (
+              <span class={running === desired ? undefined : running > 0 ? "warning" : "broken"}>
+                {running} of {desired}
+              </span>
+            ),
+          },
+          {
+            title: "Needs you",
+            cell: ({ needs: { length, 0: worst } }) =>
+              worst && <span class={worst.severity}>{counted(length, "thing")}</span>,
+          },
+          summed("Req/s", "requestsPerSecond", rateText),
+          summed("CPU", "cpuMillis", cpuUseText),
+          summed("Memory", "memoryBytes", sizeText),
+        ]}
+      />
+    </>
+  );
+}

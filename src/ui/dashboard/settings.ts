@@ -1,0 +1,39 @@
+import { coresText, sizeText } from "../model/index.ts";
+
+/** Where people write what they like, which may be secret. */
+const freeText =
+  /^(environment|command|entrypoint|argv|labels|options|extensions|containerExtensions)$/;
+
+type Setting = readonly [name: string, value: string];
+
+/** A line for each thing that is set, however deep: `resources limits memory`, `512M`. */
+export function settingsOf(value: object, hasValues: boolean): readonly Setting[] {
+  const walk = (part: unknown, words: readonly string[], isFree: boolean): readonly Setting[] => {
+    const name = words.join(" ");
+    if (typeof part === "object" && part !== null && !isList(part)) {
+      return Object.entries(part).flatMap(([key, inner]) => {
+        const word = Array.isArray(part) ? `${Number(key) + 1}` : isFree ? key : wordsOf(key);
+        return walk(inner, [...words, word], isFree || freeText.test(key));
+      });
+    }
+    if (part === false || part === null) return [];
+    if (isFree) return [[name, hasValues ? textOf(part) : "••••••"]];
+    const [, bare = name, unit] = /^(.*) (ms|bytes|millis)$/.exec(name) ?? [];
+    if (unit === undefined || typeof part !== "number") return [[name, textOf(part)]];
+    const amounts = { ms: `${part / 1_000}s`, bytes: sizeText(part), millis: coresText(part) };
+    return [[bare, amounts[unit as keyof typeof amounts]]];
+  };
+  return walk(value, [], false);
+}
+
+function isList(part: object): boolean {
+  return Array.isArray(part) && part.length > 0 && part.every((item) => typeof item !== "object");
+}
+
+function textOf(part: unknown): string {
+  return Array.isArray(part) ? JSON.stringify(part) : String(part);
+}
+
+function wordsOf(key: string): string {
+  return key.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+}

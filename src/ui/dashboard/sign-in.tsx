@@ -1,0 +1,54 @@
+import { useState } from "preact/hooks";
+import { messageOf } from "../../lib/index.ts";
+import { Command, Icon } from "./parts/bits.tsx";
+
+type SignInProps = {
+  /** Why one is not signed in; empty for who has not tried. */
+  readonly reason: string;
+  /** Absent where the door takes no token. */
+  readonly signIn: ((token: string) => Promise<void>) | undefined;
+};
+
+export function SignIn({ reason, signIn }: SignInProps) {
+  const [failure, setFailure] = useState(reason);
+  const [token, setToken] = useState("");
+  const submit = (event: Event) => {
+    event.preventDefault();
+    setFailure("");
+    signIn?.(token).catch((error: unknown) => setFailure(messageOf(error)));
+  };
+  return (
+    <main class="sign-in">
+      <h1>
+        <Icon name="skein" />
+        Sign in to Skein
+      </h1>
+      <p role="alert" class="broken">
+        {failure}
+      </p>
+      {signIn === undefined ? (
+        <>
+          <p>Each address that this command prints lets one browser in. Open the newest:</p>
+          <Command text="skein ui --web" />
+        </>
+      ) : (
+        <form onSubmit={submit}>
+          <label for="token">Token</label>
+          <input
+            id="token"
+            type="password"
+            autocomplete="off"
+            required
+            ref={(input) => input?.focus()}
+            onInput={(event) => setToken(event.currentTarget.value)}
+          />
+          <button type="submit" class="act main">
+            Sign in
+          </button>
+          <p class="quiet">The token is not kept here. To make one, on a machine of the cluster:</p>
+          <Command text="skein token create --role viewer" />
+        </form>
+      )}
+    </main>
+  );
+}

@@ -1,0 +1,69 @@
+import type { Attention, DoctorView, LiveService, LiveTask } from "../../api/contract/index.ts";
+import type { Mirror } from "./mirror.ts";
+import { isUnheard, serviceOf } from "./objects.ts";
+
+/** What needs a person about a service, its ports, and the silent machines of these of its tasks. */
+export function needsOf(
+  service: string,
+  mirror: Mirror,
+  tasks: readonly LiveTask[] = mirror.tasksOf(service),
+): readonly Attention[] {
+  const silent = new Set(tasks.filter(isUnheard).map(({ node }) => node));
+  const causes = [...silent].flatMap((node) => {
+    const own = mirror.attentionOf(`node/${node}`);
+    // Voters that are missing for a quorum are told of there.
+    return own.length > 0 ? own : [toldAs("no_quorum", "cluster", mirror) ?? []].flat();
+  });
+  const ports = closedPortsOf(service, mirror);
+  return [...mirror.attentionOf(`service/${service}`), ...ports, ...new Set(causes)];
+}
+
+/** They are told of the machines that cannot open them. */
+export function closedPortsOf(service: string, mirror: Mirror): readonly Attention[] {
+  return mirror.attention.all.filter(
+    ({ id, reason }) => reason === "port_closed" && id.endsWith(`:${service}`),
+  );
+}
+
+/** Those that end again and again, also in the moments in which they run. */
+export function loopingTasks({ id }: LiveService, mirror: Mirror): readonly LiveTask[] {
+  const loop = toldAs("crash_loop", `service/${id}`, mirror);
+  if (loop === undefined) return [];
+  return mirror
+    .tasksOf(id)
+    .filter(({ desired, restarts }) => desired === "running" && restarts > 0)
+    .sort((a, b) => b.restarts - a.restarts)
+    .slice(0, loop.tasks);
+}
+
+/** Of a task that does not serve yet: whether it is one of those that are told of as not listening. */
+export function isNotListening(task: LiveTask, mirror: Mirror): boolean {
+  const isTold = toldAs("not_listening", `service/${serviceOf(task)}`, mirror) !== undefined;
+  return isTold && task.status === "running" && task.message !== "";
+}
+
+function toldAs(reason: string, object: string, mirror: Mirror): Attention | undefined {
+  return mirror.attentionOf(object).find((each) => each.reason === reason);
+}
+
+type Finding = DoctorView["findings"][number];
+
+/** Of those that differ only by their machine the first, with the machines of the others. */
+export function mergedFindings(
+  findings: readonly Finding[],
+  machines: readonly string[],
+): readonly (Finding & { readonly alsoOn: readonly string[] })[] {
+  const names = new Set(machines);
+  const read = findings.map((finding) => {
+    const words = `${finding.severity} ${finding.message} ${finding.remedy}`.split(
+      /([\w-]+(?:\.[\w-]+)*)/,
+    );
+    const named = [...new Set(words.filter((word) => names.has(word)))];
+    const machine = named.length === 1 ? named[0] : undefined;
+    return { finding, machine, rest: words.map((word) => (word === machine ? "\n" : word)) };
+  });
+  return [...Map.groupBy(read, ({ rest }) => rest.join("")).values()].flatMap(
+    ([first, ...others]) =>
+      first ? { ...first.finding, alsoOn: others.flatMap(({ machine }) => machine ?? []) } : [],
+  );
+}

@@ -1,0 +1,109 @@
+import type {
+  Attention,
+  EventView,
+  LiveCluster,
+  LiveIntent,
+  LiveNode,
+  LiveService,
+  LiveTask,
+  WatchDocument,
+} from "../../api/contract/index.ts";
+import { isGivenUp, serviceOf } from "./objects.ts";
+import { byName, byText, GroupedRows, type Order, type Rows, SortedRows } from "./sorted-rows.ts";
+
+/** What is to stop comes last in its service, and what is given up last of all. */
+const taskOrder: Order<LiveTask> = (a, b) =>
+  Number(isGivenUp(a)) - Number(isGivenUp(b)) ||
+  byName(a.namespace, b.namespace) ||
+  byName(a.service, b.service) ||
+  byText(a.desired, b.desired) ||
+  a.slot - b.slot ||
+  byName(a.name, b.name) ||
+  byText(a.createdAt, b.createdAt);
+
+const attentionOrder: Order<Attention> = (a, b) =>
+  byText(a.severity, b.severity) || byName(a.object, b.object);
+
+/**
+ * What a watch has told so far. It is changed in place, so that a document costs what it says and
+ * not what there is; a row that differs is another object, and so is each list that has it.
+ */
+export class Mirror {
+  /** Undefined until the first snapshot. */
+  cluster: LiveCluster | undefined;
+  /** Where the watch goes on. */
+  index: string | undefined;
+
+  readonly #attention = new SortedRows(attentionOrder);
+  readonly #services = new SortedRows<LiveService>(
+    (a, b) => byName(a.namespace, b.namespace) || byName(a.name, b.name),
+  );
+  readonly #tasks = new SortedRows(taskOrder);
+  readonly #nodes = new SortedRows<LiveNode>((a, b) => byName(a.name, b.name));
+  readonly #intents = new SortedRows<LiveIntent>((a, b) => a.number - b.number);
+  readonly #events = new SortedRows<EventView>(newestFirst);
+  readonly #attentionByObject = new GroupedRows(({ object }) => object, attentionOrder);
+  readonly #tasksByService = new GroupedRows(serviceOf, taskOrder);
+  readonly #tasksByNode = new GroupedRows(({ node }) => node, taskOrder);
+
+  /** What is broken before what only waits for a person. */
+  readonly attention: Rows<Attention> = this.#attention;
+  readonly services: Rows<LiveService> = this.#services;
+  readonly tasks: Rows<LiveTask> = this.#tasks;
+  readonly nodes: Rows<LiveNode> = this.#nodes;
+  readonly intents: Rows<LiveIntent> = this.#intents;
+  /** The newest first. */
+  readonly events: Rows<EventView> = this.#events;
+
+  /** `shop/web`. */
+  tasksOf(service: string): readonly LiveTask[] {
+    return this.#tasksByService.of(service);
+  }
+
+  /** By the machine's name. */
+  tasksOn(node: string): readonly LiveTask[] {
+    return this.#tasksByNode.of(node);
+  }
+
+  /** `service/shop/web`, `node/n1` or `cluster`. */
+  attentionOf(object: string): readonly Attention[] {
+    return this.#attentionByObject.of(object);
+  }
+
+  nodeNamed(name: string): LiveNode | undefined {
+    return this.nodes.all.find((node) => node.name === name);
+  }
+
+  apply(document: WatchDocument): void {
+    const isWhole = document.kind === "snapshot";
+    this.index = document.index;
+    this.cluster = document.cluster ?? this.cluster;
+    change(this.#attention, document.attention, isWhole, [this.#attentionByObject]);
+    change(this.#services, document.services, isWhole);
+    change(this.#tasks, document.tasks, isWhole, [this.#tasksByService, this.#tasksByNode]);
+    change(this.#nodes, document.nodes, isWhole);
+    change(this.#intents, document.intents, isWhole);
+    change(this.#events, document.events, isWhole);
+  }
+}
+
+export function newestFirst(a: EventView, b: EventView): number {
+  return byText(b.time, a.time) || b.index - a.index;
+}
+
+function change<T extends { readonly id: string }>(
+  rows: SortedRows<T>,
+  changes: { readonly put: readonly T[]; readonly gone: readonly string[] } | undefined,
+  isWhole: boolean,
+  indexes: readonly GroupedRows<T>[] = [],
+): void {
+  if (isWhole) for (const each of [rows, ...indexes]) each.clear();
+  for (const id of changes?.gone ?? []) {
+    for (const index of indexes) index.replace(rows.get(id), undefined);
+    rows.remove(id);
+  }
+  for (const row of changes?.put ?? []) {
+    for (const index of indexes) index.replace(rows.get(row.id), row);
+    rows.put(row);
+  }
+}

@@ -1,0 +1,30 @@
+import type { Clock } from "../../lib/index.ts";
+
+export type Lasting = { readonly clock: Clock; readonly signal: AbortSignal };
+
+const firstPauseMs = 250;
+const longestPauseMs = 8_000;
+
+/**
+ * Runs `attempt` again whenever it ends, until `signal` aborts. The pause between two doubles, and
+ * is short again after one that lasted: a stream that answers and breaks at once is a failure too.
+ */
+export async function keepTrying(
+  attempt: () => Promise<void>,
+  onEnd: (error: unknown) => void,
+  { clock, signal }: Lasting,
+): Promise<void> {
+  let pauseMs = firstPauseMs;
+  while (!signal.aborted) {
+    const startedMs = clock.monotonic();
+    const error = await attempt().then(
+      () => new Error("The daemon that was asked is stopping."),
+      (thrown: unknown) => thrown,
+    );
+    if (signal.aborted) return;
+    onEnd(error);
+    if (clock.monotonic() - startedMs > longestPauseMs) pauseMs = firstPauseMs;
+    await clock.sleep(pauseMs, { signal }).catch(() => undefined);
+    pauseMs = Math.min(pauseMs * 2, longestPauseMs);
+  }
+}

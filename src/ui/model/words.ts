@@ -1,0 +1,276 @@
+import type { Attention, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
+import { counted } from "../../lib/index.ts";
+import { closedPortsOf, isNotListening, loopingTasks } from "./causes.ts";
+import { clockText } from "./formats.ts";
+import type { Live } from "./live.ts";
+import type { Mirror } from "./mirror.ts";
+import { isGivenUp, isUnheard, serviceOf } from "./objects.ts";
+import type { FigureIndex } from "./polling.ts";
+import { byName } from "./sorted-rows.ts";
+
+/** Colour says only "look here": every state has a word, too. */
+export type Tone = "plain" | "quiet" | "good" | "warning" | "broken";
+export type Phrase = { readonly text: string; readonly tone: Tone };
+
+/** The answer to "is all well?". What was true when the line broke is not told as true now. */
+export function titleOf({ condition, mirror, link }: Live, figures?: FigureIndex): Phrase {
+  if (condition === "connecting") return { text: "Connecting", tone: "quiet" };
+  if (link.kind === "cut_off") {
+    return { text: link.asOfMs === undefined ? "No answer" : "Cut off", tone: "warning" };
+  }
+  const { length, 0: worst } = mirror.attention.all;
+  if (worst !== undefined) {
+    const text = length === 1 ? "1 thing needs you" : `${length} things need you`;
+    return { text, tone: worst.severity };
+  }
+  if (condition === "no_quorum") return { text: "No quorum", tone: "warning" };
+  if (condition === "empty") return { text: "Nothing runs yet", tone: "plain" };
+  // Attention is made without figures.
+  if (figures?.failing.size) return { text: "Requests fail", tone: "warning" };
+  return { text: "All is well", tone: "good" };
+}
+
+/** How far what is shown can be trusted. */
+export function linkText(live: Live): Phrase {
+  const { link, mirror, condition } = live;
+  if (link.kind === "connecting") return { text: "connecting", tone: "quiet" };
+  if (link.kind === "cut_off") {
+    const asOf = link.asOfMs === undefined ? "" : `as of ${clockText(link.asOfMs, live.now())}, `;
+    return { text: `${asOf}trying again`, tone: "warning" };
+  }
+  if (condition === "no_quorum")
+    return { text: "changes wait; what runs goes on", tone: "warning" };
+  return { text: `live from ${mirror.cluster?.node}`, tone: "quiet" };
+}
+
+/** Of a cluster without services. */
+export const firstService = { text: "In a folder with a Compose file:", command: "skein up" };
+
+/** Its name, or for want of one its id. */
+export function clusterName({ cluster }: Mirror): string {
+  return cluster?.name ?? cluster?.id ?? "skein";
+}
+
+/** Below the title: `33 of 36` `tasks run`. */
+export function totalsOf(
+  mirror: Mirror,
+): readonly { readonly figure: string; readonly what: string }[] {
+  const { services, nodes, cluster } = mirror;
+  if (cluster === undefined) return [];
+  const sum = (of: (service: LiveService) => number) =>
+    services.all.reduce((total, service) => total + of(service), 0);
+  const running = sum((service) => Math.min(steadyOf(service, mirror), service.desired));
+  const wanted = sum(({ desired }) => desired);
+  const ready = nodes.all.filter(({ status }) => status === "ready").length;
+  return [
+    ...(wanted === 0 ? [] : [{ figure: `${running} of ${wanted}`, what: "tasks run" }]),
+    { figure: `${ready} of ${nodes.all.length}`, what: "machines answer" },
+    { figure: `${cluster.quorum.votersAlive} of ${cluster.quorum.voters}`, what: "voters" },
+  ];
+}
+
+/** `19 tasks, 4 given up, 2 without a place`, of tasks in the mirror's order. */
+export function tasksText(tasks: readonly LiveTask[], unplaced: number): string {
+  const kept = tasks.findLastIndex((task) => !isGivenUp(task)) + 1;
+  return [
+    counted(kept, "task"),
+    ...(kept < tasks.length ? [`${tasks.length - kept} given up`] : []),
+    ...(unplaced > 0 ? [`${unplaced} without a place`] : []),
+  ].join(", ");
+}
+
+export function unplacedText(count: number): string {
+  return `${count} ${count === 1 ? "has" : "have"} no place`;
+}
+
+/** `n2, n10`. */
+export function namesText(names: Iterable<string>): string {
+  return [...names].sort(byName).join(", ");
+}
+
+/** One for each task, with its word in a legend. */
+export const marks = {
+  runs: { text: "runs", tone: "good" },
+  older: { text: "runs an older revision", tone: "good" },
+  starts: { text: "starts", tone: "good" },
+  fails: { text: "fails or is not heard from", tone: "broken" },
+  unplaced: { text: "has no place", tone: "broken" },
+  rests: { text: "waits or has ended", tone: "quiet" },
+} as const satisfies Readonly<Record<string, Phrase>>;
+
+export type Mark = keyof typeof marks;
+export type TaskState = Phrase & { readonly mark: Mark };
+
+export function taskState(task: LiveTask, service: LiveService | undefined): TaskState {
+  const { status, health, desired } = task;
+  const fails = (text: string): TaskState => ({ mark: "fails", text, tone: "broken" });
+  const rests = (text: string): TaskState => ({ mark: "rests", text, tone: "quiet" });
+  if (status === "completed") return rests(task.run === null ? "completed" : "succeeded");
+  if (isGivenUp(task)) return rests("given up");
+  if (task.hasStopped) return rests("stopped");
+  if (desired === "stopped") return rests(status === "running" ? "draining" : status);
+  if (status === "failed" || status === "unknown") return fails(status);
+  if (status === "stopping") return rests(status);
+  if (task.isPaused) return fails("paused");
+  if (health === "unhealthy") return fails(health);
+  if (status !== "running" && task.restarts > 0) return fails("restarting");
+  if (status !== "running" || health === "starting") {
+    return { mark: "starts", text: status === "running" ? "starting" : status, tone: "plain" };
+  }
+  if (task.isStandby) return rests("standby");
+  // After a roll-back, tasks of an earlier number are up to date again.
+  const isOlder =
+    service !== undefined && task.revision < service.revision && service.updated < service.running;
+  return { mark: isOlder ? "older" : "runs", text: "running", tone: "plain" };
+}
+
+/** With what is known of its service: one that waits in vain for its port does not just start. */
+export function shownState(task: LiveTask, mirror: Mirror): TaskState {
+  const state = taskState(task, mirror.services.get(serviceOf(task)));
+  if (state.mark !== "starts" || !isNotListening(task, mirror)) return state;
+  return { mark: "fails", text: "not listening", tone: "broken" };
+}
+
+/** More than so many are shown as a bar with counts. */
+export const mostMarks = 24;
+
+/** Of the tasks that should run, and of those that have no place. */
+export function marksOf(service: LiveService, mirror: Mirror): readonly Mark[] {
+  const looping = new Set(loopingTasks(service, mirror));
+  const shown = mirror
+    .tasksOf(service.id)
+    .filter(({ desired, run, status }) => {
+      const isPast = run !== null && (status === "completed" || status === "failed");
+      return desired === "running" && !isPast;
+    })
+    .map((task) => (looping.has(task) ? "fails" : shownState(task, mirror).mark));
+  const all = [...shown, ...Array<Mark>(service.unplaced).fill("unplaced")];
+  return all.length === 0 ? ["rests"] : all;
+}
+
+/** How many run, without those that are about to end again. */
+function steadyOf(service: LiveService, mirror: Mirror): number {
+  const brief = loopingTasks(service, mirror).filter(
+    (task) => taskState(task, undefined).mark === "runs",
+  );
+  return Math.max(0, service.running - brief.length);
+}
+
+/** `4`, or `1 of 3`; and what else is to be said: `2 have no place`. Either may be empty. */
+export function serviceState(
+  service: LiveService,
+  mirror: Mirror,
+  nowMs: number,
+): { readonly count: Phrase; readonly note: Phrase } {
+  const { desired } = service;
+  const running = steadyOf(service, mirror);
+  const note = noteOf(service, mirror, nowMs);
+  if (desired === 0 && running === 0) return { count: { text: "", tone: "quiet" }, note };
+  if (running >= desired) return { count: { text: String(running), tone: "plain" }, note };
+  const tone = note.tone === "broken" || isDown(service, mirror) ? "broken" : "warning";
+  return { count: { text: `${running} of ${desired}`, tone }, note };
+}
+
+/** None runs, and not because they are only starting. */
+function isDown(service: LiveService, mirror: Mirror): boolean {
+  return service.running === 0 && marksOf(service, mirror).includes("fails");
+}
+
+/** By the reason of what needs a person. A newer daemon may know others. */
+const briefly: Readonly<Record<string, string>> = {
+  engine_silent: "engine silent",
+  disk_full: "disk full",
+  port_closed: "port closed",
+  proxy_down: "proxy down",
+  link_broken: "link broken",
+  clock_wrong: "clock wrong",
+  dependency: "waits for another",
+  image_unavailable: "no image",
+  start_failed: "cannot start",
+  crash_loop: "keeps ending",
+  out_of_memory: "out of memory",
+  unhealthy: "unhealthy",
+  not_listening: "does not listen",
+  task_paused: "paused",
+  task_failed: "failed",
+  job_failed: "last run failed",
+};
+
+function inBrief({ reason, severity }: Attention): Phrase {
+  return { text: briefly[reason] ?? "needs you", tone: severity };
+}
+
+function noteOf(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
+  const { unplaced, rollout, pauseCause, running, updated, desired, mode, nextDueAt } = service;
+  const quiet = (text: string): Phrase => ({ text, tone: "quiet" });
+  if (unplaced > 0) return { text: unplacedText(unplaced), tone: "broken" };
+  if (service.isStopped) return quiet(service.stopping > 0 ? "stopping" : "stopped");
+  if (rollout === "paused") {
+    return { text: pauseCause === "canary" ? "canary waits" : "update paused", tone: "warning" };
+  }
+  const [worst] = mirror.attentionOf(`service/${service.id}`);
+  if (worst?.severity === "broken") return inBrief(worst);
+  const [closed] = closedPortsOf(service.id, mirror);
+  if (closed !== undefined) return inBrief(closed);
+  if (updated < running) return { text: `updating, ${updated} of ${desired} new`, tone: "plain" };
+  if (rollout === "rolled_back") return { text: "update rolled back", tone: "warning" };
+  if (service.isAsleep) return quiet("asleep");
+  if (nextDueAt !== null) return quiet(`next run ${clockText(nextDueAt, nowMs).slice(0, -3)}`);
+  if (mode.endsWith("-job")) return quiet(desired === 0 ? "job, not running" : "job");
+  if (running < desired) return shortfallOf(service, mirror);
+  if (service.completed > 0) return quiet(`${service.completed} completed`);
+  if (mode === "global") return quiet("one on every machine");
+  return quiet(desired === 0 ? "no replicas" : "");
+}
+
+/** Of a task on a silent machine nobody knows that it does not run. */
+function shortfallOf(service: LiveService, mirror: Mirror): Phrase {
+  const missing = service.desired - service.running;
+  const unheard = Math.min(missing, mirror.tasksOf(service.id).filter(isUnheard).length);
+  const parts = [
+    ...(unheard > 0 ? [`${unheard} not heard from`] : []),
+    ...(unheard < missing ? [`${missing - unheard} not running`] : []),
+  ];
+  return { text: parts.join(", "), tone: isDown(service, mirror) ? "broken" : "warning" };
+}
+
+export function machineState(node: LiveNode, mirror: Mirror): Phrase {
+  const { status, eligibility, tasks } = node;
+  if (status === "failed") return { text: "no answer", tone: "broken" };
+  if (status !== "ready") return { text: status, tone: "warning" };
+  if (eligibility === "active") {
+    const [worst] = mirror.attentionOf(`node/${node.name}`);
+    return worst === undefined ? { text: "ready", tone: "plain" } : inBrief(worst);
+  }
+  const text = tasks === 0 ? "drained" : `draining, ${counted(tasks, "task")} left`;
+  return { text, tone: "warning" };
+}
+
+/** For "only trouble". */
+export function isServiceTroubled(
+  service: LiveService,
+  mirror: Mirror,
+  figures: FigureIndex,
+): boolean {
+  return (
+    service.running < service.desired ||
+    figures.failing.has(service.id) ||
+    closedPortsOf(service.id, mirror).length > 0 ||
+    mirror.attentionOf(`service/${service.id}`).length > 0
+  );
+}
+
+export function isTaskTroubled(task: LiveTask): boolean {
+  const { mark } = taskState(task, undefined);
+  return mark === "fails" || mark === "starts";
+}
+
+/** For an account of tasks: those in trouble first, those that are to stop last. */
+export function troubleFirst(a: LiveTask, b: LiveTask): number {
+  const rank = (task: LiveTask) => (task.desired === "stopped" ? 2 : Number(!isTaskTroubled(task)));
+  return rank(a) - rank(b);
+}
+
+export function isMachineTroubled(node: LiveNode, mirror: Mirror): boolean {
+  return machineState(node, mirror).tone !== "plain";
+}

@@ -1,0 +1,20 @@
+import type { ServerResponse } from "node:http";
+import { type ProblemCode, problemOf } from "../../../api/contract/index.ts";
+
+/** Of what the API says: kept nowhere, and never taken for a page. */
+export const dataHeaders = {
+  "content-type": "application/json",
+  "cache-control": "no-store",
+  "x-content-type-options": "nosniff",
+} as const;
+
+export function sendJson(response: ServerResponse, value: unknown): void {
+  response.writeHead(200, dataHeaders).end(JSON.stringify(value));
+}
+
+export function sendProblem(response: ServerResponse, code: ProblemCode, detail: string): void {
+  const problem = problemOf(code, detail);
+  response
+    .writeHead(problem.status, { ...dataHeaders, "content-type": "application/problem+json" })
+    .end(JSON.stringify(problem));
+}

@@ -1,0 +1,164 @@
+import { hash, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import type { Duplex } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import type { ApiTransport } from "../../../api/client/client.ts";
+import type { ConsoleStream } from "../../../api/contract/console.ts";
+import { ApiError, maxRequestBytes, type ProblemCode } from "../../../api/contract/index.ts";
+import {
+  acceptConsole,
+  isConsoleUpgrade,
+  refuseUpgrade,
+} from "../../../api/server/io/accept-console.ts";
+import { messageOf } from "../../../lib/index.ts";
+import { http } from "../../../lib/io/http.ts";
+import { dataHeaders, sendProblem } from "./answers.ts";
+import { BrowserDoor } from "./browser-door.ts";
+
+type RelayOptions = {
+  readonly transport: ApiTransport;
+  /** 0: any that is free. */
+  readonly port: number;
+  /** Passes on no change, no console and no value, whatever the connection would allow. */
+  readonly isReadOnly: boolean;
+  /** Told the address with which one browser can sign in; and the next, when one has. */
+  readonly onAddress: (address: string) => void;
+  /** The cluster has refused the connection's token. */
+  readonly onRefused?: () => void;
+};
+
+const signInAgain = "Open the newest address that the command has printed.";
+
+/** Serves the page on loopback, and passes what it asks on over a command's own connection. */
+export async function startRelay(options: RelayOptions): Promise<AsyncDisposable> {
+  const { transport, isReadOnly, onAddress } = options;
+  let ticketDigest = "";
+  const nextTicket = () => {
+    const ticket = randomBytes(16).toString("base64url");
+    ticketDigest = hash("sha256", ticket);
+    onAddress(`http://127.0.0.1:${(server.address() as AddressInfo).port}/#ticket=${ticket}`);
+  };
+  const door = new BrowserDoor({
+    door: { takes: "ticket", isReadOnly },
+    refusalOf: (ticket = "") =>
+      hash("sha256", ticket) === ticketDigest
+        ? undefined
+        : `This address was used already. ${signInAgain}`,
+    onSignIn: nextTicket,
+  });
+  const admit = (request: IncomingMessage) => {
+    if (door.sessionOf(request) === undefined) throw new ApiError("unauthorized", signInAgain);
+    if (isReadOnly && !isReading(request)) {
+      throw new ApiError("forbidden", "This page was opened with --read-only.");
+    }
+  };
+  const answer = async (request: IncomingMessage, response: ServerResponse) => {
+    checkHost(request);
+    if (await door.answer(request, response)) return;
+    admit(request);
+    await passOn(request, response, options);
+  };
+  const upgrade = async (request: IncomingMessage, socket: Duplex, head: Buffer) => {
+    checkHost(request);
+    admit(request);
+    await passConsoleOn(request, socket, head, transport);
+  };
+
+  const server = http.createServer((request, response) => {
+    answer(request, response).catch((error: unknown) => {
+      if (response.headersSent) response.destroy();
+      else sendProblem(response, ...problemFor(error));
+    });
+  });
+  const upgraded = new Set<Duplex>();
+  server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
+    upgraded.add(socket.on("error", () => undefined).once("close", () => upgraded.delete(socket)));
+    upgrade(request, socket, head).catch((error) => refuseUpgrade(socket, ...problemFor(error)));
+  });
+  await once(server.listen(options.port, "127.0.0.1"), "listening");
+  nextTicket();
+  return {
+    [Symbol.asyncDispose]: async () => {
+      const closed = once(server.close(), "close");
+      server.closeAllConnections();
+      for (const socket of upgraded) socket.destroy();
+      await closed;
+    },
+  };
+}
+
+/** A page of anybody can have its own name point to loopback. Any port will do, for tunnels. */
+function checkHost({ headers: { host = "" } }: IncomingMessage): void {
+  if (/^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/.test(host)) return;
+  throw new ApiError("forbidden", `This page is served as 127.0.0.1, not as "${host}".`);
+}
+
+/** A plan and the doctor are asked by POST, and change nothing. */
+function isReading({ method, url = "", headers }: IncomingMessage): boolean {
+  if (headers.upgrade !== undefined) return false;
+  return method === "GET" || /^\/v1\/(plan|doctor)(\?|$)/.test(url);
+}
+
+function problemFor(error: unknown): readonly [ProblemCode, string] {
+  return [error instanceof ApiError ? error.code : "unreachable", messageOf(error)];
+}
+
+function untilClosed(connection: ServerResponse | Duplex): AbortSignal {
+  const over = new AbortController();
+  connection.once("close", () => over.abort());
+  return over.signal;
+}
+
+async function passOn(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { transport, isReadOnly: isAsViewer, onRefused }: RelayOptions,
+): Promise<void> {
+  const { method = "GET", url: path = "" } = request;
+  const signal = untilClosed(response);
+  const body = await bodyOf(request);
+  const onSent = () => undefined;
+  const answer = await transport.send({ method, path, body, isAsViewer, signal, onSent });
+  if (answer.status === 401) onRefused?.();
+  response.writeHead(answer.status, dataHeaders).flushHeaders();
+  await pipeline(answer.bytes ?? [], response);
+}
+
+async function bodyOf(request: IncomingMessage): Promise<string | undefined> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+    size += (chunk as Buffer).byteLength;
+    if (size > maxRequestBytes) {
+      throw new ApiError("too_large", `A daemon takes at most ${maxRequestBytes} bytes.`);
+    }
+    chunks.push(chunk as Buffer);
+  }
+  return size === 0 ? undefined : Buffer.concat(chunks).toString();
+}
+
+async function passConsoleOn(
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+  transport: ApiTransport,
+): Promise<void> {
+  const signal = untilClosed(socket);
+  const daemon = isConsoleUpgrade(request) ? await transport.openConsole?.({ signal }) : undefined;
+  if (daemon === undefined) throw new ApiError("not_found", `There is no ${request.url} here.`);
+  try {
+    const browser = await acceptConsole(request, socket, head);
+    await Promise.all([carry(browser, daemon, signal), carry(daemon, browser, signal)]);
+  } catch {
+    socket.destroy();
+  } finally {
+    daemon.abort(new Error("The browser has gone."));
+  }
+}
+
+async function carry(from: ConsoleStream, to: ConsoleStream, signal: AbortSignal): Promise<void> {
+  for await (const frame of from.frames()) await to.send(frame, { signal });
+  await to.close({ signal });
+}

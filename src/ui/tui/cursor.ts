@@ -1,0 +1,90 @@
+import type { Verb } from "../model/index.ts";
+import type { Row } from "./sheet.ts";
+
+/** So far beyond the window the cursor goes in one step; over more text it scrolls. */
+const reach = 4;
+
+/** Which part of a sheet is in the window, and which row is selected: by its key, wherever it goes. */
+export class Cursor {
+  /** The first row in the window. */
+  top = 0;
+  /** Undefined until somebody has moved: then it is on the first thing, whichever that is. */
+  #key: string | undefined;
+  #index = 0;
+  /** Text was scrolled to, and the selected row may be out of sight. */
+  #hasScrolled = false;
+
+  /** Brings the window to the selected row, and tells its index. What is out of sight is not selected. */
+  settle(rows: readonly Row[], height: number): number | undefined {
+    const at = this.#find(rows);
+    if (at >= 0 && !this.#hasScrolled) {
+      const end = rows.findIndex(({ key }, index) => index > at && key !== rows[at]?.key);
+      this.top = Math.max(this.top, (end < 0 ? rows.length : end) - height);
+      // One row more, which a table's headings may cover.
+      this.top = Math.min(this.top, at < height - 1 && this.#isFirst(rows, at) ? 0 : at - 1);
+    }
+    this.top = Math.max(0, Math.min(this.top, rows.length - height));
+    if (at < 0) return undefined;
+    if (rows[at]?.key === this.#key) this.#index = at;
+    const isCovered = at === this.top && rows[at]?.heading !== undefined;
+    return at >= this.top && at < this.top + height && !isCovered ? at : undefined;
+  }
+
+  /** Whether the verb is one of moving. */
+  move(verb: Verb, rows: readonly Row[], height: number): boolean {
+    const at = this.settle(rows, height);
+    if (verb === "down") this.#step(rows, height, at, 1);
+    else if (verb === "up") this.#step(rows, height, at, -1);
+    else if (verb === "pageDown") this.#jump(rows, height, at, height - 1);
+    else if (verb === "pageUp") this.#jump(rows, height, at, 1 - height);
+    else if (verb === "last") this.#jump(rows, height, at, rows.length);
+    else if (verb === "first") this.reset();
+    else return false;
+    return true;
+  }
+
+  reset(): void {
+    [this.top, this.#key, this.#index, this.#hasScrolled] = [0, undefined, 0, false];
+  }
+
+  #step(rows: readonly Row[], height: number, at: number | undefined, by: 1 | -1): void {
+    const from = at ?? (by > 0 ? this.top : this.top + height);
+    const isNext = (_: Row, index: number) => (index - from) * by > 0 && isStart(rows, index);
+    const next = by > 0 ? rows.findIndex(isNext) : rows.findLastIndex(isNext);
+    const isNear = next >= 0 && next >= this.top - reach && next < this.top + height + reach;
+    if (isNear) this.#select(rows, next);
+    else [this.top, this.#hasScrolled] = [this.top + by, true];
+  }
+
+  #jump(rows: readonly Row[], height: number, at: number | undefined, by: number): void {
+    const wanted = (at ?? this.top) + by;
+    this.top = Math.max(0, Math.min(this.top + by, rows.length - height));
+    const seen = [...rows.keys()]
+      .slice(this.top === 0 ? 0 : this.top + 1, this.top + height)
+      .filter((index) => isStart(rows, index));
+    const index = seen.find((each) => each >= wanted) ?? seen.at(-1);
+    if (index !== undefined) this.#select(rows, index);
+    this.#hasScrolled = true;
+  }
+
+  #select(rows: readonly Row[], index: number): void {
+    [this.#key, this.#index, this.#hasScrolled] = [rows[index]?.key, index, false];
+  }
+
+  /** Where the selected row is; once it is gone, what has come into its place. */
+  #find(rows: readonly Row[]): number {
+    const own = this.#key === undefined ? -1 : rows.findIndex(({ key }) => key === this.#key);
+    if (own >= 0) return own;
+    const next = rows.findIndex((_, index) => index >= this.#index && isStart(rows, index));
+    return next >= 0 ? next : rows.findLastIndex((_, index) => isStart(rows, index));
+  }
+
+  #isFirst(rows: readonly Row[], at: number): boolean {
+    return rows.findIndex(({ key }) => key !== undefined) === at;
+  }
+}
+
+function isStart(rows: readonly Row[], index: number): boolean {
+  const key = rows[index]?.key;
+  return key !== undefined && key !== rows[index - 1]?.key;
+}

@@ -1,0 +1,64 @@
+import { type Mark, marks, mostMarks } from "../model/index.ts";
+import { type Line, quiet, type Span, span } from "./line.ts";
+
+/** A shape for each state, so that none needs its colour. */
+const shapes: Readonly<Record<Mark, string>> = {
+  runs: "■",
+  older: "□",
+  starts: "◧",
+  fails: "✗",
+  unplaced: "◌",
+  rests: "·",
+};
+
+const heights = "▁▂▃▄▅▆▇█";
+
+/** What stands for these signs where the locale is not UTF-8. */
+const standIns: ReadonlyMap<string, string> = new Map(
+  ["■#", "□o", "◧~", "✗X", "◌?", "·.", "▲!", "…~", "›>", "→>", "↑^", "─-", "│|", "▒=", "▸>"]
+    .concat(["▁_", "▂.", "▃-", "▄:", "▅=", "▆+", "▇*", "█#"])
+    .map(([sign = "", standIn = ""]) => [sign, standIn]),
+);
+
+export function inAscii(sign: string, columns: number): string {
+  return /^[ -~]$/.test(sign) ? sign : (standIns.get(sign) ?? "?".repeat(columns));
+}
+
+export function markOf(mark: Mark): Span {
+  return span(shapes[mark], marks[mark].tone);
+}
+
+/** One for each task; of more than `room`, a count for each kind. */
+export function marksLine(all: readonly Mark[], room: number = mostMarks): Line {
+  if (all.length <= room) return all.map(markOf);
+  return [...Map.groupBy(all, (mark) => mark)].flatMap(([mark, { length }], index) => [
+    span(`${index === 0 ? "" : " "}${length}`),
+    markOf(mark),
+  ]);
+}
+
+export function severityMark(severity: "broken" | "warning"): Span {
+  return span(severity === "broken" ? "✗" : "▲", severity);
+}
+
+/** Of a machine: what is used, what is reserved beyond that, and what is neither. */
+export function loadBar(
+  load: { readonly used: number; readonly reserved: number; readonly capacity: number },
+  width: number,
+): Line {
+  const share = (amount: number) => Math.min(1, amount / Math.max(1, load.capacity));
+  const used = Math.round(share(load.used) * width);
+  const reserved = Math.max(used, Math.round(share(load.reserved) * width));
+  return [
+    span("█".repeat(used), share(load.used) > 0.9 ? "warning" : "plain"),
+    quiet("▒".repeat(reserved - used) + "·".repeat(width - reserved)),
+  ];
+}
+
+/** From 0 to the highest value. What is not known is a gap, and only 0 lies on the ground. */
+export function sparkline(values: readonly (number | null)[]): string {
+  const highest = Math.max(...values.map((value) => value ?? 0)) || 1;
+  return values
+    .map((value) => (value === null ? " " : heights[Math.ceil((value / highest) * 7)]))
+    .join("");
+}

@@ -1,0 +1,87 @@
+import type { FigureHistory, Figures } from "../../../api/contract/index.ts";
+import {
+  cpuUseText,
+  durationText,
+  latencyText,
+  msOf,
+  percentText,
+  rateText,
+  sizeText,
+  type Tone,
+  throughputText,
+} from "../../model/index.ts";
+import { sparkline } from "../glyphs.ts";
+import { blank, quiet, span } from "../line.ts";
+import { type Row, row, section } from "../sheet.ts";
+
+type Chart = {
+  readonly figure: keyof Figures;
+  readonly label: string;
+  readonly text: (value: number | null | undefined) => string;
+  /** Shown only where it was ever more than 0; in this colour. */
+  readonly unlessZero?: Tone;
+};
+
+const charts: readonly Chart[] = [
+  { figure: "requestsPerSecond", label: "requests/s", text: rateText },
+  { figure: "failuresPerSecond", label: "failures/s", text: rateText, unlessZero: "broken" },
+  { figure: "p95Ms", label: "slowest 5%", text: latencyText },
+  { figure: "cpuMillis", label: "CPU", text: cpuUseText },
+  { figure: "throttledPercent", label: "throttled", text: percentText, unlessZero: "broken" },
+  { figure: "memoryBytes", label: "memory", text: sizeText },
+  {
+    figure: "receivedBytesPerSecond",
+    label: "received",
+    text: throughputText,
+    unlessZero: "plain",
+  },
+  { figure: "sentBytesPerSecond", label: "sent", text: throughputText, unlessZero: "plain" },
+];
+
+const lead = 22;
+
+/** The past as far as it is known, the present at the right. A column shows its highest value. */
+export function chartRows(
+  history: FigureHistory | undefined,
+  {
+    width,
+    changedAt,
+    now,
+  }: {
+    readonly width: number;
+    readonly changedAt?: string;
+    /** Where the sheet has the newest figures elsewhere, too: the last step is a mean. */
+    readonly now?: Partial<Figures>;
+  },
+): readonly Row[] {
+  if (history === undefined) return [];
+  const known = charts
+    .map((chart) => ({ ...chart, values: history.series[chart.figure] ?? [] }))
+    .filter(({ values, unlessZero }) =>
+      values.some((value) => (unlessZero ? value : value !== null)),
+    );
+  if (known.length === 0) return [];
+  const end = Math.max(...known.map(({ values }) => values.length));
+  const steps =
+    end - Math.min(...known.map(({ values }) => values.findIndex((each) => each !== null)));
+  const perColumn = Math.ceil(steps / Math.max(8, Math.min(90, width - lead - 14)));
+  const columns = Math.ceil(steps / perColumn);
+  const rows = known.map(({ figure, label, text, values, unlessZero }) => {
+    const highest = Array.from({ length: columns }, (_, column) => {
+      const to = end - (columns - 1 - column) * perColumn;
+      const some = values.slice(Math.max(0, to - perColumn), to).filter((value) => value !== null);
+      return some.length === 0 ? null : Math.max(...some);
+    });
+    return row(
+      quiet(`  ${label.padEnd(11)}`),
+      span(`${text(now ? now[figure] : values[end - 1]).padStart(7)}  `),
+      span(sparkline(highest), unlessZero),
+      quiet(`  max ${text(Math.max(...highest.map((value) => value ?? 0)))}`),
+    );
+  });
+  const step =
+    changedAt === undefined ? -1 : (msOf(changedAt) - msOf(history.from)) / history.stepMs;
+  const column = columns - 1 - Math.floor(Math.max(0, end - 1 - step) / perColumn);
+  const mark = step >= 0 && column >= 0 ? [row(blank(lead + column), quiet("↑ changed"))] : [];
+  return section(`The last ${durationText(steps * history.stepMs)}`, [...rows, ...mark]);
+}

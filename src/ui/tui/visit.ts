@@ -1,0 +1,97 @@
+import { filterOf, type Mirror, type Verb } from "../model/index.ts";
+import { Cursor } from "./cursor.ts";
+import { Feeds, type FeedsOptions } from "./feeds.ts";
+import { LogPane } from "./log-pane.ts";
+import type { Offer, Stop } from "./sheet.ts";
+
+/** One place, as somebody has set it up. Who comes back finds it so. */
+export class Visit {
+  readonly stop: Stop;
+  readonly feeds: Feeds;
+  readonly cursor: Cursor = new Cursor();
+  readonly pane: LogPane = new LogPane();
+  /** What is chosen for logs. */
+  readonly chosen: Set<string> = new Set();
+  filter = "";
+  isTroubleOnly = false;
+  order: "byName" | "byCpu" | "byMemory" = "byName";
+  readonly #widths = new Map<string, Map<string, number>>();
+
+  constructor(stop: Stop, options: FeedsOptions) {
+    this.stop = stop;
+    this.feeds = new Feeds(options);
+  }
+
+  narrow(filter: string): void {
+    if (filter === this.filter) return;
+    this.filter = filter;
+    this.pane.follow();
+    // Who ends a filter stays on the row that it has found.
+    if (filter !== "") this.cursor.reset();
+  }
+
+  /** Whether the verb is one that orders or narrows a list. */
+  arrange(verb: Verb): boolean {
+    const hasFigures = this.stop.kind !== "events" && this.stop.kind !== "namespaces";
+    if (verb === "trouble") this.isTroubleOnly = !this.isTroubleOnly;
+    else if (hasFigures && (verb === "byCpu" || verb === "byMemory" || verb === "byName")) {
+      this.order = verb;
+    } else return false;
+    this.cursor.reset();
+    return true;
+  }
+
+  /** Whether it would lead here. */
+  isAt(offer: Offer): boolean {
+    return "stop" in offer && JSON.stringify(offer.stop) === JSON.stringify(this.stop);
+  }
+
+  widthsOf(table: string): Map<string, number> {
+    const widths = this.#widths.get(table) ?? new Map<string, number>();
+    this.#widths.set(table, widths);
+    return widths;
+  }
+
+  /** What the filter and "only trouble" leave. */
+  kept<T>(
+    items: readonly T[],
+    textOf: (item: T) => string,
+    isTroubled: (item: T) => boolean = () => true,
+  ): readonly T[] {
+    const troubled = this.isTroubleOnly ? items.filter(isTroubled) : items;
+    const isSought = filterOf(this.filter);
+    return this.filter === "" ? troubled : troubled.filter((item) => isSought(textOf(item)));
+  }
+
+  /** The highest first, where a figure was asked for. */
+  sorted<T>(
+    items: readonly T[],
+    figuresOf: (item: T) => Record<"cpuMillis" | "memoryBytes", number | null> | undefined,
+  ): readonly T[] {
+    if (this.order === "byName") return items;
+    const figure = this.order === "byCpu" ? "cpuMillis" : "memoryBytes";
+    return items.toSorted(
+      (a, b) => (figuresOf(b)?.[figure] ?? -1) - (figuresOf(a)?.[figure] ?? -1),
+    );
+  }
+}
+
+/** What a command of the command line prints, for the places that show just that. */
+export type Report =
+  | { readonly kind: "details"; readonly object: string }
+  | { readonly kind: "then"; readonly object: string; readonly at: string }
+  | { readonly kind: "doctor" };
+
+/** All that a sheet is made of. */
+export type Scene = {
+  readonly mirror: Mirror;
+  readonly visit: Visit;
+  readonly nowMs: number;
+  readonly width: number;
+  readonly height: number;
+  /** Whether this user may do that, here. */
+  readonly allows: (offer: Offer) => boolean;
+  /** A message whose commands work as typed where this one was. */
+  readonly typedHere: (text: string) => string;
+  readonly report: (report: Report, signal: AbortSignal) => Promise<string>;
+};

@@ -1,5 +1,0 @@
-import { CodedError } from "../kernel/index.ts";
-
-export class UpgradeError extends CodedError<
-  "invalid" | "conflict" | "not_found" | "unreachable"
-> {}
