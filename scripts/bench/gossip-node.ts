@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { gossipTimings, startGossip } from "../../src/gossip/index.ts";
 import { Cell, type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
 import { systemClock, systemRandom } from "../../src/lib/io/system.ts";
-import { loadCredentials } from "../../src/transport/io/credentials.ts";
-import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
-import { nodeSigner } from "../../src/transport/io/node-signer.ts";
+import { loadCredentials } from "../../src/transport/io/pki/credentials.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
+import { nodeSigner } from "../../src/transport/io/pki/node-signer.ts";
 
 /**
  * Members of a cluster as a process: identity, certificates, network and gossip as in the daemon,

@@ -6,7 +6,7 @@ import { proxyCommand } from "../../src/node/start-proxy.ts";
 import type { Endpoint, RoutePlan } from "../../src/proxy/index.ts";
 import { ControlConnection } from "../../src/proxy/io/control/control-connection.ts";
 import { startProxy } from "../../src/proxy/io/control/proxy-client.ts";
-import { createCluster } from "../../src/transport/io/credentials.ts";
+import { createCluster } from "../../src/transport/io/pki/credentials.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
 import { freePorts, onCore } from "./processes.ts";

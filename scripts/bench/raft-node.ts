@@ -13,9 +13,9 @@ import {
   startRaft,
 } from "../../src/raft/index.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
-import { loadCredentials } from "../../src/transport/io/credentials.ts";
-import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+import { loadCredentials } from "../../src/transport/io/pki/credentials.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 
 /**
  * One member of our log as a process: network, disk and runner as in the daemon, with a map of

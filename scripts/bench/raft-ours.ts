@@ -6,8 +6,8 @@ import {
   issue,
   newTlsKey,
   saveCredentials,
-} from "../../src/transport/io/credentials.ts";
-import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
+} from "../../src/transport/io/pki/credentials.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 import { bundle } from "../bundle.ts";
 import { UnableToRun } from "./errors.ts";
 import { freePorts, startProcess } from "./processes.ts";

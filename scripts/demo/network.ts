@@ -1,8 +1,8 @@
 import { addressText, isInRange, rangeOf } from "../../src/model/state/index.ts";
-import { permitInput } from "../../src/proxy/discovery/io/input-permit.ts";
-import { openIptables } from "../../src/proxy/discovery/io/iptables.ts";
 import { unrouteRange } from "../../src/proxy/discovery/io/local-range.ts";
-import { openNftables } from "../../src/proxy/discovery/io/nftables.ts";
+import { permitInput } from "../../src/proxy/discovery/io/netfilter/input-permit.ts";
+import { openIptables } from "../../src/proxy/discovery/io/netfilter/iptables.ts";
+import { openNftables } from "../../src/proxy/discovery/io/netfilter/nftables.ts";
 
 /** Its own, so that what the demo has set up can be told from what another daemon has. */
 export const demoRange = "198.19.240.0/20";

@@ -1,5 +1,4 @@
 import { assert, type NodeId } from "../../src/lib/index.ts";
-import { AppliedProposals } from "../../src/raft/applied-proposals.ts";
 import type { Entry, HardState } from "../../src/raft/log-storage.ts";
 import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
 import type { Message, Outgoing } from "../../src/raft/message.ts";
@@ -7,6 +6,7 @@ import { decodeProposal } from "../../src/raft/proposal.ts";
 import { Raft, type RaftOptions } from "../../src/raft/raft.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
 import type { Persist, Ready } from "../../src/raft/ready.ts";
+import { AppliedProposals } from "../../src/raft/runner/applied-proposals.ts";
 import type { Context } from "./context.ts";
 import { type DriverMistake, rulesWith } from "./planted-bugs.ts";
 import { RegisterMachine } from "./register-machine.ts";

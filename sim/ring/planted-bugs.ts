@@ -12,9 +12,9 @@ export type PlantedRingBug = SourceEdit & {
 
 type Draft = Omit<PlantedRingBug, "section">;
 
-const rollout = "scheduler/rollout.ts";
-const updateWatch = "scheduler/update-watch.ts";
-const job = "scheduler/job.ts";
+const rollout = "scheduler/rollout/rollout.ts";
+const updateWatch = "scheduler/rollout/update-watch.ts";
+const job = "scheduler/jobs/job.ts";
 const planNode = "agent/plan-node.ts";
 
 const scheduler: readonly Draft[] = [
@@ -157,7 +157,7 @@ const jobs: readonly Draft[] = [
   {
     name: "runs a job again after it has ended",
     seeds: 40,
-    file: "scheduler/job-schedule.ts",
+    file: "scheduler/jobs/job-schedule.ts",
     find: "run.revision === revision)) return runs;",
     replace: 'run.revision === revision && run.state === "active")) return runs;',
   },
@@ -232,7 +232,7 @@ const priorities: readonly Draft[] = [
   {
     name: "gives away the room of tasks that are still stopping",
     seeds: 100,
-    file: "scheduler/node-usage.ts",
+    file: "scheduler/placement/node-usage.ts",
     find: "return facts.isAlive(task.nodeId) && !facts.hasEnded(task);",
     replace: "return facts.isAlive(task.nodeId) && facts.now < 0;",
   },
@@ -246,14 +246,14 @@ const priorities: readonly Draft[] = [
   {
     name: "stops tasks of the same priority to make room",
     seeds: 150,
-    file: "scheduler/preemption.ts",
+    file: "scheduler/placement/preemption.ts",
     find: "} else if (itsPriority < priority) {",
     replace: "} else if (itsPriority <= priority) {",
   },
   {
     name: "makes no room for those of a higher priority",
     seeds: 240,
-    file: "scheduler/preemption.ts",
+    file: "scheduler/placement/preemption.ts",
     find: "if (priority <= draft.facts.lowestPriority) return false;",
     replace: "if (priority >= draft.facts.lowestPriority) return false;",
   },

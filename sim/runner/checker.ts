@@ -1,8 +1,8 @@
 import type { NodeId } from "../../src/lib/index.ts";
-import { AppliedProposals } from "../../src/raft/applied-proposals.ts";
 import { decodeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration, LogStorage, RaftStatus } from "../../src/raft/index.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
+import { AppliedProposals } from "../../src/raft/runner/applied-proposals.ts";
 import { idOf, valueIn, WrittenState } from "./written-state.ts";
 
 /** One write as the first node applied it: all others do the same. */

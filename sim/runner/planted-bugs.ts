@@ -11,9 +11,9 @@ export type PlantedRunnerBug = SourceEdit & {
 
 type Draft = Omit<PlantedRunnerBug, "section">;
 
-const runner = "raft/raft-runner.ts";
-const transfer = "raft/snapshot-transfer.ts";
-const reads = "raft/read-rounds.ts";
+const runner = "raft/runner/raft-runner.ts";
+const transfer = "raft/runner/snapshot-transfer.ts";
+const reads = "raft/runner/read-rounds.ts";
 
 const whenWritten = `this.#enqueueWrite(write, () => {
       if (this.#stop.signal.aborted) return;
@@ -203,7 +203,7 @@ const restoring: readonly Draft[] = [
   {
     name: "waits for ever for a snapshot that cannot be fetched",
     seeds: 400,
-    file: "raft/follow-loop.ts",
+    file: "raft/followers/follow-loop.ts",
     find: "onFailed: (error) => this.#fetched?.reject(error),",
     replace: "onFailed: () => undefined,",
   },
@@ -243,7 +243,7 @@ const clients: readonly Draft[] = [
   {
     name: "answers when a proposal is in the log",
     seeds: 30,
-    file: "raft/pending-proposals.ts",
+    file: "raft/runner/pending-proposals.ts",
     find: 'if (result.kind === "dropped") this.#retry(batch);',
     replace: `if (result.kind === "dropped") this.#retry(batch);
     else for (const { id } of batch) this.applied(id, result.lastIndex);`,

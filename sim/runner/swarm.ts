@@ -1,5 +1,5 @@
 import { type Random, randomBelow } from "../../src/lib/index.ts";
-import type { FeedLimits } from "../../src/raft/feed-server.ts";
+import type { FeedLimits } from "../../src/raft/followers/feed-server.ts";
 import { electionMsOf, type RaftTiming, type SnapshotPolicy } from "../../src/raft/index.ts";
 import type { Weather } from "../gossip/network.ts";
 import type { Disorder } from "../links.ts";

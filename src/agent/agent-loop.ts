@@ -10,7 +10,7 @@ import { sameValue, type TaskStatus } from "../model/state/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
 import type { Agent, AgentOptions } from "./agent.ts";
 import { ContainerWatch } from "./container-watch.ts";
-import { withMachineShare } from "./machine-share.ts";
+import { withMachineShare } from "./limits/machine-share.ts";
 import { OwnTasks } from "./own-tasks.ts";
 import { type NodePlan, planNode } from "./plan-node.ts";
 import { reportTasks } from "./report.ts";

@@ -1,11 +1,11 @@
 import type { Clock, Logger, NodeId, ReadableCell, TaskId } from "../lib/index.ts";
 import type { ClusterState, Observations, Task, TaskStatus } from "../model/state/index.ts";
-import type { Probes } from "./health.ts";
+import type { Probes } from "./health/health.ts";
+import type { SocketLook } from "./health/sockets.ts";
 import type { Incident } from "./incident.ts";
-import type { LimitWatchOptions } from "./limit-watch.ts";
+import type { LimitWatchOptions } from "./limits/limit-watch.ts";
 import type { Notes } from "./notes.ts";
 import type { Container, ContainerRuntime } from "./runtime/index.ts";
-import type { SocketLook } from "./sockets.ts";
 
 export type AgentOptions = {
   readonly self: NodeId;

@@ -1,10 +1,10 @@
 import type { AgentOptions } from "./agent.ts";
 import { expectationOf } from "./expectation.ts";
-import type { ContainerHealth } from "./health.ts";
-import { HealthMonitor } from "./health-monitor.ts";
+import type { ContainerHealth } from "./health/health.ts";
+import { HealthMonitor } from "./health/health-monitor.ts";
 import { LastOutput } from "./last-output.ts";
-import { LimitWatch } from "./limit-watch.ts";
-import { NetworkWatch } from "./network-watch.ts";
+import { LimitWatch } from "./limits/limit-watch.ts";
+import { NetworkWatch } from "./network/network-watch.ts";
 import type { OwnTasks } from "./own-tasks.ts";
 import type { Container } from "./runtime/index.ts";
 import { StartHooks } from "./start-hooks.ts";

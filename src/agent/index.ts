@@ -4,7 +4,7 @@
  */
 export type { Agent, AgentOptions } from "./agent.ts";
 export { startAgent } from "./agent-loop.ts";
-export type { ProbeResult, Probes } from "./health.ts";
+export type { ProbeResult, Probes } from "./health/health.ts";
+export type { Listener, SocketLook, SocketOwner } from "./health/sockets.ts";
 export { type ImagesAhead, startImagesAhead } from "./images-ahead.ts";
-export type { Listener, SocketLook, SocketOwner } from "./sockets.ts";
-export { firstClientPort, holderOf, ownerOf } from "./task-network.ts";
+export { firstClientPort, holderOf, ownerOf } from "./network/task-network.ts";

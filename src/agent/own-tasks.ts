@@ -1,7 +1,7 @@
 import type { NodeId, ReadableCell, TaskId } from "../lib/index.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import { type ClusterState, type Task, templateOf } from "../model/state/index.ts";
-import type { HealthTarget } from "./health-monitor.ts";
+import type { HealthTarget } from "./health/health-monitor.ts";
 import { containersByName, healthTargetsOf } from "./pod.ts";
 import type { Container } from "./runtime/index.ts";
 import { containerNameOf } from "./task-record.ts";

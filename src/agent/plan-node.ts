@@ -8,7 +8,7 @@ import {
   type TaskTemplate,
 } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";
-import type { ContainerHealth } from "./health.ts";
+import type { ContainerHealth } from "./health/health.ts";
 import { containersByName, isDone, mayStart, nextContainer, presentContainers } from "./pod.ts";
 import type { ContainerEnd } from "./restart-policy.ts";
 import type { Container, ContainerRequest } from "./runtime/index.ts";

@@ -1,6 +1,6 @@
 import { containersOf, type TaskContainer, type TaskTemplate } from "../model/spec/index.ts";
 import type { ContainerStatus, TaskHealth } from "../model/state/index.ts";
-import type { ContainerHealth } from "./health.ts";
+import type { ContainerHealth } from "./health/health.ts";
 import { presentContainers } from "./pod.ts";
 import type { Container } from "./runtime/index.ts";
 import { newTaskRecord, type TaskRecord } from "./task-record.ts";

@@ -6,8 +6,8 @@ import {
   type TaskContainer,
   type TaskTemplate,
 } from "../model/spec/index.ts";
-import type { ContainerHealth } from "./health.ts";
-import type { HealthTarget } from "./health-monitor.ts";
+import type { ContainerHealth } from "./health/health.ts";
+import type { HealthTarget } from "./health/health-monitor.ts";
 import type { Container } from "./runtime/index.ts";
 import { containerNameOf, restartsOf, type TaskRecord } from "./task-record.ts";
 

@@ -10,9 +10,9 @@ import {
   type TaskResult,
   type TaskStatus,
 } from "../model/state/index.ts";
-import type { ContainerHealth } from "./health.ts";
+import type { ContainerHealth } from "./health/health.ts";
+import { probeText } from "./health/probe-text.ts";
 import { containerStatuses, healthOfPod, isPodUp } from "./pod-status.ts";
-import { probeText } from "./probe-text.ts";
 import { type Container, engineNameOf } from "./runtime/index.ts";
 import { isLeftAsItEnded, restartsOf, type TaskRecord } from "./task-record.ts";
 

@@ -1,6 +1,6 @@
 import { codeOf, messageOf } from "../lib/index.ts";
 import type { HookSpec } from "../model/spec/index.ts";
-import { type ContainerHealth, startingHealth } from "./health.ts";
+import { type ContainerHealth, startingHealth } from "./health/health.ts";
 import { type HookTools, hookText, runHook } from "./hooks.ts";
 import { keepNotesOf, lifeOf, type Notes } from "./notes.ts";
 import type { Container } from "./runtime/index.ts";

@@ -37,7 +37,7 @@ import { StartGate } from "../proxy/controller/start-gate.ts";
 import type { ProxyClient } from "../proxy/io/control/proxy-client.ts";
 import { openFileLogStorage } from "../raft/io/file-log-storage.ts";
 import { startSchedulerLoop } from "../scheduler/index.ts";
-import { dropClusterKey } from "../transport/io/cluster-key.ts";
+import { dropClusterKey } from "../transport/io/pki/cluster-key.ts";
 import { announceSelf } from "./announce-self.ts";
 import { sentencesOf } from "./backend.ts";
 import { startNodeAgent, startRuntime } from "./start-agent.ts";

@@ -11,8 +11,8 @@ import {
   type Outcome,
   type SubmitOptions,
 } from "../model/state/index.ts";
-import { type Credentials, loadCredentials } from "../transport/io/credentials.ts";
-import { type Identity, loadOrCreateIdentity } from "../transport/io/identity.ts";
+import { type Credentials, loadCredentials } from "../transport/io/pki/credentials.ts";
+import { type Identity, loadOrCreateIdentity } from "../transport/io/pki/identity.ts";
 import { type Entered, enterCluster } from "./identity/enter-cluster.ts";
 import { ownDirectory } from "./identity/own-directory.ts";
 import { refuseRemoved } from "./identity/removal.ts";

@@ -3,9 +3,9 @@ import { gossipTimings } from "../gossip/index.ts";
 import { systemClock as clock } from "../lib/io/system.ts";
 import type { ProxyConfiguration } from "../proxy/index.ts";
 import { ProxyClient } from "../proxy/io/control/proxy-client.ts";
-import type { Credentials } from "../transport/io/credentials.ts";
 import type { Libp2pNetwork } from "../transport/io/libp2p-network.ts";
-import { trustAnchor } from "../transport/io/trust-anchor.ts";
+import type { Credentials } from "../transport/io/pki/credentials.ts";
+import { trustAnchor } from "../transport/io/pki/trust-anchor.ts";
 import type { Base } from "./base.ts";
 import { everyAddress, type Settings } from "./settings.ts";
 

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { logLevels, nodeId, serviceKey, taskId } from "../lib/index.ts";
-import { balanceSpec } from "../model/spec/balance-spec.ts";
-import { routeOptionsSpec } from "../model/spec/ingress-spec.ts";
+import { balanceSpec } from "../model/spec/network/balance-spec.ts";
+import { routeOptionsSpec } from "../model/spec/network/ingress-spec.ts";
 import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "./discovery/index.ts";
 import type { RouteTable } from "./route-table.ts";
 import { servingKeysSchema } from "./serving-keys.ts";

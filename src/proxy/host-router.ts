@@ -1,4 +1,4 @@
-import type { RouteOptions } from "../model/spec/ingress-spec.ts";
+import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
 import { hostName, wildcardOf } from "./http/server-name.ts";
 import {
   isPlain,

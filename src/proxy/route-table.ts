@@ -1,6 +1,6 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
-import type { BalanceSpec } from "../model/spec/balance-spec.ts";
-import type { RouteOptions } from "../model/spec/ingress-spec.ts";
+import type { BalanceSpec } from "../model/spec/network/balance-spec.ts";
+import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
 import { type NameTable, withoutTasks } from "./discovery/index.ts";
 
 /** One replica that traffic may go to. */

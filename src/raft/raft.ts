@@ -33,7 +33,7 @@ import {
   type TakeResult,
   takeCommitted,
   takeSnapshot,
-} from "./following.ts";
+} from "./followers/following.ts";
 import {
   type Configuration,
   type Entry,

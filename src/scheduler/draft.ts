@@ -12,9 +12,9 @@ import type {
   TrafficMove,
 } from "../model/state/index.ts";
 import { compareText, heldBy } from "../model/state/index.ts";
-import type { Explanations, Pending } from "./explain.ts";
+import type { Explanations, Pending } from "./explain/explain.ts";
 import type { Facts } from "./facts.ts";
-import { NodeUsages } from "./node-usage.ts";
+import { NodeUsages } from "./placement/node-usage.ts";
 import { withVolumesLeft } from "./reasons.ts";
 
 export type UpdateTasks = Extract<Command, { readonly kind: "update_tasks" }>;

@@ -8,7 +8,6 @@ import {
   type Task,
   templateOf,
 } from "../model/state/index.ts";
-import { holdsOthers, vacancyOf } from "./canary.ts";
 import { whatIsWaitedFor } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import {
@@ -17,14 +16,15 @@ import {
   explainUnplaceable,
   explainWaitingForStop,
   type Refusal,
-} from "./explain.ts";
+} from "./explain/explain.ts";
 import { failuresAgainst, isFailing, rememberedFailures, retryAtMs } from "./failures.ts";
 import { isFenced, mayRunUnseen, originalAt } from "./fencing.ts";
 import { awaitsImage } from "./images.ts";
-import { type Placement, place } from "./placement.ts";
-import type { PlacementRequest } from "./placement-request.ts";
+import { type Placement, place } from "./placement/placement.ts";
+import type { PlacementRequest } from "./placement/placement-request.ts";
+import { makeRoom } from "./placement/preemption.ts";
+import { fitsWhenEmpty } from "./placement/refusal.ts";
 import type { LeavingCause, Position } from "./positions.ts";
-import { makeRoom } from "./preemption.ts";
 import {
   dependencyReason,
   replacesLostReason,
@@ -33,8 +33,8 @@ import {
   wasPreempted,
   wasStoppedFirst,
 } from "./reasons.ts";
-import { fitsWhenEmpty } from "./refusal.ts";
-import { lastWithVolumes, stopsFirst } from "./stops-first.ts";
+import { holdsOthers, vacancyOf } from "./rollout/canary.ts";
+import { lastWithVolumes, stopsFirst } from "./rollout/stops-first.ts";
 
 const unmetReason = "Its node does not meet the constraints any more.";
 

@@ -11,8 +11,8 @@ import {
   wasStoppedAsFailed,
   wasStoppedFirst,
 } from "./reasons.ts";
-import { wasStoppedForUpdate } from "./rollout.ts";
-import { lastWithVolumes } from "./stops-first.ts";
+import { wasStoppedForUpdate } from "./rollout/rollout.ts";
+import { lastWithVolumes } from "./rollout/stops-first.ts";
 
 /** A failure is remembered for so long at most, for the back-off and for people. */
 const rememberFailureMs = 600_000;

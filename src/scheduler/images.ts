@@ -1,6 +1,6 @@
 import { imagesAhead, maxImagesAhead, rulesOf, type Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
-import { explainAwaitedImage, explainMissingImage } from "./explain.ts";
+import { explainAwaitedImage, explainMissingImage } from "./explain/explain.ts";
 import type { Facts } from "./facts.ts";
 import type { Position } from "./positions.ts";
 

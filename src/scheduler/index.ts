@@ -11,14 +11,7 @@ export {
   type Refusal,
   type RefusalCode,
   whatWouldHelp,
-} from "./explain.ts";
-export type { SchedulerSettings } from "./facts.ts";
-export type { Plan, PlanInput } from "./plan.ts";
-export {
-  type SchedulerLoop,
-  type SchedulerLoopOptions,
-  startSchedulerLoop,
-} from "./scheduler-loop.ts";
+} from "./explain/explain.ts";
 export {
   compareOutcome,
   type ServiceOutcome,
@@ -26,11 +19,18 @@ export {
   type WhatIf,
   whatIf,
   withoutLost,
-} from "./what-if.ts";
+} from "./explain/what-if.ts";
 export {
   explainPending,
   explainService,
   type NodeVerdict,
   type ServiceExplanation,
   wouldFindPlace,
-} from "./why.ts";
+} from "./explain/why.ts";
+export type { SchedulerSettings } from "./facts.ts";
+export type { Plan, PlanInput } from "./plan.ts";
+export {
+  type SchedulerLoop,
+  type SchedulerLoopOptions,
+  startSchedulerLoop,
+} from "./scheduler-loop.ts";

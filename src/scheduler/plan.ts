@@ -8,18 +8,18 @@ import {
   type Service,
   tasksWithVolumes,
 } from "../model/state/index.ts";
-import { planBlueGreen } from "./blue-green.ts";
-import { judgeCanary } from "./canary.ts";
 import { Draft, type UpdateTasks } from "./draft.ts";
-import type { Explanations } from "./explain.ts";
+import type { Explanations } from "./explain/explain.ts";
 import { defaultSchedulerSettings, Facts, priorityOf, type SchedulerSettings } from "./facts.ts";
 import { stopFailedTasks } from "./failures.ts";
 import { forgetEnded } from "./forget.ts";
-import { planJob } from "./job.ts";
+import { planJob } from "./jobs/job.ts";
 import { globalPositions, occupiedSlots, type Position } from "./positions.ts";
 import { lockedReason } from "./reasons.ts";
 import { stopExcessReplicas, stopMisplacedGlobals, vacantSlots } from "./replicas.ts";
-import { judgeRollout, settlePositions } from "./rollout.ts";
+import { planBlueGreen } from "./rollout/blue-green.ts";
+import { judgeCanary } from "./rollout/canary.ts";
+import { judgeRollout, settlePositions } from "./rollout/rollout.ts";
 
 export type PlanInput = {
   readonly state: ClusterState;

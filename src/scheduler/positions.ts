@@ -1,10 +1,10 @@
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { type Service, type Task, unmetConstraint } from "../model/state/index.ts";
-import { holdsOthers } from "./canary.ts";
 import { restartsSince, whatIsWaitedFor } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { type Facts, isUpToDate } from "./facts.ts";
 import { eligibleNodes } from "./places.ts";
+import { holdsOthers } from "./rollout/canary.ts";
 
 /** Why a task has to make room for another one. `lost` ones run nowhere that we know of. */
 export type LeavingCause = "lost" | "drain" | "constraint" | "revision" | "dependency";

@@ -10,7 +10,7 @@ import { countByNode, type Draft } from "./draft.ts";
 import { mayRunUnseen } from "./fencing.ts";
 import { occupiedSlots, type Position } from "./positions.ts";
 import { wasLockedOut, wasStoppedAsFailed, wasStoppedFirst } from "./reasons.ts";
-import { hasProven } from "./rollout.ts";
+import { hasProven } from "./rollout/rollout.ts";
 
 /**
  * Stops what a replicated service has too much of: first what does not serve, then what has not

@@ -11,14 +11,14 @@ import {
   Wakeup,
 } from "../lib/index.ts";
 import type { ClusterState, Command, Observations, Outcome } from "../model/state/index.ts";
-import type { Explanations } from "./explain.ts";
+import type { Explanations } from "./explain/explain.ts";
 import { defaultSchedulerSettings, type SchedulerSettings } from "./facts.ts";
-import { Pace } from "./pace.ts";
+import { WallTimes } from "./jobs/wall-times.ts";
 import { plan } from "./plan.ts";
 import { areReportsAlike } from "./planned-report.ts";
+import { Pace } from "./rollout/pace.ts";
 import { SilenceWatch } from "./silence-watch.ts";
 import { StopWatch } from "./stop-watch.ts";
-import { WallTimes } from "./wall-times.ts";
 
 /** Changes come in bursts: the first is acted on at once, the others within so long together. */
 const coalesceMs = 20;

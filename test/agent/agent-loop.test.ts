@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ProbeResult } from "../../src/agent/health.ts";
+import type { ProbeResult } from "../../src/agent/health/health.ts";
 import {
   containerLabels,
   type MemoryMachineOptions,

@@ -1,4 +1,4 @@
-import { type ContainerHealth, startingHealth } from "../../src/agent/health.ts";
+import { type ContainerHealth, startingHealth } from "../../src/agent/health/health.ts";
 import { type Container, containerLabels } from "../../src/agent/runtime/index.ts";
 import { newTaskRecord, type TaskRecord } from "../../src/agent/task-record.ts";
 import { taskId } from "../../src/lib/index.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
-import type { ProbeResult } from "../../src/agent/health.ts";
-import { HealthMonitor, type HealthTarget } from "../../src/agent/health-monitor.ts";
+import type { ProbeResult } from "../../src/agent/health/health.ts";
+import { HealthMonitor, type HealthTarget } from "../../src/agent/health/health-monitor.ts";
 import { endpoint, health, healthCheck } from "./containers.ts";
 import { WatchedClock } from "./watched-clock.ts";
 

@@ -4,7 +4,7 @@ import {
   healthOfImage,
   nextHealth,
   probePauseMs,
-} from "../../src/agent/health.ts";
+} from "../../src/agent/health/health.ts";
 import { health, healthCheck } from "./containers.ts";
 
 const spec = { ...healthCheck, startPeriodMs: 3_000 };

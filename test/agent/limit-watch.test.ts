@@ -1,5 +1,5 @@
 import t from "tap";
-import { LimitWatch } from "../../src/agent/limit-watch.ts";
+import { LimitWatch } from "../../src/agent/limits/limit-watch.ts";
 import type { Container } from "../../src/agent/runtime/index.ts";
 import { template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";

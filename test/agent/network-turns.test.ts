@@ -1,6 +1,6 @@
 import t from "tap";
-import { NetworkTurns } from "../../src/agent/network-turns.ts";
-import { maxPauseMs, type WatchedNetwork } from "../../src/agent/watched-network.ts";
+import { NetworkTurns } from "../../src/agent/network/network-turns.ts";
+import { maxPauseMs, type WatchedNetwork } from "../../src/agent/network/watched-network.ts";
 
 t.test("an old network that is in a hurry again has its own pace, unless it is gone", async (t) => {
   const turns = new NetworkTurns();

@@ -1,6 +1,6 @@
 import t from "tap";
-import type { ProbeResult } from "../../src/agent/health.ts";
-import { PortWatch } from "../../src/agent/port-watch.ts";
+import type { ProbeResult } from "../../src/agent/health/health.ts";
+import { PortWatch } from "../../src/agent/health/port-watch.ts";
 import { task } from "../builders.ts";
 import { only, Rig } from "./rig.ts";
 import { VirtualClock } from "./virtual-clock.ts";

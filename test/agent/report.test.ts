@@ -1,5 +1,5 @@
 import t from "tap";
-import { startingHealth } from "../../src/agent/health.ts";
+import { startingHealth } from "../../src/agent/health/health.ts";
 import { type ReportInput, reportTasks } from "../../src/agent/report.ts";
 import type { Container } from "../../src/agent/runtime/index.ts";
 import type { TaskRecord } from "../../src/agent/task-record.ts";

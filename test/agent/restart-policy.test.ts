@@ -1,5 +1,5 @@
 import t from "tap";
-import { nextHealth, startingHealth } from "../../src/agent/health.ts";
+import { nextHealth, startingHealth } from "../../src/agent/health/health.ts";
 import {
   type ContainerEnd,
   decideRestart,

@@ -1,4 +1,4 @@
-import type { ProbeResult } from "../../src/agent/health.ts";
+import type { ProbeResult } from "../../src/agent/health/health.ts";
 import { type AgentOptions, startAgent } from "../../src/agent/index.ts";
 import {
   type Container,

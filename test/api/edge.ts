@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { createServer } from "node:tls";
 import type { Test } from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { caFingerprint, createCluster } from "../../src/transport/io/credentials.ts";
+import { caFingerprint, createCluster } from "../../src/transport/io/pki/credentials.ts";
 
 export const self = nodeId("n1");
 

@@ -1,7 +1,7 @@
 import t from "tap";
 import { statusView } from "../../src/api/views/status-view.ts";
 import { type Facts, serviceViews, taskViews } from "../../src/api/views/views-of-state.ts";
-import { listTasks } from "../../src/cli/commands/see.ts";
+import { listTasks } from "../../src/cli/commands/observe/see.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
 import type { Member, NodeReport, TaskStatus } from "../../src/model/state/index.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { notFound } from "../../src/agent/runtime/io/docker/docker-images.ts";
+import { notFound } from "../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { resolveArgv } from "../../src/agent/runtime/io/process/process-command.ts";
 import { endOfExited, newTaskRecord } from "../../src/agent/task-record.ts";
 import type { Scope } from "../../src/api/server/rbac/scope.ts";

@@ -4,7 +4,7 @@ import { ApiClient } from "../../src/api/client/client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { Handlers } from "../../src/api/contract/index.ts";
 import { startApiServer } from "../../src/api/server/io/server.ts";
-import { backup, restore } from "../../src/cli/commands/backup.ts";
+import { backup, restore } from "../../src/cli/commands/cluster/backup.ts";
 import { silentLogger as logger } from "../../src/lib/index.ts";
 import type { Piece } from "../../src/lib/piece.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";

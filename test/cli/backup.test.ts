@@ -15,7 +15,7 @@ import {
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { ApiClient, type ApiTransport } from "../../src/api/client/client.ts";
-import { backup, restore } from "../../src/cli/commands/backup.ts";
+import { backup, restore } from "../../src/cli/commands/cluster/backup.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { remove, scale, steer } from "../../src/cli/commands/change.ts";
+import { remove, scale, steer } from "../../src/cli/commands/deploy/change.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "./views.ts";
 

@@ -1,9 +1,9 @@
 import t from "tap";
-import { steer } from "../../src/cli/commands/change.ts";
-import { down } from "../../src/cli/commands/down.ts";
-import { logs } from "../../src/cli/commands/logs.ts";
-import { pull } from "../../src/cli/commands/pull.ts";
-import { up } from "../../src/cli/commands/up.ts";
+import { steer } from "../../src/cli/commands/deploy/change.ts";
+import { down } from "../../src/cli/commands/deploy/down.ts";
+import { up } from "../../src/cli/commands/deploy/up.ts";
+import { pull } from "../../src/cli/commands/images/pull.ts";
+import { logs } from "../../src/cli/commands/logs/logs.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { quietSession, serviceView, statusWith } from "./views.ts";

@@ -6,7 +6,7 @@ import {
   listContexts,
   removeContexts,
   useContext,
-} from "../../src/cli/commands/context.ts";
+} from "../../src/cli/commands/cluster/context.ts";
 import { chosenContext } from "../../src/cli/session/contexts/chosen-context.ts";
 import { refuseOtherCluster } from "../../src/cli/session/contexts/right-cluster.ts";
 import type { Session } from "../../src/cli/session/session.ts";

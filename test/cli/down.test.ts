@@ -1,6 +1,6 @@
 import t from "tap";
-import { down } from "../../src/cli/commands/down.ts";
-import { plan } from "../../src/cli/commands/plan.ts";
+import { down } from "../../src/cli/commands/deploy/down.ts";
+import { plan } from "../../src/cli/commands/deploy/plan.ts";
 import { servicesToSteer } from "../../src/cli/project/whole-project.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView, statusWith } from "./views.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
 import { ApiClient, type ApiTransport } from "../../src/api/client/client.ts";
-import { exportManifest } from "../../src/cli/commands/manifest.ts";
+import { exportManifest } from "../../src/cli/commands/deploy/manifest.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { serviceSpec } from "../builders.ts";

@@ -8,10 +8,10 @@ import type {
   TaskView,
   WhyView,
 } from "../../src/api/contract/index.ts";
-import { steer } from "../../src/cli/commands/change.ts";
-import { drainNode } from "../../src/cli/commands/node.ts";
-import { awaitRollout } from "../../src/cli/commands/rollout.ts";
-import { waitUntilGone, waitUntilStopped } from "../../src/cli/commands/wait-until-gone.ts";
+import { drainNode } from "../../src/cli/commands/cluster/node.ts";
+import { steer } from "../../src/cli/commands/deploy/change.ts";
+import { awaitRollout } from "../../src/cli/commands/deploy/rollout.ts";
+import { waitUntilGone, waitUntilStopped } from "../../src/cli/commands/deploy/wait-until-gone.ts";
 import { followRollout } from "../../src/cli/rollout/follow.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { serviceSpec } from "../builders.ts";

@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
 import { ApiClient } from "../../src/api/client/client.ts";
-import { plan } from "../../src/cli/commands/plan.ts";
-import { up } from "../../src/cli/commands/up.ts";
+import { plan } from "../../src/cli/commands/deploy/plan.ts";
+import { up } from "../../src/cli/commands/deploy/up.ts";
 import { noteLeftOver } from "../../src/cli/project/left-over.ts";
 import { quietSession, statusWith } from "./views.ts";
 

@@ -1,8 +1,8 @@
 import t from "tap";
 import { ApiClient } from "../../src/api/client/client.ts";
 import type { LogEntry } from "../../src/api/contract/index.ts";
-import { together } from "../../src/cli/commands/log-sources.ts";
-import { logs } from "../../src/cli/commands/logs.ts";
+import { together } from "../../src/cli/commands/logs/log-sources.ts";
+import { logs } from "../../src/cli/commands/logs/logs.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "./views.ts";
 

@@ -1,7 +1,7 @@
 import t from "tap";
-import { inspect } from "../../src/cli/commands/inspect.ts";
-import { whyTo } from "../../src/cli/commands/reach.ts";
-import { listServices, listTasks } from "../../src/cli/commands/see.ts";
+import { whyTo } from "../../src/cli/commands/network/reach.ts";
+import { inspect } from "../../src/cli/commands/observe/inspect.ts";
+import { listServices, listTasks } from "../../src/cli/commands/observe/see.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import type { Sight } from "../../src/features/diagnostics/network/io/on-site.ts";
 import type { MachineNames } from "../../src/features/diagnostics/network/io/own-names.ts";

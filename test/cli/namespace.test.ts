@@ -1,6 +1,6 @@
 import t from "tap";
 import { ApiClient } from "../../src/api/client/client.ts";
-import { listNamespaces } from "../../src/cli/commands/namespace.ts";
+import { listNamespaces } from "../../src/cli/commands/cluster/namespace.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import { manifestOptions } from "../../src/cli/project/manifest-files.ts";
 import type { Session } from "../../src/cli/session/session.ts";

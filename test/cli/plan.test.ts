@@ -1,7 +1,7 @@
 import t from "tap";
 import { ApiClient } from "../../src/api/client/client.ts";
 import type { WhatIfView } from "../../src/api/contract/index.ts";
-import { plan } from "../../src/cli/commands/plan.ts";
+import { plan } from "../../src/cli/commands/deploy/plan.ts";
 import { quietSession } from "./views.ts";
 
 /** What `skein plan --kill h2 --exit-code` prints of an answer, and its exit status. */

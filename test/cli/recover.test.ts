@@ -1,6 +1,6 @@
 import t from "tap";
 import { ApiClient } from "../../src/api/client/client.ts";
-import { recover } from "../../src/cli/commands/recover.ts";
+import { recover } from "../../src/cli/commands/cluster/recover.ts";
 import { quietSession } from "./views.ts";
 
 /** What is printed before and after a recovery on the only survivor. */

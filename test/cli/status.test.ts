@@ -2,7 +2,7 @@ import t from "tap";
 import { ApiClient } from "../../src/api/client/client.ts";
 import { figuresSchema } from "../../src/api/contract/figure-views.ts";
 import type { Attention } from "../../src/api/contract/index.ts";
-import { status } from "../../src/cli/commands/status.ts";
+import { status } from "../../src/cli/commands/observe/status.ts";
 import { quietSession, statusWith } from "./views.ts";
 
 async function shown(overrides: object, rows: readonly object[] = []): Promise<string> {

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { CreatedToken } from "../../src/api/contract/index.ts";
-import { createToken } from "../../src/cli/commands/token.ts";
+import { createToken } from "../../src/cli/commands/cluster/token.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { quietSession } from "./views.ts";
 

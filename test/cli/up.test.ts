@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
 import { ApiClient } from "../../src/api/client/client.ts";
 import type { EventView, ServiceView, StatusView } from "../../src/api/contract/index.ts";
-import { up } from "../../src/cli/commands/up.ts";
+import { up } from "../../src/cli/commands/deploy/up.ts";
 import { serviceSpec } from "../builders.ts";
 import { web } from "../spec/parse.ts";
 import { quietSession, serviceView } from "./views.ts";

@@ -3,7 +3,7 @@ import { announceSelf } from "../../src/daemon/announce-self.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
 import { apply, type ClusterState, type Command } from "../../src/model/state/index.ts";
 import { readSettings } from "../../src/node/settings.ts";
-import { createCluster } from "../../src/transport/io/credentials.ts";
+import { createCluster } from "../../src/transport/io/pki/credentials.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { clusterNode, clusterOf } from "../builders.ts";
 

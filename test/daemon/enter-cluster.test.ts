@@ -10,8 +10,8 @@ import { enterCluster } from "../../src/node/identity/enter-cluster.ts";
 import { formatAddress, readSettings } from "../../src/node/settings.ts";
 import { startProxy } from "../../src/proxy/io/control/proxy-client.ts";
 import { encodeToken } from "../../src/transport/index.ts";
-import { caFingerprint, loadCredentials } from "../../src/transport/io/credentials.ts";
-import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
+import { caFingerprint, loadCredentials } from "../../src/transport/io/pki/credentials.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 import { configuration, shortDirectory } from "../proxy/fixtures/rig.ts";
 
 async function enter(dataDir: string, port: number, flags: Readonly<Record<string, string>> = {}) {

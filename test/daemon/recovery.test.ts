@@ -1,5 +1,5 @@
 import t from "tap";
-import { recover } from "../../src/cli/commands/recover.ts";
+import { recover } from "../../src/cli/commands/cluster/recover.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { Cell, type NodeId, nodeId } from "../../src/lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../../src/model/state/index.ts";

@@ -3,7 +3,7 @@ import { Cell, CodedError, type NodeId, nodeId, silentLogger } from "../../src/l
 import { startCertificateLoop } from "../../src/node/pki/certificate-loop.ts";
 import { startClusterKeyLoop } from "../../src/node/pki/cluster-key-loop.ts";
 import type { RaftStatus } from "../../src/raft/index.ts";
-import type { ClusterKey } from "../../src/transport/io/cluster-key.ts";
+import type { ClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
   createCluster,
@@ -11,8 +11,8 @@ import {
   issue,
   newTlsKey,
   validityOf,
-} from "../../src/transport/io/credentials.ts";
-import { createAuthority, createNodeCertificate } from "../../src/transport/io/x509.ts";
+} from "../../src/transport/io/pki/credentials.ts";
+import { createAuthority, createNodeCertificate } from "../../src/transport/io/pki/x509.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { matchWhole } from "../match-whole.ts";
 

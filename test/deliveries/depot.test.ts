@@ -14,7 +14,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { VolumeStore } from "../../src/agent/runtime/index.ts";
 import { DockerEngine, engineSocketPath } from "../../src/agent/runtime/io/docker/docker-engine.ts";
-import { DockerVolumeStore } from "../../src/agent/runtime/io/docker/docker-volume-store.ts";
+import { DockerVolumeStore } from "../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
 import {
   decodeListing,
   encodeListing,

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t from "tap";
 import { capture, request, skein } from "../../scripts/demo/cluster.ts";
 import type { FigureHistory, FiguresView } from "../../src/api/contract/index.ts";
-import type { Row } from "../../src/cli/commands/top/columns.ts";
+import type { Row } from "../../src/cli/commands/observe/top/columns.ts";
 import { kernelCounters } from "../../src/lib/stats/io/control-groups.ts";
 import { matchWhole } from "../match-whole.ts";
 import { eventually, startPair } from "./figures/pair.ts";

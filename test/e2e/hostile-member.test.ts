@@ -13,10 +13,10 @@ import { signedBytes } from "../../src/gossip/record-table.ts";
 import { Cell, type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
 import { systemClock, systemRandom } from "../../src/lib/io/system.ts";
 import { encodeReport, knownRules } from "../../src/model/state/index.ts";
-import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
-import { joinCluster } from "../../src/transport/io/join.ts";
+import { joinCluster } from "../../src/transport/io/join/join.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
-import { nodeSigner } from "../../src/transport/io/node-signer.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
+import { nodeSigner } from "../../src/transport/io/pki/node-signer.ts";
 import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 

@@ -8,11 +8,11 @@ import { residentMib } from "../../scripts/bench/processes.ts";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
 import type { CreatedToken, NodeView } from "../../src/api/contract/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { createCluster } from "../../src/transport/io/credentials.ts";
 import { ask } from "../../src/transport/io/exchange.ts";
 import { createHost } from "../../src/transport/io/host.ts";
-import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
 import { peerAddress } from "../../src/transport/io/peer-address.ts";
+import { createCluster } from "../../src/transport/io/pki/credentials.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 import { isLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 

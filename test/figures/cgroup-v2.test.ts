@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { LimitWatch } from "../../src/agent/limit-watch.ts";
-import { containerOfInspection } from "../../src/agent/runtime/io/docker/docker-container.ts";
+import { LimitWatch } from "../../src/agent/limits/limit-watch.ts";
+import { containerOfInspection } from "../../src/agent/runtime/io/docker/containers/docker-container.ts";
 import { readEvent } from "../../src/agent/runtime/io/docker/docker-events.ts";
 import { assert } from "../../src/lib/index.ts";
 import { controlGroupOf } from "../../src/lib/stats/control-group.ts";

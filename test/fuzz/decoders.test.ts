@@ -36,19 +36,19 @@ import {
   encodeExchange,
   encodeProposal,
 } from "../../src/raft/proposal.ts";
-import {
-  clusterKeySeed,
-  decodeClusterKey,
-  encodeClusterKey,
-} from "../../src/transport/io/cluster-key.ts";
-import { createCluster, readMembership } from "../../src/transport/io/credentials.ts";
 import { FrameReader } from "../../src/transport/io/frame-reader.ts";
 import {
   joinPurpose,
   joinRequestSchema,
   sealedJoinSchema,
-} from "../../src/transport/io/join-messages.ts";
-import { seal, unseal } from "../../src/transport/io/seal.ts";
+} from "../../src/transport/io/join/join-messages.ts";
+import {
+  clusterKeySeed,
+  decodeClusterKey,
+  encodeClusterKey,
+} from "../../src/transport/io/pki/cluster-key.ts";
+import { createCluster, readMembership } from "../../src/transport/io/pki/credentials.ts";
+import { seal, unseal } from "../../src/transport/io/pki/seal.ts";
 import { decodeToken, encodeToken } from "../../src/transport/token.ts";
 import { serviceSpec, task } from "../builders.ts";
 

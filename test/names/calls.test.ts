@@ -4,7 +4,7 @@ import t from "tap";
 import { Cell, nodeId, seededRandom, taskId } from "../../src/lib/index.ts";
 import type { Call, CallFailure, Directory, Way } from "../../src/proxy/discovery/index.ts";
 import { Calls } from "../../src/proxy/discovery/io/calls.ts";
-import { whoIs } from "../../src/proxy/discovery/io/known-names.ts";
+import { whoIs } from "../../src/proxy/discovery/io/dns/known-names.ts";
 import { judgeCall } from "../../src/proxy/discovery/judge-call.ts";
 import { planDoors, planWiring } from "../../src/proxy/discovery/plan-wiring.ts";
 import { RefusalCounts } from "../../src/proxy/discovery/refusal-counts.ts";

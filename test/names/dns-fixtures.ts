@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import packet, { type Answer, type DecodedPacket, type Packet, type RecordType } from "dns-packet";
 import type { Test } from "tap";
-import { DnsServer, type DnsServerOptions } from "../../src/proxy/discovery/io/dns-server.ts";
+import { DnsServer, type DnsServerOptions } from "../../src/proxy/discovery/io/dns/dns-server.ts";
 
 export type Reply = DecodedPacket & { readonly rcode: string; readonly size: number };
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import packet from "dns-packet";
 import t from "tap";
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
-import { readMessage, writeMessage } from "../../src/proxy/discovery/io/dns-message.ts";
+import { readMessage, writeMessage } from "../../src/proxy/discovery/io/dns/dns-message.ts";
 import type { Resolution } from "../../src/proxy/discovery/resolution.ts";
 import { addresses, dataOf, edns, query, records, serve } from "./dns-fixtures.ts";
 

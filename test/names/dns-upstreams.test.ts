@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import packet from "dns-packet";
 import t, { type Test } from "tap";
-import type { DnsServerOptions } from "../../src/proxy/discovery/io/dns-server.ts";
+import type { DnsServerOptions } from "../../src/proxy/discovery/io/dns/dns-server.ts";
 import {
   addresses,
   type Behaviour,

@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import t from "tap";
-import { rulesCommand } from "../../src/proxy/discovery/io/embedded-resolver.ts";
+import { rulesCommand } from "../../src/proxy/discovery/io/dns/embedded-resolver.ts";
 
 const skip =
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import t, { type Test } from "tap";
 import type { FlowListener } from "../../src/proxy/discovery/io/carrier.ts";
-import { Flows } from "../../src/proxy/discovery/io/flows.ts";
 import { listenUdp } from "../../src/proxy/discovery/io/listen.ts";
+import { Flows } from "../../src/proxy/discovery/io/netfilter/flows.ts";
 
 async function flowsOf(t: Test) {
   const socket = await listenUdp("127.0.0.1", 0);

@@ -6,7 +6,7 @@ const skip =
 
 const script = `
 import { execSync } from "node:child_process";
-import { permitInput } from "${import.meta.resolve("../../src/proxy/discovery/io/input-permit.ts")}";
+import { permitInput } from "${import.meta.resolve("../../src/proxy/discovery/io/netfilter/input-permit.ts")}";
 const step = async (command, bridges) => {
   execSync(command);
   await permitInput("198.18.0.0/15", bridges);

@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
-import type { Firewall } from "../../src/proxy/discovery/io/firewall.ts";
-import { openIptables } from "../../src/proxy/discovery/io/iptables.ts";
+import type { Firewall } from "../../src/proxy/discovery/io/netfilter/firewall.ts";
+import { openIptables } from "../../src/proxy/discovery/io/netfilter/iptables.ts";
 import type { Wiring } from "../../src/proxy/discovery/wiring.ts";
 
 /** A program that does what a test tells it, in a network namespace of its own. */

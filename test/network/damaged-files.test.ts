@@ -1,13 +1,13 @@
 import { rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { loadClusterKey, saveClusterKey } from "../../src/transport/io/cluster-key.ts";
+import { loadClusterKey, saveClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
 import {
   createCluster,
   loadCredentials,
   saveCredentials,
-} from "../../src/transport/io/credentials.ts";
-import { loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
+} from "../../src/transport/io/pki/credentials.ts";
+import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 
 /** A data directory of a member that votes. */
 async function memberDirectory(t: Test): Promise<string> {

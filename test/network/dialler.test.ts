@@ -2,9 +2,9 @@ import { createServer, type Socket } from "node:net";
 import t from "tap";
 import { Cell, type NodeId, nodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { createCluster } from "../../src/transport/io/credentials.ts";
 import { isSilence } from "../../src/transport/io/dialler.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+import { createCluster } from "../../src/transport/io/pki/credentials.ts";
 import { newIdentity } from "./real-nodes.ts";
 
 /** As many as are dialled at once, and some. */

@@ -1,5 +1,5 @@
 import t from "tap";
-import { JoinGate } from "../../src/transport/io/join-gate.ts";
+import { JoinGate } from "../../src/transport/io/join/join-gate.ts";
 
 const busy = { code: "busy", message: /Try again in a few seconds/ };
 

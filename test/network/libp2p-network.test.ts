@@ -12,21 +12,21 @@ import {
 } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
 import { encodeToken, NetworkError } from "../../src/transport/index.ts";
+import { joinCluster } from "../../src/transport/io/join/join.ts";
+import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import {
   dropClusterKey,
   loadClusterKey,
   saveClusterKey,
-} from "../../src/transport/io/cluster-key.ts";
+} from "../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
   caFingerprint,
   createCluster,
   loadCredentials,
   saveCredentials,
-} from "../../src/transport/io/credentials.ts";
-import { type Identity, loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
-import { joinCluster } from "../../src/transport/io/join.ts";
-import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+} from "../../src/transport/io/pki/credentials.ts";
+import { type Identity, loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 import { openDesk } from "./real-nodes.ts";
 
 const { signal } = new AbortController();

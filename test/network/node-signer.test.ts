@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { nodeSigner } from "../../src/transport/io/node-signer.ts";
+import { nodeSigner } from "../../src/transport/io/pki/node-signer.ts";
 import { newIdentity } from "./real-nodes.ts";
 
 t.test("what a node signed is its own, whoever checks it, and nothing else is", async (t) => {

@@ -5,17 +5,17 @@ import { join } from "node:path";
 import type { Test } from "tap";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { AdmissionDesk, type AdmissionOptions } from "../../src/transport/io/admission.ts";
-import type { ClusterKey } from "../../src/transport/io/cluster-key.ts";
+import { createHost } from "../../src/transport/io/host.ts";
+import { AdmissionDesk, type AdmissionOptions } from "../../src/transport/io/join/admission.ts";
+import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+import type { ClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
   createCluster,
   issue,
   newTlsKey,
-} from "../../src/transport/io/credentials.ts";
-import { createHost } from "../../src/transport/io/host.ts";
-import { type Identity, loadOrCreateIdentity } from "../../src/transport/io/identity.ts";
-import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+} from "../../src/transport/io/pki/credentials.ts";
+import { type Identity, loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 import type { ContractNetwork } from "./peer-network.contract.ts";
 
 export async function newIdentity(t: Test): Promise<Identity> {

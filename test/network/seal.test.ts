@@ -1,7 +1,7 @@
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { generateKeyPair } from "@libp2p/crypto/keys";
 import t from "tap";
-import { seal, unseal } from "../../src/transport/io/seal.ts";
+import { seal, unseal } from "../../src/transport/io/pki/seal.ts";
 
 function ed25519() {
   const { publicKey, privateKey } = generateKeyPairSync("ed25519");

@@ -13,11 +13,11 @@ import {
   silentLogger,
 } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { createCluster } from "../../src/transport/io/credentials.ts";
 import { ask } from "../../src/transport/io/exchange.ts";
 import { createHost } from "../../src/transport/io/host.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { peerAddress } from "../../src/transport/io/peer-address.ts";
+import { createCluster } from "../../src/transport/io/pki/credentials.ts";
 import { strangerAllowanceBytes } from "../../src/transport/io/stranger-allowance.ts";
 import { newIdentity, openDesk, startNodes } from "./real-nodes.ts";
 

@@ -7,9 +7,9 @@ import tls from "node:tls";
 import * as x509 from "@peculiar/x509";
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import type { ClusterKey } from "../../src/transport/io/cluster-key.ts";
-import { type Credentials, createCluster } from "../../src/transport/io/credentials.ts";
-import { trustAnchor } from "../../src/transport/io/trust-anchor.ts";
+import type { ClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
+import { type Credentials, createCluster } from "../../src/transport/io/pki/credentials.ts";
+import { trustAnchor } from "../../src/transport/io/pki/trust-anchor.ts";
 import { memberOf } from "./real-nodes.ts";
 
 const self = nodeId("n1");

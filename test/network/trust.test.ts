@@ -14,7 +14,13 @@ import {
 import { systemClock } from "../../src/lib/io/system.ts";
 import { namesNode } from "../../src/proxy/index.ts";
 import { encodeToken, type PeerNetwork } from "../../src/transport/index.ts";
-import { decodeClusterKey, encodeClusterKey } from "../../src/transport/io/cluster-key.ts";
+import { answer, ask } from "../../src/transport/io/exchange.ts";
+import { createHost } from "../../src/transport/io/host.ts";
+import { joinCluster } from "../../src/transport/io/join/join.ts";
+import type { Admission } from "../../src/transport/io/join/join-messages.ts";
+import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+import { peerAddress } from "../../src/transport/io/peer-address.ts";
+import { decodeClusterKey, encodeClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
   caFingerprint,
@@ -22,15 +28,9 @@ import {
   newTlsKey,
   validityOf,
   verifyMembership,
-} from "../../src/transport/io/credentials.ts";
-import { answer, ask } from "../../src/transport/io/exchange.ts";
-import { createHost } from "../../src/transport/io/host.ts";
-import type { Identity } from "../../src/transport/io/identity.ts";
-import { joinCluster } from "../../src/transport/io/join.ts";
-import type { Admission } from "../../src/transport/io/join-messages.ts";
-import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
-import { peerAddress } from "../../src/transport/io/peer-address.ts";
-import { seal } from "../../src/transport/io/seal.ts";
+} from "../../src/transport/io/pki/credentials.ts";
+import type { Identity } from "../../src/transport/io/pki/identity.ts";
+import { seal } from "../../src/transport/io/pki/seal.ts";
 import { matchWhole } from "../match-whole.ts";
 import { memberOf, newIdentity, openDesk } from "./real-nodes.ts";
 

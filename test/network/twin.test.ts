@@ -6,9 +6,9 @@ import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/ind
 import { systemClock } from "../../src/lib/io/system.ts";
 import { refuseTwin, refuseTwinAt } from "../../src/node/identity/twin.ts";
 import { lockDirectory } from "../../src/raft/io/directory-lock.ts";
-import { createCluster } from "../../src/transport/io/credentials.ts";
+import { meetsTwin } from "../../src/transport/io/join/twin.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
-import { meetsTwin } from "../../src/transport/io/twin.ts";
+import { createCluster } from "../../src/transport/io/pki/credentials.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { newIdentity, openDesk } from "./real-nodes.ts";
 

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { newTlsKey } from "../../src/transport/io/credentials.ts";
-import { runApart } from "../../src/transport/io/x509-process.ts";
+import { newTlsKey } from "../../src/transport/io/pki/credentials.ts";
+import { runApart } from "../../src/transport/io/pki/x509-process.ts";
 
 function signers(): readonly number[] {
   const children = readFileSync(`/proc/self/task/${process.pid}/children`, "utf8").match(/\d+/g);

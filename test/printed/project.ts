@@ -3,7 +3,7 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parse } from "yaml";
 import { root } from "../../scripts/run.ts";
-import { registryOf, serverAddressOf } from "../../src/model/spec/registry-login.ts";
+import { registryOf, serverAddressOf } from "../../src/model/spec/images/registry-login.ts";
 
 /** What hints are about, and pages that show no file of their own. */
 export const shop = `

@@ -1,6 +1,6 @@
 import { Packr } from "msgpackr";
 import t from "tap";
-import { AppliedProposals } from "../../src/raft/applied-proposals.ts";
+import { AppliedProposals } from "../../src/raft/runner/applied-proposals.ts";
 
 t.test(
   "a snapshot after very many proposals can be read again, and knows the last ones",

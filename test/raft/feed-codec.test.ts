@@ -10,7 +10,7 @@ import {
   type FeedFrame,
   maxFeedFrameBytes,
   maxRedirects,
-} from "../../src/raft/feed-codec.ts";
+} from "../../src/raft/followers/feed-codec.ts";
 import { RaftError } from "../../src/raft/index.ts";
 
 const [a, b] = [nodeId("a"), nodeId("b")];

@@ -1,8 +1,8 @@
 import t from "tap";
 import { type NodeId, nodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
-import { decodeFeed, encodeFollow, type FeedFrame } from "../../src/raft/feed-codec.ts";
-import { FeedServer, type FeedServerOptions } from "../../src/raft/feed-server.ts";
+import { decodeFeed, encodeFollow, type FeedFrame } from "../../src/raft/followers/feed-codec.ts";
+import { FeedServer, type FeedServerOptions } from "../../src/raft/followers/feed-server.ts";
 import { type Entry, MemoryLogStorage, Raft } from "../../src/raft/index.ts";
 import type { PeerStream } from "../../src/transport/index.ts";
 import { memoryStreamPair } from "../../src/transport/memory-stream.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { FeederChoice } from "../../src/raft/feeder-choice.ts";
+import { FeederChoice } from "../../src/raft/followers/feeder-choice.ts";
 import { a, b, c, d, nodes } from "./builders.ts";
 
 const onlyA = { voters: [a], leader: undefined, others: [] };

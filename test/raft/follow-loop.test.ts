@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
 import { Cell, nodeId } from "../../src/lib/index.ts";
 import { orAborted } from "../../src/raft/deadline.ts";
-import { decodeFollow, encodeFeed, type FeedFrame } from "../../src/raft/feed-codec.ts";
-import { FollowLoop, type FollowLoopOptions } from "../../src/raft/follow-loop.ts";
+import { decodeFollow, encodeFeed, type FeedFrame } from "../../src/raft/followers/feed-codec.ts";
+import { FollowLoop, type FollowLoopOptions } from "../../src/raft/followers/follow-loop.ts";
 import { Raft } from "../../src/raft/index.ts";
 import { encodeExchange } from "../../src/raft/proposal.ts";
 import type { PeerStream } from "../../src/transport/index.ts";

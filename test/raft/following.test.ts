@@ -1,7 +1,7 @@
 import t from "tap";
 import { nodeId, seededRandom } from "../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
-import type { CommittedBatch, TakeResult } from "../../src/raft/following.ts";
+import type { CommittedBatch, TakeResult } from "../../src/raft/followers/following.ts";
 import {
   type Entry,
   MemoryLogStorage,

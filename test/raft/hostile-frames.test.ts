@@ -2,7 +2,7 @@ import { Packr } from "msgpackr";
 import t from "tap";
 import { decodeSync, encode } from "../../src/gossip/message.ts";
 import { nodeId } from "../../src/lib/index.ts";
-import { decodeFeed, encodeFeed, maxFeedFrameBytes } from "../../src/raft/feed-codec.ts";
+import { decodeFeed, encodeFeed, maxFeedFrameBytes } from "../../src/raft/followers/feed-codec.ts";
 import type { Entry } from "../../src/raft/index.ts";
 import {
   decodeFrame,

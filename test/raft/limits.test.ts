@@ -1,7 +1,7 @@
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { maxPendingProposals } from "../../src/raft/pending-proposals.ts";
 import { maxProposalBytes } from "../../src/raft/proposal.ts";
+import { maxPendingProposals } from "../../src/raft/runner/pending-proposals.ts";
 import {
   bytesOf,
   leaderAmong,

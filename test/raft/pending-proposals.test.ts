@@ -1,13 +1,13 @@
 import { getEventListeners } from "node:events";
 import t from "tap";
 import { RaftError } from "../../src/raft/index.ts";
+import { decodeLeaderRequest, decodeProposal, encodeExchange } from "../../src/raft/proposal.ts";
 import {
   PendingProposals,
   type PendingProposalsOptions,
   type Reign,
-} from "../../src/raft/pending-proposals.ts";
-import { decodeLeaderRequest, decodeProposal, encodeExchange } from "../../src/raft/proposal.ts";
-import type { ProposeOptions } from "../../src/raft/runner-contract.ts";
+} from "../../src/raft/runner/pending-proposals.ts";
+import type { ProposeOptions } from "../../src/raft/runner/runner-contract.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { a, b, c, outcomeOf, patiently } from "./builders.ts";
 

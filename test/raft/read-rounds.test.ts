@@ -3,7 +3,7 @@ import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
 import type { ReadAnswer, ReadRequest } from "../../src/raft/message.ts";
-import { maxWaitingReads, ReadRounds } from "../../src/raft/read-rounds.ts";
+import { maxWaitingReads, ReadRounds } from "../../src/raft/runner/read-rounds.ts";
 
 const a = nodeId("a");
 const b = nodeId("b");

@@ -1,8 +1,8 @@
 import t from "tap";
-import { decodeFeed, encodeFollow } from "../../src/raft/feed-codec.ts";
+import { decodeFeed, encodeFollow } from "../../src/raft/followers/feed-codec.ts";
 import { MemoryLogStorage, type RaftStatus } from "../../src/raft/index.ts";
 import { encodeExchange, encodeProposal } from "../../src/raft/proposal.ts";
-import { isSameStatus } from "../../src/raft/runner-contract.ts";
+import { isSameStatus } from "../../src/raft/runner/runner-contract.ts";
 import {
   a,
   b,

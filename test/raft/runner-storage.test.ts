@@ -1,7 +1,7 @@
 import t from "tap";
-import { AppliedProposals } from "../../src/raft/applied-proposals.ts";
 import type { MemoryLogStorage } from "../../src/raft/index.ts";
 import { encodeExchange } from "../../src/raft/proposal.ts";
+import { AppliedProposals } from "../../src/raft/runner/applied-proposals.ts";
 import {
   b,
   c,

@@ -7,7 +7,7 @@ import {
   SnapshotReceiver,
   type SnapshotReceiverOptions,
   SnapshotSource,
-} from "../../src/raft/snapshot-transfer.ts";
+} from "../../src/raft/runner/snapshot-transfer.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { a, b, configurationOf, recordingLogger } from "./builders.ts";
 

@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { Ticker } from "../../src/raft/ticker.ts";
+import { Ticker } from "../../src/raft/runner/ticker.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 const tickMs = 100;

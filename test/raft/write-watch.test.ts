@@ -1,5 +1,5 @@
 import t from "tap";
-import { WriteWatch } from "../../src/raft/write-watch.ts";
+import { WriteWatch } from "../../src/raft/runner/write-watch.ts";
 
 const electionMs = 900;
 const minuteMs = 60_000;

@@ -1,6 +1,6 @@
 import t from "tap";
 import { containerLabels } from "../../src/agent/runtime/container-labels.ts";
-import { containerOfInspection } from "../../src/agent/runtime/io/docker/docker-container.ts";
+import { containerOfInspection } from "../../src/agent/runtime/io/docker/containers/docker-container.ts";
 
 function stateWhileRemoved(StartedAt: string) {
   return containerOfInspection({

@@ -1,6 +1,6 @@
 import t from "tap";
 import { explainRunFailure } from "../../src/agent/runtime/io/docker/docker-failures.ts";
-import { notFound } from "../../src/agent/runtime/io/docker/docker-images.ts";
+import { notFound } from "../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { taskId } from "../../src/lib/index.ts";
 import { template } from "../builders.ts";
 

@@ -1,8 +1,8 @@
 import type { ContainerInfo } from "dockerode";
 import t from "tap";
 import { type Container, containerLabels } from "../../src/agent/runtime/index.ts";
-import { createdContainerOf } from "../../src/agent/runtime/io/docker/docker-container.ts";
-import { InspectionCache } from "../../src/agent/runtime/io/docker/docker-inspections.ts";
+import { createdContainerOf } from "../../src/agent/runtime/io/docker/containers/docker-container.ts";
+import { InspectionCache } from "../../src/agent/runtime/io/docker/containers/docker-inspections.ts";
 import { taskId } from "../../src/lib/index.ts";
 
 const summaryOf = (id: string, state = "running"): ContainerInfo =>

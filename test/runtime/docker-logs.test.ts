@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import t from "tap";
-import { readLogLines } from "../../src/agent/runtime/io/docker/docker-logs.ts";
+import { readLogLines } from "../../src/agent/runtime/io/docker/streams/docker-logs.ts";
 
 t.test("a cut through a character costs that one with json-file, and else none", async (t) => {
   const stamp = Buffer.from("2030-01-01T00:00:00Z ");

@@ -1,7 +1,7 @@
 import t from "tap";
 import { dnsSettingsOf } from "../../src/agent/runtime/io/docker/docker-names.ts";
-import { withProcess } from "../../src/agent/runtime/io/docker/docker-process.ts";
 import { openDockerRuntime } from "../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { withProcess } from "../../src/agent/runtime/io/docker/streams/docker-process.ts";
 import { silentLogger } from "../../src/lib/index.ts";
 import { systemClock as clock } from "../../src/lib/io/system.ts";
 import type { EngineOptions } from "../../src/model/spec/index.ts";

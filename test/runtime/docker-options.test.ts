@@ -1,7 +1,7 @@
 import t from "tap";
-import { createOptionsOf } from "../../src/agent/runtime/io/docker/docker-create.ts";
-import { neededLimits } from "../../src/agent/runtime/io/docker/docker-log-limits.ts";
+import { createOptionsOf } from "../../src/agent/runtime/io/docker/containers/docker-create.ts";
 import { openDockerRuntime } from "../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { neededLimits } from "../../src/agent/runtime/io/docker/streams/docker-log-limits.ts";
 import { parseManifest } from "../../src/compose/parse-manifest.ts";
 import { containerKeys } from "../../src/compose/schema/container-keys.ts";
 import { silentLogger } from "../../src/lib/index.ts";

@@ -3,7 +3,10 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import t from "tap";
 import { DockerEngine } from "../../src/agent/runtime/io/docker/docker-engine.ts";
-import { digestAmong, pinDockerImage } from "../../src/agent/runtime/io/docker/docker-pins.ts";
+import {
+  digestAmong,
+  pinDockerImage,
+} from "../../src/agent/runtime/io/docker/images/docker-pins.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 
 const one = `sha256:${"1".repeat(64)}`;

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
 import { DockerEngine, engineSocketPath } from "../../src/agent/runtime/io/docker/docker-engine.ts";
-import { DockerVolumeStore } from "../../src/agent/runtime/io/docker/docker-volume-store.ts";
+import { DockerVolumeStore } from "../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
 import { contractOwner } from "../contracts/container-runtime.contract.ts";
 import { docker, testImage, whyNoDocker } from "./docker-fixture.ts";
 

@@ -1,6 +1,6 @@
 import type { Test } from "tap";
 import { ProcSocketLook } from "../../src/agent/io/socket-look.ts";
-import { NetworkWatch } from "../../src/agent/network-watch.ts";
+import { NetworkWatch } from "../../src/agent/network/network-watch.ts";
 import type { ContainerRequest, ContainerRuntime } from "../../src/agent/runtime/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../src/model/spec/index.ts";

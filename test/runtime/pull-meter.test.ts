@@ -1,5 +1,5 @@
 import t from "tap";
-import { PullMeter } from "../../src/agent/runtime/io/docker/pull-meter.ts";
+import { PullMeter } from "../../src/agent/runtime/io/docker/images/pull-meter.ts";
 
 t.test("a pull adds up the layers that are missing, as their sizes become known", async (t) => {
   const meter = new PullMeter();

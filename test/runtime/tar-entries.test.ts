@@ -2,7 +2,11 @@ import { execFileSync } from "node:child_process";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
-import { fingerprintOf, movedInto, whole } from "../../src/agent/runtime/io/docker/tar-entries.ts";
+import {
+  fingerprintOf,
+  movedInto,
+  whole,
+} from "../../src/agent/runtime/io/docker/volumes/tar-entries.ts";
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 
 const [folder, name] = ["d".repeat(90), "f".repeat(90)];

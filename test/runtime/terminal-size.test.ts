@@ -3,7 +3,7 @@ import t from "tap";
 import {
   DockerConsole,
   type DockerProcess,
-} from "../../src/agent/runtime/io/docker/docker-console.ts";
+} from "../../src/agent/runtime/io/docker/streams/docker-console.ts";
 
 t.test("keys reach a terminal only once it has the size that was asked for before", async (t) => {
   const stream = new PassThrough();

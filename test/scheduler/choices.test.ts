@@ -1,6 +1,6 @@
 import t from "tap";
 import { taskId } from "../../src/lib/index.ts";
-import { chooseVictims } from "../../src/scheduler/victims.ts";
+import { chooseVictims } from "../../src/scheduler/placement/victims.ts";
 import { task } from "../builders.ts";
 import {
   draining,

@@ -2,7 +2,7 @@ import t from "tap";
 import {
   deviceRequestsOf,
   equipmentOf,
-} from "../../src/agent/runtime/io/docker/docker-equipment.ts";
+} from "../../src/agent/runtime/io/docker/containers/docker-equipment.ts";
 import { problemsOf, web, webFile } from "../spec/parse.ts";
 import { planOf } from "./scene.ts";
 

@@ -13,8 +13,8 @@ import {
   type Refusal,
   type RefusalCode,
   whatWouldHelp,
-} from "../../src/scheduler/explain.ts";
-import { explainService } from "../../src/scheduler/why.ts";
+} from "../../src/scheduler/explain/explain.ts";
+import { explainService } from "../../src/scheduler/explain/why.ts";
 import {
   draining,
   everywhere,

@@ -2,10 +2,10 @@ import t from "tap";
 import { nodeId, taskId } from "../../src/lib/index.ts";
 import type { FactsInput } from "../../src/scheduler/facts.ts";
 import { mayRunUnseen } from "../../src/scheduler/fencing.ts";
-import { occupies } from "../../src/scheduler/node-usage.ts";
+import { WallTimes } from "../../src/scheduler/jobs/wall-times.ts";
+import { occupies } from "../../src/scheduler/placement/node-usage.ts";
 import { SilenceWatch } from "../../src/scheduler/silence-watch.ts";
 import { StopWatch } from "../../src/scheduler/stop-watch.ts";
-import { WallTimes } from "../../src/scheduler/wall-times.ts";
 import {
   fenced,
   gone,

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
-import { explainService } from "../../src/scheduler/why.ts";
+import { explainService } from "../../src/scheduler/explain/why.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { all, World, web } from "./world.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
 import { taskId } from "../../src/lib/index.ts";
 import { withVolumesLeft } from "../../src/scheduler/reasons.ts";
-import { stopsFirst } from "../../src/scheduler/stops-first.ts";
+import { stopsFirst } from "../../src/scheduler/rollout/stops-first.ts";
 import { failedAgo, gone, lost, Scene, sick, stepsOf, stopFirst } from "./scene.ts";
 
 t.test("no more slots that failed are filled again than replicas are wanted", async (t) => {

@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId, taskId } from "../../src/lib/index.ts";
-import { compareOutcome, type Supposition, whatIf } from "../../src/scheduler/what-if.ts";
+import { compareOutcome, type Supposition, whatIf } from "../../src/scheduler/explain/what-if.ts";
 import {
   draining,
   everywhere,

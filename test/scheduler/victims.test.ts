@@ -1,6 +1,6 @@
 import t from "tap";
 import { randomBelow, seededRandom, taskId } from "../../src/lib/index.ts";
-import { type Candidate, chooseVictims } from "../../src/scheduler/victims.ts";
+import { type Candidate, chooseVictims } from "../../src/scheduler/placement/victims.ts";
 import { task } from "../builders.ts";
 
 function candidate(id: string, of: Partial<Candidate> & { readonly run?: number } = {}): Candidate {

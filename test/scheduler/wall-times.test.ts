@@ -1,7 +1,7 @@
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
 import type { Observations } from "../../src/model/state/index.ts";
-import { WallTimes } from "../../src/scheduler/wall-times.ts";
+import { WallTimes } from "../../src/scheduler/jobs/wall-times.ts";
 import { clusterOf, task } from "../builders.ts";
 
 const dayMs = 86_400_000;

@@ -1,9 +1,9 @@
 import t from "tap";
 import { nodeId, serviceKey } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
-import { type Refusal, whatWouldHelp } from "../../src/scheduler/explain.ts";
-import { compareOutcome, type Supposition, whatIf } from "../../src/scheduler/what-if.ts";
-import { explainService } from "../../src/scheduler/why.ts";
+import { type Refusal, whatWouldHelp } from "../../src/scheduler/explain/explain.ts";
+import { compareOutcome, type Supposition, whatIf } from "../../src/scheduler/explain/what-if.ts";
+import { explainService } from "../../src/scheduler/explain/why.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { World, web } from "./world.ts";

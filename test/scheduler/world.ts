@@ -25,10 +25,10 @@ import {
   type TaskStatus,
   tasksOf,
 } from "../../src/model/state/index.ts";
+import { WallTimes } from "../../src/scheduler/jobs/wall-times.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
 import { SilenceWatch } from "../../src/scheduler/silence-watch.ts";
 import { StopWatch } from "../../src/scheduler/stop-watch.ts";
-import { WallTimes } from "../../src/scheduler/wall-times.ts";
 import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
 
 export const web = serviceKey("shop", "web");

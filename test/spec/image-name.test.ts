@@ -1,5 +1,5 @@
 import t from "tap";
-import { isImageName, lowerCaseImageName } from "../../src/model/spec/image-name.ts";
+import { isImageName, lowerCaseImageName } from "../../src/model/spec/images/image-name.ts";
 
 const sha256 = `sha256:${"a".repeat(64)}`;
 

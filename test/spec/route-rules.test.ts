@@ -1,7 +1,7 @@
 import t from "tap";
 import { withSecretsHidden, withSecretsRestored } from "../../src/api/views/hidden-values.ts";
 import { describeDifference, sameTemplate } from "../../src/model/spec/index.ts";
-import { routeOptionsSpec } from "../../src/model/spec/ingress-spec.ts";
+import { routeOptionsSpec } from "../../src/model/spec/network/ingress-spec.ts";
 import { put, stateAfter } from "../cluster/states.ts";
 import { matchWhole } from "../match-whole.ts";
 import { problemsOf, valid, web, webFile } from "./parse.ts";

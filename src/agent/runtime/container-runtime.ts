@@ -1,6 +1,6 @@
 import type { TaskId } from "../../lib/index.ts";
+import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
 import type { Equipment, TaskTemplate } from "../../model/spec/index.ts";
-import type { RegistryLogin } from "../../model/spec/registry-login.ts";
 import type { ContainerConsole, ExecRequest } from "./container-console.ts";
 import type { ContainerFiles } from "./container-files.ts";
 import type { ImageStore } from "./image-store.ts";

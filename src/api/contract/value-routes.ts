@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { loginSchema } from "../../model/spec/login-schema.ts";
-import { valueKinds } from "../../model/spec/value-spec.ts";
+import { loginSchema } from "../../model/spec/images/login-schema.ts";
+import { valueKinds } from "../../model/spec/storage/value-spec.ts";
 
 const nothing = z.object({});
 const kind = z.enum(valueKinds);

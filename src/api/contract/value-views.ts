@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { valueKinds } from "../../model/spec/value-spec.ts";
+import { valueKinds } from "../../model/spec/storage/value-spec.ts";
 import { appliedSchema } from "./change-views.ts";
 
 /** A config, a secret or a login, without its bytes. */

@@ -6,7 +6,7 @@ import { savedHttpsSchema } from "../../api/contract/saved-https.ts";
 import { keysOfPassphrase, type Lock } from "../../features/secrets/io/passphrase.ts";
 import { codeOf } from "../../lib/index.ts";
 import { type ServiceSpec, valueUsesOf } from "../../model/spec/index.ts";
-import { valueKinds } from "../../model/spec/value-spec.ts";
+import { valueKinds } from "../../model/spec/storage/value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { readValueBytes } from "../session/value-bytes.ts";

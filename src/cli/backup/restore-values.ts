@@ -6,7 +6,7 @@ import {
   type ServiceSpec,
   valueUsesOf,
 } from "../../model/spec/index.ts";
-import { type ValueUse, valueKey } from "../../model/spec/value-spec.ts";
+import { type ValueUse, valueKey } from "../../model/spec/storage/value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { hasHttpsKeys, httpsKeysText, restoreHttps } from "./backup-https.ts";

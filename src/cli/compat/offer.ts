@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { codeOf } from "../../lib/index.ts";
 import { withSession } from "../client-command.ts";
-import { choiceOf } from "../commands/top/choice.ts";
+import { choiceOf } from "../commands/observe/top/choice.ts";
 import { namedServices } from "../project/chosen-services.ts";
 import { manifestOptions, readManifest } from "../project/manifest-files.ts";
 import type { Shared } from "../project/process-session.ts";

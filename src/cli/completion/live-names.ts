@@ -1,4 +1,4 @@
-import { isOfCluster } from "../commands/is-of-cluster.ts";
+import { isOfCluster } from "../commands/cluster/is-of-cluster.ts";
 import type { Session } from "../session/session.ts";
 
 type Names = (session: Session, typed: string) => Promise<readonly string[]>;

@@ -7,7 +7,7 @@ import {
   mapValueUses,
   valueUsesOf,
 } from "../../model/spec/index.ts";
-import { maxValueBytes, type ValueUse, valueKey } from "../../model/spec/value-spec.ts";
+import { maxValueBytes, type ValueUse, valueKey } from "../../model/spec/storage/value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import { fittedToDaemon } from "../session/first-daemons.ts";
 import type { Session } from "../session/session.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
 
-const load = () => import("../commands/certificate.ts");
+const load = () => import("../commands/network/certificate.ts");
 
 export function addCertificates(program: Command): void {
   const certificate = program

@@ -3,10 +3,10 @@ import { client } from "../client-command.ts";
 import { collect, files, noQueue, noRegistryAuth, onConflict, texts, yes } from "./arguments.ts";
 
 const load = {
-  change: () => import("../commands/change.ts"),
-  down: () => import("../commands/down.ts"),
-  queue: () => import("../commands/queue.ts"),
-  up: () => import("../commands/up.ts"),
+  change: () => import("../commands/deploy/change.ts"),
+  down: () => import("../commands/deploy/down.ts"),
+  queue: () => import("../commands/cluster/queue.ts"),
+  up: () => import("../commands/deploy/up.ts"),
 };
 
 const removeOrphans = [

@@ -3,8 +3,8 @@ import { client, offline } from "../client-command.ts";
 import { text, texts } from "./arguments.ts";
 
 const load = {
-  context: () => import("../commands/context.ts"),
-  name: () => import("../commands/cluster-name.ts"),
+  context: () => import("../commands/cluster/context.ts"),
+  name: () => import("../commands/cluster/cluster-name.ts"),
 };
 
 /** Which cluster is meant. */

@@ -3,7 +3,7 @@ import { logLevels } from "../../lib/index.ts";
 import { client } from "../client-command.ts";
 import { collect, text } from "./arguments.ts";
 
-const load = () => import("../commands/debug.ts");
+const load = () => import("../commands/observe/debug.ts");
 
 export function addDebugging(program: Command, version: string): void {
   const debug = program.command("debug").description("find faults in Skein itself").exitOverride();

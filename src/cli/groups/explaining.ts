@@ -3,12 +3,12 @@ import { client } from "../client-command.ts";
 import { collect, files, noQueue, onConflict } from "./arguments.ts";
 
 const load = {
-  rollback: () => import("../commands/rollback.ts"),
-  past: () => import("../commands/past.ts"),
-  plan: () => import("../commands/plan.ts"),
-  planning: () => import("../commands/planning.ts"),
-  reach: () => import("../commands/reach.ts"),
-  route: () => import("../commands/route.ts"),
+  rollback: () => import("../commands/deploy/rollback.ts"),
+  past: () => import("../commands/observe/past.ts"),
+  plan: () => import("../commands/deploy/plan.ts"),
+  planning: () => import("../commands/observe/planning.ts"),
+  reach: () => import("../commands/network/reach.ts"),
+  route: () => import("../commands/network/route.ts"),
 };
 
 const values = [

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { client } from "../client-command.ts";
 import { collect } from "./arguments.ts";
 
-const load = () => import("../commands/firewall.ts");
+const load = () => import("../commands/network/firewall.ts");
 
 export function addFirewall(program: Command): void {
   const firewall = program

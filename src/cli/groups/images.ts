@@ -3,9 +3,9 @@ import { client } from "../client-command.ts";
 import { collect, files, texts, yes } from "./arguments.ts";
 
 const load = {
-  build: () => import("../commands/build.ts"),
-  image: () => import("../commands/image.ts"),
-  pull: () => import("../commands/pull.ts"),
+  build: () => import("../commands/images/build.ts"),
+  image: () => import("../commands/images/image.ts"),
+  pull: () => import("../commands/images/pull.ts"),
 };
 
 /** What makes images, and moves them between machines. */

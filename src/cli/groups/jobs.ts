@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { client } from "../client-command.ts";
 
 const load = {
-  jobs: () => import("../commands/jobs.ts"),
+  jobs: () => import("../commands/tasks/jobs.ts"),
 };
 
 export function addJobs(program: Command): void {

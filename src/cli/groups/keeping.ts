@@ -3,9 +3,9 @@ import { client } from "../client-command.ts";
 import { text, yes } from "./arguments.ts";
 
 const load = {
-  backup: () => import("../commands/backup.ts"),
-  recover: () => import("../commands/recover.ts"),
-  voters: () => import("../commands/voters.ts"),
+  backup: () => import("../commands/cluster/backup.ts"),
+  recover: () => import("../commands/cluster/recover.ts"),
+  voters: () => import("../commands/cluster/voters.ts"),
 };
 
 const passphrase = [

@@ -3,8 +3,8 @@ import { client } from "../client-command.ts";
 import { files, text } from "./arguments.ts";
 
 const load = {
-  convert: () => import("../commands/convert.ts"),
-  manifest: () => import("../commands/manifest.ts"),
+  convert: () => import("../commands/deploy/convert.ts"),
+  manifest: () => import("../commands/deploy/manifest.ts"),
 };
 
 /** What is about manifests; only `export` asks a daemon. */

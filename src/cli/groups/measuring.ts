@@ -3,8 +3,8 @@ import { client } from "../client-command.ts";
 import { texts } from "./arguments.ts";
 
 const load = {
-  prometheus: () => import("../commands/prometheus.ts"),
-  top: () => import("../commands/top.ts"),
+  prometheus: () => import("../commands/observe/prometheus.ts"),
+  top: () => import("../commands/observe/top.ts"),
 };
 
 const orders = ["name", "cpu", "memory", "network", "throttled", "requests", "failures", "latency"];

@@ -3,7 +3,7 @@ import { client } from "../client-command.ts";
 import { noQueue, yes } from "./arguments.ts";
 
 const load = {
-  namespace: () => import("../commands/namespace.ts"),
+  namespace: () => import("../commands/cluster/namespace.ts"),
 };
 
 export function addNamespaces(program: Command): void {

@@ -3,9 +3,9 @@ import { client } from "../client-command.ts";
 import { texts, yes } from "./arguments.ts";
 
 const load = {
-  change: () => import("../commands/change.ts"),
-  node: () => import("../commands/node.ts"),
-  see: () => import("../commands/see.ts"),
+  change: () => import("../commands/deploy/change.ts"),
+  node: () => import("../commands/cluster/node.ts"),
+  see: () => import("../commands/observe/see.ts"),
 };
 
 export function addNodes(program: Command): void {

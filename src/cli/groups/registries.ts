@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
 
-const load = () => import("../commands/registry.ts");
+const load = () => import("../commands/images/registry.ts");
 const server = ["[REGISTRY]", "HOST[:PORT]", "docker.io"] as const;
 
 export function addRegistries(program: Command): void {

@@ -3,8 +3,8 @@ import { client } from "../client-command.ts";
 import { yes } from "./arguments.ts";
 
 const load = {
-  promote: () => import("../commands/promote.ts"),
-  rollout: () => import("../commands/rollout.ts"),
+  promote: () => import("../commands/deploy/promote.ts"),
+  rollout: () => import("../commands/deploy/rollout.ts"),
 };
 
 /** The way of a new revision to all replicas. */

@@ -3,11 +3,11 @@ import { client } from "../client-command.ts";
 import { collect, files, noRegistryAuth, texts, yes } from "./arguments.ts";
 
 const load = {
-  cp: () => import("../commands/cp.ts"),
-  exec: () => import("../commands/exec.ts"),
-  portForward: () => import("../commands/port-forward.ts"),
-  once: () => import("../commands/once.ts"),
-  run: () => import("../commands/run.ts"),
+  cp: () => import("../commands/tasks/cp.ts"),
+  exec: () => import("../commands/tasks/exec.ts"),
+  portForward: () => import("../commands/tasks/port-forward.ts"),
+  once: () => import("../commands/tasks/once.ts"),
+  run: () => import("../commands/tasks/run.ts"),
 };
 
 /** What joins a terminal with a container. */

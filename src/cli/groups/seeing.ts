@@ -3,12 +3,12 @@ import { client } from "../client-command.ts";
 import { collect, texts } from "./arguments.ts";
 
 const load = {
-  doctor: () => import("../commands/doctor.ts"),
-  events: () => import("../commands/events.ts"),
-  inspect: () => import("../commands/inspect.ts"),
-  logs: () => import("../commands/logs.ts"),
-  status: () => import("../commands/status.ts"),
-  see: () => import("../commands/see.ts"),
+  doctor: () => import("../commands/observe/doctor.ts"),
+  events: () => import("../commands/observe/events.ts"),
+  inspect: () => import("../commands/observe/inspect.ts"),
+  logs: () => import("../commands/logs/logs.ts"),
+  status: () => import("../commands/observe/status.ts"),
+  see: () => import("../commands/observe/see.ts"),
 };
 
 const here = ["--here", "only of the project in this folder"] as const;

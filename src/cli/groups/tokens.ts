@@ -3,8 +3,8 @@ import { client } from "../client-command.ts";
 import { collect, texts } from "./arguments.ts";
 
 const load = {
-  audit: () => import("../commands/audit.ts"),
-  token: () => import("../commands/token.ts"),
+  audit: () => import("../commands/observe/audit.ts"),
+  token: () => import("../commands/cluster/token.ts"),
 };
 
 export function addTokens(program: Command): void {

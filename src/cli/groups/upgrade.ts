@@ -23,7 +23,7 @@ export function addUpgrade(program: Command): void {
         "the same with this in the place of `ssh`; may hold {host} or {name}",
       ),
     async (session, [source], options) =>
-      (await import("../commands/upgrade.ts")).upgrade(
+      (await import("../commands/cluster/upgrade.ts")).upgrade(
         session,
         source as string | undefined,
         options,

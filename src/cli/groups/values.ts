@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { client } from "../client-command.ts";
 import { collect, text, texts, yes } from "./arguments.ts";
 
-const load = () => import("../commands/values.ts");
+const load = () => import("../commands/storage/values.ts");
 
 /** `skein config` shows a manifest, so configs go by another word. */
 export function addValues(program: Command): void {

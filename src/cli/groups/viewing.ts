@@ -3,8 +3,8 @@ import { client } from "../client-command.ts";
 import { texts } from "./arguments.ts";
 
 const load = {
-  ui: () => import("../commands/ui.ts"),
-  web: () => import("../commands/ui-web.ts"),
+  ui: () => import("../commands/observe/ui.ts"),
+  web: () => import("../commands/observe/ui-web.ts"),
 };
 
 /** The cluster as it changes. */

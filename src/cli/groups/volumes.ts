@@ -3,8 +3,8 @@ import { client } from "../client-command.ts";
 import { yes } from "./arguments.ts";
 
 const load = {
-  volume: () => import("../commands/volume.ts"),
-  files: () => import("../commands/volume-files.ts"),
+  volume: () => import("../commands/storage/volume.ts"),
+  files: () => import("../commands/storage/volume-files.ts"),
 };
 const onNode = ["--node <NODE>", "on this machine"] as const;
 const detach = ["-d, --detach", "do not wait for the tasks to run again"] as const;

@@ -3,10 +3,13 @@ import { firewallTableName } from "../../features/firewall/firewall-rules.ts";
 import { isInRange, rangeOf } from "../../model/state/index.ts";
 import type { Paths } from "../../node/paths.ts";
 import { removalOf } from "../../proxy/discovery/index.ts";
-import { removeOtherWays, resolversWithRules } from "../../proxy/discovery/io/choose-way.ts";
-import { permitInput } from "../../proxy/discovery/io/input-permit.ts";
 import { unrouteRange } from "../../proxy/discovery/io/local-range.ts";
-import { nft } from "../../proxy/discovery/io/nftables.ts";
+import {
+  removeOtherWays,
+  resolversWithRules,
+} from "../../proxy/discovery/io/netfilter/choose-way.ts";
+import { permitInput } from "../../proxy/discovery/io/netfilter/input-permit.ts";
+import { nft } from "../../proxy/discovery/io/netfilter/nftables.ts";
 import { notedResolver } from "../../proxy/discovery/io/seat.ts";
 import { run, succeeds } from "./system.ts";
 

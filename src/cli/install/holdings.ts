@@ -1,6 +1,6 @@
 import { type ContainerRuntime, containerLabels } from "../../agent/runtime/index.ts";
 import { chooseRuntime } from "../../agent/runtime/io/choose-runtime.ts";
-import { emptyImage } from "../../agent/runtime/io/docker/docker-hatches.ts";
+import { emptyImage } from "../../agent/runtime/io/docker/volumes/docker-hatches.ts";
 import { isClaimed, tagsOf } from "../../features/images/io/cleaner.ts";
 import { Ledger } from "../../features/images/io/ledger.ts";
 import { silentLogger as logger, type NodeId } from "../../lib/index.ts";

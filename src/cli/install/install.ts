@@ -11,7 +11,7 @@ import { type DaemonFlags, readSettings, type Settings } from "../../node/settin
 import { ControlConnection } from "../../proxy/io/control/control-connection.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { decodeToken } from "../../transport/index.ts";
-import { loadCredentials } from "../../transport/io/credentials.ts";
+import { loadCredentials } from "../../transport/io/pki/credentials.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { addingGroup, defaultGroup, groupTaken } from "./group.ts";

@@ -1,6 +1,6 @@
 import type { ApiClient } from "../../api/client/client.ts";
 import { type Clock, codeOf, messageOf } from "../../lib/index.ts";
-import { drainNode, StuckDrain } from "../commands/node.ts";
+import { drainNode, StuckDrain } from "../commands/cluster/node.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 

@@ -1,5 +1,5 @@
 import type { ServiceView, StatusView } from "../../api/contract/index.ts";
-import { endpointText, isLoopback, portsText } from "../../model/spec/port-address.ts";
+import { endpointText, isLoopback, portsText } from "../../model/spec/network/port-address.ts";
 import type { PortSpec } from "../../model/spec/service-spec.ts";
 
 type Served = Pick<ServiceView, "name" | "endpoints" | "spec">;

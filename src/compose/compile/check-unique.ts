@@ -1,4 +1,4 @@
-import { claimText, PortClaims } from "../../model/spec/port-claims.ts";
+import { claimText, PortClaims } from "../../model/spec/network/port-claims.ts";
 import { mayShareRoute, type RouteClaim } from "../../model/spec/service-queries.ts";
 import type { Position } from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";

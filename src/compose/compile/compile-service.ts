@@ -1,42 +1,42 @@
-import { builtImageName } from "../../model/spec/build-spec.ts";
-import { isImageName, lowerCaseImageName } from "../../model/spec/image-name.ts";
+import { builtImageName } from "../../model/spec/images/build-spec.ts";
+import { isImageName, lowerCaseImageName } from "../../model/spec/images/image-name.ts";
 import { serviceNameRule, servicePattern } from "../../model/spec/service-name.ts";
 import { reachesReplicas } from "../../model/spec/service-queries.ts";
 import type { Position, ServiceSpec, TaskTemplate } from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";
 import type { Section } from "../load/section.ts";
 import { shortened } from "../schema/tree.ts";
-import { compileAutoscale } from "./autoscale.ts";
 import { checkTemplates } from "./check-templates.ts";
-import { compileAccess } from "./compile-access.ts";
-import {
-  compileMode,
-  compileModeKind,
-  compilePlacement,
-  compileRestart,
-} from "./compile-deploy.ts";
-import { compileEngine } from "./compile-engine.ts";
+import { compileEngine } from "./container/compile-engine.ts";
 import {
   compileEnvironment,
   compileLabelFiles,
   compileLabels,
   type EnvironmentContext,
-} from "./compile-environment.ts";
-import type { DeclaredFiles } from "./compile-files.ts";
-import { compileHealthCheck } from "./compile-health.ts";
-import { compileHooks } from "./compile-hooks.ts";
-import type { PlacedRule } from "./compile-ingress.ts";
-import { compileJobRestart, compileSchedule } from "./compile-job.ts";
-import { compileMounts } from "./compile-mounts.ts";
-import { compileMachines, compilePlatform } from "./compile-nodes.ts";
-import type { PlacedPort } from "./compile-ports.ts";
-import { compilePullPolicy } from "./compile-pull-policy.ts";
-import { compileResources } from "./compile-resources.ts";
-import { compileRolling } from "./compile-rolling.ts";
-import { compileValueUses } from "./compile-value-uses.ts";
-import { compileStorage, type Volumes } from "./compile-volumes.ts";
-import { compileWords } from "./compile-words.ts";
-import { withSecretNames } from "./ingress-https.ts";
+} from "./container/compile-environment.ts";
+import { compileHealthCheck } from "./container/compile-health.ts";
+import { compileHooks } from "./container/compile-hooks.ts";
+import { compilePullPolicy } from "./container/compile-pull-policy.ts";
+import { compileWords } from "./container/compile-words.ts";
+import { compileAutoscale } from "./deploy/autoscale.ts";
+import {
+  compileMode,
+  compileModeKind,
+  compilePlacement,
+  compileRestart,
+} from "./deploy/compile-deploy.ts";
+import { compileJobRestart, compileSchedule } from "./deploy/compile-job.ts";
+import { compileMachines, compilePlatform } from "./deploy/compile-nodes.ts";
+import { compileResources } from "./deploy/compile-resources.ts";
+import { compileRolling } from "./deploy/compile-rolling.ts";
+import { compileAccess } from "./ingress/compile-access.ts";
+import type { PlacedRule } from "./ingress/compile-ingress.ts";
+import { withSecretNames } from "./ingress/ingress-https.ts";
+import type { PlacedPort } from "./network/compile-ports.ts";
+import type { DeclaredFiles } from "./storage/compile-files.ts";
+import { compileMounts } from "./storage/compile-mounts.ts";
+import { compileValueUses } from "./storage/compile-value-uses.ts";
+import { compileStorage, type Volumes } from "./storage/compile-volumes.ts";
 
 const serviceName = new RegExp(servicePattern);
 const maxPathLength = 1_024;

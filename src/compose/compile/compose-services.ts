@@ -1,10 +1,10 @@
 import { isJobMode } from "../../model/spec/service-queries.ts";
 import type { DependencySpec } from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";
-import { compilePod, outerDependencies, reportCircle } from "./compile-pods.ts";
 import type { Dependency } from "./compile-relations.ts";
 import type { CompiledService } from "./compile-service.ts";
-import { type PodGroup, type Related, reportUnknown } from "./pod-groups.ts";
+import { compilePod, outerDependencies, reportCircle } from "./pods/compile-pods.ts";
+import { type PodGroup, type Related, reportUnknown } from "./pods/pod-groups.ts";
 import { startOrder } from "./start-order.ts";
 
 type Member = Related & { readonly compiled: CompiledService };

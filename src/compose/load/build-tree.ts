@@ -1,4 +1,4 @@
-import { isLocalContext } from "../../model/spec/build-spec.ts";
+import { isLocalContext } from "../../model/spec/images/build-spec.ts";
 import { type MapEntry, pairsOf, type Tree } from "../schema/tree.ts";
 
 /** `build: PATH` as the map that it stands for, so that another file can add to it. */

@@ -1,5 +1,5 @@
-import { directoryOf, joinPath } from "../../model/spec/posix-paths.ts";
 import type { Position } from "../../model/spec/service-spec.ts";
+import { directoryOf, joinPath } from "../../model/spec/storage/posix-paths.ts";
 import { type MapEntry, type MapTree, pairsOf, type Tree } from "../schema/tree.ts";
 import { readDotEnv } from "./env-file.ts";
 import { ExtendsResolver } from "./extends.ts";

@@ -1,5 +1,5 @@
-import { joinPath } from "../../model/spec/posix-paths.ts";
 import type { ManifestProblem, Position } from "../../model/spec/service-spec.ts";
+import { joinPath } from "../../model/spec/storage/posix-paths.ts";
 import { shortened } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import type { ManifestFile } from "./tree-builder.ts";

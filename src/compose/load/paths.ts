@@ -1,4 +1,4 @@
-import { joinPath, localPath } from "../../model/spec/posix-paths.ts";
+import { joinPath, localPath } from "../../model/spec/storage/posix-paths.ts";
 import type { SectionName, ValueType } from "../schema/key-rule.ts";
 import { keyTable } from "../schema/key-table.ts";
 import type { MapEntry, Tree } from "../schema/tree.ts";

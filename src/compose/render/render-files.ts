@@ -1,8 +1,8 @@
 import { present, unless } from "../../model/spec/diff/render-values.ts";
 import type { FileSpec, Json, Manifest } from "../../model/spec/service-spec.ts";
-import type { ValueUse } from "../../model/spec/value-spec.ts";
-import { ingressValuesOf, valuePath, valueUsesOf } from "../../model/spec/value-uses.ts";
-import type { DeclaredFiles } from "../compile/compile-files.ts";
+import type { ValueUse } from "../../model/spec/storage/value-spec.ts";
+import { ingressValuesOf, valuePath, valueUsesOf } from "../../model/spec/storage/value-uses.ts";
+import type { DeclaredFiles } from "../compile/storage/compile-files.ts";
 
 type Keys = Record<string, Json>;
 

@@ -1,7 +1,7 @@
 import { duration, present, unless } from "../../model/spec/diff/render-values.ts";
 import { isJobMode } from "../../model/spec/service-queries.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
-import { defaultRetries } from "../compile/compile-job.ts";
+import { defaultRetries } from "../compile/deploy/compile-job.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 

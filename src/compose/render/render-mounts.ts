@@ -1,8 +1,8 @@
 import { present, unless } from "../../model/spec/diff/render-values.ts";
-import { mountsAsWritten } from "../../model/spec/local-mounts.ts";
 import { mountsOf } from "../../model/spec/pod.ts";
 import { tmpfsOptionsOf } from "../../model/spec/service-queries.ts";
 import type { Json, MountSpec, ServiceSpec } from "../../model/spec/service-spec.ts";
+import { mountsAsWritten } from "../../model/spec/storage/local-mounts.ts";
 import { defaultKeptExports } from "../schema/volume-keys.ts";
 
 type Keys = Readonly<Record<string, Json>>;

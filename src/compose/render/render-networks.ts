@@ -1,6 +1,6 @@
 import { present } from "../../model/spec/diff/render-values.ts";
-import { networkName, usualAttachment } from "../../model/spec/network-names.ts";
-import type { Attachment } from "../../model/spec/network-spec.ts";
+import { networkName, usualAttachment } from "../../model/spec/network/network-names.ts";
+import type { Attachment } from "../../model/spec/network/network-spec.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
 
 type Keys = Readonly<Record<string, Json>>;

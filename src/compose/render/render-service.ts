@@ -10,7 +10,7 @@ import {
   renderHttps,
   renderRouteOptions,
 } from "../../model/spec/diff/route-keys.ts";
-import { askedText, portText } from "../../model/spec/port-claims.ts";
+import { askedText, portText } from "../../model/spec/network/port-claims.ts";
 import { isJobMode, reachesReplicas } from "../../model/spec/service-queries.ts";
 import type {
   Amounts,
@@ -19,8 +19,8 @@ import type {
   ServiceSpec,
   TaskTemplate,
 } from "../../model/spec/service-spec.ts";
-import { renderAutoscale } from "../compile/autoscale.ts";
-import type { DeclaredFiles } from "../compile/compile-files.ts";
+import { renderAutoscale } from "../compile/deploy/autoscale.ts";
+import type { DeclaredFiles } from "../compile/storage/compile-files.ts";
 import { withExtensions } from "../load/extensions.ts";
 import { renderEngine } from "./render-engine.ts";
 import { renderEquipment } from "./render-equipment.ts";

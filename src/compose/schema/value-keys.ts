@@ -1,4 +1,4 @@
-import { maxOwnerId } from "../../model/spec/value-spec.ts";
+import { maxOwnerId } from "../../model/spec/storage/value-spec.ts";
 import {
   choice,
   integer,

@@ -1,8 +1,8 @@
 import { present } from "../../model/spec/diff/render-values.ts";
-import { fieldValue, framingField, kindOfHash } from "../../model/spec/route-texts.ts";
+import { fieldValue, framingField, kindOfHash } from "../../model/spec/network/route-texts.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
 import { readBoolean } from "../../model/spec/values.ts";
-import { splitUsers } from "../compile/compile-route-rules.ts";
+import { splitUsers } from "../compile/ingress/compile-route-rules.ts";
 import { type Labels, listAt, localName, namesIn, under } from "./traefik-labels.ts";
 
 /** Of an entry of `x-ingress`. */

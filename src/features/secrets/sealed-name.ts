@@ -1,4 +1,4 @@
-import { valueKinds } from "../../model/spec/value-spec.ts";
+import { valueKinds } from "../../model/spec/storage/value-spec.ts";
 import { type ClusterState, type Envelope, findValue } from "../../model/state/index.ts";
 
 /** Values; the key of the certificate of a host name; the keys of HTTPS that no name has. */

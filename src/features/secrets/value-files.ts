@@ -5,7 +5,7 @@ import {
   type TemplateFacts,
   valuePath,
 } from "../../model/spec/index.ts";
-import { usualValueMode, type ValueUse } from "../../model/spec/value-spec.ts";
+import { usualValueMode, type ValueUse } from "../../model/spec/storage/value-spec.ts";
 import { valueKey } from "../../model/state/index.ts";
 import { SecretsError } from "./errors.ts";
 

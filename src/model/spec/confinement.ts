@@ -1,6 +1,6 @@
 import { containersOf } from "./pod.ts";
 import type { EngineOptions, MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
-import { storageKind } from "./volume-drivers.ts";
+import { storageKind } from "./storage/volume-drivers.ts";
 
 /**
  * What reaches out of a container, to its machine or to other containers. `machine-powers.ts` warns

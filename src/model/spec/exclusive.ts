@@ -1,8 +1,8 @@
-import { dataPaths } from "./data-paths.ts";
 import { genericResourcesOf } from "./equipment.ts";
-import { mountsAsWritten } from "./local-mounts.ts";
 import { mountsOf } from "./pod.ts";
 import type { FailoverSpec, TaskTemplate } from "./service-spec.ts";
+import { dataPaths } from "./storage/data-paths.ts";
+import { mountsAsWritten } from "./storage/local-mounts.ts";
 
 type Holding = Pick<
   TaskTemplate,

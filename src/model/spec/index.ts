@@ -4,13 +4,10 @@
  * a command that only reads a manifest does without.
  */
 
-export { AddressRanges, addressBits, isAddressRange, rangeShapes } from "./address-ranges.ts";
 export type { AutoscaleSpec } from "./autoscale-spec.ts";
-export { type BuildSpec, builtImageName, isLocalContext, serviceOfContext } from "./build-spec.ts";
 export { reachOf } from "./confinement.ts";
 export { parseCron } from "./cron.ts";
 export { lastDueMs, nextDueMs } from "./cron-time.ts";
-export { dataPaths } from "./data-paths.ts";
 export {
   type DifferenceOptions,
   describeDifference,
@@ -22,7 +19,13 @@ export { routeKeys } from "./diff/route-keys.ts";
 export { countOfKind, type Equipment, genericResourcesOf, sumResources } from "./equipment.ts";
 export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";
 export { asFirstSpec, newerSetting, withoutStorageHints } from "./first-spec.ts";
-export { isImageName } from "./image-name.ts";
+export {
+  type BuildSpec,
+  builtImageName,
+  isLocalContext,
+  serviceOfContext,
+} from "./images/build-spec.ts";
+export { isImageName } from "./images/image-name.ts";
 export {
   engineTagOf,
   fingerprintIn,
@@ -31,11 +34,29 @@ export {
   pinnedByContent,
   repositoryOf,
   withoutPin,
-} from "./image-reference.ts";
+} from "./images/image-reference.ts";
+export { neverPulls, refreshAfterMs } from "./images/pull-policy.ts";
 export { cpuLimitOn } from "./limits.ts";
-export { isLocalMount } from "./local-mounts.ts";
-export { networkName, usualAttachment } from "./network-names.ts";
-export type { NetworkSpec } from "./network-spec.ts";
+export {
+  AddressRanges,
+  addressBits,
+  isAddressRange,
+  rangeShapes,
+} from "./network/address-ranges.ts";
+export { networkName, usualAttachment } from "./network/network-names.ts";
+export type { NetworkSpec } from "./network/network-spec.ts";
+export { atAddress, endpointText, isLoopback, portsText } from "./network/port-address.ts";
+export {
+  askedText,
+  claimText,
+  covers,
+  isHttpPort,
+  PortClaims,
+  portFault,
+  portText,
+} from "./network/port-claims.ts";
+export { replaceAddresses, soleSubnet } from "./network/replace-addresses.ts";
+export { needsNames, withoutNames } from "./network/without-names.ts";
 export { oneOffOf, originOf } from "./one-off.ts";
 export {
   containersOf,
@@ -46,19 +67,6 @@ export {
   stopTimeMs,
   type TaskContainer,
 } from "./pod.ts";
-export { atAddress, endpointText, isLoopback, portsText } from "./port-address.ts";
-export {
-  askedText,
-  claimText,
-  covers,
-  isHttpPort,
-  PortClaims,
-  portFault,
-  portText,
-} from "./port-claims.ts";
-export { localPath } from "./posix-paths.ts";
-export { neverPulls, refreshAfterMs } from "./pull-policy.ts";
-export { replaceAddresses, soleSubnet } from "./replace-addresses.ts";
 export {
   isJobMode,
   mayShareRoute,
@@ -95,17 +103,16 @@ export type {
   TaskTemplate,
   VolumeCare,
 } from "./service-spec.ts";
-export { fillTemplate, type TemplateFacts } from "./templates/fill-template.ts";
-export { filledIn, filledText, holdsSwarmTemplate } from "./templates/swarm-templates.ts";
-export { templateFacts } from "./templates/template-facts.ts";
+export { dataPaths } from "./storage/data-paths.ts";
+export { isLocalMount } from "./storage/local-mounts.ts";
+export { localPath } from "./storage/posix-paths.ts";
 export {
   certificateSecretsOf,
   ingressValuesOf,
   mapValueUses,
   valuePath,
   valueUsesOf,
-} from "./value-uses.ts";
-export { splitWords } from "./values.ts";
+} from "./storage/value-uses.ts";
 export {
   driverText,
   isSharedVolume,
@@ -115,5 +122,8 @@ export {
   storageKind,
   tiesToMachine,
   withoutPasswords,
-} from "./volume-drivers.ts";
-export { needsNames, withoutNames } from "./without-names.ts";
+} from "./storage/volume-drivers.ts";
+export { fillTemplate, type TemplateFacts } from "./templates/fill-template.ts";
+export { filledIn, filledText, holdsSwarmTemplate } from "./templates/swarm-templates.ts";
+export { templateFacts } from "./templates/template-facts.ts";
+export { splitWords } from "./values.ts";

@@ -1,11 +1,11 @@
 import { z } from "zod";
 import { autoscaleSpec } from "./autoscale-spec.ts";
-import { balanceSpec } from "./balance-spec.ts";
-import type { BuildSpec } from "./build-spec.ts";
-import { ingressRuleSpec } from "./ingress-spec.ts";
+import type { BuildSpec } from "./images/build-spec.ts";
 import { maxPodContainers, maxPriority } from "./limits.ts";
-import { networkSpec } from "./network-spec.ts";
-import { maxOwnerId, type ValueUse } from "./value-spec.ts";
+import { balanceSpec } from "./network/balance-spec.ts";
+import { ingressRuleSpec } from "./network/ingress-spec.ts";
+import { networkSpec } from "./network/network-spec.ts";
+import { maxOwnerId, type ValueUse } from "./storage/value-spec.ts";
 
 /**
  * The one internal form of a service. Compose files, the API and the command line all

@@ -5,12 +5,12 @@ import {
   type TaskTemplate,
   usualRollback,
 } from "../spec/index.ts";
-import type { AddressBook } from "./address-book.ts";
 import type { Https } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
+import type { AddressBook } from "./network/address-book.ts";
+import type { Values } from "./secrets/values.ts";
 import type { Task } from "./task.ts";
-import type { Values } from "./values.ts";
-import type { VolumeHomes, VolumeLock } from "./volume-homes.ts";
+import type { VolumeHomes, VolumeLock } from "./volumes/volume-homes.ts";
 
 /** A machine that was admitted. Its liveness and capacity are observed, not here. */
 export type ClusterNode = {

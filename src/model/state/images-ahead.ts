@@ -2,9 +2,9 @@ import type { NodeId } from "../../lib/index.ts";
 import { containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
 import { isAlike } from "./alike.ts";
 import { type ClusterState, rolloutOf, templateOf } from "./cluster-state.ts";
-import { writesDeliveries } from "./delivered-volumes.ts";
 import { staticHostPorts } from "./held.ts";
 import type { Task, TaskStatus } from "./task.ts";
+import { writesDeliveries } from "./volumes/delivered-volumes.ts";
 
 /**
  * The images that the node of a task has to have before the task may make room for its successor:

@@ -1,16 +1,5 @@
 /** The facts: what the cluster agreed on, how commands change it, and what nodes report. */
 
-export { placeOf, type ServiceAddresses, serviceAddress, taskAddress } from "./address-book.ts";
-export {
-  type AddressRange,
-  addressNumber,
-  addressText,
-  defaultAddressRange,
-  isInRange,
-  rangeOf,
-  rangeProblem,
-  reservedAddresses,
-} from "./address-range.ts";
 export { isAlike } from "./alike.ts";
 export {
   type Asked,
@@ -24,7 +13,6 @@ export {
   tokenIdOf,
   withoutAdminRemedy,
 } from "./authority.ts";
-export { noFreePort, withChosenPorts } from "./chosen-ports.ts";
 export {
   type ClusterNode,
   type ClusterState,
@@ -55,7 +43,6 @@ export {
   maxDetailLength,
   maxDetails,
 } from "./deed.ts";
-export { isRoaming, writesDeliveries } from "./delivered-volumes.ts";
 export { apply } from "./fsm/apply.ts";
 export { servicesIn } from "./fsm/apply-namespaces.ts";
 export { refusalOf } from "./fsm/apply-nodes.ts";
@@ -104,7 +91,32 @@ export {
   type RunChange,
   type TaskResult,
 } from "./job-run.ts";
-export { type NeededVolume, neededVolumesOn, placesOf } from "./needed-volumes.ts";
+export {
+  placeOf,
+  type ServiceAddresses,
+  serviceAddress,
+  taskAddress,
+} from "./network/address-book.ts";
+export {
+  type AddressRange,
+  addressNumber,
+  addressText,
+  defaultAddressRange,
+  isInRange,
+  rangeOf,
+  rangeProblem,
+  reservedAddresses,
+} from "./network/address-range.ts";
+export { noFreePort, withChosenPorts } from "./network/chosen-ports.ts";
+export type {
+  CommandLog,
+  LogStatus,
+  LogStatusCell,
+  StateMachine,
+  SubmitOptions,
+} from "./network/ports.ts";
+export { withRealAddresses } from "./network/real-addresses.ts";
+export { getsTraffic, hadTraffic, hasMoved } from "./network/traffic.ts";
 export { attributeOf, describeUnmet, unmetConstraint } from "./node-attributes.ts";
 export { type Standing, splitAddress, standingOf, standings, wayToNode } from "./node-ways.ts";
 export {
@@ -139,9 +151,7 @@ export {
   ownEnds,
   taskOnsetMemoryMs,
 } from "./onsets.ts";
-export type { CommandLog, LogStatus, LogStatusCell, StateMachine, SubmitOptions } from "./ports.ts";
 export { type NamespaceUsage, usageOf } from "./quota.ts";
-export { withRealAddresses } from "./real-addresses.ts";
 export { decodeReport, encodeReport } from "./report-codec.ts";
 export { sameValue } from "./same-value.ts";
 export {
@@ -153,6 +163,26 @@ export {
   replicasOf,
   scalingVersion,
 } from "./scaling.ts";
+export {
+  loginsOf,
+  referencesOf,
+  supposedValues,
+  valueUsers,
+  withValueVersions,
+} from "./secrets/value-uses.ts";
+export {
+  type Envelope,
+  findValue,
+  findVersion,
+  lastVersion,
+  missingValueText,
+  type StoredValue,
+  type ValueBody,
+  type ValueName,
+  type ValueReference,
+  type ValueVersion,
+  valueKey,
+} from "./secrets/values.ts";
 export {
   type BoundHostPort,
   type ContainerStatus,
@@ -171,28 +201,14 @@ export {
 } from "./task.ts";
 export { factsOfTask } from "./task-facts.ts";
 export { containerNames, fullTaskName, nodeName, taskName } from "./task-name.ts";
-export { getsTraffic, hadTraffic, hasMoved } from "./traffic.ts";
+export { isRoaming, writesDeliveries } from "./volumes/delivered-volumes.ts";
+export { type NeededVolume, neededVolumesOn, placesOf } from "./volumes/needed-volumes.ts";
 export {
-  loginsOf,
-  referencesOf,
-  supposedValues,
-  valueUsers,
-  withValueVersions,
-} from "./value-uses.ts";
-export {
-  type Envelope,
-  findValue,
-  findVersion,
-  lastVersion,
-  missingValueText,
-  type StoredValue,
-  type ValueBody,
-  type ValueName,
-  type ValueReference,
-  type ValueVersion,
-  valueKey,
-} from "./values.ts";
-export { boundVolumes, type VolumeHomes, type VolumeLock, volumeName } from "./volume-homes.ts";
+  boundVolumes,
+  type VolumeHomes,
+  type VolumeLock,
+  volumeName,
+} from "./volumes/volume-homes.ts";
 export {
   homesOfVolume,
   isHomeOfReplica,
@@ -204,5 +220,5 @@ export {
   usesOfVolume,
   volumesOfTask,
   volumesTiedTo,
-} from "./volume-uses.ts";
+} from "./volumes/volume-uses.ts";
 export { voterCounts } from "./voter-counts.ts";

@@ -14,7 +14,7 @@ import {
 import { maxOnsetKeyLength, maxOnsets } from "./onsets.ts";
 import { sameValue } from "./same-value.ts";
 import { maxListeningPorts } from "./task.ts";
-import { maxSoughtNameLength, maxSoughtVolumes } from "./volume-uses.ts";
+import { maxSoughtNameLength, maxSoughtVolumes } from "./volumes/volume-uses.ts";
 
 const packr = new Packr({ useRecords: false });
 

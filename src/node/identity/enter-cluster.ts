@@ -16,15 +16,19 @@ import { isInstalled } from "../../lib/io/service-unit.ts";
 import { type ClusterState, knownRules } from "../../model/state/index.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { decodeToken } from "../../transport/index.ts";
-import { type ClusterKey, loadClusterKey, saveClusterKey } from "../../transport/io/cluster-key.ts";
+import { joinCluster } from "../../transport/io/join/join.ts";
+import {
+  type ClusterKey,
+  loadClusterKey,
+  saveClusterKey,
+} from "../../transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
   createCluster,
   loadCredentials,
   saveCredentials,
-} from "../../transport/io/credentials.ts";
-import type { Identity } from "../../transport/io/identity.ts";
-import { joinCluster } from "../../transport/io/join.ts";
+} from "../../transport/io/pki/credentials.ts";
+import type { Identity } from "../../transport/io/pki/identity.ts";
 import { pathsOf } from "../paths.ts";
 import { everyAddress, type Settings, SettingsError } from "../settings.ts";
 import { ownAddress, settledAddress } from "./own-address.ts";

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { CodedError, type NodeId, type ReadableCell } from "../../lib/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import { isDirectoryInUse } from "../../raft/io/directory-lock.ts";
-import type { Identity } from "../../transport/io/identity.ts";
+import { meetsTwin } from "../../transport/io/join/twin.ts";
+import type { Identity } from "../../transport/io/pki/identity.ts";
 import { writeSecretFile } from "../../transport/io/secret-file.ts";
-import { meetsTwin } from "../../transport/io/twin.ts";
 import { pathsOf } from "../paths.ts";
 
 /** Where others reach this node, as was agreed last: known before the log is read. */

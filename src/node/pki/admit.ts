@@ -1,6 +1,6 @@
 import { CodedError, type NodeId, type ReadableCell } from "../../lib/index.ts";
 import { type ClusterState, type Command, type Outcome, rulesOf } from "../../model/state/index.ts";
-import type { Admission } from "../../transport/io/join-messages.ts";
+import type { Admission } from "../../transport/io/join/join-messages.ts";
 import { hashSecret, joinRefusal } from "./tokens.ts";
 
 const tooOld =

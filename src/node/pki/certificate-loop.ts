@@ -7,13 +7,13 @@ import {
   runReconcileLoop,
   Wakeup,
 } from "../../lib/index.ts";
-import type { AdmissionDesk } from "../../transport/io/admission.ts";
+import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
 import {
   type Credentials,
   hasAnyNodeName,
   newTlsKey,
   validityOf,
-} from "../../transport/io/credentials.ts";
+} from "../../transport/io/pki/credentials.ts";
 
 /** Renewed when a third of the time has passed: two thirds are left for another try. */
 const renewAfter = 1 / 3;

@@ -9,8 +9,8 @@ import {
   Wakeup,
 } from "../../lib/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
-import type { AdmissionDesk } from "../../transport/io/admission.ts";
-import type { ClusterKey } from "../../transport/io/cluster-key.ts";
+import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
+import type { ClusterKey } from "../../transport/io/pki/cluster-key.ts";
 
 /** A node that has lost its vote keeps the key so long: votes move back and forth. */
 const keptMs = 30_000;

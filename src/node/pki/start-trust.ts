@@ -2,10 +2,14 @@ import { Cell, type ReadableCell } from "../../lib/index.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import type { ProxyClient } from "../../proxy/io/control/proxy-client.ts";
 import type { RaftRunner } from "../../raft/index.ts";
-import { AdmissionDesk } from "../../transport/io/admission.ts";
-import { type ClusterKey, dropClusterKey, saveClusterKey } from "../../transport/io/cluster-key.ts";
-import { type Credentials, saveCredentials } from "../../transport/io/credentials.ts";
+import { AdmissionDesk } from "../../transport/io/join/admission.ts";
 import type { Libp2pNetwork } from "../../transport/io/libp2p-network.ts";
+import {
+  type ClusterKey,
+  dropClusterKey,
+  saveClusterKey,
+} from "../../transport/io/pki/cluster-key.ts";
+import { type Credentials, saveCredentials } from "../../transport/io/pki/credentials.ts";
 import type { Base, Submit } from "../base.ts";
 import type { startVoterLoop } from "../consensus/voter-loop.ts";
 import { TwinWatch } from "../identity/twin-watch.ts";

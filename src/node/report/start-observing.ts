@@ -4,7 +4,7 @@ import { systemClock as clock, systemRandom as random } from "../../lib/io/syste
 import type { Observations } from "../../model/state/index.ts";
 import type { RaftRunner } from "../../raft/index.ts";
 import type { Libp2pNetwork } from "../../transport/io/libp2p-network.ts";
-import { nodeSigner } from "../../transport/io/node-signer.ts";
+import { nodeSigner } from "../../transport/io/pki/node-signer.ts";
 import type { Base } from "../base.ts";
 import { fileIncarnation } from "./incarnation.ts";
 import { observe } from "./observe.ts";

@@ -1,4 +1,4 @@
-import { usualBalance } from "../../model/spec/balance-spec.ts";
+import { usualBalance } from "../../model/spec/network/balance-spec.ts";
 import type { Backend, Balancing } from "../route-table.ts";
 import { closestTo, hashOf, StickyCookie, tokenOf } from "./affinity.ts";
 import { EvenDraws } from "./even-draws.ts";

@@ -1,5 +1,5 @@
 import { type Random, randomBelow, seededRandom } from "../../lib/index.ts";
-import { type BalanceSpec, usualBalance } from "../../model/spec/balance-spec.ts";
+import { type BalanceSpec, usualBalance } from "../../model/spec/network/balance-spec.ts";
 import type { EndpointHealth } from "./endpoint-health.ts";
 
 /** An endpoint, as far as choosing it goes. */

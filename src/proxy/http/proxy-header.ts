@@ -1,5 +1,5 @@
 import { addressBits } from "../../model/spec/index.ts";
-import { readAddress } from "../../model/spec/port-address.ts";
+import { readAddress } from "../../model/spec/network/port-address.ts";
 
 /** The header of HAProxy's PROXY protocol, by which a relay says whose connection it passes on. */
 

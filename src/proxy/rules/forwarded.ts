@@ -1,4 +1,4 @@
-import { readAddress } from "../../model/spec/port-address.ts";
+import { readAddress } from "../../model/spec/network/port-address.ts";
 import { fieldReader } from "./field-lines.ts";
 
 /** Who asks for what, as the first proxy on the way saw it. */

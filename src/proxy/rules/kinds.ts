@@ -1,4 +1,4 @@
-import type { RouteOptions } from "../../model/spec/ingress-spec.ts";
+import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
 
 /** Whether somebody would gain by reaching the replica without these rules. */
 export function isGuarded(options: RouteOptions): boolean {

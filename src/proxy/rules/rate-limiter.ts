@@ -1,5 +1,5 @@
 import { addressBits } from "../../model/spec/index.ts";
-import type { RouteOptions } from "../../model/spec/ingress-spec.ts";
+import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
 
 /** A client is remembered until at least so many others have come since its last request. */
 export const rememberedClients = 32_768;

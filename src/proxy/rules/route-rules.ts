@@ -1,5 +1,5 @@
 import { AddressRanges } from "../../model/spec/index.ts";
-import type { RouteOptions } from "../../model/spec/ingress-spec.ts";
+import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
 import { isPrefix, pathOf, rebased, withoutLastSlash } from "../http/url-path.ts";
 import { fieldWriter } from "./field-lines.ts";
 import { type Caller, forwardingLines } from "./forwarded.ts";

@@ -13,10 +13,10 @@ import { type DialPlace, DialSlots } from "../dial-slots.ts";
 import { NetworkError } from "../errors.ts";
 import { PeerCodec } from "../peer-codec.ts";
 import type { ConnectionWatch } from "./connection-watch.ts";
-import { type Credentials, hasEnded, readMembership } from "./credentials.ts";
 import { answer, ask } from "./exchange.ts";
 import { dialTimeoutMs, type Host } from "./host.ts";
 import { peerAddress } from "./peer-address.ts";
+import { type Credentials, hasEnded, readMembership } from "./pki/credentials.ts";
 import { helloProtocol, strangerLimits } from "./strangers.ts";
 
 const packr = new PeerCodec();

@@ -16,13 +16,13 @@ import { interruption, orInterrupted } from "../interruption.ts";
 import { checkSize, maxMessageBytes } from "../limits.ts";
 import type { PeerNetwork, PeerStream } from "../peer-network.ts";
 import { ConnectionWatch } from "./connection-watch.ts";
-import type { Credentials } from "./credentials.ts";
 import { Dialler } from "./dialler.ts";
 import { answer, ask, streamFailure } from "./exchange.ts";
 import { FramedStream } from "./framed-stream.ts";
 import { createHost, type Host } from "./host.ts";
-import type { Identity } from "./identity.ts";
 import { Links } from "./links.ts";
+import type { Credentials } from "./pki/credentials.ts";
+import type { Identity } from "./pki/identity.ts";
 import { admittingProtocols } from "./strangers.ts";
 
 /** How long the negotiation of a stream may take. */

@@ -5,7 +5,7 @@ import {
   reachOf,
   type ServiceSpec,
 } from "../../../model/spec/index.ts";
-import type { ValueName } from "../../../model/spec/value-spec.ts";
+import type { ValueName } from "../../../model/spec/storage/value-spec.ts";
 import { apply, type Command, keyOf, valueKey, valueUsers } from "../../../model/state/index.ts";
 import type { RouteRequest } from "../../contract/contract.ts";
 import { promotedSpec } from "../../views/promotion.ts";

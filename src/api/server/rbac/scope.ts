@@ -6,7 +6,7 @@ import {
   type ServiceSpec,
   usualAttachment,
 } from "../../../model/spec/index.ts";
-import { type ValueName, valueKey } from "../../../model/spec/value-spec.ts";
+import { type ValueName, valueKey } from "../../../model/spec/storage/value-spec.ts";
 import { type ClusterState, type Grant, referencesOf } from "../../../model/state/index.ts";
 import { ApiError } from "../../contract/problem.ts";
 import type { Facts } from "../../views/views-of-state.ts";

@@ -1,5 +1,5 @@
 import { covers } from "../../../model/spec/index.ts";
-import { valueKinds } from "../../../model/spec/value-spec.ts";
+import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
 import type { RouteResponse as Answer } from "../../contract/answers.ts";
 import type { AuditRecord } from "../../contract/audit-views.ts";

@@ -5,7 +5,7 @@ import {
   type RegistryLogin,
   registryAt,
   serverAddressOf,
-} from "../../../model/spec/registry-login.ts";
+} from "../../../model/spec/images/registry-login.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 

@@ -1,4 +1,5 @@
 import { messageOf } from "../../../lib/index.ts";
+import { loginName, registryOf } from "../../../model/spec/images/registry-login.ts";
 import {
   containersOf,
   fingerprintIn,
@@ -6,7 +7,6 @@ import {
   type Manifest,
   neverPulls,
 } from "../../../model/spec/index.ts";
-import { loginName, registryOf } from "../../../model/spec/registry-login.ts";
 import type { Session } from "../../session/session.ts";
 import { dockerLoginFor } from "./docker-logins.ts";
 import { storeLogin } from "./store-login.ts";

@@ -1,4 +1,4 @@
-import type { RegistryLogin } from "../../../model/spec/registry-login.ts";
+import type { RegistryLogin } from "../../../model/spec/images/registry-login.ts";
 import type { Session } from "../../session/session.ts";
 
 /** The user's name is sealed with the rest: some registries take a token in its place. */

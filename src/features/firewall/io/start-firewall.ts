@@ -8,7 +8,7 @@ import {
   splitAddress,
 } from "../../../model/state/index.ts";
 import type { Base } from "../../../node/base.ts";
-import { nft } from "../../../proxy/discovery/io/nftables.ts";
+import { nft } from "../../../proxy/discovery/io/netfilter/nftables.ts";
 import { firewallHandlers } from "./firewall-handlers.ts";
 import { FirewallHook } from "./firewall-hook.ts";
 import { MachineFirewall } from "./machine-firewall.ts";

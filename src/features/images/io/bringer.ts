@@ -1,9 +1,9 @@
 import type { ImageTransfer } from "../../../api/contract/index.ts";
 import { CodedError, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
+import { runsOn } from "../../../model/spec/images/platform.ts";
 import { fingerprintIn, withoutPin } from "../../../model/spec/index.ts";
 import { piecesOf } from "../../../model/spec/parcel.ts";
-import { runsOn } from "../../../model/spec/platform.ts";
 import { isNeverPulled } from "../image-uses.ts";
 import { type ImageParts, ownName, type Wanted } from "./image-parts.ts";
 import type { Holder, Machine } from "./image-peers.ts";

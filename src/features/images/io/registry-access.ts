@@ -6,9 +6,9 @@ import {
   type NodeId,
   type ReadableCell,
 } from "../../../lib/index.ts";
+import { loginSchema } from "../../../model/spec/images/login-schema.ts";
+import type { RegistryLogin } from "../../../model/spec/images/registry-login.ts";
 import { containersOf, imagesOfContainer } from "../../../model/spec/index.ts";
-import { loginSchema } from "../../../model/spec/login-schema.ts";
-import type { RegistryLogin } from "../../../model/spec/registry-login.ts";
 import {
   type ClusterState,
   findValue,

@@ -1,5 +1,5 @@
+import { runsOn } from "../../../model/spec/images/platform.ts";
 import { fingerprintIn } from "../../../model/spec/index.ts";
-import { runsOn } from "../../../model/spec/platform.ts";
 import { imageUses } from "../image-uses.ts";
 import type { Bringer } from "./bringer.ts";
 import type { ImageParts, Wanted } from "./image-parts.ts";

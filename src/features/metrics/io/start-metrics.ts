@@ -2,7 +2,7 @@ import type { MetricsHandlers } from "../../../api/contract/contract.ts";
 import type { Metrics } from "../../../api/server/io/metrics-routes.ts";
 import type { Facts } from "../../../api/views/views-of-state.ts";
 import { compareText } from "../../../model/state/index.ts";
-import { anyNodeName } from "../../../transport/io/credentials.ts";
+import { anyNodeName } from "../../../transport/io/pki/credentials.ts";
 import type { Measuring } from "./start-figures.ts";
 
 /** Nothing of Prometheus is loaded before its first scrape. */

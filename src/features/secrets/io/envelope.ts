@@ -1,6 +1,6 @@
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import type { Envelope } from "../../../model/state/index.ts";
-import { seal, unseal } from "../../../transport/io/seal.ts";
+import { seal, unseal } from "../../../transport/io/pki/seal.ts";
 import type { SealedName } from "../sealed-name.ts";
 
 /**

@@ -14,7 +14,7 @@ import {
 } from "../../../model/state/index.ts";
 import type { Base } from "../../../node/base.ts";
 import { sharedMemoryOf } from "../../../node/paths.ts";
-import { clusterKeySeed } from "../../../transport/io/cluster-key.ts";
+import { clusterKeySeed } from "../../../transport/io/pki/cluster-key.ts";
 import type { Preparation, SupplyParts } from "../../prestart/io/supply.ts";
 import { filesOf, isAtWork, SecretsError, withMountedFiles, withNamedFiles } from "../index.ts";
 import { GrantedKeys } from "./granted-keys.ts";

@@ -8,7 +8,7 @@ import {
   maxValueBytes,
   valueCommands,
   valueNameRule,
-} from "../../../model/spec/value-spec.ts";
+} from "../../../model/spec/storage/value-spec.ts";
 import {
   apply,
   type ClusterState,

@@ -1,5 +1,5 @@
 import type { VolumeDefinition } from "../../../agent/runtime/index.ts";
-import { movedInto, tarEntries } from "../../../agent/runtime/io/docker/tar-entries.ts";
+import { movedInto, tarEntries } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { storageKind } from "../../../model/spec/index.ts";

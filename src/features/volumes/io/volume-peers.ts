@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { fingerprintOf, whole } from "../../../agent/runtime/io/docker/tar-entries.ts";
+import { fingerprintOf, whole } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { volumeViewSchema } from "../../../api/contract/volume-views.ts";
 import { type NodeId, nodeId } from "../../../lib/index.ts";

@@ -1,7 +1,7 @@
-import { networkName, usualAttachment } from "../network-names.ts";
-import { portText } from "../port-claims.ts";
+import { networkName, usualAttachment } from "../network/network-names.ts";
+import { portText } from "../network/port-claims.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../service-spec.ts";
-import { shownOption } from "../volume-drivers.ts";
+import { shownOption } from "../storage/volume-drivers.ts";
 import { describeChange } from "./change-line.ts";
 import { renderStrategy } from "./render-rollout.ts";
 import { renderHttps, renderRouteOptions } from "./route-keys.ts";

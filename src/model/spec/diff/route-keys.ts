@@ -1,4 +1,4 @@
-import type { RouteOptions } from "../ingress-spec.ts";
+import type { RouteOptions } from "../network/ingress-spec.ts";
 import type { FileSpec, IngressRule, Json, ServiceSpec } from "../service-spec.ts";
 import { bytes, duration, present } from "./render-values.ts";
 

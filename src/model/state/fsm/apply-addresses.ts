@@ -1,9 +1,9 @@
 import { nodeId, type ServiceKey } from "../../../lib/index.ts";
 import { isJobMode, runsPerNode, type ServiceSpec } from "../../spec/index.ts";
-import type { AddressBook, ServiceAddresses } from "../address-book.ts";
-import { defaultAddressRange, rangeOf, reservedAddresses } from "../address-range.ts";
 import { type Applied, rejected } from "../applied.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import type { AddressBook, ServiceAddresses } from "../network/address-book.ts";
+import { defaultAddressRange, rangeOf, reservedAddresses } from "../network/address-range.ts";
 import { mostReplicas } from "../scaling.ts";
 import type { Task } from "../task.ts";
 import type { Command } from "./command.ts";

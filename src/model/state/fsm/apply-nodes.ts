@@ -11,7 +11,7 @@ import {
   tokenMemoryMs,
 } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
-import { withoutHomesOn } from "../volume-homes.ts";
+import { withoutHomesOn } from "../volumes/volume-homes.ts";
 import { withPlainHosts } from "./apply-https.ts";
 import { httpsRules, rulesOf } from "./rules.ts";
 

@@ -7,10 +7,10 @@ import {
   type Service,
   tasksOf,
 } from "../cluster-state.ts";
+import { withTrafficHeld } from "../network/traffic.ts";
 import { quotaRefusal } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { withReplicasKept } from "../scaling.ts";
-import { withTrafficHeld } from "../traffic.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 import { rulesOf, unrunFirstRules, unrunRules } from "./rules.ts";
 

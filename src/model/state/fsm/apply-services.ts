@@ -8,15 +8,15 @@ import {
   stopped,
   withEntry,
 } from "../applied.ts";
-import { noFreePort, withChosenPorts } from "../chosen-ports.ts";
 import { type ClusterState, keyOf, type Service } from "../cluster-state.ts";
 import { heldOf } from "../held.ts";
+import { noFreePort, withChosenPorts } from "../network/chosen-ports.ts";
+import { findRouteConflict } from "../network/route-conflict.ts";
+import { withTrafficHeld } from "../network/traffic.ts";
 import { quotaRefusal } from "../quota.ts";
-import { findRouteConflict } from "../route-conflict.ts";
 import { sameValue } from "../same-value.ts";
 import { withReplicasKept } from "../scaling.ts";
 import type { Task } from "../task.ts";
-import { withTrafficHeld } from "../traffic.ts";
 import { dueAfterChange, isOtherWork } from "./apply-jobs.ts";
 import { withRevision, withVerdict } from "./apply-rollback.ts";
 import { scaleByHand } from "./apply-scaling.ts";

@@ -3,7 +3,7 @@ import { runsPerNode, type TaskTemplate } from "../../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, stopped } from "../applied.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
-import { withNewHomes } from "../volume-homes.ts";
+import { withNewHomes } from "../volumes/volume-homes.ts";
 import { withRunChanges } from "./apply-jobs.ts";
 import { keptToGoBack } from "./apply-rollback.ts";
 import { withRollout } from "./apply-rollout.ts";

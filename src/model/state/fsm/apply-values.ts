@@ -1,8 +1,8 @@
 import { mapValueUses, valueUsesOf } from "../../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
 import { type ClusterState, keyOf } from "../cluster-state.ts";
-import { withoutUnneededValues, withValues } from "../kept-values.ts";
-import { valueUsers } from "../value-uses.ts";
+import { withoutUnneededValues, withValues } from "../secrets/kept-values.ts";
+import { valueUsers } from "../secrets/value-uses.ts";
 import {
   findValue,
   findVersion,
@@ -10,7 +10,7 @@ import {
   type StoredValue,
   type ValueName,
   valueKey,
-} from "../values.ts";
+} from "../secrets/values.ts";
 import { nextService } from "./apply-services.ts";
 import type { Command } from "./command.ts";
 

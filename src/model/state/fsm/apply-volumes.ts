@@ -1,7 +1,7 @@
 import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { type VolumeLock, volumeOfPlace } from "../volume-homes.ts";
-import { homesOfVolume } from "../volume-uses.ts";
+import { type VolumeLock, volumeOfPlace } from "../volumes/volume-homes.ts";
+import { homesOfVolume } from "../volumes/volume-uses.ts";
 
 const maxVolumeLocks = 100;
 

@@ -1,6 +1,6 @@
 import { assert, Cell, type ReadableCell } from "../../../lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../cluster-state.ts";
-import type { CommandLog, StateMachine, SubmitOptions } from "../ports.ts";
+import type { CommandLog, StateMachine, SubmitOptions } from "../network/ports.ts";
 import { applyFor, applyUnreadable } from "./apply.ts";
 import type { Command, Outcome } from "./command.ts";
 import { decodeEntry, type EntryFacts, encodeCommand, proposalProblem } from "./command-codec.ts";

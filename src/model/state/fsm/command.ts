@@ -11,9 +11,9 @@ import type {
 import type { DeedCommand } from "../deed.ts";
 import type { HttpsCommand } from "../https.ts";
 import type { RunChange, TaskResult } from "../job-run.ts";
+import type { ValueBody, ValueName } from "../secrets/values.ts";
 import type { Task } from "../task.ts";
-import type { ValueBody, ValueName } from "../values.ts";
-import type { VolumeLock } from "../volume-homes.ts";
+import type { VolumeLock } from "../volumes/volume-homes.ts";
 
 /**
  * The only ways to change the agreed state. A command carries what `apply` must not look

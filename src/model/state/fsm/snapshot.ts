@@ -1,9 +1,9 @@
 import { Packr } from "msgpackr";
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
-import type { AddressBook } from "../address-book.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { Https } from "../https.ts";
-import type { Values } from "../values.ts";
+import type { AddressBook } from "../network/address-book.ts";
+import type { Values } from "../secrets/values.ts";
 import { knownRules, rulesOf } from "./rules.ts";
 import type { StoredDigest } from "./state-digest.ts";
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { valueKinds } from "../../spec/value-spec.ts";
+import { valueKinds } from "../../spec/storage/value-spec.ts";
 
 const value = z.object({ kind: z.enum(valueKinds), name: z.string().min(1).max(400) });
 const optionalTrue = z.literal(true).optional();

@@ -11,8 +11,8 @@ import { Turns } from "../turns.ts";
 import { isStillWaking } from "../waking.ts";
 import type { Door } from "../wiring.ts";
 import type { Admit, Carrier, Flow, FlowListener } from "./carrier.ts";
-import type { OpenFlow } from "./flows.ts";
-import { hasEnded, untilKnown } from "./known-names.ts";
+import { hasEnded, untilKnown } from "./dns/known-names.ts";
+import type { OpenFlow } from "./netfilter/flows.ts";
 
 /** For the news of a task that calls; less than its node waits for an answer. */
 const unheardMs = 700;

@@ -5,12 +5,12 @@ import { bridgesOf, clashWith, type MachineRoute, subnetsOf } from "../machine-r
 import type { NamesStatus, NameWay } from "../names-status.ts";
 import { keepsApart, planDoors, planWiring } from "../plan-wiring.ts";
 import type { Door } from "../wiring.ts";
-import { type Choice, chooseWay, removeOtherWays } from "./choose-way.ts";
+import { EmbeddedResolver } from "./dns/embedded-resolver.ts";
 import { type DoorKeeper, Doors, type Opened } from "./doors.ts";
-import { EmbeddedResolver } from "./embedded-resolver.ts";
-import type { RefusedPackets } from "./firewall.ts";
-import { permitInput } from "./input-permit.ts";
 import { knock, machineRoutes, routeRange, unrouteRange } from "./local-range.ts";
+import { type Choice, chooseWay, removeOtherWays } from "./netfilter/choose-way.ts";
+import type { RefusedPackets } from "./netfilter/firewall.ts";
+import { permitInput } from "./netfilter/input-permit.ts";
 import { isSeatTaken, type Seat, takeSeat } from "./seat.ts";
 
 const problemsMax = 5;

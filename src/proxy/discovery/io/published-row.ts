@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { portsText } from "../../../model/spec/port-address.ts";
+import { portsText } from "../../../model/spec/network/port-address.ts";
 import type { PortProblem } from "../../../model/state/index.ts";
 import type { Opening } from "../name-table.ts";
 import { isAbsentAddress } from "../openings.ts";

@@ -7,12 +7,12 @@ import type { RefusalCounts } from "../refusal-counts.ts";
 import type { Resolution } from "../resolution.ts";
 import type { Door } from "../wiring.ts";
 import type { Calls, Origin } from "./calls.ts";
-import { DnsServer } from "./dns-server.ts";
+import { DnsServer } from "./dns/dns-server.ts";
+import { untilKnown, whoIs } from "./dns/known-names.ts";
 import type { Datagram, DoorKeeper } from "./doors.ts";
-import { Flows } from "./flows.ts";
-import { untilKnown, whoIs } from "./known-names.ts";
 import { ignore } from "./listen.ts";
 import { knockerOf } from "./local-range.ts";
+import { Flows } from "./netfilter/flows.ts";
 import type { Plumbing } from "./plumbing.ts";
 
 /** A container runs before its engine says where. Resolvers wait five seconds for an answer. */

@@ -1,4 +1,4 @@
-import { atAddress } from "../../../model/spec/port-address.ts";
+import { atAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { type NarrowPort, portsOf, type RoutePlan } from "../../route-table.ts";
 import { everyAddress, type Sharing } from "../sockets/bind.ts";

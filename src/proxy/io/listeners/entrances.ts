@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { readAddress } from "../../../model/spec/port-address.ts";
+import { readAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { type Hello, hostName, wildcardOf } from "../../http/server-name.ts";
 import { portRouteName } from "../../route-names.ts";

@@ -2,7 +2,7 @@ import { argon2Sync, hash as digest, timingSafeEqual } from "node:crypto";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import apacheMd5 from "apache-md5";
 import { compareSync } from "bcryptjs";
-import { kindOfHash } from "../../../model/spec/route-texts.ts";
+import { kindOfHash } from "../../../model/spec/network/route-texts.ts";
 
 export type Attempt = { readonly password: Uint8Array; readonly hash: string };
 

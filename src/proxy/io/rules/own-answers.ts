@@ -1,4 +1,4 @@
-import type { RouteOptions } from "../../../model/spec/ingress-spec.ts";
+import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { OwnAnswer } from "../http1/answers.ts";
 
 /** What rules say in the place of a replica. */

@@ -1,7 +1,7 @@
 import { hash as digest, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
-import type { RouteOptions } from "../../../model/spec/ingress-spec.ts";
+import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import { fieldReader } from "../../rules/field-lines.ts";
 import { clientKey } from "../../rules/rate-limiter.ts";
 import type { Attempt } from "./hash-thread.ts";

@@ -3,7 +3,7 @@ import { type Clock, type Logger, messageOf, taskId } from "../../../../lib/inde
 import { containerLabels, labelsOfNamed } from "../../container-labels.ts";
 import type { MemoryAlarm } from "../../container-runtime.ts";
 import type { DockerEngine } from "./docker-engine.ts";
-import { readLines } from "./docker-lines.ts";
+import { readLines } from "./streams/docker-lines.ts";
 
 const retryMinMs = 100;
 const retryMaxMs = 10_000;

@@ -2,7 +2,7 @@ import { askedText, withoutPasswords } from "../../../../model/spec/index.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
 import { engineReasonOf, engineStatusOf } from "./docker-engine.ts";
-import { notFound } from "./docker-images.ts";
+import { notFound } from "./images/docker-images.ts";
 
 /** By the kernel's words at the end. They go first, as long messages are cut. */
 const mountRemedies: readonly (readonly [RegExp, string])[] = [

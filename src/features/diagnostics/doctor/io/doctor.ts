@@ -19,7 +19,7 @@ import {
 import { tlsFiles } from "../../../../node/start-proxy.ts";
 import { tlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
 import { PeerCodec, type PeerNetwork } from "../../../../transport/index.ts";
-import type { Credentials } from "../../../../transport/io/credentials.ts";
+import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
 import { type Sight, sightSchema } from "../../network/io/on-site.ts";
 import { diagnose, type Examination, type ExaminedNode } from "./diagnose.ts";
 

@@ -1,0 +1,180 @@
+import { codeOf, messageOf } from "../../lib/index.ts";
+import { withTimeout } from "../../lib/with-timeout.ts";
+import type { HealthCheckSpec } from "../../model/spec/index.ts";
+import type { Container, ContainerRuntime } from "../runtime/index.ts";
+import {
+  type ContainerHealth,
+  healthOfImage,
+  longestPauseMs,
+  nextHealth,
+  type ProbeResult,
+  type Probes,
+  probePauseMs,
+  type Start,
+  startingHealth,
+} from "./health.ts";
+import { type PortTarget, PortWatch, type PortWatchOptions } from "./port-watch.ts";
+
+const maxMessageLength = 500;
+
+export type HealthTarget =
+  | ProbeTarget
+  | PortTarget
+  /** Its engine makes the check, by what the image says. */
+  | {
+      readonly containerId: string;
+      readonly imageHealth: NonNullable<Container["imageHealth"]>;
+    };
+
+type ProbeTarget = Start & {
+  readonly containerId: string;
+  readonly spec: HealthCheckSpec;
+  readonly endpoints: Container["endpoints"];
+  /** By which an application is asked for over HTTP. */
+  readonly host: string;
+};
+
+type Watch = {
+  /** As it was wanted last: by other host names a container is reached without a new start. */
+  target: ProbeTarget;
+  readonly stopping: AbortController;
+  readonly done: Promise<void>;
+  health: ContainerHealth;
+};
+
+export type HealthMonitorOptions = PortWatchOptions & {
+  readonly runtime: Pick<ContainerRuntime, "exec">;
+  readonly probes: Probes;
+};
+
+/**
+ * Probes containers one by one, each at its own pace, and knows what came of it, as it knows what
+ * engines say of those that they check.
+ */
+export class HealthMonitor implements AsyncDisposable {
+  readonly #options: HealthMonitorOptions;
+  readonly #watches = new Map<string, Watch>();
+  readonly #ports: PortWatch;
+  #ofImages: ReadonlyMap<string, ContainerHealth> = new Map();
+
+  constructor(options: HealthMonitorOptions) {
+    this.#options = options;
+    this.#ports = new PortWatch(options);
+  }
+
+  /** Undefined for a container that is not watched. */
+  of(containerId: string): ContainerHealth | undefined {
+    const checked = this.#watches.get(containerId)?.health ?? this.#ofImages.get(containerId);
+    return checked ?? this.#ports.of(containerId);
+  }
+
+  /** From now on exactly these are probed; one that was probed before goes on as it is. */
+  watch(targets: readonly HealthTarget[]): void {
+    const wanted = new Map<string, ProbeTarget>();
+    const ofImages = new Map<string, ContainerHealth>();
+    this.#ports.watch(targets.filter((target) => "ports" in target));
+    for (const target of targets) {
+      if ("ports" in target) continue;
+      const { containerId: id } = target;
+      if ("spec" in target) {
+        wanted.set(id, target);
+        continue;
+      }
+      const before = this.#ofImages.get(id) ?? startingHealth;
+      ofImages.set(id, healthOfImage(target.imageHealth, before, this.#options.clock.now()));
+    }
+    this.#ofImages = ofImages;
+    for (const [id, { stopping }] of this.#watches) {
+      if (wanted.has(id)) continue;
+      stopping.abort();
+      this.#watches.delete(id);
+    }
+    for (const [id, target] of wanted) {
+      const known = this.#watches.get(id);
+      if (known === undefined) this.#watches.set(id, this.#begin(target));
+      else known.target = target;
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const watches = [...this.#watches.values()];
+    const ports = this.#ports[Symbol.asyncDispose]();
+    this.watch([]);
+    await Promise.all([...watches.map(({ done }) => done), ports]);
+  }
+
+  #begin(target: ProbeTarget): Watch {
+    const stopping = new AbortController();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const watch: Watch = { target, stopping, done: promise, health: startingHealth };
+    // A probe that fails is a result; what is thrown here is the abort.
+    this.#run(watch)
+      .catch(() => undefined)
+      .finally(resolve);
+    return watch;
+  }
+
+  async #run(watch: Watch): Promise<void> {
+    const { stopping } = watch;
+    const { clock, beforeServing, onChange } = this.#options;
+    const { signal } = stopping;
+    while (!signal.aborted) {
+      const { target } = watch;
+      const result = await this.#probe(target, signal);
+      if (result?.kind === "passed" && watch.health.health !== "healthy") {
+        await beforeServing?.(target.containerId);
+      }
+      if (signal.aborted) return;
+      const before = watch.health;
+      const times = { now: clock.now(), startedAtMs: target.startedAtMs };
+      if (result !== undefined) watch.health = nextHealth(target.spec, before, result, times);
+      if (watch.health.health !== before.health) onChange();
+      const pauseMs = probePauseMs(target.spec, watch.health);
+      const isStarting = watch.health.health === "starting";
+      const mostMs = isStarting
+        ? longestPauseMs(target, target.spec.test.kind, times.now)
+        : pauseMs;
+      await clock.sleep(Math.min(pauseMs, mostMs), { signal });
+    }
+  }
+
+  /** Undefined when the engine does not answer: then nothing is known of the container. */
+  async #probe(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult | undefined> {
+    const { timeoutMs } = target.spec;
+    try {
+      return await withTimeout(this.#options.clock, { timeoutMs, signal }, (limited) =>
+        this.#ask(target, limited),
+      );
+    } catch (error) {
+      if (codeOf(error) === "engine_unreachable") return undefined;
+      return failed(messageOf(error));
+    }
+  }
+
+  async #ask(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult> {
+    const { test } = target.spec;
+    if (test.kind === "command") {
+      const { exitCode, output } = await this.#options.runtime.exec(target.containerId, test.argv, {
+        signal,
+      });
+      if (exitCode === 0) return { kind: "passed" };
+      return failed(`The command ended with exit code ${exitCode}. ${output}`);
+    }
+    const endpoint = target.endpoints.find((each) => each.target === test.port);
+    if (endpoint === undefined) {
+      return failed(`Port ${test.port} is not exposed. Name it in the service's file.`);
+    }
+    const { address, port } = endpoint;
+    return test.kind === "http"
+      ? await this.#options.probes.http(
+          { address, port, path: test.path, host: target.host },
+          { signal },
+        )
+      : await this.#options.probes.tcp({ address, port }, { signal });
+  }
+}
+
+function failed(message: string): ProbeResult {
+  const line = message.replace(/\s+/g, " ").trim();
+  return { kind: "failed", message: line.slice(0, maxMessageLength) };
+}

@@ -1,0 +1,131 @@
+import type { HealthCheckSpec } from "../../model/spec/index.ts";
+import type { TaskHealth } from "../../model/state/index.ts";
+import type { Container } from "../runtime/index.ts";
+
+/** What is known of the health of one container that is checked. */
+export type ContainerHealth = {
+  /** `none`: it has no check, and was seen to listen. */
+  readonly health: TaskHealth;
+  /** What the last probe said when it failed; empty otherwise. */
+  readonly message: string;
+  /** The ports on which it has yet to listen. */
+  readonly awaited?: readonly number[];
+  readonly failuresInARow: number;
+  /** Those of them that ended within the start period, and do not count. */
+  readonly excusedFailures: number;
+  readonly healthySinceMs?: number;
+  /** How long it had been healthy when it became unhealthy; 0 when it never was. */
+  readonly wasHealthyForMs: number;
+  /** It is unhealthy, and no check will find otherwise. */
+  readonly isForGood?: true;
+};
+
+export type ProbeResult =
+  | { readonly kind: "passed" }
+  | { readonly kind: "failed"; readonly message: string };
+
+/** What asks a container from outside. Resolves with the result; rejects only at the abort. */
+export interface Probes {
+  /** Passes with any status from 200 to 399. `host` is the name that is asked for. */
+  http(
+    target: {
+      readonly address: string;
+      readonly port: number;
+      readonly path: string;
+      readonly host: string;
+    },
+    options: { readonly signal: AbortSignal },
+  ): Promise<ProbeResult>;
+  /** Passes when a connection can be made. */
+  tcp(
+    target: { readonly address: string; readonly port: number },
+    options: { readonly signal: AbortSignal },
+  ): Promise<ProbeResult>;
+}
+
+export const startingHealth: ContainerHealth = {
+  health: "starting",
+  message: "",
+  failuresInARow: 0,
+  excusedFailures: 0,
+  wasHealthyForMs: 0,
+};
+
+/** Probes of a container that has not passed yet begin this close together. */
+const firstProbeIntervalMs = 250;
+
+/**
+ * The health after one more probe. One pass makes it healthy. It becomes unhealthy after
+ * `retries` failures in a row. Before its first pass, when probes follow more closely, it also
+ * has its start period and `retries` intervals, as it would at the normal pace.
+ */
+export function nextHealth(
+  spec: HealthCheckSpec,
+  before: ContainerHealth,
+  result: ProbeResult,
+  { now, startedAtMs }: { readonly now: number; readonly startedAtMs: number },
+): ContainerHealth {
+  if (result.kind === "passed") {
+    const healthySinceMs = before.health === "healthy" ? (before.healthySinceMs ?? now) : now;
+    return { ...startingHealth, health: "healthy", healthySinceMs };
+  }
+  const failed = {
+    ...before,
+    message: result.message,
+    failuresInARow: before.failuresInARow + 1,
+  };
+  if (before.health === "starting") {
+    const ageMs = now - startedAtMs;
+    if (ageMs < spec.startPeriodMs) return { ...failed, excusedFailures: failed.failuresInARow };
+    const counted = failed.failuresInARow - failed.excusedFailures;
+    const isOver = ageMs >= spec.startPeriodMs + spec.retries * spec.intervalMs;
+    return isOver && counted >= spec.retries ? { ...failed, health: "unhealthy" } : failed;
+  }
+  if (before.health === "unhealthy" || failed.failuresInARow < spec.retries) return failed;
+  const wasHealthyForMs = now - (before.healthySinceMs ?? now);
+  return { ...failed, health: "unhealthy", wasHealthyForMs };
+}
+
+/** The health after the engine has told what the check of the image found. */
+export function healthOfImage(
+  { status, message }: NonNullable<Container["imageHealth"]>,
+  before: ContainerHealth,
+  now: number,
+): ContainerHealth {
+  if (status === before.health) return { ...before, message: status === "healthy" ? "" : message };
+  if (status === "healthy") return { ...startingHealth, health: status, healthySinceMs: now };
+  const wasHealthyForMs = now - (before.healthySinceMs ?? now);
+  return { ...startingHealth, health: status, message, wasHealthyForMs };
+}
+
+/**
+ * The pause before the next probe. A container that starts is asked often at first, so that
+ * it gets traffic as soon as it can serve, then at the pace of the start interval.
+ */
+export function probePauseMs(
+  spec: HealthCheckSpec,
+  { health, failuresInARow }: ContainerHealth,
+): number {
+  if (health !== "starting") return spec.intervalMs;
+  const growingMs = firstProbeIntervalMs * 2 ** Math.min(failuresInARow, 10);
+  return Math.min(growingMs, spec.startIntervalMs, spec.intervalMs);
+}
+
+export type Start = {
+  readonly startedAtMs: number;
+  /** Of a service that may sleep: for so long, requests may be waiting for this container. */
+  readonly awaitedMs?: number;
+};
+
+/** While requests wait, each pause is theirs too. A command costs more than a connection. */
+const awaitedPausesMs = { tcp: 10, http: 20, command: 100 };
+
+/** The longest pause between the probes of a container that does not serve yet. */
+export function longestPauseMs(
+  { startedAtMs, awaitedMs }: Start,
+  kind: HealthCheckSpec["test"]["kind"],
+  now: number,
+): number {
+  const isAwaited = awaitedMs !== undefined && now - startedAtMs < awaitedMs;
+  return isAwaited ? awaitedPausesMs[kind] : Number.POSITIVE_INFINITY;
+}

@@ -1,0 +1,136 @@
+import type { Clock } from "../../lib/index.ts";
+import { withTimeout } from "../../lib/with-timeout.ts";
+import type { Container } from "../runtime/index.ts";
+import {
+  type ContainerHealth,
+  longestPauseMs,
+  type Probes,
+  type Start,
+  startingHealth,
+} from "./health.ts";
+
+const firstPauseMs = 100;
+const maxPauseMs = 1_000;
+const timeoutMs = 1_000;
+/** Some ports are opened on demand only, as those for the data of FTP: one that listens will do. */
+const othersWithinMs = 10_000;
+
+/** A container without a health check, and where it is to be reached. */
+export type PortTarget = Start & {
+  readonly containerId: string;
+  readonly ports: Container["endpoints"];
+  /** It has UDP ports as well, which nobody can try: they may be all that it serves. */
+  readonly hasUdp: boolean;
+};
+
+type Watch = {
+  readonly stopping: AbortController;
+  readonly done: Promise<void>;
+  health: ContainerHealth | undefined;
+};
+
+export type PortWatchOptions = {
+  readonly probes: Pick<Probes, "tcp">;
+  readonly clock: Clock;
+  /** Is awaited before a container counts as serving: who hears of that may call it at once. */
+  readonly beforeServing?: (containerId: string, tried?: readonly number[]) => Promise<void>;
+  readonly onChange: () => void;
+};
+
+/**
+ * Tries the ports of containers that have no health check until they take connections: a program
+ * that still starts must not take the place of one that serves. What has listened once is not
+ * asked again.
+ */
+export class PortWatch implements AsyncDisposable {
+  readonly #options: PortWatchOptions;
+  readonly #watches = new Map<string, Watch>();
+  /** What ran before has most likely been listening: that it does not is to be seen first. */
+  readonly #sinceMs: number;
+
+  constructor(options: PortWatchOptions) {
+    this.#options = options;
+    this.#sinceMs = options.clock.now();
+  }
+
+  /** Undefined where nothing is watched, or known yet. */
+  of(containerId: string): ContainerHealth | undefined {
+    return this.#watches.get(containerId)?.health;
+  }
+
+  /** From now on exactly these are watched. */
+  watch(targets: readonly PortTarget[]): void {
+    const wanted = new Set(targets.map(({ containerId }) => containerId));
+    for (const [id, { stopping }] of this.#watches) {
+      if (wanted.has(id)) continue;
+      stopping.abort();
+      this.#watches.delete(id);
+    }
+    for (const target of targets) {
+      if (this.#watches.has(target.containerId)) continue;
+      this.#watches.set(target.containerId, this.#begin(target));
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const watches = [...this.#watches.values()];
+    this.watch([]);
+    await Promise.all(watches.map(({ done }) => done));
+  }
+
+  #begin(target: PortTarget): Watch {
+    const { promise: done, resolve } = Promise.withResolvers<void>();
+    const isNew = target.startedAtMs >= this.#sinceMs;
+    const health = isNew ? startingHealth : undefined;
+    const watch: Watch = { stopping: new AbortController(), done, health };
+    // What is thrown here is the abort.
+    this.#run(watch, target)
+      .catch(() => undefined)
+      .finally(resolve);
+    return watch;
+  }
+
+  async #run(watch: Watch, target: PortTarget): Promise<void> {
+    const { containerId, ports, hasUdp, startedAtMs } = target;
+    const { clock, beforeServing, onChange } = this.#options;
+    const { signal } = watch.stopping;
+    // What has run for long, as under the daemon before this one, has had its time for the others.
+    const patienceMs = clock.now() - startedAtMs >= othersWithinMs ? 0 : othersWithinMs;
+    let closed = ports;
+    let firstAtMs = hasUdp ? clock.monotonic() : undefined;
+    for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
+      const before = closed.length;
+      closed = await this.#closedOf(closed, signal);
+      if (closed.length < before) firstAtMs ??= clock.monotonic();
+      const isOver = firstAtMs !== undefined && clock.monotonic() - firstAtMs >= patienceMs;
+      if (closed.length === 0 || isOver) break;
+      const message = `It does not listen yet on port ${closed.map(({ target }) => target).join(", ")}, or only on its own localhost.`;
+      const isKnown = watch.health?.message === message;
+      watch.health = { ...startingHealth, message, awaited: closed.map(({ target }) => target) };
+      if (!isKnown) onChange();
+      await clock.sleep(Math.min(pauseMs, longestPauseMs(target, "tcp", clock.now())), { signal });
+    }
+    await beforeServing?.(
+      containerId,
+      ports.map((each) => each.target),
+    );
+    watch.health = { ...startingHealth, health: "none", healthySinceMs: clock.now() };
+    onChange();
+  }
+
+  async #closedOf(
+    ports: Container["endpoints"],
+    signal: AbortSignal,
+  ): Promise<Container["endpoints"]> {
+    const { probes, clock } = this.#options;
+    const results = await Promise.all(
+      ports.map(({ address, port }) =>
+        withTimeout(clock, { timeoutMs, signal }, (limited) =>
+          probes.tcp({ address, port }, { signal: limited }),
+        ).catch(() => undefined),
+      ),
+    );
+    signal.throwIfAborted();
+    return ports.filter((_, i) => results[i]?.kind !== "passed");
+  }
+}

@@ -1,0 +1,76 @@
+import { Slots } from "../../lib/slots.ts";
+import { cpuLimitOn, type Equipment } from "../../model/spec/index.ts";
+import {
+  type Container,
+  type ContainerRequest,
+  type ContainerRuntime,
+  containerLabels,
+} from "../runtime/index.ts";
+
+type Run = ContainerRuntime["run"];
+
+/** Every machine has one CPU: up to that the engine need not be asked. */
+const oneCpu = 1_000;
+
+/** Runs containers with what this machine can give them: of CPUs, and of its generic resources. */
+export function withMachineShare(runtime: Pick<ContainerRuntime, "info" | "list">, run: Run): Run {
+  // What a container has got is known from its label, and so only once it exists.
+  const claiming = new Slots(1);
+  const claimAndRun: Run = async (request, options) => {
+    using _turn = await claiming.take(options);
+    const { equipment } = await runtime.info(options);
+    return await run(withResources(request, equipment, await runtime.list(options)), options);
+  };
+  return async (request, options) => {
+    const { template } = request;
+    const next = template.genericResources === undefined ? run : claimAndRun;
+    const wanted = template.limits.cpuMillis;
+    if (wanted === undefined) return await next(request, options);
+    const capacity = wanted > oneCpu ? (await runtime.info(options)).cpuMillis : oneCpu;
+    const limits = { ...template.limits, cpuMillis: cpuLimitOn(capacity, wanted) };
+    return await next({ ...request, template: { ...template, limits } }, options);
+  };
+}
+
+/** Tells the container in Swarm's variables what is its own; NVIDIA's runtime reads them too. */
+function withResources(
+  { again, ...request }: ContainerRequest,
+  equipment: Equipment | undefined,
+  containers: readonly Container[],
+): ContainerRequest {
+  const others = containers.filter(({ id }) => id !== again);
+  const taken = new Set(others.filter(({ state }) => state.kind === "running").flatMap(claimsOf));
+  // A container that has ended may be started again, and then wants what it had.
+  const missed = new Set(others.flatMap(claimsOf));
+  const environment = { ...request.template.environment };
+  const claims: string[] = [];
+  for (const { kind, count } of request.template.genericResources ?? []) {
+    const claim = (name: string) => `${kind}=${name}`;
+    const names = equipment?.resources
+      .find((each) => each.kind === kind)
+      ?.names?.filter((name) => !taken.has(claim(name)))
+      .sort((a, b) => Number(missed.has(claim(a))) - Number(missed.has(claim(b))))
+      .slice(0, count);
+    if (names !== undefined && names.length < count) {
+      throw new Error(
+        `It needs ${count} ${kind}, and other containers of this machine leave ${names.length}.`,
+      );
+    }
+    claims.push(...(names ?? []).map(claim));
+    environment[`DOCKER_RESOURCE_${kind.toUpperCase()}`] = names?.join(",") ?? String(count);
+  }
+  const had = containers.filter(({ id }) => id === again).flatMap(claimsOf);
+  return {
+    ...request,
+    ...(again !== undefined && !had.some((each) => taken.has(each)) && { again }),
+    template: { ...request.template, environment },
+    labels: {
+      ...request.labels,
+      ...(claims.length > 0 && { [containerLabels.resources]: claims.join(",") }),
+    },
+  };
+}
+
+function claimsOf({ labels }: Container): readonly string[] {
+  return labels[containerLabels.resources]?.split(",") ?? [];
+}

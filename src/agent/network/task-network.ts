@@ -1,0 +1,96 @@
+import { compareText, maxListeningPorts, type TaskNetwork } from "../../model/state/index.ts";
+import type { Listener, SocketOwner } from "../health/sockets.ts";
+import type { Container } from "../runtime/index.ts";
+
+/** From here on the system gives ports to clients, and with UDP those look like servers. */
+export const firstClientPort = 32_768;
+const anyAddress = "0.0.0.0";
+
+/** The container whose network is that of its task. */
+export type Holder = Container & {
+  readonly network: NonNullable<Container["network"]>;
+  readonly state: { readonly kind: "running" };
+};
+
+/** A listener, and the port by which callers know it. */
+export type OpenPort = Listener & { readonly target: number };
+
+/** Of the containers of one task. Should several have a network: the first to start. */
+export function holderOf(containers: readonly Container[]): Holder | undefined {
+  return containers
+    .filter((each): each is Holder => each.network !== undefined && each.state.kind === "running")
+    .sort((a, b) => a.state.startedAtMs - b.state.startedAtMs)[0];
+}
+
+/** Undefined where the task's processes cannot be seen. */
+export function ownerOf(
+  { pid, network }: Holder,
+  containers: readonly Container[],
+): SocketOwner | undefined {
+  if (pid === undefined) return undefined;
+  if (network.address !== undefined) return { kind: "network", pid };
+  return { kind: "processes", pids: containers.flatMap((each) => each.pid ?? []) };
+}
+
+/** Those of a task's listeners that are there for others. */
+export function openPorts(holder: Holder, listeners: readonly Listener[]): readonly OpenPort[] {
+  const bound = holder.hostPorts.map(({ target, hostPort }) => ({ target, port: hostPort }));
+  const given = holder.network.address === undefined ? [...holder.endpoints, ...bound] : [];
+  return listeners.flatMap(({ protocol, address, port }) => {
+    const endpoint = given.find((each) => each.port === port);
+    const open = { protocol, address, port, target: endpoint?.target ?? port };
+    // A program of the machine is told to listen there.
+    if (address.startsWith("127.") && endpoint === undefined) return [];
+    if (protocol === "udp" && port >= firstClientPort && !isDeclared(holder, open)) return [];
+    return [open];
+  });
+}
+
+/** What has to do where nobody can see a task's sockets. */
+export function declaredPorts({ network, endpoints }: Holder): readonly OpenPort[] {
+  return (["tcp", "udp"] as const).flatMap((protocol) =>
+    network.declared[protocol].map((target) => ({
+      protocol,
+      address: anyAddress,
+      port: target,
+      target,
+      ...endpoints.find((each) => each.target === target),
+    })),
+  );
+}
+
+export function isDeclared({ network }: Holder, { protocol, target }: OpenPort): boolean {
+  return network.declared[protocol].includes(target);
+}
+
+/** What is reported: the same for the same ports, in whatever order they were found. */
+export function describeNetwork(holder: Holder, ports: readonly OpenPort[]): TaskNetwork {
+  const { declared: _declared, ...place } = holder.network;
+  const [tcp, udp] = [chosen(holder, ports, "tcp"), chosen(holder, ports, "udp")];
+  const sockets = [...tcp, ...udp].map((each) =>
+    each.address === anyAddress ? { ...each, address: "127.0.0.1" } : each,
+  );
+  return {
+    ...place,
+    ...(holder.pid !== undefined && { pid: holder.pid }),
+    tcp: tcp.map(({ target }) => target),
+    udp: udp.map(({ target }) => target),
+    ...(place.address === undefined && { sockets }),
+  };
+}
+
+/** One socket for each port, in order. Of too many the declared ones stay, then the lowest. */
+function chosen(
+  holder: Holder,
+  ports: readonly OpenPort[],
+  protocol: Listener["protocol"],
+): readonly OpenPort[] {
+  const declared = new Set(holder.network.declared[protocol]);
+  const rank = ({ target }: OpenPort) => (declared.has(target) ? 0 : 1);
+  return ports
+    .filter((each) => each.protocol === protocol)
+    .sort((a, b) => rank(a) - rank(b) || a.target - b.target || compareText(a.address, b.address))
+    .filter(({ target }, i, all) => target !== all[i - 1]?.target)
+    .slice(0, maxListeningPorts)
+    .sort((a, b) => a.target - b.target);
+}

@@ -1,0 +1,166 @@
+import type { Clock } from "../../lib/index.ts";
+import { sameValue, type TaskNetwork } from "../../model/state/index.ts";
+import type { Expectation } from "../expectation.ts";
+import { type ContainerHealth, startingHealth } from "../health/health.ts";
+import type { SocketLook, SocketOwner } from "../health/sockets.ts";
+import type { Container } from "../runtime/index.ts";
+import {
+  declaredPorts,
+  describeNetwork,
+  type Holder,
+  isDeclared,
+  type OpenPort,
+  openPorts,
+  ownerOf,
+} from "./task-network.ts";
+
+/** A read itself takes about as long on a machine with much memory, whose tables are large. */
+const freshMs = 20;
+const minPauseMs = 100;
+export const maxPauseMs = 3_000;
+/** After so many changes a port that nobody declared counts only when it is found twice. */
+const promptChanges = 8;
+/** How long a task may take to listen where its predecessor does; less once it does elsewhere. */
+const patienceMs = 60_000;
+const movedPatienceMs = 10_000;
+
+/** Looks may overlap: the one that was begun later has the greater number. */
+export type NumberedLook = { readonly number: number; readonly sockets: SocketLook | undefined };
+
+/** What is known of the network of one container, from one start to its end. */
+export class WatchedNetwork {
+  /** Undefined until it was read. */
+  network: TaskNetwork | undefined;
+  /** Undefined where no port was ever waited for. */
+  health: ContainerHealth | undefined;
+  /** Monotonic, ms. */
+  readAtMs = 0;
+  checkedAtMs = 0;
+  readonly #holder: Holder;
+  readonly #expected: Expectation;
+  readonly #clock: Clock;
+  readonly #startedAtMs: number;
+  #containers: readonly Container[] = [];
+  #owner: SocketOwner | undefined;
+  #sign: string | undefined;
+  #found: ReadonlySet<string> = new Set();
+  #changes = 0;
+  #giveUpAtMs: number;
+  #lastLook = 0;
+
+  constructor(holder: Holder, expected: Expectation, clock: Clock) {
+    this.#holder = holder;
+    this.#expected = expected;
+    this.#clock = clock;
+    this.#startedAtMs = clock.monotonic() - Math.max(0, clock.now() - holder.state.startedAtMs);
+    this.#giveUpAtMs = this.#startedAtMs + patienceMs;
+  }
+
+  get containerId(): string {
+    return this.#holder.id;
+  }
+
+  /** Undefined where there is nothing to look at. */
+  get owner(): SocketOwner | undefined {
+    return this.#owner;
+  }
+
+  /** Between two looks: programs open their ports early, and most have one. */
+  get pauseMs(): number {
+    const { tcp = [], udp = [] } = this.network ?? {};
+    const isExpected = tcp.length + udp.length === 0 || this.health?.health === "starting";
+    const ageMs = this.#clock.monotonic() - this.#startedAtMs;
+    return Math.min(maxPauseMs, Math.max(minPauseMs, Math.round(ageMs / (isExpected ? 30 : 5))));
+  }
+
+  /** Rather early than alone. */
+  get isDue(): boolean {
+    return this.#clock.monotonic() - this.checkedAtMs >= this.pauseMs / 2;
+  }
+
+  /** The share of its life that has passed since it was read. */
+  get staleness(): number {
+    const now = this.#clock.monotonic();
+    return (now - this.readAtMs) / (now - this.#startedAtMs + 1);
+  }
+
+  hasJustShown(tcpPorts: readonly number[]): boolean {
+    const isFresh = this.#clock.monotonic() - this.readAtMs < freshMs;
+    return isFresh && tcpPorts.every((port) => this.network?.tcp.includes(port));
+  }
+
+  isOf({ id, state, network }: Holder): boolean {
+    const own = this.#holder;
+    const isSameStart = id === own.id && state.startedAtMs === own.state.startedAtMs;
+    return isSameStart && network.address === own.network.address;
+  }
+
+  /** Takes the task's containers as they are now; true where that is a reason to read. */
+  update(containers: readonly Container[]): boolean {
+    const marks = (all: readonly Container[]) =>
+      all.map(({ pid, imageHealth }) => `${pid} ${imageHealth?.status}`).join();
+    const isOther = marks(containers) !== marks(this.#containers);
+    this.#containers = containers;
+    this.#owner = this.#expected.isInit ? undefined : ownerOf(this.#holder, containers);
+    return isOther;
+  }
+
+  async mayHaveChanged({ sockets }: NumberedLook): Promise<boolean> {
+    this.checkedAtMs = this.#clock.monotonic();
+    if (this.health?.health === "starting" && this.checkedAtMs >= this.#giveUpAtMs) return true;
+    return this.#owner !== undefined && (await sockets?.sign(this.#owner)) !== this.#sign;
+  }
+
+  /** True where there is news. A look that was begun before the last one read tells none. */
+  async read(look: NumberedLook): Promise<boolean> {
+    const owner = this.#owner;
+    // The sign first: what changes in between is then read once more.
+    const sign = owner && (await look.sockets?.sign(owner));
+    const listeners = owner && (await look.sockets?.listeners(owner));
+    if (look.number < this.#lastLook) return false;
+    const before = [this.network, this.health];
+    this.#lastLook = look.number;
+    this.#sign = sign;
+    this.readAtMs = this.#clock.monotonic();
+    this.checkedAtMs = this.readAtMs;
+    if (listeners !== undefined) this.#take(openPorts(this.#holder, listeners));
+    else this.#assume();
+    if (listeners !== undefined || this.health !== undefined) this.#judge();
+    return !sameValue(before, [this.network, this.health]);
+  }
+
+  #take(found: readonly OpenPort[]): void {
+    const keyOf = ({ protocol, target }: OpenPort) => `${target}/${protocol}`;
+    const isLasting = (port: OpenPort) =>
+      this.#found.has(keyOf(port)) || isDeclared(this.#holder, port);
+    const ports = this.#changes < promptChanges ? found : found.filter(isLasting);
+    if (ports.length < found.length) this.#sign = undefined;
+    this.#found = new Set(found.map(keyOf));
+    const network = describeNetwork(this.#holder, ports);
+    if (sameValue(network, this.network)) return;
+    this.network = network;
+    this.#changes += 1;
+  }
+
+  /** Ports that were seen before stay: most likely it is just ending. */
+  #assume(): void {
+    if (this.#found.size > 0) return;
+    const ports = this.#expected.isInit ? [] : declaredPorts(this.#holder);
+    this.network = describeNetwork(this.#holder, ports);
+  }
+
+  #judge(): void {
+    const { ports } = this.#expected;
+    if (ports.length === 0 || this.health?.health === "none") return;
+    const tcp = this.network?.tcp ?? [];
+    const now = this.#clock.monotonic();
+    if (tcp.length > 0) this.#giveUpAtMs = Math.min(this.#giveUpAtMs, now + movedPatienceMs);
+    if (now < this.#giveUpAtMs && !ports.some((port) => tcp.includes(port))) {
+      const message = `It does not listen yet on port ${ports.join(" or ")}, as the task before it does.`;
+      this.health = { ...startingHealth, message, awaited: ports };
+      return;
+    }
+    const since = this.health !== undefined && { healthySinceMs: this.#clock.now() };
+    this.health = { ...startingHealth, health: "none", ...since };
+  }
+}

@@ -1,0 +1,238 @@
+import type { ContainerInfo } from "dockerode";
+import { z } from "zod";
+import { taskId } from "../../../../../lib/index.ts";
+import { containerLabels, labelsOfNamed } from "../../../container-labels.ts";
+import type { Container } from "../../../container-runtime.ts";
+
+const checkSchema = z.object({ ExitCode: z.number().int(), Output: z.string() });
+
+/** The few fields of an inspection that count; Podman leaves some of them out. */
+const inspectionSchema = z.object({
+  Id: z.string(),
+  Name: z.string().default(""),
+  State: z.object({
+    Status: z.string(),
+    Pid: z.number().int().default(0),
+    ExitCode: z.number().int().default(0),
+    OOMKilled: z.boolean().default(false),
+    Error: z.string().default(""),
+    StartedAt: z.string().default(""),
+    FinishedAt: z.string().default(""),
+    Health: z.object({ Status: z.string(), Log: z.array(checkSchema).nullish() }).nullish(),
+  }),
+  Config: z.object({
+    Labels: z.record(z.string(), z.string()).nullish(),
+    Hostname: z.string().default(""),
+    ExposedPorts: z.record(z.string(), z.unknown()).nullish(),
+    StopSignal: z.string().optional(),
+    Tty: z.boolean().default(false),
+  }),
+  Mounts: z
+    .array(z.object({ Type: z.string(), Name: z.string().default(""), Destination: z.string() }))
+    .nullish(),
+  HostConfig: z.object({ NetworkMode: z.string().default(""), Runtime: z.string().default("") }),
+  NetworkSettings: z.object({
+    Networks: z.record(z.string(), z.object({ IPAddress: z.string().optional() })).nullish(),
+    Ports: z
+      .record(
+        z.string(),
+        z.array(z.object({ HostIp: z.string().optional(), HostPort: z.string() })).nullish(),
+      )
+      .nullish(),
+  }),
+});
+
+type Inspection = z.infer<typeof inspectionSchema>;
+
+export type InspectedContainer = {
+  readonly container: Container;
+  /** As the engine knows it. */
+  readonly name: string;
+  /** Somebody removes it, or has tried to. */
+  readonly isDoomed: boolean;
+  /** Its first process as the engine numbers it, where this kernel has its sockets. */
+  readonly enginePid: number | undefined;
+  readonly stopSignal: string | undefined;
+  readonly tty: boolean;
+  readonly mounts: readonly ContainerMount[];
+};
+
+export type ContainerMount = {
+  readonly target: string;
+  /** Of a volume that nobody named. */
+  readonly anonymousVolume?: string;
+};
+
+/** An inspection as {@link Container}; absent when it is none that Skein made. */
+export function containerOfInspection(inspected: unknown): InspectedContainer | undefined {
+  const inspection = inspectionSchema.parse(inspected);
+  const name = inspection.Name.replace(/^\//, "");
+  const labels = labelsOfNamed(name, inspection.Config.Labels ?? {});
+  const task = labels[containerLabels.taskId];
+  if (task === undefined) return undefined;
+  const mounts = (inspection.Mounts ?? []).map(mountOf);
+  const holdsVolumes =
+    labels[containerLabels.holdsVolumes] !== undefined ||
+    mounts.some(({ anonymousVolume }) => anonymousVolume !== undefined);
+  const state = stateOf(inspection.State);
+  const isRunning = state.kind === "running";
+  const imageHealth = isRunning ? imageHealthOf(inspection.State) : undefined;
+  const network = isRunning ? networkOf(inspection, labels) : undefined;
+  const container = {
+    id: inspection.Id,
+    taskId: taskId(task),
+    labels,
+    state,
+    ...(imageHealth !== undefined && { imageHealth }),
+    endpoints: isRunning ? endpointsOf(inspection, labels) : [],
+    hostPorts: isRunning ? hostPortsOf(inspection) : [],
+    ...(network !== undefined && { network }),
+    ...(holdsVolumes && { holdsVolumes }),
+  };
+  const { StopSignal: stopSignal, Tty: tty } = inspection.Config;
+  const isDoomed = ["removing", "dead"].includes(inspection.State.Status);
+  const hasOwnKernel = /runsc|gvisor|kata/.test(inspection.HostConfig.Runtime);
+  const enginePid = isRunning && !hasOwnKernel ? inspection.State.Pid : undefined;
+  return { container, name, isDoomed, enginePid, stopSignal, tty, mounts };
+}
+
+/** Engines name a volume by 64 digits when nobody else does. */
+function mountOf({
+  Type,
+  Name,
+  Destination: target,
+}: NonNullable<Inspection["Mounts"]>[number]): ContainerMount {
+  const isAnonymous = Type === "volume" && /^[0-9a-f]{64}$/.test(Name);
+  return isAnonymous ? { target, anonymousVolume: Name } : { target };
+}
+
+/**
+ * A listed container that has not started yet, of which the list tells all: an engine answers
+ * an inspection only once the start that is under way is over. Absent for any other.
+ */
+export function createdContainerOf({ Id, State, Labels }: ContainerInfo): Container | undefined {
+  const task = Labels[containerLabels.taskId];
+  if (State !== "created" || task === undefined) return undefined;
+  const state = { kind: "created" } as const;
+  return { id: Id, taskId: taskId(task), labels: Labels, state, endpoints: [], hostPorts: [] };
+}
+
+function stateOf(state: Inspection["State"]): Container["state"] {
+  // The exit code 0 that the engine tells of it is that of no process.
+  if (state.Status === "removing" && timeOf(state.StartedAt) === 0) return { kind: "created" };
+  switch (state.Status) {
+    case "created":
+    case "configured": // Podman's word.
+    case "initialized":
+      return { kind: "created" };
+    case "paused":
+      return { kind: "running", startedAtMs: timeOf(state.StartedAt), isPaused: true };
+    case "running":
+    case "restarting":
+    case "stopping":
+      return { kind: "running", startedAtMs: timeOf(state.StartedAt) };
+    default:
+      return {
+        kind: "exited",
+        exitCode: state.ExitCode,
+        finishedAtMs: timeOf(state.FinishedAt),
+        isOomKilled: state.OOMKilled,
+        ...(isKilledUnwatched(state) && { isKilledUnwatched: true }),
+        error: state.Error,
+      };
+  }
+}
+
+/** An engine begins to watch a container's memory once it runs, and hears of its end a little late. */
+const unwatchedMs = 250;
+
+function isKilledUnwatched({
+  ExitCode,
+  OOMKilled,
+  StartedAt,
+  FinishedAt,
+}: Inspection["State"]): boolean {
+  return ExitCode === 137 && !OOMKilled && timeOf(FinishedAt) - timeOf(StartedAt) < unwatchedMs;
+}
+
+function imageHealthOf({ Health }: Inspection["State"]): Container["imageHealth"] {
+  const last = Health?.Log?.at(-1);
+  const message =
+    last === undefined || last.ExitCode === 0
+      ? ""
+      : `The health check of the image ended with exit code ${last.ExitCode}. ${last.Output}`
+          .replace(/\s+/g, " ")
+          .trim();
+  switch (Health?.Status) {
+    case "starting":
+    case "healthy":
+    case "unhealthy":
+      return { status: Health.Status, message };
+    default: // `none`, or nothing at all.
+      return undefined;
+  }
+}
+
+/** Milliseconds of the engine's timestamps, whose nanoseconds no clock here counts. */
+function timeOf(timestamp: string): number {
+  const timeMs = Date.parse(timestamp);
+  // The engine writes the year 1 for what has not happened.
+  return Number.isNaN(timeMs) || timeMs < 0 ? 0 : timeMs;
+}
+
+function endpointsOf(
+  inspection: Inspection,
+  labels: Readonly<Record<string, string>>,
+): Container["endpoints"] {
+  const address = addressOf(inspection);
+  if (address === undefined) return [];
+  return exposedPortsOf(labels).map((port) => ({ target: port, address, port }));
+}
+
+function exposedPortsOf(labels: Container["labels"]): readonly number[] {
+  return (labels[containerLabels.exposedPorts] ?? "").split(",").filter(Boolean).map(Number);
+}
+
+function networkOf(inspection: Inspection, labels: Container["labels"]): Container["network"] {
+  const { Id, Config, HostConfig } = inspection;
+  const address = addressOf(inspection);
+  if (address === undefined) return undefined;
+  const declared = (protocol: string) => {
+    const keys = Object.keys(Config.ExposedPorts ?? {}).filter((key) => key.endsWith(protocol));
+    const ports = [...exposedPortsOf(labels), ...keys.map((key) => Number.parseInt(key, 10))];
+    return [...new Set(ports)].filter((port) => port >= 1 && port <= 65_535);
+  };
+  return {
+    ...(HostConfig.NetworkMode !== "host" && { address }),
+    ...(Config.Hostname === Id.slice(0, 12) && { hostname: Config.Hostname }),
+    ...(labels[containerLabels.hasNames] !== undefined && { hasNames: true }),
+    declared: { tcp: declared("tcp"), udp: declared("udp") },
+  };
+}
+
+function addressOf({ HostConfig, NetworkSettings }: Inspection): string | undefined {
+  if (HostConfig.NetworkMode === "host") return "127.0.0.1";
+  const networks = NetworkSettings.Networks ?? {};
+  const own = networks[HostConfig.NetworkMode] ?? networks["bridge"];
+  if (own?.IPAddress) return own.IPAddress;
+  return Object.values(networks).find((network) => network.IPAddress)?.IPAddress;
+}
+
+function hostPortsOf({ NetworkSettings }: Inspection): Container["hostPorts"] {
+  const published: Container["hostPorts"][number][] = [];
+  for (const [key, bindings] of Object.entries(NetworkSettings.Ports ?? {})) {
+    const [target = "", protocol] = key.split("/");
+    // IPv4 and IPv6 are two bindings of one port.
+    const byPort = Map.groupBy(bindings ?? [], ({ HostPort }) => Number(HostPort));
+    for (const [hostPort, [{ HostIp: address = "" } = {}]] of byPort) {
+      const isTelling = byPort.size > 1 && !["", "0.0.0.0", "::"].includes(address);
+      published.push({
+        target: Number(target),
+        hostPort,
+        protocol: protocol === "udp" ? "udp" : "tcp",
+        ...(isTelling && { address }),
+      });
+    }
+  }
+  return published.toSorted((a, b) => a.target - b.target || a.hostPort - b.hostPort);
+}

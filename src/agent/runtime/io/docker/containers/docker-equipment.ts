@@ -1,0 +1,83 @@
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { z } from "zod";
+import {
+  type Equipment,
+  sumResources,
+  type TaskTemplate,
+} from "../../../../../model/spec/index.ts";
+
+const infoSchema = z.object({
+  ServerVersion: z.string().default(""),
+  Runtimes: z.record(z.string(), z.unknown()).nullish(),
+  CDISpecDirs: z.array(z.string()).nullish(),
+  DiscoveredDevices: z.array(z.object({ ID: z.string() })).nullish(),
+  GenericResources: z
+    .array(
+      z.object({
+        DiscreteResourceSpec: z.object({ Kind: z.string(), Value: z.int().default(0) }).optional(),
+        NamedResourceSpec: z.object({ Kind: z.string(), Value: z.string() }).optional(),
+      }),
+    )
+    .nullish(),
+});
+
+/** An engine has a driver once it finds this program, and does not say so. */
+const driverPrograms = { nvidia: "nvidia-container-runtime-hook", amd: "amd-container-runtime" };
+/** From this version on an engine that lists no devices has none. */
+const firstToList = "28.2";
+
+/** From what an engine says of itself; undefined where it has nothing of the kind. */
+export function equipmentOf(answer: unknown, hasProgram = isOnPath): Equipment | undefined {
+  const info = infoSchema.safeParse(answer).data;
+  if (info === undefined) return undefined;
+  const devices = (info.DiscoveredDevices ?? []).map(({ ID }) => ID);
+  const drivers = Object.entries(driverPrograms)
+    .filter(
+      ([name, program]) =>
+        info.Runtimes?.[name] !== undefined ||
+        devices.some((id) => id.startsWith(`${name}.com/gpu=`)) ||
+        hasProgram(program),
+    )
+    .map(([name]) => name);
+  if (info.CDISpecDirs?.length) drivers.push("cdi");
+  const resources = resourcesOf(info);
+  if (drivers.length === 0 && resources.length === 0) return undefined;
+  const isListed =
+    devices.length > 0 ||
+    info.ServerVersion.localeCompare(firstToList, "en", { numeric: true }) >= 0;
+  return { drivers, ...(isListed && { devices }), resources };
+}
+
+function resourcesOf({ GenericResources }: z.infer<typeof infoSchema>): Equipment["resources"] {
+  const all = GenericResources ?? [];
+  const numbered = all.flatMap((each) => each.DiscreteResourceSpec ?? []);
+  const named = all.flatMap((each) => each.NamedResourceSpec ?? []);
+  return [
+    ...sumResources(numbered.map(({ Kind, Value }) => ({ kind: Kind, count: Value }))),
+    ...Map.groupBy(named, ({ Kind }) => Kind)
+      .entries()
+      .map(([kind, each]) => ({ kind, count: each.length, names: each.map(({ Value }) => Value) })),
+  ];
+}
+
+function isOnPath(program: string): boolean {
+  return (process.env["PATH"] ?? "")
+    .split(delimiter)
+    .some((folder) => existsSync(join(folder, program)));
+}
+
+/** As the engine is asked for them. */
+export function deviceRequestsOf({ deviceRequests }: TaskTemplate) {
+  if (deviceRequests === undefined) return {};
+  return {
+    DeviceRequests: deviceRequests.map(
+      ({ driver = "", count = -1, ids, capabilities, options = {} }) => ({
+        Driver: driver,
+        ...(ids === undefined ? { Count: count } : { DeviceIDs: ids }),
+        Capabilities: capabilities.length === 0 ? [] : [capabilities],
+        Options: options,
+      }),
+    ),
+  };
+}

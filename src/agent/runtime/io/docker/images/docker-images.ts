@@ -1,0 +1,151 @@
+import { z } from "zod";
+import { type Clock, messageOf } from "../../../../../lib/index.ts";
+import { registryOf } from "../../../../../model/spec/images/registry-login.ts";
+import { isPinTag } from "../../../../../model/spec/index.ts";
+import type { PullOptions } from "../../../container-runtime.ts";
+import { RuntimeError } from "../../../errors.ts";
+import { type DockerEngine, engineReasonOf, engineStatusOf } from "../docker-engine.ts";
+import { readLines } from "../streams/docker-lines.ts";
+import { authOf, isRefusal } from "./docker-login.ts";
+import { PullMeter, pullLineSchema } from "./pull-meter.ts";
+
+const pullTimeoutMs = 15 * 60_000;
+/** A pull that says nothing for this long will not end well. */
+const pullStallMs = 90_000;
+
+const imageReference = /^[a-z0-9][a-z0-9._/:@-]{0,511}$/i;
+
+const imageSchema = z.object({
+  Config: z.object({ Volumes: z.record(z.string(), z.unknown()).nullish() }).nullish(),
+});
+
+/** Somebody who removes an image expects that to be noticed, though a start would notice as well. */
+const seenForMs = 60_000;
+const maxSeen = 1_000;
+
+type SeenImage = { readonly atMs: number; readonly volumes: readonly string[] };
+
+/** This machine's images. Those that were there just now are not asked for: ten replicas need one look. */
+export class DockerImages {
+  readonly #engine: DockerEngine;
+  readonly #clock: Clock;
+  readonly #seen = new Map<string, SeenImage>();
+
+  constructor(engine: DockerEngine, clock: Clock) {
+    this.#engine = engine;
+    this.#clock = clock;
+  }
+
+  /** Makes an image available, and tells where it declares volumes. */
+  async ensure(image: string, options: PullOptions): Promise<readonly string[]> {
+    const seen = this.#seen.get(image);
+    if (seen !== undefined && this.#clock.monotonic() - seen.atMs < seenForMs) return seen.volumes;
+    const volumes = await ensureDockerImage(this.#engine, image, options);
+    if (this.#seen.size >= maxSeen) this.#seen.clear();
+    this.#seen.set(image, { atMs: this.#clock.monotonic(), volumes });
+    return volumes;
+  }
+
+  /** Whether it was known, so that it has to be fetched again. */
+  forget(image: string): boolean {
+    return this.#seen.delete(image);
+  }
+}
+
+/** Local images first: a registry that is down must not keep present images from starting. */
+async function ensureDockerImage(
+  engine: DockerEngine,
+  image: string,
+  { login, signal, onProgress }: PullOptions,
+): Promise<readonly string[]> {
+  // It becomes part of the path of a request, which it must not be able to leave.
+  if (!imageReference.test(image) || image.includes("..")) {
+    throw notFound(image, "it is not a valid image reference", undefined);
+  }
+  const present = await volumesOfPresent(engine, image, { signal });
+  if (present !== undefined) return present;
+  if (isPinTag(image)) throw notFound(image, "it was removed, and no registry has it", undefined);
+  const timeout = AbortSignal.timeout(pullTimeoutMs);
+  const stall = new AbortController();
+  const timer = setTimeout(() => stall.abort(), pullStallMs);
+  const either = AbortSignal.any([signal, timeout, stall.signal]);
+  try {
+    return await pull(engine, image, {
+      login,
+      signal: either,
+      onProgress: (progress) => {
+        timer.refresh();
+        onProgress?.(progress);
+      },
+    });
+  } catch (error) {
+    signal.throwIfAborted();
+    if (stall.signal.aborted || timeout.aborted) {
+      throw notFound(image, "the registry did not deliver it in time", error);
+    }
+    if (error instanceof RuntimeError && error.code === "engine_unreachable") throw error;
+    throw notFound(image, engineReasonOf(error), error);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Undefined where the image is not on this machine. */
+async function volumesOfPresent(
+  engine: DockerEngine,
+  image: string,
+  { signal }: { readonly signal: AbortSignal },
+): Promise<readonly string[] | undefined> {
+  try {
+    const what = `The image ${image} cannot be looked up`;
+    const found = await engine.call(what, () => engine.docker.getImage(image).inspect(), {
+      signal,
+    });
+    return Object.keys(imageSchema.safeParse(found).data?.Config?.Volumes ?? {});
+  } catch (error) {
+    if (engineStatusOf(error) === 404) return undefined;
+    throw error;
+  }
+}
+
+async function pull(
+  engine: DockerEngine,
+  image: string,
+  { login, signal, onProgress }: PullOptions,
+): Promise<readonly string[]> {
+  const stream = await engine.stream(
+    `The image ${image} cannot be pulled`,
+    (abortSignal) => engine.docker.pull(image, { ...authOf(image, login), abortSignal }),
+    { signal, timeoutMs: pullStallMs },
+  );
+  const meter = new PullMeter();
+  for await (const text of readLines(stream)) {
+    const line = pullLineOf(text);
+    // A pull that fails on the way still has status 200: only the last line tells.
+    if (line.error !== undefined) throw new Error(line.error);
+    onProgress?.(meter.read(line));
+  }
+  signal.throwIfAborted();
+  const volumes = await volumesOfPresent(engine, image, { signal });
+  if (volumes === undefined) throw new Error("the engine ended the pull without the image");
+  return volumes;
+}
+
+function pullLineOf(text: string): z.infer<typeof pullLineSchema> {
+  try {
+    return pullLineSchema.parse(JSON.parse(text));
+  } catch (error) {
+    return { error: `the engine's answer was not understood (${messageOf(error)})` };
+  }
+}
+
+export function notFound(image: string, reason: string, cause: unknown): RuntimeError {
+  const remedy = isRefusal(reason)
+    ? ` If it is private, the cluster needs a login that may pull it: skein registry login ${registryOf(image)}`
+    : "";
+  return new RuntimeError(
+    "image_not_found",
+    `The image ${image} is not on this machine and cannot be pulled: ${reason}.${remedy}`,
+    { cause },
+  );
+}

@@ -1,0 +1,105 @@
+import { z } from "zod";
+import {
+  isImageName,
+  isPinned,
+  repositoryOf,
+  withoutPin,
+} from "../../../../../model/spec/index.ts";
+import type { PullOptions } from "../../../container-runtime.ts";
+import type { DockerEngine } from "../docker-engine.ts";
+import { engineStatusOf } from "../docker-engine.ts";
+import { authOf } from "./docker-login.ts";
+
+/** A registry that does not answer must not hold up who only wants to deploy. */
+const registryTimeoutMs = 5_000;
+
+const localSchema = z.object({ Id: z.string(), RepoDigests: z.array(z.string()).nullish() });
+const remoteSchema = z.object({
+  Descriptor: z.object({ digest: z.string().regex(/^sha256:[a-f0-9]{64}$/) }),
+});
+
+type PinOptions = PullOptions & { readonly isFresh?: boolean };
+
+/** The image by a digest that a registry has served. A copy that is present decides. */
+export async function pinDockerImage(
+  engine: DockerEngine,
+  image: string,
+  options: PinOptions,
+): Promise<string | undefined> {
+  if (!isImageName(image)) return undefined;
+  if (options.isFresh) return await askRegistry(engine, image, options);
+  if (isPinned(image)) return undefined;
+  try {
+    const inspect = () => engine.docker.getImage(image).inspect();
+    const { Id, RepoDigests } = localSchema.parse(
+      await engine.call(`The image ${image} cannot be looked up`, inspect, options),
+    );
+    const pinned = digestAmong(image, RepoDigests ?? []);
+    // In containerd's store every image has its id for a digest, also one that was built here.
+    return pinned?.endsWith(`@${Id}`) ? await askRegistry(engine, pinned, options) : pinned;
+  } catch (error) {
+    options.signal.throwIfAborted();
+    return engineStatusOf(error) === 404 ? await askRegistry(engine, image, options) : undefined;
+  }
+}
+
+async function askRegistry(
+  engine: DockerEngine,
+  image: string,
+  { login, signal }: PinOptions,
+): Promise<string | undefined> {
+  try {
+    const told = await engine.call(
+      `The image ${image} cannot be looked up`,
+      () => engine.docker.getImage(image).distribution(authOf(image, login)),
+      {
+        signal,
+        timeoutMs: registryTimeoutMs,
+      },
+    );
+    return `${withoutPin(image)}@${remoteSchema.parse(told).Descriptor.digest}`;
+  } catch {
+    signal.throwIfAborted();
+    return undefined;
+  }
+}
+
+const imageSchema = z.object({ Id: z.string() });
+const containerSchema = z.object({ Image: z.string() });
+
+/** Compares by the engine's ids: a tag that is built or pulled anew gets another one. */
+export async function isMadeOfImage(
+  engine: DockerEngine,
+  { containerId, image }: { readonly containerId: string; readonly image: string },
+  { signal }: { readonly signal: AbortSignal },
+): Promise<boolean> {
+  const what = `The image of the container ${containerId} cannot be looked up`;
+  try {
+    const [found, container] = await Promise.all([
+      engine.call(what, () => engine.docker.getImage(image).inspect(), { signal }),
+      engine.call(what, () => engine.docker.getContainer(containerId).inspect(), { signal }),
+    ]);
+    return imageSchema.parse(found).Id === containerSchema.parse(container).Image;
+  } catch {
+    signal.throwIfAborted();
+    return true;
+  }
+}
+
+/** Of `example/web@sha256:…` texts, the one of the image's own repository. */
+export function digestAmong(image: string, digests: readonly string[]): string | undefined {
+  const repository = shortRepository(image);
+  for (const each of digests) {
+    const [name = "", digest = ""] = each.split("@");
+    const isOwn = shortRepository(name) === repository;
+    if (isOwn && /^sha256:[a-f0-9]{64}$/.test(digest)) return `${image}@${digest}`;
+  }
+  return undefined;
+}
+
+/** Without the tag, and without what engines leave out of the names of the central registry. */
+function shortRepository(image: string): string {
+  return repositoryOf(image)
+    .replace(/^(?:docker\.io|index\.docker\.io)\//, "")
+    .replace(/^library\//, "");
+}

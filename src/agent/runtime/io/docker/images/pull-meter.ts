@@ -1,0 +1,46 @@
+import { z } from "zod";
+import type { PullProgress } from "../../../container-runtime.ts";
+
+export const pullLineSchema = z.object({
+  error: z.string().optional(),
+  id: z.string().optional(),
+  status: z.string().optional(),
+  progressDetail: z
+    .object({ current: z.number().optional(), total: z.number().optional() })
+    .nullish(),
+});
+
+type Layer = { readonly bytes: number; readonly size: number; readonly isThere: boolean };
+
+/** Adds up what an engine says of each layer. It names the size of one only once that is on its way. */
+export class PullMeter {
+  readonly #layers = new Map<string, Layer>();
+
+  read({ id = "", status, progressDetail }: z.infer<typeof pullLineSchema>): PullProgress {
+    const { current = 0, total = 0 } = progressDetail ?? {};
+    const before = this.#layers.get(id);
+    switch (status) {
+      case "Pulling fs layer":
+      case "Waiting":
+      case "Downloading":
+        this.#layers.set(id, { bytes: current, size: total, isThere: false });
+        break;
+      case "Download complete":
+      case "Already exists":
+      case "Pull complete":
+        if (before) this.#layers.set(id, { ...before, bytes: sizeOf(before), isThere: true });
+        break;
+    }
+    const layers = [...this.#layers.values()];
+    return {
+      step: layers.length > 0 && layers.every(({ isThere }) => isThere) ? "unpacking" : "pulling",
+      bytes: layers.reduce((sum, { bytes }) => sum + bytes, 0),
+      totalBytes: layers.reduce((sum, layer) => sum + sizeOf(layer), 0),
+      isTotalOpen: layers.some(({ size, isThere }) => size <= 0 && !isThere),
+    };
+  }
+}
+
+function sizeOf({ size, bytes }: Layer): number {
+  return Math.max(size, bytes);
+}

@@ -1,0 +1,153 @@
+import type { IncomingMessage } from "node:http";
+import { posix } from "node:path";
+import { Readable } from "node:stream";
+import { z } from "zod";
+import { longestTimerMs } from "../../../../../lib/io/system.ts";
+import type { ContainerFiles, PathFacts } from "../../../container-files.ts";
+import { RuntimeError } from "../../../errors.ts";
+import type { OwnDockerContainers } from "../containers/docker-lifecycle.ts";
+import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
+import { emptyArchive, whole } from "./tar-entries.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+
+/** An engine locks a container while it copies: nobody can check or stop it meanwhile. */
+const maxStandstillMs = 60_000;
+
+const statSchema = z.object({ mode: z.number(), linkTarget: z.string().default("") });
+const mountsSchema = z.object({
+  Mounts: z.array(z.object({ Type: z.string(), Destination: z.string() })).nullish(),
+  HostConfig: z.object({ Tmpfs: z.record(z.string(), z.string()).nullish() }),
+});
+const ofTheKernel = ["/dev", "/proc", "/sys"];
+/** Of Go's `FileMode`: directory, link, and device, pipe, socket or irregular. */
+const modeBits = { folder: 2 ** 31, link: 2 ** 27, other: 2 ** 26 + 2 ** 25 + 2 ** 24 + 2 ** 19 };
+
+export class DockerFiles implements ContainerFiles {
+  readonly #engine: DockerEngine;
+  readonly #containers: OwnDockerContainers;
+
+  constructor(engine: DockerEngine, containers: OwnDockerContainers) {
+    this.#engine = engine;
+    this.#containers = containers;
+  }
+
+  async stat(containerId: string, path: string, wanted: Wanted): Promise<PathFacts | undefined> {
+    const container = await this.#own(containerId, path, wanted);
+    const what = `${path} cannot be looked at`;
+    const ask = (method: "infoArchive" | "getArchive") =>
+      this.#engine.stream(what, (abortSignal) => container[method]({ path, abortSignal }), wanted);
+    try {
+      // The answer to the first has no body, in which the engine could say why it fails.
+      const answer = await ask("infoArchive").catch((error: unknown) =>
+        [undefined, 404].includes(engineStatusOf(error))
+          ? Promise.reject(error)
+          : ask("getArchive"),
+      );
+      answer.destroy();
+      return factsOf(String((answer as IncomingMessage).headers["x-docker-container-path-stat"]));
+    } catch (error) {
+      if (engineStatusOf(error) === 404) return undefined;
+      throw error;
+    }
+  }
+
+  async *read(containerId: string, path: string, wanted: Wanted): AsyncGenerator<Uint8Array> {
+    const container = await this.#own(containerId, path, wanted);
+    const what = `${path} cannot be read`;
+    using moving = watchMovement(wanted);
+    const stream = await this.#engine.stream(
+      what,
+      (abortSignal) => container.getArchive({ path, abortSignal }),
+      moving,
+    );
+    try {
+      yield* whole(moving.through(stream));
+    } catch (cause) {
+      moving.signal.throwIfAborted();
+      throw new RuntimeError("engine_failed", `${what}: the engine broke off.`, { cause });
+    } finally {
+      stream.destroy();
+    }
+  }
+
+  async write(
+    containerId: string,
+    path: string,
+    { archive, signal }: Wanted & { readonly archive: AsyncIterable<Uint8Array> },
+  ): Promise<void> {
+    const container = await this.#own(containerId, path, { signal });
+    using moving = watchMovement({ signal });
+    const put = (body: Buffer | Readable) =>
+      this.#engine.call(
+        `${path} cannot be written to`,
+        (abortSignal) =>
+          container.putArchive(body, { path, noOverwriteDirNonDir: true, abortSignal }),
+        { signal: moving.signal, timeoutMs: longestTimerMs },
+      );
+    // An engine that refuses hangs up, and who is still sending then does not hear why.
+    await put(emptyArchive());
+    const input = Readable.from(moving.through(archive), { objectMode: false });
+    try {
+      await put(input);
+    } finally {
+      input.destroy();
+    }
+  }
+
+  async #own(containerId: string, path: string, wanted: Wanted) {
+    await this.#containers.requireOwn(containerId, wanted);
+    const container = this.#engine.docker.getContainer(containerId);
+    const inspected = await this.#engine.call(
+      `${path} cannot be looked at`,
+      (abortSignal) => container.inspect({ abortSignal }),
+      wanted,
+    );
+    const mount = unseenMountOf(path, inspected);
+    if (mount === undefined) return container;
+    const message = `${mount} is in the container's memory, where the engine cannot copy. Choose another folder, or pipe the file through a command in the container.`;
+    throw new RuntimeError("invalid_request", message);
+  }
+}
+
+/** The engine would read and write what lies beneath such a mount, and call that a success. */
+function unseenMountOf(path: string, inspected: unknown): string | undefined {
+  const { Mounts, HostConfig } = mountsSchema.parse(inspected);
+  const isSeen = new Map([
+    ...[...ofTheKernel, ...Object.keys(HostConfig.Tmpfs ?? {})].map((at) => [at, false] as const),
+    ...(Mounts ?? []).map(({ Type, Destination }) => [Destination, Type !== "tmpfs"] as const),
+  ]);
+  const [innermost] = [...isSeen.keys()]
+    .filter((at) => `${path}/`.startsWith(posix.join(at, "/")))
+    .sort((a, b) => b.length - a.length);
+  return innermost === undefined || isSeen.get(innermost) ? undefined : innermost;
+}
+
+function factsOf(header: string): PathFacts {
+  const { mode, linkTarget } = statSchema.parse(
+    JSON.parse(Buffer.from(header, "base64").toString()),
+  );
+  const kind =
+    (["folder", "link", "other"] as const).find((each) => mode & modeBits[each]) ?? "file";
+  return kind === "link" ? { kind, target: linkTarget } : { kind };
+}
+
+/** Its signal also aborts when nothing has gone `through` it for too long. */
+function watchMovement({ signal }: Wanted) {
+  const still = new AbortController();
+  const message = `The copy stood still for ${maxStandstillMs / 1_000} s and was given up: it holds up the container's health checks.`;
+  const timer = setTimeout(
+    () => still.abort(new RuntimeError("invalid_request", message)),
+    maxStandstillMs,
+  );
+  return {
+    signal: AbortSignal.any([signal, still.signal]),
+    async *through(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      for await (const chunk of chunks) {
+        timer.refresh();
+        yield chunk;
+      }
+    },
+    [Symbol.dispose]: () => clearTimeout(timer),
+  };
+}

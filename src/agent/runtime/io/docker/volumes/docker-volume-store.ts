@@ -1,0 +1,240 @@
+import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
+import { Readable } from "node:stream";
+import { promisify } from "node:util";
+import { z } from "zod";
+import type { NodeId } from "../../../../../lib/index.ts";
+import { longestTimerMs } from "../../../../../lib/io/system.ts";
+import { withoutPasswords } from "../../../../../model/spec/index.ts";
+import { containerLabels } from "../../../container-labels.ts";
+import { RuntimeError } from "../../../errors.ts";
+import type { Volume, VolumeDefinition, VolumeStore, VolumeUser } from "../../../volume-store.ts";
+import { type DockerEngine, engineReasonOf, engineStatusOf } from "../docker-engine.ts";
+import { DockerHatches, hatchLabel } from "./docker-hatches.ts";
+import { mountSettings } from "./docker-mounts.ts";
+import { movedInto } from "./tar-entries.ts";
+
+type Wanted = { readonly signal: AbortSignal };
+
+/** Where a hatch has the volume. */
+const folder = "volume";
+/** Millions of files take their time. */
+const removalTimeoutMs = 30 * 60_000;
+const countTimeoutMs = 10_000;
+
+const texts = z.record(z.string(), z.string()).nullish();
+const volumeSchema = z.object({
+  Name: z.string(),
+  Driver: z.string(),
+  Options: texts,
+  Labels: texts,
+  Mountpoint: z.string().default(""),
+});
+const usageSchema = z.object({
+  Volumes: z.array(z.object({ Name: z.string(), UsageData: z.object({ Size: z.number() }) })),
+});
+
+export class DockerVolumeStore implements VolumeStore {
+  readonly #engine: DockerEngine;
+  readonly #hatches: DockerHatches;
+  readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
+
+  constructor(
+    engine: DockerEngine,
+    owner: { readonly nodeId: NodeId; readonly clusterId: string },
+  ) {
+    this.#engine = engine;
+    this.#hatches = new DockerHatches(engine, owner.nodeId);
+    this.#owner = owner;
+  }
+
+  async list(wanted: Wanted): Promise<readonly Volume[]> {
+    const { Volumes } = await this.#engine.call(
+      "The volumes cannot be listed",
+      (abortSignal) => this.#engine.docker.listVolumes({ abortSignal }),
+      wanted,
+    );
+    return (Volumes ?? []).map(volumeOf);
+  }
+
+  async find(name: string, wanted: Wanted): Promise<Volume | undefined> {
+    try {
+      const what = `The volume ${name} cannot be looked up`;
+      return volumeOf(await this.#engine.call(what, () => this.#named(name).inspect(), wanted));
+    } catch (error) {
+      if (engineStatusOf(error) === 404) return undefined;
+      throw error;
+    }
+  }
+
+  async users(wanted: Wanted): Promise<readonly VolumeUser[]> {
+    const containers = await this.#engine.call(
+      "The users of the volumes cannot be listed",
+      (abortSignal) => this.#engine.docker.listContainers({ all: true, abortSignal }),
+      wanted,
+    );
+    return containers.flatMap(({ Id, Names, State, Labels, Mounts }) => {
+      if (Labels[hatchLabel] !== undefined) return [];
+      const user = {
+        containerId: Id,
+        name: Names[0]?.slice(1) ?? Id,
+        isRunning: ["running", "paused", "restarting"].includes(State),
+        isOwn: Labels[containerLabels.nodeId] === this.#owner.nodeId,
+      };
+      return Mounts.flatMap(({ Name }) => (Name ? [{ ...user, volume: Name }] : []));
+    });
+  }
+
+  async size(name: string, { signal }: Wanted): Promise<number | undefined> {
+    const how = { signal, timeoutMs: countTimeoutMs };
+    // It counts all that it has, and older engines for one caller at a time.
+    const usage = await this.#engine
+      .call("The volumes cannot be measured", () => this.#engine.docker.df(), how)
+      .catch(() => signal.throwIfAborted());
+    const found = usageSchema.safeParse(usage).data?.Volumes.find(({ Name }) => Name === name);
+    return found === undefined || found.UsageData.Size < 0 ? undefined : found.UsageData.Size;
+  }
+
+  async create(definition: VolumeDefinition, wanted: Wanted): Promise<Volume> {
+    const { name, driver = "local", options = {}, labels } = definition;
+    const earlier = await this.find(name, wanted);
+    if (earlier !== undefined) return earlier;
+    const ours = { [containerLabels.clusterId]: this.#owner.clusterId };
+    const Labels = { ...(!definition.isForeign && ours), ...labels };
+    const _body = { Name: name, Driver: driver, DriverOpts: options, Labels };
+    await this.#engine
+      .call(
+        `The volume ${name} cannot be made`,
+        (abortSignal) => {
+          // Apart, because the client would repeat the options in the address.
+          const request = { _query: {}, _body, abortSignal };
+          return this.#engine.docker.createVolume(request);
+        },
+        wanted,
+      )
+      .catch((error: unknown) => {
+        if (engineStatusOf(error) !== 404) return failDiscreetly(error, options);
+        const remedy = "Install it with `docker plugin install`.";
+        throw new RuntimeError(
+          "invalid_request",
+          `This machine's engine has no driver ${driver} for the volume ${name}. ${remedy}`,
+        );
+      });
+    return await this.#require(name, wanted);
+  }
+
+  async hasPath(source: string, { signal }: Wanted): Promise<boolean> {
+    signal.throwIfAborted();
+    const Mounts = mountSettings(
+      [{ kind: "bind", source, target: `/${folder}`, readOnly: true }],
+      [],
+    );
+    try {
+      await using _hatch = await this.#hatches.open(`${source} cannot be looked for`, { Mounts });
+      return true;
+    } catch (error) {
+      if (/path does not exist|no such file/.test(engineReasonOf(error))) return false;
+      throw error;
+    }
+  }
+
+  async makePath(path: string, wanted: Wanted): Promise<void> {
+    const what = `The directory ${path} cannot be made`;
+    // A bind mount in this older form gets its source when it is first looked into.
+    await using hatch = await this.#hatches.open(what, { Binds: [`${path}:/${folder}`] });
+    const look = (abortSignal: AbortSignal) =>
+      hatch.container.getArchive({ path: `/${folder}`, abortSignal });
+    (await this.#engine.stream(what, look, wanted)).destroy();
+  }
+
+  async remove(name: string, { signal }: Wanted): Promise<void> {
+    await this.#hatches.sweep();
+    try {
+      const what = `The volume ${name} cannot be removed`;
+      const how = { signal, timeoutMs: removalTimeoutMs };
+      await this.#engine.call(what, () => this.#named(name).remove(), how);
+    } catch (error) {
+      if (engineStatusOf(error) !== 404) throw error;
+    }
+  }
+
+  async *read(
+    name: string,
+    { path = ".", signal }: Wanted & { readonly path?: string },
+  ): AsyncGenerator<Uint8Array> {
+    const what = `The volume ${name} cannot be read`;
+    await using hatch = await this.#open(what, name, { signal });
+    const stream = await this.#engine
+      .stream(
+        what,
+        (abortSignal) => hatch.container.getArchive({ path: `/${folder}/${path}`, abortSignal }),
+        { signal },
+      )
+      .catch((error: unknown) => failDiscreetly(error, hatch.options));
+    try {
+      yield* stream;
+    } catch (cause) {
+      signal.throwIfAborted();
+      throw new RuntimeError("engine_unreachable", `${what}: the engine broke off.`, { cause });
+    }
+  }
+
+  async write(name: string, archive: AsyncIterable<Uint8Array>, wanted: Wanted): Promise<void> {
+    const what = `The volume ${name} cannot be written to`;
+    await using hatch = await this.#open(what, name, wanted);
+    // Unpacked from above: the engine passes over the entry of the very directory that it unpacks
+    // into, and refuses symbolic links that point out of that.
+    const input = Readable.from(movedInto(folder, archive), { objectMode: false });
+    const failed = new AbortController();
+    input.on("error", (error) => failed.abort(error));
+    try {
+      await this.#engine.call(
+        what,
+        (abortSignal) => hatch.container.putArchive(input, { path: "/", abortSignal }),
+        { signal: AbortSignal.any([wanted.signal, failed.signal]), timeoutMs: longestTimerMs },
+      );
+    } catch (error) {
+      failDiscreetly(error, hatch.options);
+    } finally {
+      input.destroy();
+    }
+    await flush(hatch.mountpoint, wanted);
+  }
+
+  async #open(what: string, source: string, wanted: Wanted) {
+    const { options, mountpoint } = await this.#require(source, wanted); // Or the engine would make it.
+    const mount = { source, target: `/${folder}`, readOnly: false, noCopy: true };
+    const Mounts = mountSettings([{ kind: "volume", ...mount }], []);
+    return { ...(await this.#hatches.open(what, { Mounts })), options, mountpoint };
+  }
+
+  async #require(name: string, wanted: Wanted): Promise<Volume> {
+    const volume = await this.find(name, wanted);
+    if (volume !== undefined) return volume;
+    throw new RuntimeError("not_found", `There is no volume ${name} on this machine.`);
+  }
+
+  /** The name becomes part of the path of a request, which it must not be able to leave. */
+  #named(name: string) {
+    if (name !== "" && !name.split("/").some((part) => /^\.\.?$/.test(part))) {
+      return this.#engine.docker.getVolume(encodeURIComponent(name));
+    }
+    throw new RuntimeError("invalid_request", `"${name}" is not the name of a volume.`);
+  }
+}
+
+/** The engine leaves that to the kernel's own time. Who cannot see its disk flushes all. */
+async function flush(mountpoint: string, { signal }: Wanted): Promise<void> {
+  await promisify(execFile)("sync", existsSync(mountpoint) ? ["-f", mountpoint] : [], { signal });
+}
+
+/** Engines repeat the options of a volume that they cannot make or mount. */
+function failDiscreetly(error: unknown, options: Volume["options"]): never {
+  if (!(error instanceof RuntimeError)) throw error;
+  throw new RuntimeError(error.code, withoutPasswords(error.message, options));
+}
+
+function volumeOf(answer: unknown): Volume {
+  const { Name, Driver, Options, Labels, Mountpoint: mountpoint } = volumeSchema.parse(answer);
+  return { name: Name, driver: Driver, options: Options ?? {}, labels: Labels ?? {}, mountpoint };
+}

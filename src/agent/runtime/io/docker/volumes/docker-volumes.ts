@@ -1,0 +1,127 @@
+import { createHash } from "node:crypto";
+import { readFile, rename, writeFile } from "node:fs/promises";
+import { posix } from "node:path";
+import { z } from "zod";
+import { codeOf, type Logger, messageOf, type NodeId } from "../../../../../lib/index.ts";
+import type { MountSpec } from "../../../../../model/spec/index.ts";
+import { containerLabels } from "../../../container-labels.ts";
+import type { ContainerRequest } from "../../../container-runtime.ts";
+import type { ContainerMount } from "../containers/docker-container.ts";
+
+/** By this engines know volumes that nobody named, which `docker volume prune` removes. */
+const anonymousLabel = "com.docker.volume.anonymous";
+
+/**
+ * A volume that nobody named: its image declares it, or the manifest says only where it is. It gets
+ * a name from its owner, by which the next container of the same owner finds it again.
+ */
+export type KeptVolume = {
+  readonly target: string;
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+};
+
+/** Where a container has volumes that nobody named. */
+export function unnamedTargets(
+  mounts: readonly MountSpec[],
+  others: {
+    /** By the image. */
+    readonly declared: readonly string[];
+    /** What it has from other containers. */
+    readonly taken: readonly string[];
+  },
+): readonly string[] {
+  const own = mounts.filter(({ kind, source }) => kind === "volume" && source === undefined);
+  const taken = new Set([...mounts.map(({ target }) => target), ...others.taken].map(plainPath));
+  const declared = others.declared.filter((path) => !taken.has(plainPath(path)));
+  return [...own.map(({ target }) => target), ...declared];
+}
+
+export function keptVolumeOf(
+  { volumeOwner = "", labels }: ContainerRequest,
+  target: string,
+  { nodeId, clusterId }: { readonly nodeId: NodeId; readonly clusterId: string },
+): KeptVolume {
+  // Daemons that share an engine must not share these.
+  const whose = JSON.stringify([clusterId, nodeId, volumeOwner, plainPath(target)]);
+  const digest = createHash("sha256").update(whose).digest("hex").slice(0, 12);
+  const words = `${volumeOwner}${plainPath(target)}`.replace(/[^a-zA-Z0-9]+/g, "-").slice(0, 100);
+  const service = labels[containerLabels.service];
+  return {
+    target,
+    name: `${words}-${digest}`,
+    labels: {
+      [anonymousLabel]: "",
+      [containerLabels.clusterId]: clusterId,
+      [containerLabels.nodeId]: nodeId,
+      ...(service !== undefined && { [containerLabels.service]: service }),
+    },
+  };
+}
+
+const leftSchema = z.record(z.string(), z.string());
+
+/**
+ * Volumes to which an engine gave a name, from before there were kept ones. Once their container is
+ * removed nothing else tells whose they are, and the next one may be another daemon's to start.
+ */
+export class LeftVolumes {
+  readonly #file: string | undefined;
+  readonly #logger: Logger;
+  readonly #names: Promise<Map<string, string>>;
+  #written: Promise<void> = Promise.resolve();
+
+  /** Without a `file` they are known for as long as this object lives. */
+  constructor(file: string | undefined, logger: Logger) {
+    this.#file = file;
+    this.#logger = logger;
+    this.#names = this.#read();
+  }
+
+  async leave(owner: string, mounts: readonly ContainerMount[]): Promise<void> {
+    const names = await this.#names;
+    for (const { target, anonymousVolume } of mounts) {
+      if (anonymousVolume === undefined) continue;
+      names.set(keyOf(owner, target), anonymousVolume);
+      this.#written = this.#written.then(() => this.#write(names));
+    }
+    await this.#written;
+  }
+
+  async find(owner: string, target: string): Promise<string | undefined> {
+    return (await this.#names).get(keyOf(owner, target));
+  }
+
+  async #read(): Promise<Map<string, string>> {
+    if (this.#file === undefined) return new Map();
+    try {
+      const names = leftSchema.parse(JSON.parse(await readFile(this.#file, "utf8")));
+      return new Map(Object.entries(names));
+    } catch (error) {
+      if (codeOf(error) !== "ENOENT") {
+        this.#logger.warn({ reason: messageOf(error) }, "the owners of volumes cannot be read");
+      }
+      return new Map();
+    }
+  }
+
+  async #write(names: ReadonlyMap<string, string>): Promise<void> {
+    if (this.#file === undefined) return;
+    try {
+      const text = JSON.stringify(Object.fromEntries(names));
+      await writeFile(`${this.#file}.new`, text, { mode: 0o600, flush: true });
+      await rename(`${this.#file}.new`, this.#file);
+    } catch (error) {
+      // A full disk must not keep containers from being removed.
+      this.#logger.warn({ reason: messageOf(error) }, "the owners of volumes cannot be noted");
+    }
+  }
+}
+
+function keyOf(owner: string, target: string): string {
+  return JSON.stringify([owner, plainPath(target)]);
+}
+
+function plainPath(path: string): string {
+  return posix.join("/", path, ".").replace(/(?<=.)\/$/, "");
+}

@@ -1,0 +1,211 @@
+import { createHash } from "node:crypto";
+import { RuntimeError } from "../../../errors.ts";
+
+const blockBytes = 512;
+/** Of long names and attributes; engines take no more either. */
+const maxExtensionBytes = 1 << 20;
+
+/**
+ * One file of an archive. Its header stays as it came and its names are bytes, written as Latin-1:
+ * `tar-stream` would change names that are not UTF-8, and user ids above 262143.
+ */
+export type TarEntry = {
+  readonly header: Buffer;
+  /** The flag of ustar: `0` a file, `1` a hard link, `2` a symbolic one, `5` a directory. */
+  readonly type: string;
+  readonly path: string;
+  readonly link: string;
+  readonly size: number;
+  /** Of pax. */
+  readonly records: ReadonlyMap<string, string>;
+  /** Can be read until the next entry is asked for. */
+  readonly body: AsyncIterable<Uint8Array>;
+};
+
+/** Reads ustar, pax and GNU archives. @throws RuntimeError where one is damaged, or has no end. */
+export async function* tarEntries(archive: AsyncIterable<Uint8Array>): AsyncGenerator<TarEntry> {
+  await using input = new Input(archive);
+  let records = new Map<string, string>();
+  for (let header = await input.header(); header !== undefined; header = await input.header()) {
+    const type = textAt(header, 156, 1) || "0";
+    const size = "123456".includes(type) ? 0 : sizeOf(header, "xgLK".includes(type) ? [] : records);
+    const end = input.offset + size;
+    if ("xgLK".includes(type)) {
+      if (size > maxExtensionBytes) throw badArchive("has a name or attribute of over 1 MiB");
+      for (const record of recordsOf(type, await input.take(size))) records.set(...record);
+    } else {
+      const path = records.get("path") ?? pathOf(header);
+      const link = records.get("linkpath") ?? textAt(header, 157, 100);
+      yield { header, type, path, link, size, records, body: input.upTo(end) };
+      records = new Map();
+    }
+    for await (const _ of input.upTo(end + paddingOf(size)));
+  }
+  await input.drain();
+}
+
+/** The same archive with all that it holds in `folder`. */
+export async function* movedInto(
+  folder: string,
+  archive: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  for await (const entry of tarEntries(archive)) {
+    refuseUnfit(entry);
+    const records = new Map(entry.records).set("path", `${folder}/${entry.path}`);
+    if (entry.type === "1") records.set("linkpath", `${folder}/${entry.link}`);
+    yield Buffer.concat([extensionOf(records), entry.header]);
+    yield* entry.body;
+    if (paddingOf(entry.size) > 0) yield Buffer.alloc(paddingOf(entry.size));
+  }
+  yield emptyArchive();
+}
+
+/** The same bytes, or an error: an engine that fails to read a file just ends its archive. */
+export async function* whole(archive: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const read: Uint8Array[] = [];
+  async function* tapped() {
+    for await (const chunk of archive) {
+      read.push(chunk);
+      yield chunk;
+    }
+  }
+  for await (const { body } of tarEntries(tapped())) {
+    yield* read.splice(0);
+    for await (const _ of body) yield* read.splice(0);
+  }
+  yield* read;
+}
+
+/** Of names, kinds, links, modes, owners and bytes. Not of times, which file systems round. */
+export async function fingerprintOf(archive: AsyncIterable<Uint8Array>): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const { header, type, path, link, size, records, body } of tarEntries(archive)) {
+    const mode = Number.parseInt(textAt(header, 100, 8), 8) & 0o7777;
+    const owner = [header.toString("latin1", 108, 124), records.get("uid"), records.get("gid")];
+    hash.update(JSON.stringify([type, path, link, size, mode, owner]));
+    for await (const chunk of body) hash.update(chunk);
+  }
+  return hash.digest("hex");
+}
+
+export function emptyArchive(): Buffer {
+  return Buffer.alloc(2 * blockBytes);
+}
+
+function refuseUnfit({ type, path, link, records }: TarEntry): void {
+  const shown = () => JSON.stringify(Buffer.from(path, "latin1").toString());
+  if ([path, type === "1" ? link : ""].some((each) => each.split("/").includes(".."))) {
+    throw badArchive(`has ${shown()}, which leads out of the volume`);
+  }
+  if (!"0123456".includes(type) || records.keys().some((key) => key.startsWith("GNU.sparse."))) {
+    throw badArchive(
+      `has ${shown()} in a form that engines do not read: make it without --sparse or --incremental`,
+    );
+  }
+}
+
+class Input implements AsyncDisposable {
+  offset = 0;
+  readonly #chunks: AsyncIterator<Uint8Array>;
+  #rest: Uint8Array = new Uint8Array();
+
+  constructor(archive: AsyncIterable<Uint8Array>) {
+    this.#chunks = archive[Symbol.asyncIterator]();
+  }
+
+  async *upTo(end: number): AsyncGenerator<Uint8Array> {
+    while (this.offset < end) {
+      if (this.#rest.length === 0) {
+        const next = await this.#chunks.next();
+        if (next.done) throw badArchive(`breaks off after ${this.offset} bytes`);
+        this.#rest = next.value;
+      }
+      const part = this.#rest.subarray(0, end - this.offset);
+      this.#rest = this.#rest.subarray(part.length);
+      this.offset += part.length;
+      yield part;
+    }
+  }
+
+  async take(count: number): Promise<Buffer> {
+    return Buffer.concat(await Array.fromAsync(this.upTo(this.offset + count)));
+  }
+
+  /** Undefined at the block of zeros that ends an archive. */
+  async header(): Promise<Buffer | undefined> {
+    const at = this.offset;
+    const header = await this.take(blockBytes);
+    if (header.every((byte) => byte === 0)) return undefined;
+    if (Number.parseInt(textAt(header, 148, 8), 8) === checksumOf(header)) return header;
+    throw badArchive(at === 0 ? "is no tar file" : `is damaged at byte ${at}`);
+  }
+
+  /** A source that checks what it gives, as gzip does, says so at its very end. */
+  async drain(): Promise<void> {
+    while (!(await this.#chunks.next()).done);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#chunks.return?.();
+  }
+}
+
+function sizeOf(header: Buffer, records: Iterable<readonly [string, string]>): number {
+  // GNU writes what does not fit in octal as a binary number.
+  const written =
+    header[124] === 0x80 ? header.readUIntBE(130, 6) : Number.parseInt(textAt(header, 124, 12), 8);
+  const size = Number(new Map(records).get("size") ?? written);
+  if (!Number.isSafeInteger(size) || size < 0) throw badArchive("has a file without a size");
+  return size;
+}
+
+function pathOf(header: Buffer): string {
+  const prefix = textAt(header, 257, 6) === "ustar" ? textAt(header, 345, 155) : "";
+  return `${prefix}${prefix === "" ? "" : "/"}${textAt(header, 0, 100)}`;
+}
+
+function* recordsOf(type: string, body: Buffer): Generator<readonly [string, string]> {
+  if (type === "L") yield ["path", textAt(body, 0, body.length)];
+  if (type === "K") yield ["linkpath", textAt(body, 0, body.length)];
+  for (let rest = type === "x" ? body.toString("latin1") : ""; rest !== ""; ) {
+    const [start = "", length = "0", key = ""] = /^(\d+) ([^=]+)=/.exec(rest) ?? [];
+    if (Number(length) <= start.length) throw badArchive("has a damaged name or attribute");
+    yield [key, rest.slice(start.length, Number(length) - 1)];
+    rest = rest.slice(Number(length));
+  }
+}
+
+function extensionOf(records: ReadonlyMap<string, string>): Buffer {
+  const lines = [...records].map(([key, value]) => {
+    const line = ` ${key}=${value}\n`;
+    // The length counts its own digits.
+    return `${line.length + String(line.length + String(line.length).length).length}${line}`;
+  });
+  const text = lines.join("");
+  const blocks = Buffer.alloc(blockBytes + text.length + paddingOf(text.length));
+  blocks.write("PaxHeader");
+  blocks.write(text.length.toString(8).padStart(11, "0"), 124);
+  blocks.write("x", 156);
+  blocks.write("ustar\u000000", 257);
+  blocks.write(checksumOf(blocks).toString(8).padStart(6, "0"), 148);
+  blocks.write(text, blockBytes, "latin1");
+  return blocks;
+}
+
+/** Its own field counts as spaces. */
+function checksumOf(header: Buffer): number {
+  const block = header.subarray(0, blockBytes);
+  return block.reduce((sum, byte, at) => sum + (at >= 148 && at < 156 ? 0x20 : byte), 0);
+}
+
+function textAt(bytes: Buffer, start: number, length: number): string {
+  return bytes.toString("latin1", start, start + length).split("\0", 1)[0] ?? "";
+}
+
+function paddingOf(size: number): number {
+  return (blockBytes - (size % blockBytes)) % blockBytes;
+}
+
+function badArchive(what: string): RuntimeError {
+  return new RuntimeError("invalid_request", `The archive ${what}.`);
+}

@@ -1,0 +1,128 @@
+import { contextName, contextNameRule } from "../../../model/spec/service-name.ts";
+import { decodeToken } from "../../../transport/token.ts";
+import { remaining, table } from "../../output/table.ts";
+import type { Shared } from "../../project/process-session.ts";
+import { checkedNamespace } from "../../session/checked-namespace.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { hostAndPort, readToken, socketPathOf } from "../../session/connection.ts";
+import { chosenContext, findContext, localContext } from "../../session/contexts/chosen-context.ts";
+import { changeContexts, readContexts } from "../../session/contexts/context-file.ts";
+import { type Session, show } from "../../session/session.ts";
+
+/** None of these asks a daemon. */
+
+/** `skein ctx ls`: never the tokens. */
+export function listContexts(session: Session): void {
+  const { current = localContext, contexts } = readContexts(session.environment);
+  const rows = [
+    { name: localContext, hosts: [], namespace: null, expiresAt: null },
+    ...Object.entries(contexts).map(([name, { hosts, namespace = null, token }]) => ({
+      ...{ name, hosts, namespace },
+      expiresAt: token === undefined ? null : expiryOf(token),
+    })),
+  ].map((row) => ({ ...row, isCurrent: row.name === current }));
+  const leftOf = (time: string) =>
+    Date.parse(time) <= session.now() ? "expired" : remaining(time, session.now());
+  show(session, rows, () =>
+    table(
+      ["NAME", "CURRENT", "HOSTS", "NAMESPACE", "TOKEN ENDS IN"],
+      rows.map(({ name, isCurrent, hosts, namespace, expiresAt }) => [
+        name,
+        isCurrent ? "*" : "",
+        hosts.join(", ") || "(this machine)",
+        namespace ?? "-",
+        expiresAt === null ? "-" : leftOf(expiresAt),
+      ]),
+    ),
+  );
+  noteOverruled(session);
+}
+
+function expiryOf(token: string): string | null {
+  try {
+    return new Date(decodeToken(token).expiresAtMs).toISOString();
+  } catch {
+    // Whoever uses the context is told what is wrong with it.
+    return null;
+  }
+}
+
+/** `skein ctx show`: the one by which a command would go now. */
+export function showContext(session: Session, options: Shared): void {
+  const { environment } = session;
+  const name = chosenContext(options, environment)?.name;
+  const host = options.host ?? (options.context === undefined && environment["SKEIN_HOST"]);
+  if (name === undefined && host) {
+    throw new CliError("not_found", `No context is in use: commands go to the host ${host}.`);
+  }
+  show(session, { name: name ?? localContext }, (view) => `${view.name}\n`);
+}
+
+/** `skein ctx use NAME` */
+export function useContext(session: Session, name: string): void {
+  changeContexts(session.environment, (file) => {
+    if (name !== localContext) findContext(file, name);
+    return { ...file, current: name === localContext ? undefined : name };
+  });
+  show(session, { current: name }, () => `commands go to ${name} now\n`);
+  noteOverruled(session);
+}
+
+function noteOverruled({ environment, note }: Session): void {
+  const set = ["SKEIN_HOST", "SKEIN_CONTEXT", "SKEIN_DATA_DIR"].find((each) => environment[each]);
+  if (set !== undefined) note(`notice: ${set} is set, and goes before the current context\n`);
+}
+
+/** `skein ctx add NAME HOST...` */
+export function addContext(
+  session: Session,
+  name: string,
+  given: readonly string[],
+  options: Shared & { readonly replace?: boolean },
+): void {
+  if (!contextName.test(name) || name === localContext) {
+    const rule = `${contextNameRule}, and not ${localContext}`;
+    throw new CliError("usage", `A context cannot be called "${name}": use ${rule}.`);
+  }
+  const hosts = [...new Set(given.flatMap((each) => each.split(",")).filter(Boolean))];
+  const remote = hosts.filter((host) => socketPathOf(host) === undefined);
+  if (hosts.length === 0) throw new CliError("usage", "A context needs a host: HOST or HOST:PORT");
+  for (const host of remote) hostAndPort(host);
+  const context = {
+    hosts,
+    ...(remote.length > 0 && { token: clientToken(session, options) }),
+    ...(options.namespace !== undefined && { namespace: checkedNamespace(options.namespace) }),
+  };
+  changeContexts(session.environment, (file) => {
+    if (Object.hasOwn(file.contexts, name) && !options.replace) {
+      throw new CliError("conflict", `There is a context "${name}" already. Add --replace.`);
+    }
+    return { ...file, contexts: { ...file.contexts, [name]: context } };
+  });
+  show(session, { added: name }, () => `added ${name}\n`);
+  session.note(`to have commands go there: skein ctx use ${name}\n`);
+}
+
+function clientToken({ environment }: Session, { tokenFile }: Shared): string {
+  const remedy = "made on a member with: skein token create --role admin";
+  const text = readToken(tokenFile, environment)?.trim();
+  if (!text) {
+    throw new CliError("usage", `Set SKEIN_TOKEN, or --token-file, to a token ${remedy}`);
+  }
+  if (decodeToken(text).role !== "node") return text;
+  throw new CliError("usage", `This token only lets machines join. A context takes one ${remedy}`);
+}
+
+/** `skein ctx rm NAME...`: all or none. */
+export function removeContexts(session: Session, names: readonly string[]): void {
+  changeContexts(session.environment, (file) => {
+    if (names.includes(localContext))
+      throw new CliError("usage", `${localContext} is always there.`);
+    for (const name of names) findContext(file, name);
+    const kept = Object.entries(file.contexts).filter(([name]) => !names.includes(name));
+    const isGone = names.includes(file.current ?? "");
+    if (isGone) session.note(`commands go to ${localContext} now\n`);
+    return { ...file, ...(isGone && { current: undefined }), contexts: Object.fromEntries(kept) };
+  });
+  show(session, { removed: names }, () => names.map((name) => `removed ${name}\n`).join(""));
+}

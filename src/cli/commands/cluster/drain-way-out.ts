@@ -1,0 +1,71 @@
+import type { NodeDetail, ServiceView, VolumeView } from "../../../api/contract/index.ts";
+import { saveCommand } from "../../output/save-volume.ts";
+import type { Session } from "../../session/session.ts";
+
+const stays = "A task stays where the data of its volume is.";
+
+/** What helps the tasks that a drain cannot move. No room helps one whose data lies there. */
+export async function wayOut(session: Session, { name, pending }: NodeDetail): Promise<string> {
+  const { client, signal } = session;
+  const held = pending.map((reason) => /the data of volume (\S+) is on /.exec(reason)?.[1]);
+  const volumes = [...new Set(held.filter((each) => each !== undefined))];
+  if (volumes.length === 0) return "It moves when there is room. ";
+  const known = await client.call("listVolumes", { signal }).catch(() => undefined);
+  // Any machine might have another replica's data.
+  if (known === undefined) return `${stays} See: skein volume ls\n`;
+  const services = await client.call("listServices", { query: {}, signal });
+  const machines = (await client.call("listNodes", { signal }))
+    .filter(({ status, eligibility }) => status === "ready" && eligibility === "active")
+    .sort((a, b) => a.tasks - b.tasks)
+    .map((each) => each.name);
+  const moves = volumes.map((volume) => {
+    const copies = known.volumes.filter((each) => each.name === volume);
+    return moveText(session, { volume, from: name }, { copies, services, machines });
+  });
+  const rest = held.includes(undefined) ? "The others move when there is room. " : "";
+  return `${stays}\n${[...new Set(moves)].join("")}${rest}`;
+}
+
+type Around = {
+  /** Of the volume, on all machines. */
+  readonly copies: readonly VolumeView[];
+  readonly services: readonly ServiceView[];
+  /** Those that take tasks, the emptiest first. */
+  readonly machines: readonly string[];
+};
+
+function moveText(
+  session: Session,
+  { volume, from }: { readonly volume: string; readonly from: string },
+  { copies, services, machines }: Around,
+): string {
+  const holders = (...statuses: readonly string[]) =>
+    copies.filter(({ status }) => statuses.includes(status)).map(({ node }) => node);
+  // Other replicas have data of their own there.
+  const taken = holders("used", "kept").filter((node) => node !== from);
+  const free = machines.filter((machine) => !taken.includes(machine));
+  // First a machine on which no copy would have to go.
+  const spare = holders("left", "unused");
+  const target = free.find((machine) => !spare.includes(machine)) ?? free[0];
+  if (target === undefined)
+    return `No other machine could take that now, so let one join. To save it meanwhile: ${saveCommand(session, volume, from)}\n`;
+  const bound = constrainedUser(copies, services);
+  if (bound !== undefined)
+    return `${bound} has placement constraints: take a machine that meets them, or change them first. Then: skein volume copy ${volume} --to NODE --from ${from}\n`;
+  return spare.includes(target)
+    ? `${target} has another copy, perhaps with newer data. To save that one: ${saveCommand(session, volume, target)}\n` +
+        `To delete it, and move this one there: skein volume copy ${volume} --to ${target} --from ${from} --replace\n`
+    : `To move it: skein volume copy ${volume} --to ${target} --from ${from}\n`;
+}
+
+/** A service that uses the volume, and cannot follow it to just any machine. */
+function constrainedUser(
+  copies: readonly VolumeView[],
+  services: readonly ServiceView[],
+): string | undefined {
+  const users = copies.flatMap((each) => each.services);
+  return services
+    .filter(({ spec }) => spec.placement.constraints.length > 0)
+    .map(({ namespace, name }) => `${namespace}/${name}`)
+    .find((key) => users.includes(key));
+}

@@ -1,0 +1,185 @@
+import type { CreatedToken, TokenView } from "../../../api/contract/index.ts";
+import { codeOf, counted, messageOf } from "../../../lib/index.ts";
+import { type Facts, factsText, remaining, table } from "../../output/table.ts";
+import { checkedNamespace } from "../../session/checked-namespace.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { parseDurationMs } from "../../session/duration.ts";
+import { type Session, show } from "../../session/session.ts";
+import { refuseOldDaemon } from "../../session/too-old.ts";
+
+type TokenOptions = {
+  readonly role: string;
+  readonly ttl: string;
+  readonly uses?: string;
+  readonly name?: string;
+  /** Every `-n`; and the last one, also where `-p` or a project has given it. */
+  readonly namespaces?: readonly string[];
+  readonly namespace?: string;
+};
+
+const roles = ["node", "viewer", "deploy", "admin"] as const;
+
+/** As the API has them. */
+const minTtlMs = 1_000;
+const maxTtlMs = 365 * 86_400_000;
+
+/**
+ * `skein token create [--role ROLE] [--ttl 24h] [--uses N|any]`. A script gets the token
+ * alone, for any number of machines; a person also the command for the next one, and a token that
+ * is good for that one.
+ */
+export async function createToken(
+  session: Session,
+  options: TokenOptions,
+  isTerminal = process.stdout.isTTY === true && process.stderr.isTTY === true,
+): Promise<void> {
+  const { name } = options;
+  const role = roles.find((each) => each === options.role);
+  if (role === undefined) {
+    throw new CliError("usage", `"${options.role}" is no role. Roles are: ${roles.join(", ")}`);
+  }
+  const isForPerson = isTerminal && session.output !== "json";
+  const uses = usesOf(options.uses ?? (role === "node" && isForPerson ? "1" : "any"));
+  if (role !== "node" && uses !== undefined) {
+    const message =
+      "--uses counts machines that join. A token for clients is good until it ends: give it a short --ttl";
+    throw new CliError("usage", message);
+  }
+  const ttlMs = ttlOf(options.ttl);
+  const namespaces = namespacesOf(session, role, options);
+  const body = {
+    ...{ role, ttlMs },
+    ...(uses !== undefined && { uses }),
+    ...(name !== undefined && { name }),
+    ...(namespaces && { namespaces }),
+  };
+  const created = await session.client
+    .call("createToken", { body, signal: session.signal })
+    .catch((error: unknown) => {
+      // Our own checks leave a daemon that knows them nothing to say of these.
+      const isUnknown =
+        codeOf(error) === "invalid" && /\brole\b|unrecognized/i.test(messageOf(error));
+      if (!isUnknown) throw error;
+      const message = "The daemon that was asked knows no roles or names of tokens.";
+      throw new CliError("conflict", `${message} Upgrade all machines first.`, { cause: error });
+    });
+  show(session, created, tokenText);
+  // What a script writes on stderr is kept in its log.
+  if (created.joinCommand === "" || !isForPerson) return;
+  const machines = uses === undefined ? "any number of machines" : counted(uses, "machine");
+  const address = created.joinCommand.split(" ").at(-1);
+  // The daemon's: after an upgrade this command may be older. A package's name lacks the digest.
+  const status = await session.client.call("status", { signal: session.signal });
+  const [version] = status.version.split("+");
+  const lines = [
+    `join another machine with (good for ${machines}), beside a copy of the package:`,
+    `  sudo npx -y ./skein-${version}.tgz install --join ${address} --token ${created.token}`,
+    "or, where Skein is installed and you run the daemon yourself:",
+    `  ${created.joinCommand}`,
+  ];
+  session.note(`${lines.join("\n")}\n`);
+}
+
+export function ttlOf(text: string): number {
+  const ttlMs = parseDurationMs(text);
+  if (ttlMs >= minTtlMs && ttlMs <= maxTtlMs) return ttlMs;
+  throw new CliError("usage", `--ttl takes a duration from 1s to 365d, not "${text}"`);
+}
+
+/** Only what is typed counts: SKEIN_NAMESPACE is set for other purposes. Undefined: all. */
+function namespacesOf(
+  { note }: Session,
+  role: (typeof roles)[number],
+  { namespaces = [], namespace }: TokenOptions,
+): string[] | undefined {
+  const named = [...namespaces, ...(namespace === undefined ? [] : [namespace])];
+  if (named.length === 0) return undefined;
+  if (role === "viewer" || role === "deploy") return named.map(checkedNamespace);
+  const what =
+    role === "admin"
+      ? "an admin's token is for the whole cluster"
+      : "this token lets machines join the whole cluster, and -n has no effect on it";
+  note(`warning: ${what}. For one namespace, use --role deploy\n`);
+  return undefined;
+}
+
+/** `skein whoami` */
+export async function whoami(session: Session): Promise<void> {
+  const view = await session.client
+    .call("whoami", { signal: session.signal })
+    .catch(refuseOldDaemon);
+  const { role, namespaces, tokenId, name, expiresAt } = view;
+  const rows: Facts = [
+    ...(session.context === undefined ? [] : [["context", session.context] as const]),
+    ["token", tokenId ?? "none: the local socket"],
+    ...(name === null ? [] : [["name", name] as const]),
+    ["role", role],
+    ["namespaces", namespaces?.join(", ") ?? "all"],
+    ...(expiresAt === null ? [] : [["ends in", remaining(expiresAt, session.now())] as const]),
+  ];
+  show(session, view, () => factsText(rows, 12));
+}
+
+/** Undefined where it may admit any number. */
+function usesOf(text: string): number | undefined {
+  if (text === "any") return undefined;
+  const uses = Number(text);
+  if (Number.isInteger(uses) && uses >= 1) return uses;
+  throw new CliError("usage", `--uses takes a whole number from 1, or any, not "${text}"`);
+}
+
+/** `skein token ls`: never the secrets, which nobody keeps. */
+export async function listTokens(session: Session): Promise<void> {
+  const tokens = await session.client.call("listTokens", { signal: session.signal });
+  show(session, tokens, (views) => tokenTable(views, session.now()));
+}
+
+function tokenTable(tokens: readonly TokenView[], nowMs: number): string {
+  return table(
+    ["ID", "ROLE", "STATUS", "EXPIRES IN", "USES LEFT", "NAME", "NAMESPACES"],
+    tokens.map(({ id, role, status, expiresAt, usesLeft, name, namespaces }) => [
+      id,
+      role,
+      status.replace("_", " "),
+      status === "expired" ? "-" : remaining(expiresAt, nowMs),
+      usesLeft === null ? "any" : String(usesLeft),
+      name ?? "-",
+      namespaces?.join(",") ?? (role === "node" ? "-" : "all"),
+    ]),
+  );
+}
+
+/** `skein token revoke ID …` */
+export async function revokeTokens(session: Session, ids: readonly string[]): Promise<void> {
+  const { client, signal } = session;
+  // Not repeated in the message: it may be the secret token itself.
+  if (!ids.every((id) => /^[\w-]{1,64}$/.test(id)))
+    throw new CliError("usage", "Name a token by its id, as listed by: skein token ls");
+  const own = (await client.call("whoami", { signal }).catch(() => undefined))?.tokenId;
+  for (const id of ids.toSorted((a, b) => Number(a === own) - Number(b === own))) {
+    await client.call("revokeToken", { params: { id }, signal }).catch(async (error: unknown) => {
+      // What a revoked token has under way is ended, and so is this request.
+      if (id === own && codeOf(error) === "unauthorized") return;
+      throw codeOf(error) === "not_found" ? await withNamesakes(session, id, error) : error;
+    });
+    session.print(
+      session.output === "json" ? `${JSON.stringify({ revoked: id })}\n` : `revoked ${id}\n`,
+    );
+  }
+}
+
+/** Several tokens may have one name, so a name revokes none. */
+async function withNamesakes({ client, signal }: Session, name: string, error: unknown) {
+  const named = (await client.call("listTokens", { signal })).filter((each) => each.name === name);
+  if (named.length === 0) return error;
+  const ids = named.map(({ id }) => id).join(", ");
+  return new CliError(
+    "not_found",
+    `${name} is a name; a token goes by its id. Did you mean ${ids}?`,
+  );
+}
+
+/** The token alone on stdout, so that a script can take it. */
+function tokenText({ token }: CreatedToken): string {
+  return `${token}\n`;
+}

@@ -1,0 +1,24 @@
+import { counted } from "../../../lib/index.ts";
+import { voterCounts } from "../../../model/state/voter-counts.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { type Session, show } from "../../session/session.ts";
+
+/** `skein voters [COUNT]`: how many nodes vote, and how many of them may fail. */
+export async function voters(session: Session, count: string | undefined): Promise<void> {
+  const { client, signal } = session;
+  if (count !== undefined) {
+    const maxVoters = voterCounts.find((allowed) => String(allowed) === count);
+    if (maxVoters === undefined) {
+      throw new CliError(
+        "usage",
+        `"${count}" is no number of voters. Take ${voterCounts.join(", ")}: an even number bears no more failures.`,
+      );
+    }
+    await client.call("setMaxVoters", { body: { maxVoters }, signal });
+  }
+  const { quorum } = await client.call("status", { signal });
+  show(session, quorum, (now) => {
+    const bears = Math.floor((now.voters - 1) / 2);
+    return `${counted(now.voters, "voter")} of at most ${now.maxVoters}; ${now.votersAlive} reachable, ${bears} may fail at a time\n`;
+  });
+}

@@ -1,0 +1,285 @@
+import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
+import { counted } from "../../../lib/index.ts";
+import { adviceOn, adviceText } from "../../hints/advice.ts";
+import { describeChanges } from "../../output/changes-text.ts";
+import { twoMachines } from "../../output/two-machines.ts";
+import { servicesToSteer } from "../../project/whole-project.ts";
+import { followRollout } from "../../rollout/follow.ts";
+import { warnOfSilentNodes } from "../../rollout/silent-nodes.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { companionCalled, inPodText } from "../../session/companions.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmHarm, serviceLoss } from "../../session/harm.ts";
+import { findService, type Session, show } from "../../session/session.ts";
+import { showRemoved } from "../cluster/namespace.ts";
+import { eachEvenIfQueued, type QueueFlags, queueQuery } from "../cluster/queue.ts";
+import { waitUntilGone, waitUntilStopped } from "./wait-until-gone.ts";
+
+/** `skein scale web=5 [api=2 …]` */
+export async function scale(
+  session: Session,
+  pairs: readonly string[],
+  { detach, ...flags }: QueueFlags & { readonly detach?: boolean },
+): Promise<void> {
+  refuseSpacedPairs(pairs);
+  const wanted = pairs.map(parsePair);
+  const found = await Promise.all(
+    wanted.map(async ({ name, replicas }) => ({
+      service: await findService(session, name),
+      replicas,
+    })),
+  );
+  for (const [index, { service, replicas }] of found.entries()) {
+    const companion = companionCalled(service, wanted[index]?.name ?? "");
+    if (companion === undefined) continue;
+    const why = inPodText(service, companion);
+    const key = `${service.namespace}/${service.name}`;
+    if (service.spec.mode.kind === "replicated" && replicas < service.desired)
+      throw new CliError("usage", `${why} For fewer of that: skein scale ${key}=${replicas}`);
+    session.note(`notice: ${why}\n`);
+  }
+  // One that finds no place keeps no other from being scaled.
+  const waits: (() => Promise<unknown>)[] = [];
+  await eachEvenIfQueued(found, async ({ service, replicas }) => {
+    const { namespace, name } = service;
+    const applied = await session.client.call("scaleService", {
+      params: { namespace, name },
+      query: queueQuery(flags),
+      body: { replicas },
+      signal: session.signal,
+    });
+    if (session.output === "json") session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
+    else session.print(describeChanges(applied, false));
+    const scaled = { replicas, index: applied.index };
+    const options = { namespace, isUpdate: false, scaled };
+    waits.push(() => followRollout(session, new Set([name]), options));
+  });
+  if (!detach) for (const wait of waits) await wait();
+  const fewer = found.filter(({ service, replicas }) => replicas < service.desired);
+  await warnOfSilentNodes(
+    session,
+    fewer.map(({ service }) => service),
+  );
+}
+
+/** `web 2` */
+function refuseSpacedPairs(words: readonly string[]): void {
+  const typed = words.join(" ");
+  const meant = typed.replace(/(?<=^| )([^ =]+) (?:= )?(\d+)(?= |$)/g, "$1=$2");
+  if (meant !== typed && meant.split(" ").every((word) => word.includes("=")))
+    throw new CliError("usage", `"${typed}" is not SERVICE=NUMBER. Write ${meant}`);
+}
+
+/** `skein restart|stop|start SERVICE …` */
+export async function steer(
+  session: Session,
+  action: "restart" | "stop" | "start",
+  names: readonly string[],
+  { detach, ...flags }: QueueFlags & YesFlag & { readonly detach?: boolean },
+): Promise<void> {
+  const found =
+    names.length === 0
+      ? await servicesToSteer(session, action)
+      : await findWhole(session, names, action);
+  if (action === "stop" && names.length === 0)
+    await confirmHarm(session, flags, "stops", () => found.map(serviceLoss));
+  const waits: (() => Promise<unknown>)[] = [];
+  await eachEvenIfQueued(found, async (service) => {
+    const { namespace, name } = service;
+    if (action !== "stop") noteNoReplicas(session, service);
+    if (action !== "stop") noteSubmittedFiles(session, service);
+    if (action === "start" && (await hasEnded(session, service))) await clear(session, service);
+    const applied = await session.client.call("steerService", {
+      params: { namespace, name },
+      query: queueQuery(flags),
+      body: { action },
+      signal: session.signal,
+    });
+    show(session, applied, () => `${steered[action]} ${namespace}/${name}\n`);
+    // Who starts a service wants it to run, whatever became of its last update.
+    const options = { namespace, isUpdate: action === "restart", changes: applied.changes };
+    waits.push(() =>
+      action === "stop"
+        ? waitUntilStopped(session, { namespace, service: name })
+        : followRollout(session, new Set([name]), options),
+    );
+  });
+  if (!detach) for (const wait of waits) await wait();
+  if (action !== "stop") return;
+  const { haveAllAnswered } = await warnOfSilentNodes(session, found);
+  if (detach || !haveAllAnswered) return;
+  for (const { namespace, name } of found) session.note(`stopped ${namespace}/${name}\n`);
+}
+
+/**
+ * Each service once. A companion stands for its pod; but who names only that has not said that
+ * the main container is to go.
+ */
+async function findWhole(
+  session: Session,
+  names: readonly string[],
+  action: "restart" | "stop" | "start" | "rm",
+): Promise<readonly ServiceView[]> {
+  const named = await Array.fromAsync(names, async (name) => {
+    const service = await findService(session, name);
+    return { service, companion: companionCalled(service, name) };
+  });
+  const byKey = Map.groupBy(named, ({ service }) => `${service.namespace}/${service.name}`);
+  const found: ServiceView[] = [];
+  for (const [first, ...others] of byKey.values()) {
+    if (first === undefined) continue;
+    const { service, companion } = first;
+    found.push(service);
+    if (companion === undefined || others.some((each) => each.companion === undefined)) continue;
+    if (action === "stop" || action === "rm") {
+      const advice = await adviceOn(session, action, first);
+      if (advice !== undefined) throw new CliError("usage", adviceText(advice));
+    }
+    session.note(`notice: ${inPodText(service, companion)}\n`);
+  }
+  return found;
+}
+
+/**
+ * Makes a stopped service of one that has ended, so that a start gives it new tasks. A restart would
+ * be an update, which is rolled back when they fail.
+ */
+async function clear(session: Session, { namespace, name }: ServiceView): Promise<void> {
+  await session.client.call("steerService", {
+    params: { namespace, name },
+    // Nobody would be there to start it when a quorum is back.
+    query: queueQuery({ queue: false }),
+    body: { action: "stop" },
+    signal: session.signal,
+  });
+  await waitUntilStopped({ ...session, note: () => undefined }, { namespace, service: name });
+}
+
+function noteNoReplicas(session: Session, { namespace, name, spec }: ServiceView): void {
+  const key = `${namespace}/${name}`;
+  if (spec.mode.kind === "replicated" && spec.mode.replicas === 0 && !spec.autoscale)
+    session.note(`notice: ${key} has no replicas. To run one: skein scale ${key}=1\n`);
+}
+
+/** With Compose, people edit a mounted file and restart. */
+function noteSubmittedFiles(session: Session, { namespace, name, spec }: ServiceView): void {
+  const { template } = spec;
+  const paths = [template, ...(template.pod?.others ?? [])]
+    .flatMap(({ mounts }) => mounts)
+    .flatMap(({ delivery }) => (delivery?.pieces.length ? delivery.path : []));
+  if (paths.length === 0) return;
+  session.note(
+    `notice: ${namespace}/${name} keeps ${[...new Set(paths)].join(", ")} as submitted. Only \`up\` brings what you have edited since.\n`,
+  );
+}
+
+/** Whether all of its tasks have, by themselves. Says where else a start changes nothing. */
+async function hasEnded(session: Session, service: ServiceView): Promise<boolean> {
+  const { namespace, name, spec, job, completed } = service;
+  const key = `${namespace}/${name}`;
+  if (job !== null) return false;
+  const staysDown = spec.template.restart.condition === "none";
+  if (spec.isStopped || (completed === 0 && !staysDown)) return false;
+  const query = { namespace, service: name };
+  const all = await session.client.call("listTasks", { query, signal: session.signal });
+  const tasks = all.filter(({ desired }) => desired === "running");
+  const ended = tasks.filter(
+    ({ status }) => status === "completed" || (status === "failed" && staysDown),
+  );
+  if (ended.length === 0) return false;
+  if (ended.length === tasks.length) return true;
+  session.note(
+    `notice: ${ended.map((task) => task.name).join(", ")} ended, and is not started while other tasks run. To run all anew: skein restart ${key}\n`,
+  );
+  return false;
+}
+
+const steered = { restart: "restarting", stop: "stopping", start: "starting" } as const;
+
+const maxReplicas = 10_000;
+
+/** `web=5` */
+export function parsePair(text: string): { readonly name: string; readonly replicas: number } {
+  const match = /^([^=]+)=(\d+)$/.exec(text);
+  if (match?.[1] === undefined) {
+    throw new CliError("usage", `"${text}" is not SERVICE=NUMBER, for example web=5`);
+  }
+  const replicas = Number(match[2]);
+  if (replicas > maxReplicas) {
+    throw new CliError(
+      "usage",
+      `"${text}" is too many: a service has at most ${maxReplicas} tasks`,
+    );
+  }
+  return { name: match[1], replicas };
+}
+
+/** `skein rm SERVICE …`: removes them and waits until their containers are gone. */
+export async function remove(
+  session: Session,
+  names: readonly string[],
+  flags: QueueFlags & YesFlag,
+): Promise<void> {
+  const found = await findWhole(session, names, "rm");
+  await confirmHarm(session, flags, "removes", () => found.map(serviceLoss));
+  await eachEvenIfQueued(found, async ({ namespace, name }) => {
+    const done = await session.client.call("removeService", {
+      params: { namespace, name },
+      query: queueQuery(flags),
+      signal: session.signal,
+    });
+    await waitUntilGone(session, { namespace, service: name });
+    await showRemoved(session, [done]);
+  });
+  await warnOfSilentNodes(session, found);
+}
+
+/** `skein node rm NAME … [--force]` */
+export async function removeNodes(
+  session: Session,
+  names: readonly string[],
+  { force = false, yes }: YesFlag & { readonly force?: boolean },
+): Promise<void> {
+  await confirmHarm(session, { yes }, "removes for good", () =>
+    Array.fromAsync(names, async (node) => {
+      const { name, status, tasks } = await session.client.call("getNode", {
+        params: { node },
+        signal: session.signal,
+      });
+      return `machine ${name} (${status}, ${counted(tasks, "task")}); the data of its volumes stays behind`;
+    }),
+  );
+  // Afterwards nobody can ask them. With force they are mostly gone, and not waited for.
+  const copies = force ? [] : await ownVolumes(session);
+  for (const node of names) {
+    const { name, volumes } = await session.client.call("removeNode", {
+      params: { node },
+      query: { force: force ? "true" : "false" },
+      signal: session.signal,
+    });
+    if (session.output === "json") {
+      session.print(`${JSON.stringify({ removed: name, volumes })}\n`);
+      continue;
+    }
+    const left = volumes.map(
+      ({ volume, services }) =>
+        `the data of volume ${volume} stays behind on ${name}: ${services.join(", ")} will start without it: empty, on an older copy, or on another replica's\n`,
+    );
+    session.print(`removed ${name}\n${left.join("")}`);
+    const unlisted = copies.filter((copy) => copy.node === name).map((copy) => copy.name);
+    if (unlisted.length > 0) {
+      session.note(
+        `notice: ${name} still holds data of ${unlisted.join(", ")}, which the cluster no longer lists. Uninstalling with --purge there deletes it.\n`,
+      );
+    }
+  }
+  const status = await session.client
+    .call("status", { signal: session.signal })
+    .catch(() => undefined);
+  if (status?.nodes.total === 2) session.note(twoMachines);
+}
+
+async function ownVolumes({ client, signal }: Session): Promise<readonly VolumeView[]> {
+  const list = await client.call("listVolumes", { signal }).catch(() => undefined);
+  return list?.volumes.filter(({ isOwn }) => isOwn) ?? [];
+}

@@ -1,0 +1,69 @@
+import { realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { formatProblem } from "../../../compose/load/diagnostics.ts";
+import { parseManifest } from "../../../compose/parse-manifest.ts";
+import { type Conversion, convertManifest } from "../../../compose/traefik/convert.ts";
+import { assert, messageOf } from "../../../lib/index.ts";
+import { type ManifestFlags, manifestOptions } from "../../project/manifest-files.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { Session } from "../../session/session.ts";
+
+/** `skein convert`: the first file with `x-ingress` for Traefik's labels, and what is left. */
+export async function convert(
+  session: Session,
+  flags: ManifestFlags & { readonly write?: boolean },
+): Promise<void> {
+  const options = { ...(await manifestOptions(session, flags)), allowIgnored: true };
+  const [file, ...overrides] = options.files;
+  assert(file !== undefined, "a project has a file");
+  const servicesOf = (text: string, refusal: string) => {
+    const parsed = parseManifest({ ...options, files: [{ ...file, text }, ...overrides] });
+    if (parsed.kind === "valid") return parsed.manifest.services;
+    throw new CliError("usage", [refusal, ...parsed.problems.map(formatProblem)].join("\n"));
+  };
+  const services = servicesOf(file.text, "Mend these first:");
+  const conversion = convertManifest(file.text, services, options.environment);
+  const { text } = conversion;
+  servicesOf(
+    text,
+    "Nothing was converted, as the result would be refused. Add `x-ingress` by hand:",
+  );
+
+  if (flags.write && text !== file.text)
+    replace(resolve(session.workingDirectory, file.name), text);
+  if (session.output === "json") {
+    session.print(`${JSON.stringify(conversion, undefined, 2)}\n`);
+    return;
+  }
+  if (!flags.write) session.print(text, { asItStands: true });
+  for (const line of reportOf(conversion)) session.note(`${line}\n`);
+}
+
+function reportOf({ converted, left }: Conversion): readonly string[] {
+  return [
+    ...converted.flatMap(({ service, routes, losses }) => [
+      `converted: ${service}: ${routes.join(", ")}`,
+      ...losses.map((loss) => `warning: ${service} is routed without ${loss}`),
+    ]),
+    ...left.map(({ service, what, why }) => `not converted: ${service}: ${what}: ${why}`),
+    converted.length === 0
+      ? "Nothing was converted. The labels of a service that has `x-ingress` already are not read."
+      : "Until a host has its certificate, its routes answer in plain HTTP. Traefik's own configuration files were not read: what they demand of all requests does not hold here.",
+  ];
+}
+
+/** A full disk leaves the file as it was. */
+function replace(path: string, text: string): void {
+  const there = statSync(path, { throwIfNoEntry: false });
+  if (!there?.isFile())
+    throw new CliError("usage", "--write needs a file. Without it the result is printed");
+  const real = realpathSync(path);
+  const temporary = `${real}.${process.pid}.part`;
+  try {
+    writeFileSync(temporary, text, { mode: there.mode, flush: true });
+    renameSync(temporary, real);
+  } catch (error) {
+    rmSync(temporary, { force: true });
+    throw new CliError("failed", `Cannot write ${path}: ${messageOf(error)}`, { cause: error });
+  }
+}

@@ -1,0 +1,124 @@
+import { lintManifest } from "../../../compose/lint.ts";
+import { formatProblem } from "../../../compose/load/diagnostics.ts";
+import {
+  type RenderedManifest,
+  renderManifest,
+  renderManifestText,
+} from "../../../compose/render/render-manifest.ts";
+import { manifestSchema } from "../../../compose/schema/json-schema.ts";
+import {
+  type ManifestFlags,
+  manifestOptions,
+  noticeLines,
+  readManifest,
+} from "../../project/manifest-files.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { type Session, warnWithoutQuorum } from "../../session/session.ts";
+import { projectWords, typedHere } from "../../session/typed-here.ts";
+
+type ConfigFlags = ManifestFlags & {
+  readonly format?: string;
+  readonly quiet?: boolean;
+  readonly schema?: boolean;
+  readonly services?: boolean;
+  readonly images?: boolean;
+};
+
+/** `skein config`: what the files say once merged, with every variable replaced. */
+export async function config(session: Session, flags: ConfigFlags): Promise<void> {
+  if (flags.schema) {
+    session.print(`${JSON.stringify(manifestSchema(), undefined, 2)}\n`);
+    return;
+  }
+  const isJson = formOf(session, flags.format) === "json";
+  const manifest = readManifest(session, flags, await manifestOptions(session, flags));
+  if (flags.quiet) return;
+  if (flags.services || flags.images) {
+    const { services } = manifest;
+    const names = services.map(({ name, template }) => (flags.services ? name : template.image));
+    const lines = [...new Set(names)];
+    session.print(
+      isJson ? `${JSON.stringify(lines)}\n` : lines.map((line) => `${line}\n`).join(""),
+    );
+    return;
+  }
+  printManifest(session, manifest, isJson);
+}
+
+/** `skein lint`: what is allowed, but rarely meant. */
+export async function lint(
+  session: Session,
+  flags: ManifestFlags & { readonly strict?: boolean; readonly all?: boolean },
+): Promise<void> {
+  const linted = lintManifest(await manifestOptions(session, flags), {
+    withAdvice: flags.all === true,
+  });
+  if (linted.kind === "invalid") {
+    throw new CliError("usage", linted.problems.map(formatProblem).join("\n"));
+  }
+  const { warnings } = linted;
+  const project = projectWords(undefined, flags);
+  if (session.output === "json") session.print(`${JSON.stringify(warnings, undefined, 2)}\n`);
+  else
+    session.print(
+      noticeLines(warnings)
+        .map((line) => `${typedHere(line, { project })}\n`)
+        .join(""),
+    );
+  if (flags.strict && warnings.length > 0) session.setExitCode(1);
+}
+
+/** `skein export [NAMESPACE]`: a manifest that means what the cluster agreed to run there. */
+export async function exportManifest(
+  session: Session,
+  wanted: string | undefined,
+  flags: { readonly format?: string },
+): Promise<void> {
+  const isJson = formOf(session, flags.format) === "json";
+  const { services } = await session.client.call("backup", { signal: session.signal });
+  const namespace =
+    wanted ?? session.namespace ?? onlyNamespace(services, await session.project?.());
+  const found = services.filter((service) => service.namespace === namespace);
+  if (found.length === 0) {
+    throw new CliError(
+      "not_found",
+      `There is no service in namespace "${namespace}", and only whole namespaces are exported. See: skein ls`,
+    );
+  }
+  const sorted = found.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  printManifest(session, { namespace, services: sorted }, isJson);
+  await warnWithoutQuorum(session);
+}
+
+function onlyNamespace(
+  services: readonly { readonly namespace: string }[],
+  project: string | undefined,
+): string {
+  if (project !== undefined && services.some(({ namespace }) => namespace === project))
+    return project;
+  const [only, ...others] = [...new Set(services.map(({ namespace }) => namespace))].sort();
+  if (only === undefined) throw new CliError("not_found", "There are no services to export.");
+  if (others.length > 0) {
+    const names = [only, ...others].join(", ");
+    throw new CliError(
+      "usage",
+      `There are several namespaces (${names}). Say which, for example: skein export ${only}`,
+    );
+  }
+  return only;
+}
+
+function printManifest(session: Session, manifest: RenderedManifest, isJson: boolean): void {
+  session.print(
+    isJson
+      ? `${JSON.stringify(renderManifest(manifest), undefined, 2)}\n`
+      : renderManifestText(manifest),
+    { asItStands: !isJson },
+  );
+}
+
+function formOf(session: Session, format: string | undefined): "yaml" | "json" {
+  if (format === undefined) return session.output === "json" ? "json" : "yaml";
+  if (format === "yaml" || format === "json") return format;
+  throw new CliError("usage", `"${format}" is no form of a manifest. Forms are: yaml, json`);
+}

@@ -1,0 +1,151 @@
+import type { WhatIfView } from "../../../api/contract/index.ts";
+import { counted } from "../../../lib/index.ts";
+import { readBytes, readCpuMillis } from "../../../model/spec/values.ts";
+import { servicesToSubmit } from "../../deploy/submission.ts";
+import type { SubmissionOptions } from "../../deploy/submission-step.ts";
+import { describeChanges } from "../../output/changes-text.ts";
+import { noteLeftOver } from "../../project/left-over.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
+import { withRenameHint } from "../../project/orphans.ts";
+import { checkClusterOfProject } from "../../project/project.ts";
+import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { exitCode } from "../../session/exit-code.ts";
+import { findService, type Session, show } from "../../session/session.ts";
+import { pendingText } from "../observe/planning.ts";
+import { parsePair } from "./change.ts";
+
+type PlanOptions = ManifestFlags &
+  Pick<SubmissionOptions, "onConflict"> & {
+    readonly kill?: readonly string[];
+    readonly addNode?: readonly string[];
+    readonly scale?: readonly string[];
+    readonly load?: readonly string[];
+    readonly exitCode?: boolean;
+    readonly values?: boolean;
+  };
+
+/** `skein plan`: what a file, or an event, would change. Changes nothing. */
+export async function plan(session: Session, options: PlanOptions): Promise<void> {
+  const { kill = [], addNode = [], scale = [] } = options;
+  const loads = (options.load ?? []).map(parseLoad);
+  const isSupposed = loads.length + kill.length + addNode.length + scale.length > 0;
+  const readsFile = options.file !== undefined || !isSupposed;
+  if (!readsFile) await checkClusterOfProject(session, options);
+  const files = readsFile ? await manifestOptions(session, options) : undefined;
+  const services = files
+    ? await servicesToSubmit(session, readManifest(session, options, files), {
+        isDryRun: true,
+        onConflict: options.onConflict,
+        files,
+      })
+    : [];
+  // The files may be pipes, which are not read twice.
+  const projectWith = async (service: string, besides?: string) =>
+    services.find(({ namespace, name }) => name === service && namespace !== besides)?.namespace;
+  const place = files
+    ? { ...session, project: async () => services[0]?.namespace, projectWith }
+    : session;
+  const scaled: { namespace: string; name: string; replicas: number }[] = [];
+  for (const { name, replicas } of scale.map(parsePair)) {
+    const { namespace, name: service } = await findService(place, name);
+    scaled.push({ namespace, name: service, replicas });
+  }
+  const load = await Promise.all(
+    loads.map(async ({ service, ...amounts }) => {
+      // That of the file need not run yet.
+      const { namespace, name } =
+        services.find((each) => [each.name, `${each.namespace}/${each.name}`].includes(service)) ??
+        (await findService(place, service));
+      return { namespace, name, ...amounts };
+    }),
+  );
+  const view = await session.client
+    .call("whatIf", {
+      ...(options.values && { query: { values: "true" as const } }),
+      body: {
+        services,
+        scale: scaled,
+        kill: [...kill],
+        addNodes: addNode.map(parseMachine),
+        ...(load.length > 0 && { load }),
+      },
+      signal: session.signal,
+    })
+    .catch(async (error: unknown) => {
+      const namespace = services[0]?.namespace;
+      throw files && namespace ? await withRenameHint(session, error, { namespace, files }) : error;
+    });
+  show(session, view, () => planText(view, services[0]?.namespace));
+  if (files) noteLeftOver(session, files, view.others);
+  await noteHaltedUpdates(session, view.changes);
+  // A file that changes nothing is not what moves the tasks of other projects.
+  const moved = view.services.filter((each) => isSupposed || isOf(services[0]?.namespace, each));
+  const isChange = moved.length > 0 || view.changes.some(({ action }) => action !== "none");
+  if (options.exitCode && isChange) session.setExitCode(exitCode.changes);
+}
+
+/** With a `project`, what lies outside of it stands apart: it need not be the file's doing. */
+function planText(view: WhatIfView, project: string | undefined): string {
+  const changes = view.changes.length === 0 ? "" : describeChanges({ index: 0, ...view }, false);
+  const isOwn = (each: OfService) => isOf(project, each);
+  const none = view.services.some(isOwn) ? "" : "no task would start, stop or move\n";
+  const others = tasksText(view, (each) => !isOwn(each));
+  const open = view.isComplete ? "" : "The plan is longer than what was looked at.\n";
+  const undecided = view.undecided === "" ? "" : `${view.undecided}\n`;
+  const loads = (view.loads ?? []).map(
+    ({ service, replicas, reason }) =>
+      `${service}: ${counted(replicas, "replica")} for ${reason}\n`,
+  );
+  return [
+    changes,
+    ...loads,
+    none,
+    tasksText(view, isOwn),
+    others && `In other projects, with what is under way there anyhow:\n${others}`,
+    open,
+    undecided,
+  ].join("");
+}
+
+type OfService = { readonly service: string };
+
+function isOf(project: string | undefined, { service }: OfService): boolean {
+  return project === undefined || service.startsWith(`${project}/`);
+}
+
+function tasksText({ services, pending }: WhatIfView, isShown: (of: OfService) => boolean): string {
+  const waiting = new Set(pending.map(({ service, slot, node }) => `${service}.${node ?? slot}`));
+  const moves = services.filter(isShown).flatMap(({ service, before, after, moves: list }) => [
+    `${service}: ${before} -> ${counted(after, "task")}\n`,
+    ...list.map(({ slot, from, to }) => {
+      const end = waiting.has(`${service}.${slot}`) ? "pending" : "stopped";
+      return `  ${slot}  ${from ?? "new"} -> ${to ?? end}\n`;
+    }),
+  ]);
+  return [...moves, ...pending.filter(isShown).map(pendingText)].join("");
+}
+
+/** `web=200`, `web=1.5cpu`, `web=200,1.5cpu` */
+function parseLoad(text: string) {
+  const [, service, requests = "0", cpus = "0"] =
+    /^([^=]+)=(?=.)(?:(\d{1,9})(?:,(?=.)|$))?(?:(\d{1,6}(?:\.\d+)?)cpus?)?$/i.exec(text) ?? [];
+  if (service === undefined) {
+    throw new CliError(
+      "usage",
+      `"${text}" is not a load such as web=200 (requests at a time) or web=3cpu`,
+    );
+  }
+  return { service, concurrency: Number(requests), cpuMillis: Number(cpus) * 1_000 };
+}
+
+/** `4cpu/8g` */
+function parseMachine(text: string): { readonly cpuMillis: number; readonly memoryBytes: number } {
+  const [, cpu = "", memory = ""] = /^([\d.]+)cpus?\/([\d.]+ ?[a-z]*)$/i.exec(text) ?? [];
+  const cpuMillis = readCpuMillis(cpu);
+  const memoryBytes = readBytes(memory);
+  if (cpuMillis !== undefined && memoryBytes !== undefined && memoryBytes > 0) {
+    return { cpuMillis, memoryBytes };
+  }
+  throw new CliError("usage", `"${text}" is not a machine such as 4cpu/8g`);
+}

@@ -1,0 +1,94 @@
+import type { ServiceView } from "../../../api/contract/index.ts";
+import { codeOf, messageOf } from "../../../lib/index.ts";
+import { describeChanges } from "../../output/changes-text.ts";
+import { doubtAbout, revisionBefore } from "../../rollout/doubtful-revision.ts";
+import { followRollout } from "../../rollout/follow.ts";
+import { keptAs } from "../../rollout/kept-revision.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { confirm } from "../../session/confirm.ts";
+import { findService, type Session, show } from "../../session/session.ts";
+import { type QueueFlags, queueQuery } from "../cluster/queue.ts";
+
+type Options = QueueFlags & {
+  readonly to?: string;
+  readonly unlessUndone?: boolean;
+  readonly detach?: boolean;
+};
+
+/** `skein rollback NAME [--to REV]` */
+export async function rollBack(
+  session: Session,
+  text: string,
+  { to, unlessUndone, detach, ...flags }: Options,
+): Promise<void> {
+  const service = await findService(session, text);
+  const { namespace, name, rollout } = service;
+  const key = `${namespace}/${name}`;
+  if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
+    throw new CliError("usage", `"${to}" is not a revision. See: skein history ${key}`);
+  if (to === undefined && rollout === "rolled_back") {
+    const outcome = unlessUndone ? "Nothing is changed." : "This goes back one version further.";
+    session.note(
+      `notice: the last update of ${key} was rolled back already. ${outcome} See: skein history ${key}\n`,
+    );
+    if (unlessUndone) return;
+    await confirm(session, { question: "Go back further?" });
+  }
+  await askAboutWaiting(session, service);
+  const params = { namespace, name };
+  const { signal } = session;
+  const body = await chosenRevision(session, params, to);
+  const applied = await session.client
+    .call("rollBackService", { params, query: queueQuery(flags), body, signal })
+    .catch((error: unknown) => {
+      if (!(unlessUndone && runsAlready(error))) throw error;
+      session.note(`notice: ${messageOf(error)} Nothing is changed.\n`);
+    });
+  if (applied === undefined) return;
+  show(session, applied, (changes) => describeChanges(changes, false));
+  if (detach) return;
+  const { changes } = applied;
+  await followRollout(session, new Set([name]), { namespace, isUpdate: true, changes });
+}
+
+function runsAlready(error: unknown): boolean {
+  return codeOf(error) === "conflict" && messageOf(error).endsWith(" runs already.");
+}
+
+/** The request for the revision that is named, or else for the one before; asks where that is in doubt. */
+async function chosenRevision(
+  session: Session,
+  params: Pick<ServiceView, "namespace" | "name">,
+  to: string | undefined,
+): Promise<{ readonly revision?: number }> {
+  const history = await session.client.call("serviceHistory", { params, signal: session.signal });
+  const revision = to === undefined ? revisionBefore(history) : keptAs(history, Number(to));
+  if (revision === undefined) return {};
+  const doubt = await doubtAbout(session, params, history, revision);
+  if (doubt !== undefined) {
+    const key = `${params.namespace}/${params.name}`;
+    const which = to ?? revision;
+    session.note(`warning: revision ${which} of ${key} ${doubt}. See: skein history ${key}\n`);
+    await confirm(session, { question: "Bring it back all the same?" });
+  }
+  return to === undefined ? {} : { revision };
+}
+
+/** The old migration's success would do for the new application, which then starts on the old data. */
+async function askAboutWaiting(session: Session, { namespace, name }: ServiceView): Promise<void> {
+  const all = await session.client.call("listServices", {
+    query: { namespace },
+    signal: session.signal,
+  });
+  const waiting = all.filter(
+    ({ spec, running, updated }) =>
+      running > 0 && updated === 0 && spec.dependsOn?.some(({ service }) => service === name),
+  );
+  for (const other of waiting) {
+    const key = `${namespace}/${other.name}`;
+    session.note(
+      `warning: the update of ${key} waits for ${name}, and goes on when the former ${name} is ready. To take that back first: skein rollback ${key}\n`,
+    );
+  }
+  if (waiting.length > 0) await confirm(session, { question: `Roll back only ${name}?` });
+}

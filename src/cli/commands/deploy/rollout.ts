@@ -1,0 +1,133 @@
+import type { Change, ServiceView } from "../../../api/contract/index.ts";
+import { codeOf } from "../../../lib/index.ts";
+import { originOf } from "../../../model/spec/index.ts";
+import { servicesOfProject } from "../../project/whole-project.ts";
+import { followRollout } from "../../rollout/follow.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { parseDurationMs } from "../../session/duration.ts";
+import { withKind } from "../../session/kinds.ts";
+import { findService, type Session, show } from "../../session/session.ts";
+import { within } from "../../session/within.ts";
+
+/** `skein rollout status [NAME …]`: ends as the `up` that began it would have. */
+export async function awaitRollout(
+  session: Session,
+  texts: readonly string[],
+  { wait = "0" }: { readonly wait?: string } = {},
+): Promise<void> {
+  const seconds = wait === "0" ? 0 : parseDurationMs(wait) / 1_000;
+  const named =
+    texts.length === 0
+      ? await deployed(session)
+      : await Array.fromAsync(withKindJoined(texts), (text) => findWorkload(session, text));
+  const ended = await within(session, seconds, async (limited) => {
+    // What a schedule has begun is no part of a project's deployment.
+    if (texts.length > 0) for (const service of named) await followScheduled(limited, service);
+    return await follow(limited, named);
+  });
+  show(session, ended, () => "");
+}
+
+async function follow(
+  session: Session,
+  named: readonly ServiceView[],
+): Promise<readonly ServiceView[]> {
+  const ended: ServiceView[] = [];
+  for (const [namespace, services] of Map.groupBy(named, (each) => each.namespace)) {
+    const changes = await dependencies(session, namespace, services);
+    const names = new Set([...services, ...changes].map(({ name }) => name));
+    ended.push(...(await followRollout(session, names, { namespace, isUpdate: true, changes })));
+  }
+  return ended;
+}
+
+/** Of a job with a schedule: the run that goes on, else the last that took place. */
+async function followScheduled(
+  session: Session,
+  { namespace, name, job }: ServiceView,
+): Promise<void> {
+  if (job === null || job.schedule === null) return;
+  const newest =
+    job.runs.findLast(({ state }) => state === "active") ??
+    job.runs.findLast(({ state }) => state !== "skipped");
+  if (newest === undefined) return;
+  const run = { name, number: newest.number };
+  await followRollout(session, new Set([name]), { namespace, isUpdate: false, run });
+}
+
+async function deployed(session: Session): Promise<readonly ServiceView[]> {
+  const { namespace, all } = await servicesOfProject(session, "follow");
+  const lasting = all.filter(({ spec }) => originOf(spec) === undefined);
+  if (lasting.length > 0) return lasting;
+  throw new CliError("not_found", `Namespace "${namespace}" has nothing to follow. See: skein ls`);
+}
+
+/** What these wait for is followed with them. That it was rolled back once is not their failure. */
+async function dependencies(
+  { client, signal }: Session,
+  namespace: string,
+  services: readonly ServiceView[],
+): Promise<readonly Change[]> {
+  const all = await client.call("listServices", { query: { namespace }, signal });
+  const needed = new Map(services.map((each) => [each.name, each]));
+  const changes: Change[] = [];
+  for (const { spec } of needed.values()) {
+    for (const { service: name } of spec.dependsOn ?? []) {
+      const other = all.find((each) => each.name === name);
+      if (other === undefined || other.spec.isStopped || needed.has(name)) continue;
+      needed.set(name, other);
+      changes.push({ namespace, name, action: "none", details: [] });
+    }
+  }
+  return changes;
+}
+
+/** `deployment web` as `deployment/web`. A service may well be called `job`, or `service`. */
+function withKindJoined(texts: readonly string[]): readonly string[] {
+  const [kind = "", ...names] = texts;
+  const isKind = /^(?:deploy|deployments?|statefulsets?|sts|daemonsets?|ds)$/.test(kind);
+  return isKind && names.length > 0 ? names.map((name) => `${kind}/${name}`) : texts;
+}
+
+/** These commands have kubectl's names, so they get its `deploy/web`. A namespace so called goes first. */
+async function findWorkload(session: Session, text: string): Promise<ServiceView> {
+  try {
+    return await findService(session, text);
+  } catch (error) {
+    const name = withKind.exec(text)?.[2];
+    if (name === undefined || codeOf(error) !== "not_found") throw error;
+    return await findService(session, name);
+  }
+}
+
+/** `skein rollout pause NAME` */
+export async function pauseRollout(session: Session, text: string): Promise<void> {
+  const { namespace, name } = await findWorkload(session, text);
+  const params = { namespace, name };
+  const { signal } = session;
+  const paused = await session.client.call("steerRollout", {
+    params,
+    body: { action: "pause" },
+    signal,
+  });
+  const service = `${namespace}/${name}`;
+  show(session, paused, () => `paused ${service}; go on with: skein rollout resume ${service}\n`);
+}
+
+/** `skein rollout resume NAME`: and follows it to its end. */
+export async function resumeRollout(
+  session: Session,
+  text: string,
+  { detach }: { readonly detach?: boolean },
+): Promise<void> {
+  const { namespace, name } = await findWorkload(session, text);
+  const params = { namespace, name };
+  const { signal } = session;
+  const resumed = await session.client.call("steerRollout", {
+    params,
+    body: { action: "resume" },
+    signal,
+  });
+  show(session, resumed, () => `resumed ${namespace}/${name}\n`);
+  if (!detach) await followRollout(session, new Set([name]), { namespace, isUpdate: true });
+}

@@ -1,0 +1,154 @@
+import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
+import { codeOf } from "../../../lib/index.ts";
+import type { ServiceSpec } from "../../../model/spec/index.ts";
+import { servicesToSubmit } from "../../deploy/submission.ts";
+import type { SubmissionOptions } from "../../deploy/submission-step.ts";
+import { describeAddresses, portWarnings } from "../../output/addresses-text.ts";
+import { describeChanges } from "../../output/changes-text.ts";
+import { namedServices, withDependencies } from "../../project/chosen-services.ts";
+import { noteLeftOver } from "../../project/left-over.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
+import { orphansAmong, withRenameHint } from "../../project/orphans.ts";
+import { tellWhereabouts } from "../../project/whereabouts.ts";
+import { withAwaitedUrls } from "../../rollout/awaited-urls.ts";
+import { followRollout } from "../../rollout/follow.ts";
+import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
+import { refusedStarts } from "../../rollout/refused-starts.ts";
+import { warnOfSilentNodes } from "../../rollout/silent-nodes.ts";
+import { confirm, type YesFlag } from "../../session/confirm.ts";
+import { confirmHarm, serviceLoss } from "../../session/harm.ts";
+import type { Session } from "../../session/session.ts";
+import { within } from "../../session/within.ts";
+import { type QueueFlags, queueQuery } from "../cluster/queue.ts";
+import { withRestarts, withScales } from "./up-flags.ts";
+
+type UpOptions = ManifestFlags &
+  Pick<SubmissionOptions, "onConflict" | "registryAuth"> &
+  YesFlag &
+  QueueFlags & {
+    readonly detach?: boolean;
+    readonly wait?: boolean;
+    readonly waitTimeout?: number;
+    readonly deps?: boolean;
+    readonly scale?: readonly string[];
+    readonly forceRecreate?: boolean;
+    readonly removeOrphans?: boolean;
+    readonly dryRun?: boolean;
+    readonly build?: boolean;
+    readonly pull?: "always" | "missing" | "never";
+  };
+
+/** `skein up`: reads the file, submits it, shows the change and follows it to its end. */
+export async function up(
+  session: Session,
+  options: UpOptions,
+  names: readonly string[] = [],
+): Promise<void> {
+  const files = { ...(await manifestOptions(session, options)), services: names };
+  const manifest = withScales(readManifest(session, options, files), options.scale ?? []);
+  const { namespace } = manifest;
+  const named = namedServices(manifest, names);
+  const chosen = options.deps === false ? named : withDependencies(manifest, named);
+  const { isInDoubt, otherFolder, remember } = await tellWhereabouts(session, files, manifest);
+  if (isInDoubt && !options.dryRun)
+    await confirm(session, { yes: options.yes, question: "Deploy it all the same?" });
+  const specs = await servicesToSubmit(session, manifest, {
+    isDryRun: options.dryRun ?? false,
+    onConflict: options.onConflict,
+    registryAuth: options.registryAuth,
+    files,
+    build: options.build,
+    pull: options.pull,
+    only: names.length === 0 ? undefined : chosen,
+  });
+  const since = new Date(session.now());
+  const applied = await submit(session, { namespace, specs, named, files }, options).catch(
+    async (error: unknown) => {
+      throw await withRenameHint(session, error, { namespace, files });
+    },
+  );
+  if (!options.dryRun) remember();
+  const isJson = session.output === "json";
+  if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
+  if (!options.removeOrphans) noteLeftOver(session, files, applied.others, otherFolder);
+  for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
+  if (options.dryRun || (options.detach && !options.wait)) {
+    if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
+    await noteHaltedUpdates(session, applied.changes);
+    if (options.dryRun) return;
+    await noteNameless(session, namespace);
+    if (!isJson && applied.changes.some(({ action }) => action !== "none"))
+      session.note(
+        `accepted, and may not run yet. To wait until it does: skein rollout status -n ${namespace}\n`,
+      );
+    return;
+  }
+  const running = await within(session, options.waitTimeout ?? 0, (limited) =>
+    followRollout(limited, new Set(chosen.map(({ name }) => name)), {
+      namespace,
+      isUpdate: true,
+      changes: applied.changes,
+    }),
+  ).catch(async (error: unknown) => {
+    // It may be why they fail.
+    if (["failed", "timed_out"].includes(codeOf(error) ?? ""))
+      await noteNameless(session, namespace);
+    throw error;
+  });
+  const services = await withAwaitedUrls(session, running);
+  const status = await session.client.call("status", { signal: session.signal });
+  if (isJson) session.print(`${JSON.stringify({ ...applied, services }, undefined, 2)}\n`);
+  else session.print(describeAddresses(services, status));
+  // The tasks run all the same, so that this is no failure.
+  for (const warning of portWarnings(services, status)) session.note(`warning: ${warning}\n`);
+  for (const { node, service, message } of await refusedStarts(session, services, since)) {
+    session.note(`warning: ${node} could not start ${service}, others run it: ${message}\n`);
+  }
+  await noteNameless(session, namespace);
+}
+
+type Submission = {
+  readonly namespace: string;
+  readonly specs: ServiceSpec[];
+  /** Without those that only come along as dependencies. */
+  readonly named: readonly ServiceSpec[];
+  readonly files: ParseManifestOptions;
+};
+
+async function submit(
+  session: Session,
+  { namespace, specs, named, files }: Submission,
+  options: UpOptions,
+) {
+  const { client, signal } = session;
+  const { dryRun = false, pull, forceRecreate } = options;
+  const hasSteps = forceRecreate || options.removeOrphans;
+  const present = hasSteps
+    ? await client.call("listServices", { query: { namespace }, signal })
+    : [];
+  const orphans = options.removeOrphans ? orphansAmong(present, files) : [];
+  const remove = orphans.map(({ name }) => ({ namespace, name }));
+  if (!dryRun) await confirmHarm(session, options, "removes", () => orphans.map(serviceLoss));
+  const applied = await client.call("applyServices", {
+    // Nobody would be there to restart them when a quorum is back.
+    query: queueQuery(forceRecreate ? { queue: false } : options),
+    body: { services: specs, dryRun, pull, ...(remove.length > 0 && { remove }) },
+    signal,
+  });
+  const verb = dryRun ? "would remove" : "removed";
+  for (const { name } of remove)
+    session.note(`${verb} ${namespace}/${name}, which is not in the file\n`);
+  if (!dryRun) await warnOfSilentNodes(session, remove);
+  if (!forceRecreate) return applied;
+  const before = present.filter(({ name }) => named.some((each) => each.name === name));
+  return {
+    ...applied,
+    changes: await withRestarts(session, applied.changes, { before, isDryRun: dryRun }),
+  };
+}
+
+async function noteNameless({ client, signal, note }: Session, namespace: string): Promise<void> {
+  // An older daemon does not know the question, and what was submitted stands without the answer.
+  const notices = await client.call("nameless", { params: { namespace }, signal }).catch(() => []);
+  for (const notice of notices) note(`warning: ${notice}\n`);
+}

@@ -1,0 +1,71 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { codeOf, counted } from "../../../lib/index.ts";
+import { afterAccepted } from "../../session/accepted.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { Session } from "../../session/session.ts";
+
+const pollMs = 250;
+const hasEnded = new Set(["completed", "failed"]);
+
+type Waited = { readonly namespace: string; readonly service?: string };
+
+/**
+ * Waits until no node that can be reached runs any of the removed tasks. Those of a service
+ * that somebody submits again meanwhile are not among them.
+ */
+export async function waitUntilGone(session: Session, query: Waited): Promise<void> {
+  await waitForTasks(session, query, async (tasks) =>
+    tasks.filter(({ desired }) => desired === "stopped"),
+  );
+}
+
+/**
+ * Waits until a service that was stopped runs nowhere.
+ * @throws CliError `conflict` when somebody starts it again.
+ */
+export async function waitUntilStopped(session: Session, query: Required<Waited>): Promise<void> {
+  const { namespace, service: name } = query;
+  await waitForTasks(session, query, async (tasks) => {
+    // Its tasks are told to stop one by one, so all of them count.
+    if (tasks.length > 0 && (await runsAgain(session, query))) {
+      const what = `${namespace}/${name} was started again while it was being stopped. See: skein ls`;
+      throw new CliError("conflict", what);
+    }
+    return tasks;
+  });
+}
+
+async function runsAgain(session: Session, query: Required<Waited>): Promise<boolean> {
+  const params = { namespace: query.namespace, name: query.service };
+  try {
+    const { spec } = await session.client.call("getService", { params, signal: session.signal });
+    return spec.isStopped !== true;
+  } catch (error) {
+    // Removed by somebody: its tasks are stopped all the same.
+    if (codeOf(error) === "not_found") return false;
+    throw error;
+  }
+}
+
+type Task = { readonly status: string; readonly desired: string };
+
+async function waitForTasks(
+  session: Session,
+  query: Waited,
+  waitedFor: (tasks: readonly Task[]) => Promise<readonly Task[]>,
+): Promise<void> {
+  const { client, signal } = session;
+  let shown = -1;
+  await afterAccepted(signal, async () => {
+    for (;;) {
+      const tasks = await client.call("listTasks", { query, signal });
+      const awaited = await waitedFor(tasks.filter((task) => task.status !== "unknown"));
+      if (awaited.length === 0) return;
+      // Those that have ended, as a job's earlier runs, are only cleared away.
+      const left = awaited.filter(({ status }) => !hasEnded.has(status)).length;
+      if (left !== shown && left > 0) session.note(`stopping ${counted(left, "task")} …\n`);
+      shown = left;
+      await sleep(pollMs, undefined, { signal });
+    }
+  });
+}

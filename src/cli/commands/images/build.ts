@@ -1,0 +1,66 @@
+import { type BuildSpec, pinnedByContent, serviceOfContext } from "../../../model/spec/index.ts";
+import { Builder } from "../../deploy/images/builder.ts";
+import { shortImage } from "../../output/table.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { type Session, show } from "../../session/session.ts";
+
+type BuildFlags = ManifestFlags & {
+  readonly buildArg?: readonly string[];
+  readonly cache?: boolean;
+  readonly pull?: boolean;
+  readonly quiet?: boolean;
+};
+
+/** `skein build [SERVICE…]`: on this machine; no daemon is asked. */
+export async function build(
+  session: Session,
+  names: readonly string[],
+  flags: BuildFlags,
+): Promise<void> {
+  const files = { ...(await manifestOptions(session, flags)), services: names };
+  const manifest = readManifest(session, flags, files);
+  const builds = chosen(manifest.builds ?? [], names);
+  if (builds.length === 0) session.note("No service has `build`.\n");
+  const builder = new Builder(session, manifest, files);
+  const args = (flags.buildArg ?? []).flatMap((text) => {
+    const [name = "", value = files.environment[name]] = text.split(/=(.*)/s);
+    return value === undefined ? [] : [[name, value] as const];
+  });
+  const built: { readonly service: string; readonly image: string }[] = [];
+  for (const { service, image, keys: written } of builds) {
+    const keys = {
+      ...written,
+      args: { ...written.args, ...Object.fromEntries(args) },
+      ...(flags.pull && { pull: true }),
+      ...(flags.cache === false && { no_cache: true }),
+    };
+    const { fingerprint } = await builder.build(
+      { service, image, keys },
+      { isQuiet: flags.quiet ?? false },
+    );
+    built.push({ service, image: pinnedByContent(image, fingerprint) });
+  }
+  show(session, built, (all) =>
+    all.map(({ service, image }) => `${service}: ${shortImage(image)}\n`).join(""),
+  );
+}
+
+/** Those that are named, and those that they are made of. */
+function chosen(builds: readonly BuildSpec[], names: readonly string[]): readonly BuildSpec[] {
+  if (names.length === 0) return builds;
+  const wanted = new Set(names);
+  for (const name of wanted) {
+    const found = builds.find(({ service }) => service === name);
+    if (found === undefined) {
+      const others = builds.map(({ service }) => service).join(", ") || "none";
+      throw new CliError(
+        "not_found",
+        `There is no service "${name}" with \`build\`. Those that have it: ${others}`,
+      );
+    }
+    for (const context of Object.values(found.keys.additional_contexts))
+      wanted.add(serviceOfContext(context) ?? name);
+  }
+  return builds.filter(({ service }) => wanted.has(service));
+}

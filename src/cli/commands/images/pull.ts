@@ -1,0 +1,64 @@
+import { quoted } from "../../../lib/index.ts";
+import { servicesToSubmit } from "../../deploy/submission.ts";
+import { namedServices } from "../../project/chosen-services.ts";
+import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { exitCode } from "../../session/exit-code.ts";
+import { type Session, show } from "../../session/session.ts";
+import { projectWords } from "../../session/typed-here.ts";
+
+/**
+ * `skein pull [SERVICE…]`: which tags have moved. A service keeps its digest until it is told
+ * otherwise, so that `pull && up` would update nothing: where there is news, the status is not 0.
+ */
+export async function pull(
+  session: Session,
+  names: readonly string[],
+  flags: ManifestFlags & { readonly ignorePullFailures?: boolean },
+): Promise<void> {
+  const { client, signal } = session;
+  const image = names.find((name) => /[:@]/.test(name));
+  if (image !== undefined) {
+    throw new CliError(
+      "usage",
+      `${image} need not be pulled: each machine pulls what its tasks need. Here pull takes services of the Compose file.`,
+    );
+  }
+  const files = { ...(await manifestOptions(session, flags)), services: names };
+  const manifest = readManifest(session, flags, files);
+  const only = namedServices(manifest, names);
+  const services = await servicesToSubmit(session, manifest, {
+    isDryRun: true,
+    build: false,
+    files,
+    only,
+  });
+  const query = { queue: "false" } as const;
+  const body = { services, dryRun: true };
+  const plain = await client.call("applyServices", { query, body, signal });
+  const fresh = await client.call("applyServices", {
+    query,
+    body: { ...body, pull: "always" },
+    signal,
+  });
+  for (const notice of fresh.notices) session.note(`warning: ${notice}\n`);
+  const moved = fresh.changes.flatMap(({ namespace, name, action, details }, at) => {
+    const news = details.filter((line) => !plain.changes[at]?.details.includes(line));
+    return action === "update" && news.length > 0 ? [{ namespace, name, details: news }] : [];
+  });
+  const lines = moved.map(
+    ({ namespace, name, details }) => `${namespace}/${name}  ${details.join(", ")}\n`,
+  );
+  const isUnsure = fresh.notices.some((notice) => !plain.notices.includes(notice));
+  const noNews = isUnsure
+    ? "not every image could be looked up, so there may be newer ones\n"
+    : "no newer image is known; machines pull what they lack when a task starts\n";
+  show(session, moved, () => lines.join("") || noNews);
+  if (isUnsure && !flags.ignorePullFailures) session.setExitCode(exitCode.failed);
+  if (moved.length === 0) return;
+  const lenience = flags.allowIgnored ? ["--allow-ignored"] : [];
+  const sameFiles = [...projectWords(session.namespace, flags), ...lenience, ...names].map(quoted);
+  const update = ["skein up --pull always", ...sameFiles].join(" ");
+  session.note(`Services keep the images that they run. To update them: ${update}\n`);
+  session.setExitCode(exitCode.changes);
+}

@@ -1,0 +1,148 @@
+import { createInterface } from "node:readline/promises";
+import {
+  loginName,
+  type RegistryLogin,
+  registryAt,
+  registryOf,
+} from "../../../model/spec/images/registry-login.ts";
+import { maxValueBytes } from "../../../model/spec/storage/value-spec.ts";
+import { dockerLoginFor } from "../../deploy/registries/docker-logins.ts";
+import { storeLogin } from "../../deploy/registries/store-login.ts";
+import { age, table } from "../../output/table.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { type Session, show } from "../../session/session.ts";
+import { readValueBytes } from "../../session/value-bytes.ts";
+
+type LoginOptions = { readonly username?: string; readonly passwordStdin?: boolean };
+
+/** `skein registry login` */
+export async function logIn(
+  session: Session,
+  address: string,
+  options: LoginOptions,
+): Promise<void> {
+  const { client, namespace, signal } = session;
+  const registry = registryAt(address);
+  if (!/^[\w.:[\]-]+$/.test(registry) || registryOf(`${registry}/image`) !== registry) {
+    // Not quoted: it may be `USER:PASSWORD@HOST`.
+    throw new CliError(
+      "usage",
+      "Name the registry as its images do: HOST[:PORT], such as registry.example.com:5000",
+    );
+  }
+  const login = await loginFrom(session, registry, options);
+  const { verdict, reason } = await client.call("checkLogin", {
+    body: { registry, login },
+    signal,
+  });
+  if (verdict === "refused")
+    throw new CliError("failed", `${registry} refuses this login, so it is not stored: ${reason}`);
+  if (verdict === "unknown") session.note(`warning: the login could not be tried: ${reason}\n`);
+  await storeLogin(session, loginName(registry, namespace), login);
+  show(
+    session,
+    { registry, namespace: namespace ?? null },
+    () => `The login to ${registry} is stored for ${scopeText(namespace)}.\n`,
+  );
+}
+
+async function loginFrom(
+  session: Session,
+  registry: string,
+  options: LoginOptions,
+): Promise<RegistryLogin> {
+  const { passwordStdin } = options;
+  let { username } = options;
+  const whole = `skein registry login ${registry} -u NAME --password-stdin`;
+  if (username === undefined && !passwordStdin) {
+    const known = await dockerLoginFor(session, registry);
+    if (known !== undefined) return known;
+    if (session.ask === undefined)
+      throw new CliError("usage", `Docker has no login to ${registry} here. Give one: ${whole}`);
+    username = (await session.ask(`User name at ${registry}: `)).trim();
+  }
+  if (!username || !(passwordStdin || process.stdin.isTTY))
+    throw new CliError("usage", `A login needs a name and a password: ${whole}`);
+  const limit = { what: "the password", maxBytes: maxValueBytes.login };
+  const typed = passwordStdin
+    ? await readValueBytes(session, "-", limit)
+    : await askPassword(session);
+  const password = typed.toString().replace(/\r?\n$/, "");
+  if (password === "") throw new CliError("usage", "The password is empty.");
+  return { username, password };
+}
+
+async function askPassword({ note, signal }: Session): Promise<string> {
+  // Without an output, nothing that is typed is shown.
+  using lines = createInterface({ input: process.stdin, terminal: true, signal });
+  note("Password: ");
+  const { done, value } = await lines[Symbol.asyncIterator]().next();
+  note("\n");
+  if (done) throw new CliError("interrupted", "Nothing is stored.");
+  return value;
+}
+
+/** `skein registry ls` */
+export async function listLogins(session: Session): Promise<void> {
+  const logins = (await loginsOfCluster(session)).filter(
+    ({ namespace }) => namespace === null || namespace === (session.namespace ?? namespace),
+  );
+  show(session, logins, () =>
+    table(
+      ["REGISTRY", "NAMESPACE", "KEPT", "USED BY", "AGE"],
+      logins.map((login) => [
+        login.registry,
+        login.namespace ?? "(all)",
+        login.goesWithUsers ? "while used" : "until logout",
+        login.usedBy.join(",") || "-",
+        age(login.changedAt, session.now()),
+      ]),
+    ),
+  );
+}
+
+/** `skein registry logout` */
+export async function logOut(session: Session, address: string): Promise<void> {
+  const { client, namespace, signal } = session;
+  const registry = registryAt(address);
+  const logins = await loginsOfCluster(session);
+  for (const other of logins) {
+    if (other.registry !== registry || other.namespace === null || other.namespace === namespace)
+      continue;
+    session.note(
+      `${other.namespace} has a login of its own. To remove that: skein registry logout ${registry} -n ${other.namespace}\n`,
+    );
+  }
+  const scopes = logins.filter((each) => each.registry === registry).map((each) => each.namespace);
+  if (scopes.length > 0 && !scopes.includes(namespace ?? null)) {
+    const which = namespace === undefined ? "that all namespaces share" : `of ${namespace}`;
+    throw new CliError("not_found", `${registry} has no login ${which}.`);
+  }
+  await client.call("removeValue", {
+    params: { kind: "login", name: loginName(registry, namespace) },
+    signal,
+  });
+  show(
+    session,
+    { registry, namespace: namespace ?? null },
+    () => `The login to ${registry} for ${scopeText(namespace)} is removed.\n`,
+  );
+}
+
+async function loginsOfCluster({ client, signal }: Session) {
+  const values = await client.call("listValues", { query: { kind: "login" }, signal });
+  return values.map(({ name, goesWithUsers, usedBy, versions }) => {
+    const [registry = name, namespace = null] = name.split("@").reverse();
+    return {
+      registry,
+      namespace,
+      goesWithUsers,
+      usedBy,
+      changedAt: versions.at(-1)?.createdAt ?? "",
+    };
+  });
+}
+
+function scopeText(namespace: string | undefined): string {
+  return namespace === undefined ? "all namespaces" : `namespace ${namespace}`;
+}

@@ -1,0 +1,99 @@
+import { once } from "node:events";
+import { PassThrough } from "node:stream";
+import type { ServiceView } from "../../../api/contract/index.ts";
+import { companionsOf } from "../../session/companions.ts";
+import { findNamed } from "../../session/find-task.ts";
+import type { Session } from "../../session/session.ts";
+
+/** One request for logs: a daemon reads one container of each task. */
+type Source = {
+  /** As the API has it; empty: all. */
+  readonly object: string;
+  /** Absent: the main one. */
+  readonly companion?: string | undefined;
+};
+
+/** What is asked for, and how much of a task's name a line needs. */
+export type Asked = {
+  readonly sources: readonly Source[];
+  readonly names: "none" | "task" | "namespace";
+};
+
+/** A name means the one container that the file has under it; a whole namespace, all of its containers. */
+export async function askedFor(
+  session: Session,
+  texts: readonly string[],
+  {
+    namespace,
+    allContainers,
+  }: { readonly namespace?: string | undefined; readonly allContainers: boolean },
+): Promise<Asked> {
+  const { client, signal } = session;
+  if (texts.length === 0) {
+    const services =
+      namespace !== undefined || allContainers
+        ? await client.call("listServices", { query: { namespace }, signal })
+        : [];
+    const companions = services.flatMap((service) => ofCompanions(service, objectOf(service)));
+    return {
+      sources: joined([{ object: "" }, ...companions]),
+      names: namespace === undefined ? "namespace" : "task",
+    };
+  }
+  const found = await Array.fromAsync(texts, (text) => findNamed(session, text));
+  for (const { service } of found) noteEarlierRuns(session, service);
+  const sources = joined(
+    found.flatMap(({ service, task, companion }) => {
+      const object = objectOf(service, task);
+      return allContainers ? [{ object }, ...ofCompanions(service, object)] : { object, companion };
+    }),
+  );
+  const namespaces = new Set(found.map(({ service }) => service.namespace));
+  const isOne = found.length === 1 && found[0]?.task !== undefined && sources.length === 1;
+  return { sources, names: isOne ? "none" : namespaces.size > 1 ? "namespace" : "task" };
+}
+
+/** The last lines may be of a failure: the newest run may have printed nothing, or its machine is gone. */
+function noteEarlierRuns({ note }: Session, { namespace, name, job }: ServiceView): void {
+  const newest = job?.runs.at(-1);
+  if (newest?.state !== "succeeded" || !job?.runs.some(({ failed }) => failed > 0)) return;
+  note(
+    `notice: run ${newest.number} of ${name}, the newest, has succeeded; lines may be of attempts that failed before, and those of a removed machine are gone. See: skein job runs ${namespace}/${name}\n`,
+  );
+}
+
+function objectOf({ namespace, name }: ServiceView, task?: string): string {
+  const key = `${namespace}/${name}`;
+  return task === undefined ? key : `${key}/${task.replace(`${name}.`, "")}`;
+}
+
+function ofCompanions(service: ServiceView, object: string): readonly Source[] {
+  return companionsOf(service).map((companion) => ({ object, companion }));
+}
+
+function joined(sources: readonly Source[]): readonly Source[] {
+  return [...Map.groupBy(sources, ({ companion }) => companion)].map(([companion, alike]) => ({
+    object: [...new Set(alike.map(({ object }) => object))].join(","),
+    companion,
+  }));
+}
+
+/** One stream after the other; those that have no end, as their items come. */
+export async function* together<Item>(
+  streams: readonly AsyncIterable<Item>[],
+  { areEndless }: { readonly areEndless: boolean },
+): AsyncIterable<Item> {
+  if (!areEndless || streams.length === 1) {
+    for (const stream of streams) yield* stream;
+    return;
+  }
+  const all = new PassThrough({ objectMode: true }).setMaxListeners(0);
+  const pour = async (stream: AsyncIterable<Item>) => {
+    for await (const item of stream) if (!all.write(item)) await once(all, "drain");
+  };
+  Promise.all(streams.map(pour)).then(
+    () => all.end(),
+    (error: Error) => all.destroy(error),
+  );
+  yield* all;
+}

@@ -1,0 +1,29 @@
+import { quoted } from "../../../lib/index.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { Session } from "../../session/session.ts";
+
+/** Docker's `logs -n 100` and kubectl's `logs -p web` name a namespace here. Where there is none, they were meant. */
+export async function refuseMixUp(
+  { client, namespace = "", signal }: Session,
+  texts: readonly string[],
+  { projectName, follow }: { readonly projectName?: string; readonly follow?: boolean },
+): Promise<void> {
+  const isCount = /^\d+$/.test(namespace);
+  if (!isCount && projectName === undefined) return;
+  const services = await client.call("listServices", { query: {}, signal });
+  if (services.some((each) => each.namespace === namespace)) return;
+  const logs = (...words: readonly string[]) =>
+    ["skein logs", ...(follow ? ["-f"] : []), ...words.map(quoted)].join(" ");
+  if (isCount) {
+    throw new CliError(
+      "usage",
+      `-n names a namespace here. For the last lines: ${logs("--tail", namespace, ...texts)}`,
+    );
+  }
+  if (services.some(({ name }) => name === namespace)) {
+    throw new CliError(
+      "usage",
+      `-p names a project here. What was printed before a restart comes with the rest: ${logs(namespace)}`,
+    );
+  }
+}

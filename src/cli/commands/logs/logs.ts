@@ -1,0 +1,197 @@
+import { type LogEntry, lineMatcher, maxMatchLength } from "../../../api/contract/index.ts";
+import { parseSinceMs } from "../../output/clock-text.ts";
+import { projectAtTerminal } from "../../project/whole-project.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { exitCode } from "../../session/exit-code.ts";
+import type { Session } from "../../session/session.ts";
+import { type Asked, askedFor, together } from "./log-sources.ts";
+import { refuseMixUp } from "./logs-mix-up.ts";
+
+type LogsOptions = {
+  readonly follow?: boolean;
+  readonly timestamps?: boolean;
+  readonly logPrefix?: boolean;
+  readonly allNamespaces?: boolean;
+  readonly projectName?: string;
+  readonly since?: string;
+  readonly until?: string;
+  readonly grep?: string;
+  readonly tail?: string;
+  readonly container?: string;
+  readonly allContainers?: boolean;
+};
+
+/** Of one task; the API refuses more. */
+const maxTail = 100_000;
+
+/** With the container of a pod that has printed it, unless that is the main one or `-c` has named it. */
+type Line = LogEntry & { readonly container?: string };
+
+type Search = { readonly match?: string; readonly until?: string };
+
+/** `skein logs [-f] [SERVICE|TASK...]` */
+export async function logs(
+  session: Session,
+  texts: readonly string[],
+  options: LogsOptions,
+): Promise<void> {
+  const { client, signal } = session;
+  const { since, container } = options;
+  const search = searchOf(options, session.now());
+  // As in Docker: what ends in the past has nothing to follow.
+  const follow = options.follow === true && search.until === undefined;
+  const tail = tailOf(options);
+  if (container !== undefined && texts.length !== 1) {
+    throw new CliError("usage", "-c names a container of one service: say of which");
+  }
+  const sinceMs = since === undefined ? undefined : parseSinceMs(since, session.now());
+  await refuseMixUp(session, texts, options);
+  const isOpen = texts.length === 0 && !options.allNamespaces;
+  const namespace = session.namespace ?? (isOpen ? await projectAtTerminal(session) : undefined);
+  const { allContainers = false } = options;
+  const { sources, names } = await askedFor(session, texts, { namespace, allContainers });
+  const over = new AbortController();
+  const query = {
+    follow: follow ? "true" : "false",
+    ...(namespace === undefined ? {} : { namespace }),
+    ...(sinceMs === undefined ? {} : { since: new Date(sinceMs).toISOString() }),
+    ...search,
+    ...(tail === undefined ? {} : { tail }),
+  } as const;
+  const streams = sources.map(async function* ({ object, companion }): AsyncIterable<Line> {
+    const chosen = container ?? companion;
+    const entries = client.stream("logs", {
+      query: { ...query, object, ...(chosen === undefined ? {} : { container: chosen }) },
+      signal: AbortSignal.any([signal, over.signal]),
+    });
+    if (container !== undefined || companion === undefined) yield* entries;
+    else for await (const entry of entries) yield { ...entry, container: companion };
+  });
+  try {
+    const sent = withoutMissing(session, together(streams, { areEndless: follow }));
+    const entries = Object.keys(search).length === 0 ? sent : onlyFound(session, sent, search);
+    if (session.output !== "json") {
+      for await (const entry of withRunsNamed(session, entries))
+        session.print(lineOf(entry, names, options), { asItStands: true });
+    } else if (follow) {
+      for await (const entry of entries) session.print(`${JSON.stringify(entry)}\n`);
+    } else await printList(session, entries);
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  } finally {
+    over.abort();
+  }
+  // That is how one ends it, so there is nothing to say.
+  if (signal.aborted) session.setExitCode(exitCode.interrupted);
+  // There may always be more to come.
+  else if (follow) {
+    throw new CliError("unreachable", "The daemon that was asked is stopping. Ask another node.");
+  }
+}
+
+/** Says on stderr once for each outage which node's lines are not there. To show nothing for that reason is a failure. */
+async function* withoutMissing(
+  session: Session,
+  entries: AsyncIterable<LogEntry>,
+): AsyncIterable<LogEntry> {
+  const missing = new Set<string>();
+  let isEmpty = true;
+  for await (const entry of entries) {
+    const { node, stream } = entry;
+    if (stream !== "missing") {
+      missing.delete(node);
+      isEmpty = false;
+      yield entry;
+    } else if (!missing.has(node)) {
+      missing.add(node);
+      session.note(`not answering, so what its tasks printed is missing: ${node}\n`);
+    }
+  }
+  if (isEmpty && missing.size > 0) session.setExitCode(exitCode.unreachable);
+}
+
+/** The runs of a job have tasks of the same names: stderr says where the lines of a later one begin. */
+async function* withRunsNamed(
+  { note }: Session,
+  entries: AsyncIterable<LogEntry>,
+): AsyncIterable<LogEntry> {
+  const runs = new Map<string, number>();
+  for await (const entry of entries) {
+    const { namespace, task, run = 1 } = entry;
+    const key = `${namespace}/${task}`;
+    if (run !== (runs.get(key) ?? 1)) {
+      runs.set(key, run);
+      note(`-- ${key}, run ${run} --\n`);
+    }
+    yield entry;
+  }
+}
+
+/** A daemon that is too old to search sends every line. */
+async function* onlyFound(
+  session: Session,
+  entries: AsyncIterable<LogEntry>,
+  { match = "", until }: Search,
+): AsyncIterable<LogEntry> {
+  const matches = lineMatcher(match);
+  let isTold = false;
+  for await (const entry of entries) {
+    if (matches(entry.text) && (until === undefined || entry.time <= until)) yield entry;
+    else if (!isTold) {
+      isTold = true;
+      session.note(
+        "the daemon that was asked is too old to search: it is done here, and --tail counts all lines\n",
+      );
+    }
+  }
+}
+
+/** One document, as every answer that has an end; printed as it comes, for it may be longer than memory is. */
+async function printList(session: Session, entries: AsyncIterable<LogEntry>): Promise<void> {
+  let separator = "[";
+  for await (const entry of entries) {
+    session.print(`${separator}\n${JSON.stringify(entry)}`);
+    separator = ",";
+  }
+  session.print(separator === "[" ? "[]\n" : "\n]\n");
+}
+
+function searchOf({ grep = "", until, follow }: LogsOptions, nowMs: number): Search {
+  if (grep.length > maxMatchLength) {
+    throw new CliError(
+      "usage",
+      `--grep takes ${maxMatchLength} characters at most, not ${grep.length}: search for a part`,
+    );
+  }
+  const untilMs = until === undefined ? undefined : parseSinceMs(until, nowMs);
+  if (follow && untilMs !== undefined && untilMs > nowMs) {
+    throw new CliError("usage", `-f cannot end at ${until}: leave out -f or --until`);
+  }
+  return {
+    ...(grep === "" ? {} : { match: grep }),
+    ...(untilMs === undefined ? {} : { until: new Date(untilMs).toISOString() }),
+  };
+}
+
+function tailOf({ tail }: LogsOptions): number | undefined {
+  if (tail === undefined || tail === "all") return undefined;
+  const lines = /^\d+$/.test(tail) ? Number(tail) : Number.NaN;
+  if (lines <= maxTail) return lines;
+  throw new CliError(
+    "usage",
+    `--tail takes a whole number from 0 to ${maxTail}, or all, not "${tail}"`,
+  );
+}
+
+function lineOf(
+  entry: Line,
+  names: Asked["names"],
+  { timestamps, logPrefix = true }: LogsOptions,
+): string {
+  const { namespace, node, container } = entry;
+  const task = container === undefined ? entry.task : `${entry.task}/${container}`;
+  const text = timestamps ? `${entry.time} ${entry.text}` : entry.text;
+  if (names === "none" || !logPrefix) return `${text}\n`;
+  const name = names === "namespace" ? `${namespace}/${task}` : task;
+  return `${name} (${node}) | ${text}\n`;
+}

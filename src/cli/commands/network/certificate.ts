@@ -1,0 +1,61 @@
+import { remaining, table } from "../../output/table.ts";
+import { type Session, show } from "../../session/session.ts";
+
+/** `skein certificate ls` */
+export async function listCertificates(session: Session): Promise<void> {
+  const views = await session.client.call("listCertificates", { signal: session.signal });
+  const nowMs = session.now();
+  const within = (time: string | undefined) =>
+    time === undefined || Date.parse(time) <= nowMs ? undefined : remaining(time, nowMs);
+  show(session, views, () => {
+    const rows = views.map(({ host, state, issuer, endsAt, renewsAt }) => [
+      host,
+      state,
+      state === "off" ? "-" : (URL.parse(issuer)?.host ?? issuer),
+      within(endsAt) ?? "-",
+      renewsAt === undefined ? "-" : (within(renewsAt) ?? "due"),
+    ]);
+    const problems = views.flatMap(({ host, problem }) => {
+      if (problem === undefined) return [];
+      const wait = within(problem.retryAt);
+      return `\n${host}: ${problem.cause}${wait ? ` Next try in ${wait}.` : ""}\n  ${problem.remedy}\n`;
+    });
+    return table(["HOST", "STATE", "ISSUER", "ENDS IN", "RENEWED IN"], rows) + problems.join("");
+  });
+}
+
+/** `skein certificate renew HOST` */
+export async function renewCertificate(session: Session, host: string): Promise<void> {
+  const { client, signal } = session;
+  const decided = await client.call("renewCertificate", { body: { host }, signal });
+  show(session, decided, () => `${host} is being renewed. See: skein certificate ls\n`);
+}
+
+/** `skein ca` */
+export async function showAuthority(session: Session, flags: { readonly pem?: boolean }) {
+  const { client, signal } = session;
+  const authority = await client.call("localAuthority", { body: {}, signal });
+  show(session, authority, ({ rootPem, fingerprint }) =>
+    flags.pem ? rootPem : howToTrust(fingerprint),
+  );
+}
+
+function howToTrust(fingerprint: string): string {
+  return `The local authority of this cluster signs for names that no public issuer serves.
+SHA-256 ${fingerprint}
+
+Save its certificate:
+  skein ca --pem > skein-ca.crt
+
+Trust it in one program:
+  curl --cacert skein-ca.crt URL
+  NODE_EXTRA_CA_CERTS=skein-ca.crt node app.js
+
+Or on a whole computer, which then believes this cluster about any name:
+  Debian, Ubuntu  sudo cp skein-ca.crt /usr/local/share/ca-certificates/ && sudo update-ca-certificates
+  Fedora, Arch    sudo trust anchor skein-ca.crt
+  macOS           sudo security add-trusted-cert -d -k /Library/Keychains/System.keychain skein-ca.crt
+  Windows         certutil -addstore Root skein-ca.crt
+Browsers on Linux have lists of their own: import the file as an authority in their settings.
+`;
+}

@@ -1,0 +1,66 @@
+import type { ReachView, Target } from "../../../api/contract/index.ts";
+import { codeOf } from "../../../lib/index.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { exitCode } from "../../session/exit-code.ts";
+import { findNamed, findTask } from "../../session/find-task.ts";
+import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
+
+/** `skein why SERVICE[.SLOT] --to NAME[:PORT][/udp]`: ends with 1 when a call does not get through. */
+export async function whyTo(session: Session, from: string, to: string): Promise<void> {
+  const target = targetOf(to);
+  const { service, task } = await findNamed(session, from);
+  const body =
+    task === undefined ? target : { ...target, task: (await findTask(session, from)).id };
+  const params = { namespace: service.namespace, name: service.name };
+  const view = await session.client
+    .call("reach", { params, body, signal: session.signal })
+    .catch((error: unknown) => {
+      if (codeOf(error) !== "not_found" || service.address !== undefined) throw error;
+      throw new CliError(
+        "conflict",
+        "The daemon that was asked knows no names of services. Upgrade every machine first.",
+      );
+    });
+  show(session, view, reachText);
+  if (!view.reaches) session.setExitCode(exitCode.failed);
+  await warnWithoutQuorum(session);
+}
+
+function targetOf(text: string): Target {
+  const [, host, port, protocol] =
+    /^(\w[\w.-]{0,253})(?::([1-9]\d*))?(?:\/(tcp|udp))?$/.exec(text) ?? [];
+  if (host === undefined || Number(port) > 65_535) {
+    throw new CliError(
+      "usage",
+      `--to: "${text}" cannot be called. Write a name as the program does, and a port up to 65535: db:5432, db.other:5432, dns:53/udp, or just db`,
+    );
+  }
+  return {
+    host,
+    ...(port && { port: Number(port) }),
+    protocol: protocol === "udp" ? "udp" : "tcp",
+  };
+}
+
+function reachText(view: ReachView): string {
+  const alike = Map.groupBy(view.verdicts, ({ message, remedy, isTried, trial }) =>
+    [message, `${isTried ? "Tried" : "Not tried"}: ${trial}.`, remedy]
+      .map((line) => (line === "" ? "" : `  ${line}\n`))
+      .join(""),
+  );
+  const parts = [...alike].map(([text, verdicts]) => {
+    const who = verdicts.flatMap(({ task, node }) => (task === null ? [] : `${task} on ${node}`));
+    return who.length === 0 ? text : `${who.join(", ")}\n${text}`;
+  });
+  return `${headline(view)}\n${parts.join("")}`;
+}
+
+function headline({ from, to, reaches, verdicts }: ReachView): string {
+  if (reaches)
+    return `${from} ${verdicts.every(({ isTried }) => isTried) ? "reaches" : "should reach"} ${to}`;
+  if (verdicts.every(({ cause }) => cause === null || cause === "not_known")) {
+    return `It is not known whether ${from} reaches ${to}`;
+  }
+  const isPartly = verdicts.some(({ cause }) => cause === null);
+  return `${from} does not reach ${to}${isPartly ? " from everywhere" : ""}`;
+}

@@ -1,0 +1,111 @@
+import type { RouteView, UrlView } from "../../../api/contract/index.ts";
+import { remaining, table } from "../../output/table.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { exitCode } from "../../session/exit-code.ts";
+import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
+
+const maxValueLength = 400;
+
+/** `skein route ls` */
+export async function listRoutes(session: Session): Promise<void> {
+  const { client, namespace, signal } = session;
+  const views = await client.call("listRoutes", { query: { namespace }, signal });
+  show(session, views, () => {
+    const rows = views.map((view) => [
+      view.urls.at(-1) ?? "",
+      `${view.namespace}/${view.service}:${view.port}`,
+      view.isAsleep ? "asleep" : `${view.replicas.length}`,
+      certificateText(view, session.now()),
+      Object.keys(view.keys).join(", ") || "-",
+    ]);
+    const problems = views.flatMap(({ host, certificate: { problem } = {} }) =>
+      problem === undefined ? [] : `\n${host}: ${problem.cause}\n  ${problem.remedy}\n`,
+    );
+    return (
+      table(["URL", "SERVICE", "READY", "CERTIFICATE", "KEYS"], rows) +
+      [...new Set(problems)].join("")
+    );
+  });
+  await warnWithoutQuorum(session);
+}
+
+/** Of `HOST[:PORT][/PATH]`, by HTTPS where that is served. A service of that name comes first. */
+export async function urlMeantBy(
+  { client, signal }: Session,
+  text: string,
+): Promise<string | undefined> {
+  if (/^(?:localhost|[\d.]+):\d+(?:\/|$)/i.test(text)) return URL.parse(`http://${text}`)?.href;
+  const url = /^[\w.-]+\.[a-z][\w-]*(?:[:/]|$)/i.test(text) && URL.parse(`http://${text}`);
+  if (!url) return undefined;
+  const [first = ""] = text.split("/");
+  const services = await client.call("listServices", { query: {}, signal });
+  if (services.some(({ name }) => name === first)) return undefined;
+  // An older daemon knows of no routes.
+  const routes = await client.call("listRoutes", { query: {}, signal }).catch(() => []);
+  const names = [url.hostname, url.hostname.replace(/^[^.]+/, "*")];
+  const own = routes.filter(({ host }) => names.includes(host));
+  const mayBeTask = services.some(({ name }) => first.startsWith(`${name}.`));
+  if (own.length === 0) return mayBeTask || routes.length === 0 ? undefined : url.href;
+  const served = own.flatMap(({ urls }) => urls.flatMap((each) => URL.parse(each) ?? []));
+  const fitting = served.filter(({ port }) => url.port === "" || (port || "443") === url.port);
+  const { protocol, port } =
+    fitting.find((each) => each.protocol === "https:") ?? fitting[0] ?? url;
+  return Object.assign(url, { protocol, port }).href;
+}
+
+/** `skein why URL`: ends with 1 when nobody would answer it. */
+export async function whyUrl(
+  session: Session,
+  text: string,
+  flags: { readonly at?: unknown; readonly to?: unknown },
+): Promise<void> {
+  const url = URL.parse(text);
+  if (url === null || !/^https?:$/.test(url.protocol))
+    throw new CliError("usage", `"${text}" is no URL of a route. Write https://HOST/PATH`);
+  if ((flags.at ?? flags.to) !== undefined)
+    throw new CliError("usage", "--at and --to are for a service, not for a URL");
+  const query = { url: url.origin + url.pathname + url.search };
+  const view = await session.client.call("whyUrl", { query, signal: session.signal });
+  show(session, view, () => urlText(view, session.now()));
+  if (!view.isServed) session.setExitCode(exitCode.failed);
+  await warnWithoutQuorum(session);
+}
+
+function urlText({ url, routes, notes }: UrlView, nowMs: number): string {
+  const parts = routes.map((view) => {
+    const { cause, remedy } = view.certificate?.problem ?? {};
+    const replicas = view.replicas.map(({ task, node }) => `${task} on ${node}`).join(", ");
+    const facts = {
+      certificate: view.certificate && certificateText(view, nowMs),
+      cause,
+      remedy,
+      replicas: view.isAsleep ? "asleep, the next request wakes it" : replicas || "none",
+      balancing: view.replicas.length > 1 ? view.balancing : undefined,
+      ...view.keys,
+    };
+    const rows = Object.entries(facts)
+      .filter(([, value]) => value !== undefined)
+      .map(([name, value]) => ["", name, shortened(valueText(value))]);
+    return `${url} ${view.outcome}\n${table(["", "route", `${view.host}${view.path} of ${view.namespace}/${view.service}`], rows)}`;
+  });
+  return [...parts, ...notes.map((note) => `${note}\n`)].join("");
+}
+
+function certificateText({ certificate }: RouteView, nowMs: number): string {
+  if (certificate === undefined) return "-";
+  const { state, issuer, endsAt } = certificate;
+  if (state !== "valid" || endsAt === undefined) return state;
+  return `${URL.parse(issuer)?.host ?? issuer}, ends in ${remaining(endsAt, nowMs)}`;
+}
+
+function valueText(value: unknown): string {
+  if (typeof value !== "object" || value === null) return `${value}` || '""';
+  if (Array.isArray(value)) return value.map(valueText).join(", ");
+  return Object.entries(value)
+    .map(([key, inner]) => `${key}: ${valueText(inner)}`)
+    .join(", ");
+}
+
+function shortened(text: string): string {
+  return text.length > maxValueLength ? `${text.slice(0, maxValueLength)}…` : text;
+}

@@ -1,0 +1,71 @@
+import type { AuditRecord } from "../../../api/contract/index.ts";
+import { askerText } from "../../output/asker-text.ts";
+import { clockText, parseSinceMs } from "../../output/clock-text.ts";
+import { table } from "../../output/table.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
+import { refuseOldDaemon } from "../../session/too-old.ts";
+
+type AuditOptions = {
+  readonly since?: string;
+  readonly until?: string;
+  readonly by?: readonly string[];
+  readonly action?: readonly string[];
+  readonly tail?: string;
+};
+
+/** The API gives no more at once. */
+const maxTail = 10_000;
+const defaultTail = 1_000;
+
+/** `skein audit [OBJECT...]` */
+export async function audit(
+  session: Session,
+  objects: readonly string[],
+  { since, until, by = [], action = [], tail }: AuditOptions,
+): Promise<void> {
+  const { client, namespace, signal } = session;
+  const limit = tail === undefined ? defaultTail : Number(tail);
+  if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxTail)) {
+    throw new CliError("usage", `--tail takes a whole number from 1 to ${maxTail}, not "${tail}"`);
+  }
+  const timeOf = (text: string | undefined) =>
+    text === undefined ? undefined : new Date(parseSinceMs(text, session.now())).toISOString();
+  const query = {
+    ...{ namespace, object: objects.join(","), action: action.join(","), by: by.join(",") },
+    ...{ since: timeOf(since), until: timeOf(until), limit },
+  };
+  const view = await client.call("listAudit", { query, signal }).catch(refuseOldDaemon);
+  show(session, view.records, (records) => auditTable(records, session.now()));
+  if (view.records.length === 0 && action.length > 0) {
+    // Newer daemons may know more actions, so a typo is told by what is there.
+    const others = { query: { ...query, action: "", limit: defaultTail }, signal };
+    const { records } = await client.call("listAudit", others);
+    const known = [...new Set(records.map((record) => record.action))].sort();
+    if (known.length > 0) session.note(`none has that action; others have: ${known.join(", ")}\n`);
+  }
+  // A time of day that is still to come is yesterday's.
+  if (view.records.length === 0 && query.until !== undefined)
+    session.note(`none until ${clockText(query.until, session.now())}\n`);
+  if (view.isCut) session.note("older ones are left out; see --until, --tail and OBJECT\n");
+  if (!view.isWhole) {
+    session.note(
+      "warning: some are missing: this machine has joined later or was away, and has not got them from the others yet\n",
+    );
+  }
+  await warnWithoutQuorum(session);
+}
+
+/** A difference has a line to itself, so that a terminal cuts none of them off. */
+function auditTable(records: readonly AuditRecord[], nowMs: number): string {
+  const rows = records.flatMap(({ time, by, action, object, details, queuedAt }) => {
+    const waited = queuedAt === null ? [] : [`queued at ${clockText(queuedAt, nowMs)}`];
+    const [first = "", ...others] = [...details, ...waited];
+    const from = by?.tokenId === null ? by.node : by?.from;
+    return [
+      [clockText(time, nowMs), by ? askerText(by) : "-", from ?? "-", action, object, first],
+      ...others.map((line) => ["", "", "", "", "", line]),
+    ];
+  });
+  return table(["TIME", "BY", "FROM", "ACTION", "OBJECT", "CHANGE"], rows);
+}

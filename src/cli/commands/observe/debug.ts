@@ -1,0 +1,90 @@
+import { pack } from "tar-stream";
+import type { BundleFile, LogLevelsView } from "../../../api/contract/index.ts";
+import { logLevels } from "../../../lib/index.ts";
+import { clockText } from "../../output/clock-text.ts";
+import { table } from "../../output/table.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { parseDurationMs } from "../../session/duration.ts";
+import { exitCode } from "../../session/exit-code.ts";
+import { type Session, show } from "../../session/session.ts";
+import { refuseOldDaemon } from "../../session/too-old.ts";
+import { saveArchive } from "../../session/whole-file.ts";
+
+const weekMs = 7 * 86_400_000;
+
+/** `skein debug bundle [FILE]` */
+export async function bundle(
+  session: Session,
+  { file: given, version }: { readonly file: string | undefined; readonly version: string },
+): Promise<void> {
+  const madeAt = new Date(session.now()).toISOString();
+  const folder = `skein-debug-${madeAt.replace(/[-:]|\.\d+/g, "")}`;
+  const file = given ?? `${folder}.tar.gz`;
+  const missing: Record<string, string> = {};
+  async function* files(): AsyncIterable<Pick<BundleFile, "name" | "text">> {
+    for await (const each of session.client.stream("debugBundle", { signal: session.signal })) {
+      if (each.isMissing) missing[each.name] = each.text;
+      else yield each;
+    }
+    const about = { madeAt, command: { version, node: process.versions.node }, missing };
+    yield { name: "bundle.json", text: `${JSON.stringify(about, undefined, 2)}\n` };
+  }
+  await saveArchive(session, archiveOf(folder, files()), { file, isPacked: true }).catch(
+    refuseOldDaemon,
+  );
+  for (const [name, why] of Object.entries(missing)) session.note(`${name} is missing: ${why}\n`);
+  if (file === "-") return;
+  show(session, { file, missing }, () => `wrote ${file}\n`);
+  session.note("It holds no values or secrets, but names, addresses, images and host names.\n");
+}
+
+async function* archiveOf(folder: string, files: AsyncIterable<Pick<BundleFile, "name" | "text">>) {
+  const archive = pack();
+  const fill = async () => {
+    for await (const { name, text } of files) {
+      await new Promise((done) => archive.entry({ name: `${folder}/${name}` }, text, done));
+    }
+    archive.finalize();
+  };
+  fill().catch((error: Error) => archive.destroy(error));
+  yield* archive as AsyncIterable<Uint8Array>;
+}
+
+/** `skein debug log-level [LEVEL]` */
+export async function logLevel(
+  session: Session,
+  wanted: string | undefined,
+  flags: { readonly node?: readonly string[]; readonly for?: string },
+): Promise<void> {
+  const { client, signal } = session;
+  const level = logLevels.find((each) => each === wanted) ?? null;
+  const forMs = flags.for === undefined ? undefined : parseDurationMs(flags.for);
+  if (forMs !== undefined && (level === null || forMs === 0 || forMs > weekMs)) {
+    throw new CliError(
+      "usage",
+      `--for takes up to 7d, and one of the levels ${logLevels.join(", ")}`,
+    );
+  }
+  const query = { nodes: flags.node?.join(",") ?? "" };
+  const rows = await (wanted === undefined
+    ? client.call("listLogLevels", { query, signal })
+    : client.call("setLogLevel", { query, body: { level, forMs }, signal })
+  ).catch(refuseOldDaemon);
+  const cell = (view: LogLevelsView["daemon"]) =>
+    view?.until
+      ? `${view.level} until ${clockText(view.until, session.now())}`
+      : (view?.level ?? "-");
+  show(session, rows, () =>
+    table(
+      ["NODE", "DAEMON", "PROXY", "MESSAGE"],
+      rows.map(({ node, daemon, proxy, problem }) => [
+        node,
+        cell(daemon),
+        cell(proxy),
+        problem ?? "",
+      ]),
+    ),
+  );
+  const isPartial = wanted !== undefined && rows.some(({ problem }) => problem !== null);
+  if (isPartial) session.setExitCode(exitCode.failed);
+}

@@ -1,0 +1,185 @@
+import type {
+  JobView,
+  PendingView,
+  RevisionView,
+  ServiceView,
+  TaskView,
+  WhyView,
+} from "../../../api/contract/index.ts";
+import { counted } from "../../../lib/index.ts";
+import { clockText } from "../../output/clock-text.ts";
+import { age, remaining, shortImage, table } from "../../output/table.ts";
+import { keptAs } from "../../rollout/kept-revision.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { findNamed } from "../../session/find-task.ts";
+import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
+import { historyLines, noteMissing } from "./past.ts";
+
+/** `skein why NAME[.SLOT]` */
+export async function why(session: Session, name: string): Promise<void> {
+  const { service: found, task } = await findNamed(session, name);
+  const slot = task?.slice(task.lastIndexOf(".") + 1);
+  const view = await session.client.call("why", {
+    params: { namespace: found.namespace, name: found.name },
+    signal: session.signal,
+  });
+  const isAsked = (each: { readonly slot: number }) =>
+    slot === undefined || String(each.slot) === slot;
+  const isOfAsked = (id: string | null) =>
+    view.tasks.some((each) => each.id === id && isAsked(each));
+  const asked: WhyView = {
+    ...view,
+    tasks: view.tasks.filter((each) => isAsked(each) || each.name === task),
+    pending: view.pending.filter((each) => isAsked(each) || each.node === slot),
+    events: view.events.filter(
+      ({ objectId, object }) =>
+        slot === undefined || object.endsWith(`/${task}`) || isOfAsked(objectId),
+    ),
+  };
+  if (slot !== undefined && asked.tasks.length + asked.pending.length === 0) {
+    throw new CliError(
+      "not_found",
+      `There is no task ${name}. See: skein ps ${found.namespace}/${found.name}`,
+    );
+  }
+  show(session, asked, (answer) => whyText(answer, found, session.now()));
+  noteMissing(session, view.unreachable);
+  await warnWithoutQuorum(session);
+}
+
+function whyText(view: WhyView, { job, spec }: ServiceView, nowMs: number): string {
+  const where = `state of log index ${view.index}, leader ${view.leader ?? "none"}`;
+  const nodes = view.nodes.map((node) => verdictLine(node));
+  return [
+    `${view.service}  revision ${view.revision}  (${where})\n`,
+    view.rollout === "" ? "" : `Its roll-out: ${view.rollout}.\n`,
+    job === null ? idleText(view.service, spec) : scheduleText(view.service, job, nowMs),
+    scalingText(view),
+    ...view.tasks.map((task) => taskText(task, view.events, nowMs)),
+    ...view.pending.map(pendingText),
+    "One more task:\n",
+    ...nodes,
+  ].join("");
+}
+
+function idleText(key: string, { isStopped, mode, autoscale }: ServiceView["spec"]): string {
+  if (isStopped) return `It is stopped. To run it: skein start ${key}\n`;
+  const hasNone = mode.kind === "replicated" && mode.replicas === 0 && autoscale === undefined;
+  return hasNone ? `It has no replicas. To run one: skein scale ${key}=1\n` : "";
+}
+
+function scalingText({ scaling }: WhyView): string {
+  if (scaling === undefined) return "";
+  const { replicas, rule, because, now } = scaling;
+  return `Scales by itself: ${counted(replicas, "replica")}\n  rule      ${rule}\n  because   ${because}\n  now       ${now}\n`;
+}
+
+/** Between its runs nothing of such a job is there to be explained. */
+function scheduleText(service: string, { schedule, nextDueAt }: JobView, nowMs: number): string {
+  if (schedule === null) return "";
+  if (schedule.isSuspended) {
+    return `Its schedule is suspended. To go on with it: skein cron resume ${service}\n`;
+  }
+  if (nextDueAt === null) return "It is never due by its schedule.\n";
+  return `It is due next at ${clockText(nextDueAt, nowMs)}, in ${remaining(nextDueAt, nowMs)}.\n`;
+}
+
+/** What `started`, `there` and the first line do not say yet. */
+const told = new Set(["Placed", "Started", "Healthy"]);
+const maxTold = 8;
+
+function taskText(
+  task: WhyView["tasks"][number],
+  events: WhyView["events"],
+  nowMs: number,
+): string {
+  const own = events.filter(({ objectId, reason }) => objectId === task.id && !told.has(reason));
+  const since = age(task.createdAt, nowMs);
+  // The age is the task's, not that of its phase.
+  const time = task.phase === "Running" ? ` for ${since}` : `, created ${since} ago`;
+  const state = task.hasStopped
+    ? `Stopped on ${task.node}`
+    : `${task.phase} on ${task.node}${time}`;
+  const decided = task.createdAtIndex === null ? "" : `, log index ${task.createdAtIndex}`;
+  const lines = [
+    `${task.name}  ${state}  (revision ${task.revision}${decided})`,
+    `  started   ${task.reason}`,
+    ...(task.placement === "" ? [] : [`  there     ${task.placement}`]),
+    ...restartLines(task),
+    ...(task.throttledPercent === undefined
+      ? []
+      : [`  throttled ${task.throttledPercent} % of the time, by its CPU limit`]),
+    ...(task.stopReason === "" ? [] : [`  stopped   ${task.stopReason}`]),
+  ];
+  const history = historyLines(own.slice(-maxTold), nowMs);
+  return [...lines.map((line) => `${line}\n`), ...history].join("");
+}
+
+function restartLines({ restarts, message, exitCode: code, status }: TaskView): readonly string[] {
+  const last = message === "" ? "" : ` Last: ${message}`;
+  const times = restarts === 1 ? "once" : `${restarts} times`;
+  if (restarts > 0) return [`  restarted ${times}.${last}`];
+  if (message === "" && code === null) return [];
+  if (status === "running") return [`  now       ${message}`];
+  return [`  ended     ${message || `exit code ${code}`}`];
+}
+
+/** Why a task waits, and what would help. */
+export function pendingText({ message, nodes, wouldHelp }: PendingView): string {
+  const help = wouldHelp === "" ? "" : `Would be placed by: ${wouldHelp}.\n`;
+  const first = nodes.length === 0 ? message : `${message.split(":")[0]}:`;
+  return `${first}\n${nodes.map((node) => verdictLine(node)).join("")}${help}`;
+}
+
+function verdictLine(node: {
+  readonly node: string;
+  readonly fits: boolean;
+  readonly message: string;
+}): string {
+  return `  ${node.node}  ${node.fits ? "yes" : "no "}  ${node.message}\n`;
+}
+
+/** `skein history NAME` */
+export async function history(
+  session: Session,
+  name: string,
+  { values = false }: { readonly values?: boolean } = {},
+): Promise<void> {
+  const { namespace, name: service } = await findService(session, name);
+  const params = { namespace, name: service };
+  const revisions = await session.client.call("serviceHistory", {
+    params,
+    ...(values && { query: { values: "true" as const } }),
+    signal: session.signal,
+  });
+  show(session, revisions, (found) => historyTable(found, session.now()));
+}
+
+function historyTable(revisions: readonly RevisionView[], nowMs: number): string {
+  const headings = ["REV", "CREATED", "BY", "IMAGE", "CHANGE", "STATUS"];
+  return table(
+    headings,
+    revisions.map((each) => [
+      String(each.revision),
+      each.createdAt === null ? "-" : `${age(each.createdAt, nowMs)} ago`,
+      each.by === "failed" ? "restored" : each.by,
+      shortImage(each.image) || "-",
+      changeText(each, revisions),
+      statusOf(each, revisions),
+    ]),
+  );
+}
+
+/** A change is told by comparing with the revision before, which takes both. */
+function changeText({ revision, changes }: RevisionView, all: readonly RevisionView[]): string {
+  if (changes.length > 0) return changes.join(", ");
+  const isKept = (number: number) =>
+    all.some((each) => each.revision === number && each.status !== "forgotten");
+  return revision === 1 || (isKept(revision) && isKept(revision - 1)) ? "-" : "no longer known";
+}
+
+function statusOf(of: RevisionView, all: readonly RevisionView[]): string {
+  const kept = keptAs(all, of.revision);
+  const status = kept === of.revision ? of.status : `same as ${kept}`;
+  return `${of.hasFailed ? "failed, " : of.hasNotRun ? "never ran, " : ""}${status}`;
+}

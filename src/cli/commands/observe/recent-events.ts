@@ -1,0 +1,32 @@
+import type { EventView } from "../../../api/contract/index.ts";
+import { clockText } from "../../output/clock-text.ts";
+import { table } from "../../output/table.ts";
+import type { Session } from "../../session/session.ts";
+import { noteMissing } from "./past.ts";
+
+const shownEvents = 5;
+
+/** The last that happened to an object, such as `shop/web` or `node/n1`. */
+export async function recentEvents(
+  session: Session,
+  object: string,
+): Promise<readonly EventView[]> {
+  const query = { object, reason: "", limit: shownEvents };
+  const { events, unreachable } = await session.client.call("listEvents", {
+    query,
+    signal: session.signal,
+  });
+  noteMissing(session, unreachable);
+  return events;
+}
+
+/** As the last part of a description. */
+export function recentText(events: readonly EventView[], nowMs: number): string {
+  const rows = events.map(({ time, reason, object, message }) => [
+    clockText(time, nowMs),
+    reason,
+    object.slice(object.lastIndexOf("/") + 1),
+    message,
+  ]);
+  return rows.length === 0 ? "" : `\n${table(["TIME", "EVENT", "OF", "MESSAGE"], rows)}`;
+}

@@ -1,0 +1,157 @@
+import type { NodeView, ServiceView, TaskView } from "../../../api/contract/index.ts";
+import { shortEndpoints } from "../../output/addresses-text.ts";
+import { age, bytes, cores, exactCores, shortImage, table } from "../../output/table.ts";
+import { taskTable, transfersFor } from "../../output/task-table.ts";
+import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
+import { showQueued } from "../cluster/queue.ts";
+
+/** `skein node ls` */
+export async function listNodes(session: Session): Promise<void> {
+  const nodes = await session.client.call("listNodes", { signal: session.signal });
+  show(session, nodes, (views) => nodeTable(views, session.now()));
+  await warnWithoutQuorum(session);
+}
+
+function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
+  const headings = [
+    "NAME",
+    "STATUS",
+    "ROLE",
+    "TASKS",
+    "CPU",
+    "MEMORY",
+    "ADDRESS",
+    "AGE",
+    "VERSION",
+  ];
+  return table(
+    headings,
+    nodes.map((node) => [
+      `${node.name}${node.isSelf ? "*" : ""}`,
+      node.eligibility === "drain" ? `${node.status},drain` : node.status,
+      node.role,
+      String(node.tasks),
+      cpuText(node),
+      memoryText(node),
+      node.address,
+      age(node.admittedAt, nowMs),
+      node.version || "-",
+    ]),
+    { spare: ["AGE", "ADDRESS"] },
+  );
+}
+
+/** Used of all, and what tasks have reserved. */
+function cpuText({ cpu }: NodeView): string {
+  const used = cpu.usedMillis === null ? "" : `${cores(cpu.usedMillis)}/`;
+  return `${used}${cores(cpu.capacityMillis)} (req ${exactCores(cpu.reservedMillis)})`;
+}
+
+function memoryText({ memory }: NodeView): string {
+  const used = memory.usedBytes === null ? "" : `${bytes(memory.usedBytes)}/`;
+  return `${used}${bytes(memory.capacityBytes)} (req ${bytes(memory.reservedBytes)})`;
+}
+
+type Quiet = { readonly quiet?: boolean };
+
+function showNames(session: Session, views: readonly (ServiceView | TaskView)[]): void {
+  const names = [...new Set(views.map(({ namespace, name }) => `${namespace}/${name}`))];
+  show(session, names, () => names.map((name) => `${name}\n`).join(""));
+}
+
+/** `skein ls` */
+export async function listServices(session: Session, { quiet }: Quiet = {}): Promise<void> {
+  const query = { namespace: session.namespace };
+  const services = await session.client.call("listServices", { query, signal: session.signal });
+  if (quiet) return showNames(session, services);
+  show(session, services, (views) => serviceTable(views, session.now()));
+  if (services.length === 0) await noteEmpty(session);
+  await showQueued(session);
+  await warnWithoutQuorum(session);
+}
+
+function serviceTable(services: readonly ServiceView[], nowMs: number): string {
+  const headings = [
+    "NAMESPACE",
+    "NAME",
+    "MODE",
+    "REPLICAS",
+    "UPDATED",
+    "IMAGE",
+    "ADDRESS",
+    "ENDPOINTS",
+    "AGE",
+  ];
+  return table(
+    headings,
+    services.map((service) => [
+      service.namespace,
+      service.name,
+      service.mode,
+      replicasText(service) + (service.rollout === "paused" ? " (update paused)" : ""),
+      String(service.updated),
+      shortImage(service.image),
+      service.address ?? "-",
+      shortEndpoints(service, { urlsMax: 4 }).join(","),
+      age(service.createdAt, nowMs),
+    ]),
+    { spare: ["ADDRESS", "MODE", "UPDATED", "AGE"] },
+  );
+}
+
+/** `3/3`, and of a job also what is done: `1/1 (3/5 completed)`. */
+export function replicasText(service: ServiceView): string {
+  const { running, desired, completed, job, spec } = service;
+  const now = `${running}/${desired}`;
+  if (spec.isStopped === true) return `${now} (stopped)`;
+  if (service.isAsleep) return `${now} (asleep)`;
+  if (spec.autoscale) return `${now} (auto ${spec.autoscale.min}-${spec.autoscale.max})`;
+  const run = job?.runs.at(-1);
+  if (run === undefined) return completed === 0 ? now : `${now} (${completed} completed)`;
+  const of = job?.completions ?? run.succeeded;
+  return `${now} (${run.succeeded}/${of} completed)`;
+}
+
+/** `skein ps [SERVICE…]` */
+export async function listTasks(
+  session: Session,
+  names: readonly string[],
+  { quiet }: Quiet = {},
+): Promise<void> {
+  const { client, namespace, signal } = session;
+  const named = await Promise.all(names.map((name) => findService(session, name)));
+  const found = [
+    ...new Map(named.map((each) => [`${each.namespace}/${each.name}`, each])).values(),
+  ];
+  const queries =
+    found.length === 0
+      ? [{ namespace }]
+      : found.map((each) => ({ namespace: each.namespace, service: each.name }));
+  const tasks = (
+    await Promise.all(queries.map((query) => client.call("listTasks", { query, signal })))
+  ).flat();
+  if (quiet) return showNames(session, tasks);
+  const asked =
+    session.output === "json" || found.length > 0
+      ? found
+      : await client.call("listServices", { query: { namespace }, signal });
+  const transfers = await transfersFor(session, tasks, asked);
+  show(session, tasks, (views) => taskTable(views, asked, transfers, session.now()));
+  if (asked.length === 0) await noteEmpty(session);
+  if (session.output === "table") noteStopped(session, asked);
+  await warnWithoutQuorum(session);
+}
+
+/** Docker lists their containers as exited. Here they have none. */
+function noteStopped({ note }: Session, services: readonly ServiceView[]): void {
+  const keys = services
+    .filter(({ spec }) => spec.isStopped)
+    .map(({ namespace, name }) => `${namespace}/${name}`);
+  if (keys.length > 0) note(`stopped: ${keys.join(", ")}\n`);
+}
+
+async function noteEmpty(session: Session): Promise<void> {
+  if (session.namespace === undefined || session.output === "json") return;
+  const { noteNearNamespaces } = await import("../../hints/near-names.ts");
+  await noteNearNamespaces(session, session.namespace);
+}

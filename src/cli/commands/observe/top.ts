@@ -1,0 +1,133 @@
+import { codeOf, messageOf } from "../../../lib/index.ts";
+import { systemClock } from "../../../lib/io/system.ts";
+import { clockText } from "../../../ui/model/index.ts";
+import { wrapped } from "../../../ui/tui/text-width.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { type Session, show } from "../../session/session.ts";
+import { type Choice, choiceOf } from "./top/choice.ts";
+import { nameOf, type Row, sorted, topTable } from "./top/columns.ts";
+
+/** Figures are renewed every ten seconds; this is how late that may show. */
+const everyMs = 2_500;
+const retryMaxMs = 10_000;
+
+type Flags = { readonly sort: string; readonly once?: boolean; readonly watch?: boolean };
+type Look = {
+  readonly time: string;
+  readonly rows: readonly Row[];
+  /** What is missing from them. */
+  readonly notes: readonly string[];
+};
+
+/** `skein top [tasks|services|nodes|routes] [SERVICE|NODE…]` */
+export async function top(session: Session, words: readonly string[], flags: Flags): Promise<void> {
+  const choice = await choiceOf(session, words);
+  const look = () => lookAt(session, choice, flags.sort);
+  const hasScreen =
+    process.stdout.isTTY && session.output === "table" && session.environment["TERM"] !== "dumb";
+  if (flags.once || !(hasScreen || flags.watch)) {
+    const { rows, notes } = await look();
+    show(session, rows, () => topTable(choice.kind, rows));
+    return warn(session, notes);
+  }
+  await (hasScreen ? showLive : printChanges)(session, choice, look).catch((error: unknown) => {
+    // That is how it is meant to end.
+    if (!session.signal.aborted) throw error;
+  });
+}
+
+function warn(session: Session, notes: readonly string[]): void {
+  for (const note of notes) session.note(`warning: ${note}\n`);
+}
+
+async function printChanges(session: Session, { kind }: Choice, look: () => Promise<Look>) {
+  for (let before = ""; ; await systemClock.sleep(everyMs, session)) {
+    const { time, rows, notes } = await look();
+    const now = JSON.stringify(rows);
+    if (now === before) continue;
+    if (session.output === "json") session.print(`${JSON.stringify({ time, rows })}\n`);
+    else session.print(`${before && "\n"}${topTable(kind, rows)}`);
+    warn(session, notes);
+    before = now;
+  }
+}
+
+async function lookAt(session: Session, choice: Choice, sort: string): Promise<Look> {
+  const { client, signal } = session;
+  const [view, nodes] = await Promise.all([
+    client.call("listFigures", { query: choice.query, signal }).catch(tooOld),
+    choice.kind === "nodes" ? client.call("listNodes", { signal }) : [],
+  ]);
+  const rows = view.rows.filter(choice.isShown).map((row): Row => {
+    const node = nodes.find(({ name }) => name === nameOf(row));
+    if (node === undefined) return row;
+    return {
+      ...row,
+      cpuCapacityMillis: node.cpu.capacityMillis,
+      cpuReservedMillis: node.cpu.reservedMillis,
+      memoryCapacityBytes: node.memory.capacityBytes,
+      memoryReservedBytes: node.memory.reservedBytes,
+    };
+  });
+  const { unreachable, uncounted = [] } = view;
+  const notes = [
+    unreachable.length > 0 &&
+      `no figures of ${unreachable.join(", ")}: not reachable, or not upgraded yet`,
+    uncounted.length > 0 &&
+      choice.kind !== "tasks" &&
+      `requests to ${uncounted.join(", ")} are not counted: the proxy does not answer, or runs since before the upgrade`,
+  ];
+  return {
+    time: view.time,
+    rows: sorted(rows, sort),
+    notes: notes.filter((each) => each !== false),
+  };
+}
+
+function tooOld(error: unknown): never {
+  if (codeOf(error) !== "not_found" || !messageOf(error).includes("in this API")) throw error;
+  throw new CliError("conflict", "The machine that was asked is too old to measure. Upgrade it.");
+}
+
+/** It only writes: no mode of the terminal is changed, so none can be left behind. */
+async function showLive(session: Session, choice: Choice, look: () => Promise<Look>) {
+  let last = await look();
+  let trouble: string | undefined;
+  const steer = (codes: string) => session.print(codes, { asItStands: true });
+  const draw = () => {
+    const { rows: height, columns: width } = process.stdout;
+    const notes = [...last.notes, ...(trouble === undefined ? [] : [trouble])];
+    const foot = (hidden: number) =>
+      `${hidden > 0 ? `and ${hidden} more; ` : ""}as of ${clockText(last.time, session.now())}; Ctrl-C ends`;
+    const below = notes.flatMap((note) => wrapped(note, width || 80));
+    const room = Math.max(2, (height || 24) - below.length - 2);
+    let shown = Math.min(last.rows.length, room - 1);
+    const linesOf = () => topTable(choice.kind, last.rows.slice(0, shown)).trimEnd().split("\n");
+    // On a narrow terminal a row takes several lines.
+    while (shown > 1 && linesOf().length > room) shown -= 1;
+    steer("\x1b[H");
+    for (const line of [...linesOf(), ...below, foot(last.rows.length - shown)]) {
+      steer("\x1b[2K");
+      session.print(`${line}\n`);
+    }
+    steer("\x1b[J");
+  };
+  // What was on the screen goes into the scrollback, not away.
+  steer("\n".repeat(Math.max(0, (process.stdout.rows || 24) - 1)));
+  process.stdout.on("resize", draw);
+  try {
+    for (let waitMs = everyMs; ; ) {
+      draw();
+      await systemClock.sleep(waitMs, session);
+      try {
+        last = await look();
+        [trouble, waitMs] = [undefined, everyMs];
+      } catch (error) {
+        if (codeOf(error) !== "unreachable") throw error;
+        [trouble, waitMs] = [messageOf(error), Math.min(2 * waitMs, retryMaxMs)];
+      }
+    }
+  } finally {
+    process.stdout.off("resize", draw);
+  }
+}

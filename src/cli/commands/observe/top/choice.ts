@@ -1,0 +1,83 @@
+import { codeOf } from "../../../../lib/index.ts";
+import { CliError } from "../../../session/cli-error.ts";
+import { findNamed, findTask } from "../../../session/find-task.ts";
+import type { Session } from "../../../session/session.ts";
+import { type Kind, nameOf, type Row } from "./columns.ts";
+
+/** With the words that people bring from kubectl. */
+const kindWords: Readonly<Record<Kind, string>> = {
+  tasks: "tasks task pods pod po",
+  services: "services service svc",
+  nodes: "nodes node no machines machine",
+  routes: "routes route",
+};
+
+/** What the words after `skein top` ask for. */
+export type Choice = {
+  readonly kind: Kind;
+  readonly query: {
+    readonly of: Kind;
+    readonly namespace: string | undefined;
+    readonly service?: string;
+    readonly node?: string;
+  };
+  readonly isShown: (row: Row) => boolean;
+};
+
+type Named = { readonly namespace: string; readonly name: string; readonly task?: string };
+
+export async function choiceOf(session: Session, words: readonly string[]): Promise<Choice> {
+  const named = (Object.keys(kindWords) as Kind[]).find((kind) =>
+    kindWords[kind].split(" ").includes(words[0] ?? ""),
+  );
+  const kind = named ?? "tasks";
+  const found = await Promise.all(
+    words.slice(named ? 1 : 0).map((word) => find(session, word, kind)),
+  );
+  const nodes = [...new Set(found.filter((each) => typeof each === "string"))];
+  const services = found.filter((each) => typeof each !== "string");
+  if (nodes.length > 1 && (kind === "services" || kind === "routes")) {
+    throw new CliError("usage", `The ${kind} are shown for all machines or for one: name only one`);
+  }
+  const [only] = services.length === 1 ? services : [];
+  const [node] = nodes.length === 1 ? nodes : [];
+  const isOn = (name = "") => nodes.length < 2 || nodes.includes(name);
+  return {
+    kind,
+    query: {
+      of: kind,
+      namespace: services.length === 0 ? session.namespace : only?.namespace,
+      ...(only && { service: only.name }),
+      ...(node && { node }),
+    },
+    isShown: (row) =>
+      isOn(kind === "nodes" ? nameOf(row) : row.node) &&
+      (services.length === 0 || services.some((service) => isOf(row, kind, service))),
+  };
+}
+
+function isOf(row: Row, kind: Kind, { namespace, name, task }: Named): boolean {
+  if (kind === "services") return nameOf(row) === `${namespace}/${name}`;
+  const isTheTask = task === undefined || kind !== "tasks" || row.taskId === task;
+  return row.namespace === namespace && row.services?.includes(name) === true && isTheTask;
+}
+
+/** A service or one of its tasks, which goes before a machine of its name; or a machine's name. */
+async function find(session: Session, word: string, kind: Kind): Promise<Named | string> {
+  let missing: unknown;
+  if (kind !== "nodes" && !word.startsWith("node/")) {
+    try {
+      const { service, task } = await findNamed(session, word);
+      const { namespace, name } = service;
+      return { namespace, name, ...(task && { task: (await findTask(session, word)).id }) };
+    } catch (error) {
+      if (codeOf(error) !== "not_found") throw error;
+      missing = error;
+    }
+  }
+  const wanted = word.replace(/^node\//, "");
+  const nodes = await session.client.call("listNodes", { signal: session.signal });
+  const node = nodes.find(({ name, id }) => wanted === name || wanted === id);
+  if (node !== undefined) return node.name;
+  throw missing ?? new CliError("not_found", `There is no machine "${wanted}". See: skein node ls`);
+}

@@ -1,0 +1,108 @@
+import type { Figures, FiguresView } from "../../../../api/contract/index.ts";
+import {
+  coresText,
+  cpuText,
+  latencyText,
+  percentText,
+  rateText,
+  sizeText,
+  throughputText,
+  unknown,
+} from "../../../../ui/model/index.ts";
+import { table } from "../../../output/table.ts";
+
+export type Kind = "tasks" | "services" | "nodes" | "routes";
+
+/** That of a machine has what the list of machines says of it, too. */
+export type Row = FiguresView["rows"][number] & {
+  readonly cpuCapacityMillis?: number;
+  readonly cpuReservedMillis?: number;
+  readonly memoryCapacityBytes?: number;
+  readonly memoryReservedBytes?: number;
+};
+
+type Column = readonly [heading: string, text: (row: Row) => string];
+
+/** `shop/web.2` of `task/shop/web.2`. */
+export function nameOf({ object }: Row): string {
+  return object.slice(object.indexOf("/") + 1);
+}
+
+function ofWhole(part: number | null, whole: number | undefined): string {
+  return percentText(part === null || !whole ? null : (100 * part) / whole);
+}
+
+const cpu: Column = ["CPU", (row) => cpuText(row.cpuMillis)];
+const memory: Column = ["MEMORY", (row) => sizeText(row.memoryBytes)];
+const throttled: Column = ["THROTTLED", (row) => percentText(row.throttledPercent)];
+const network: readonly Column[] = [
+  ["NET IN", (row) => throughputText(row.receivedBytesPerSecond)],
+  ["NET OUT", (row) => throughputText(row.sentBytesPerSecond)],
+];
+const requests: Column = ["REQ/S", (row) => rateText(row.requestsPerSecond)];
+const traffic: readonly Column[] = [
+  requests,
+  ["FAILED/S", (row) => rateText(row.failuresPerSecond)],
+  ["P50", (row) => latencyText(row.p50Ms)],
+  ["P95", (row) => latencyText(row.p95Ms)],
+  ["P99", (row) => latencyText(row.p99Ms)],
+];
+
+const columns: Readonly<Record<Kind, readonly Column[]>> = {
+  tasks: [
+    ["TASK", nameOf],
+    ["NODE", (row) => row.node ?? unknown],
+    cpu,
+    ["CPU/LIMIT", (row) => ofWhole(row.cpuMillis, row.cpuLimitMillis)],
+    throttled,
+    memory,
+    ["MEM/LIMIT", (row) => ofWhole(row.memoryBytes, row.memoryLimitBytes)],
+    ...network,
+  ],
+  services: [["SERVICE", nameOf], cpu, throttled, memory, ...network, ...traffic],
+  nodes: [
+    ["NODE", nameOf],
+    ["CPUS", (row) => coresText(row.cpuCapacityMillis || null)],
+    ["CPU REQ", (row) => coresText(row.cpuReservedMillis)],
+    ["CPU USED", (row) => cpuText(row.cpuMillis)],
+    ["CPU%", (row) => ofWhole(row.cpuMillis, row.cpuCapacityMillis)],
+    ["MEMORY", (row) => sizeText(row.memoryCapacityBytes || null)],
+    ["MEM REQ", (row) => sizeText(row.memoryReservedBytes)],
+    ["MEM USED", (row) => sizeText(row.memoryBytes)],
+    ["MEM%", (row) => ofWhole(row.memoryBytes, row.memoryCapacityBytes)],
+    ...network,
+    requests,
+  ],
+  routes: [
+    ["ROUTE", nameOf],
+    ["SERVICE", (row) => (row.services ?? []).map((name) => `${row.namespace}/${name}`).join(",")],
+    ...traffic,
+  ],
+};
+
+const spare = ["NET OUT", "NET IN", "P50", "P99", "CPU/LIMIT", "THROTTLED", "CPU%", "MEM%"];
+
+export function topTable(kind: Kind, rows: readonly Row[]): string {
+  return table(
+    columns[kind].map(([heading]) => heading),
+    rows.map((row) => columns[kind].map(([, text]) => text(row))),
+    { spare },
+  );
+}
+
+const weights: Readonly<Record<string, (row: Figures) => number | null>> = {
+  cpu: (row) => row.cpuMillis,
+  memory: (row) => row.memoryBytes,
+  network: ({ receivedBytesPerSecond: received, sentBytesPerSecond: sent }) =>
+    received === null ? null : received + (sent ?? 0),
+  throttled: (row) => row.throttledPercent,
+  requests: (row) => row.requestsPerSecond,
+  failures: (row) => row.failuresPerSecond,
+  latency: (row) => row.p95Ms,
+};
+
+/** The most first, what is not known last. Equal rows stay in the order of their names. */
+export function sorted(rows: readonly Row[], by: string): readonly Row[] {
+  const weightOf = (row: Row) => weights[by]?.(row) ?? -1;
+  return rows.toSorted((a, b) => weightOf(b) - weightOf(a));
+}

@@ -1,0 +1,56 @@
+import { constants } from "node:os";
+import { isatty } from "node:tty";
+import { systemClock } from "../../../lib/io/system.ts";
+import { type Report, runView } from "../../../ui/tui/index.ts";
+import { Tty } from "../../../ui/tui/io/tty.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { Session } from "../../session/session.ts";
+import { type Asked, typedHere } from "../../session/typed-here.ts";
+
+/** `skein ui [PLACE]` */
+export async function ui(
+  session: Session,
+  place: readonly string[],
+  { readOnly = false, ...asked }: Asked & { readonly readOnly?: boolean },
+): Promise<void> {
+  if (!isatty(0) || !isatty(1) || session.environment["TERM"] === "dumb") {
+    throw new CliError(
+      "usage",
+      "There is no terminal here to draw on; over SSH, ask for one with -t. For the same in text: skein status",
+    );
+  }
+  const { client, namespace } = session;
+  const tty = new Tty();
+  try {
+    await runView({
+      ...{ client, namespace, clock: systemClock, display: tty },
+      ...{ isReadOnly: readOnly, start: place.join(" ") },
+      typedHere: (text) => typedHere(text, asked),
+      report: (report, signal) => printedBy(report, { ...session, signal }),
+      shell: async (target, signal) =>
+        (await import("../../exec/ui-shell.ts")).openShell(target, { client, tty, signal }),
+      signal: AbortSignal.any([session.signal, tty.ended]),
+    });
+  } finally {
+    await tty.close();
+  }
+  const endedBy = session.signal.aborted ? "SIGINT" : tty.endedBy;
+  if (endedBy !== undefined) session.setExitCode(128 + constants.signals[endedBy]);
+}
+
+/** What `inspect`, `why --at` or `doctor` would print. */
+async function printedBy(report: Report, outer: Session): Promise<string> {
+  let printed = "";
+  const print = (text: string) => {
+    printed += text;
+  };
+  const session: Session = {
+    ...{ ...outer, output: "table", print, note: print },
+    setExitCode: () => undefined,
+  };
+  if (report.kind === "doctor") await (await import("./doctor.ts")).doctor(session);
+  else if (report.kind === "then") {
+    await (await import("./past.ts")).whyThen(session, report.object, report.at);
+  } else await (await import("./inspect.ts")).inspect(session, report.object);
+  return printed;
+}

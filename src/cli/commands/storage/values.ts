@@ -1,0 +1,192 @@
+import { isUtf8 } from "node:buffer";
+import { buffer } from "node:stream/consumers";
+import type { ValueView } from "../../../api/contract/index.ts";
+import { maxValueBytes, type ValueKind } from "../../../model/spec/storage/value-spec.ts";
+import type { ValueName } from "../../../model/state/index.ts";
+import { describeChanges } from "../../output/changes-text.ts";
+import { age, bytes, table } from "../../output/table.ts";
+import { followNamespaces } from "../../rollout/follow-namespaces.ts";
+import { nameInProject, nameToFill } from "../../session/bare-names.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmHarm } from "../../session/harm.ts";
+import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
+import { readValueBytes } from "../../session/value-bytes.ts";
+
+type SetOptions = {
+  readonly file: string | undefined;
+  readonly label?: readonly string[];
+  readonly templateDriver?: string;
+  /** `create`: a script that makes a password anew each time relies on the refusal. */
+  readonly onlyNew?: boolean;
+  readonly dryRun?: boolean;
+  readonly detach?: boolean;
+};
+
+/** `skein secret|config-file set`. The value is no argument: everybody would read it in `ps`. */
+export async function setValue(
+  session: Session,
+  { kind, name }: ValueName,
+  options: SetOptions,
+): Promise<void> {
+  const { file = "-", label, templateDriver, dryRun = false, detach } = options;
+  const it = `${kind} ${name}`;
+  const settings = {
+    ...(label && { labels: Object.fromEntries(label.map(labelOf)) }),
+    ...(templateDriver !== undefined && { isTemplate: isTemplating(templateDriver) }),
+  };
+  if (file === "-" && process.stdin.isTTY) {
+    throw new CliError("usage", `Name the file that holds the ${it}, or pipe its value in.`);
+  }
+  const reading = { what: `the ${it}`, maxBytes: maxValueBytes[kind] };
+  const data = (await readValueBytes(session, file, reading)).toString("base64");
+  // The command before the pipe has failed, most likely; all users would be rolled to nothing.
+  if (file === "-" && data === "") {
+    throw new CliError("usage", `Nothing came in for the ${it}. To empty it, name /dev/null.`);
+  }
+  const { client, signal } = session;
+  const known = await valuesOf(session, kind);
+  if (options.onlyNew && known.some((each) => each.name === name)) {
+    throw new CliError(
+      "conflict",
+      `The ${it} exists already. To change it, type set in place of create.`,
+    );
+  }
+  const value = { kind, name: options.onlyNew ? name : await nameToFill(session, name, known) };
+  const body = { data, ...settings, dryRun };
+  const stored = await client.call("putValue", { params: value, body, signal });
+  show(session, stored, ({ version, isNew, changes }) =>
+    [
+      `${kind} ${value.name}: version ${version}${isNew ? "" : " holds that already"}\n`,
+      changes.length > 0 ? describeChanges(stored, false) : "",
+      dryRun ? "nothing was changed (dry run)\n" : "",
+    ].join(""),
+  );
+  if (stored.isNew && stored.before?.goesWithUsers) {
+    const remedy = "change its source as well, or write `external: true`";
+    session.note(`notice: the next \`skein up\` of its manifest sets the ${it} again; ${remedy}\n`);
+  }
+  if (kind === "secret" && stored.isNew && stored.before?.usedBy.length && !dryRun)
+    await noteCertificate(session, value.name);
+  if (!dryRun && !detach) await followNamespaces(session, stored.changes);
+}
+
+/** Half of a certificate is stored like any secret, and not served before the other half fits. */
+async function noteCertificate({ client, signal, note }: Session, name: string): Promise<void> {
+  const { certificateSecretsOf } = await import("../../../model/spec/index.ts");
+  const rule = (await client.call("listServices", { signal }))
+    .flatMap(({ spec }) => spec.ingress)
+    .find((each) => certificateSecretsOf(each).includes(name));
+  if (rule === undefined) return;
+  const other = certificateSecretsOf(rule).find((each) => each !== name);
+  const fitting = other === undefined ? "it is valid" : `it is valid and fits the secret ${other}`;
+  note(`notice: ${rule.host} is served with it only if ${fitting}. See: skein certificate ls\n`);
+}
+
+function labelOf(text: string): readonly [string, string] {
+  const [key = "", ...rest] = text.split("=");
+  if (key === "") throw new CliError("usage", `--label takes KEY=VALUE, not "${text}"`);
+  return [key, rest.join("=")];
+}
+
+function isTemplating(driver: string): boolean {
+  if (driver === "golang" || driver === "none") return driver === "golang";
+  throw new CliError("usage", `--template-driver takes golang or none, not "${driver}"`);
+}
+
+export async function listValues(session: Session, kind: ValueKind): Promise<void> {
+  const { namespace } = session;
+  const all = await valuesOf(session, kind);
+  const isWanted = ({ name, usedBy }: ValueView) =>
+    namespace === undefined ||
+    name.startsWith(`${namespace}_`) ||
+    usedBy.some((service) => service.startsWith(`${namespace}/`));
+  const rowOf = (view: ValueView) => {
+    const current = currentOf(view);
+    const since = current === undefined ? "-" : age(current.createdAt, session.now());
+    return [view.name, String(current?.version ?? "staged"), since, listed(view.usedBy)];
+  };
+  show(session, all.filter(isWanted), (views) =>
+    table(["NAME", "VERSION", "AGE", "USED BY"], views.map(rowOf)),
+  );
+  await warnWithoutQuorum(session);
+}
+
+export async function inspectValue(
+  session: Session,
+  value: ValueName,
+  { content }: { readonly content?: boolean },
+): Promise<void> {
+  const { client, signal } = session;
+  const view = await findValue(session, value);
+  const shown = currentOf(view) ?? view.versions.at(-1);
+  if (content && shown?.piece !== undefined) {
+    const data = await buffer(client.download(shown.piece, { signal }));
+    if (session.output === "json")
+      session.print(`${JSON.stringify({ data: data.toString("base64") })}\n`);
+    else if (isUtf8(data)) session.print(data.toString(), { asItStands: true });
+    else throw new CliError("usage", `The config ${value.name} is no text. For base64, add --json`);
+    return;
+  }
+  const rows = [
+    ["version", `${shown?.version} (${shown?.state}), of ${shown?.createdAt}`],
+    ...(shown?.piece ? [["content", `${bytes(shown.piece.size)}, ${shown.piece.digest}`]] : []),
+    ...(shown?.isTemplate ? [["template", "golang"]] : []),
+    ["labels", listed(Object.entries(view.labels).map((pair) => pair.join("=")))],
+    ["used by", listed(view.usedBy)],
+    ["stays", view.goesWithUsers ? "as long as its users" : "until it is removed"],
+  ];
+  show(session, view, () => table([view.kind, view.name], rows));
+}
+
+export async function valueHistory(session: Session, value: ValueName): Promise<void> {
+  const { versions } = await findValue(session, value);
+  const rows = versions.map(({ version, createdAt, state, usedBy }) => [
+    String(version),
+    age(createdAt, session.now()),
+    state,
+    listed(usedBy),
+  ]);
+  show(session, versions, () => table(["VERSION", "AGE", "STATE", "USED BY"], rows));
+}
+
+export async function removeValues(
+  session: Session,
+  kind: ValueKind,
+  texts: readonly string[],
+  flags: YesFlag = {},
+): Promise<void> {
+  const known = await valuesOf(session, kind);
+  const names = await Promise.all(texts.map((text) => nameInProject(session, text, known)));
+  const removed = [...new Set(names)];
+  await confirmHarm(session, flags, "deletes for good", () =>
+    known
+      .filter(({ name }) => removed.includes(name))
+      .map(({ name }) => `${kind} ${name}, with all its versions`),
+  );
+  for (const name of removed) {
+    await session.client.call("removeValue", { params: { kind, name }, signal: session.signal });
+    if (session.output !== "json") session.print(`removed ${kind} ${name}\n`);
+  }
+  show(session, { removed }, () => "");
+}
+
+async function valuesOf(
+  { client, signal }: Session,
+  kind: ValueName["kind"],
+): Promise<readonly ValueView[]> {
+  return await client.call("listValues", { query: { kind }, signal });
+}
+
+async function findValue(session: Session, { kind, name: text }: ValueName): Promise<ValueView> {
+  const name = await nameInProject(session, text, await valuesOf(session, kind));
+  return await session.client.call("getValue", { params: { kind, name }, signal: session.signal });
+}
+
+function currentOf({ versions }: ValueView) {
+  return versions.find(({ state }) => state === "current");
+}
+
+function listed(items: readonly string[]): string {
+  return items.join(", ") || "-";
+}

@@ -1,0 +1,236 @@
+import { hash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { resolve } from "node:path";
+import { addAbortSignal } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createGunzip } from "node:zlib";
+import type { VolumeStep } from "../../../api/contract/index.ts";
+import { messageOf } from "../../../lib/index.ts";
+import type { Piece } from "../../../lib/piece.ts";
+import { portions } from "../../../lib/portions.ts";
+import { bytes } from "../../output/table.ts";
+import { followRollout } from "../../rollout/follow.ts";
+import { nameInProject, nameToFill } from "../../session/bare-names.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmHarm } from "../../session/harm.ts";
+import { openPipe } from "../../session/pipe.ts";
+import { type Session, show } from "../../session/session.ts";
+import { saveArchive } from "../../session/whole-file.ts";
+import { knownVolumes } from "./volume.ts";
+
+const pieceBytes = 32 * 2 ** 20;
+const progressEveryMs = 2_000;
+
+type Flags = YesFlag & {
+  readonly node?: string;
+  readonly from?: string;
+  readonly stop?: boolean;
+  readonly replace?: boolean;
+  readonly leaveUnnamed?: boolean;
+  readonly detach?: boolean;
+};
+
+/** `skein volume copy VOLUME --to NODE` */
+export async function copyVolume(
+  session: Session,
+  text: string,
+  { to, from, replace, leaveUnnamed, detach, yes }: Flags & { readonly to: string },
+): Promise<void> {
+  const { client, signal } = session;
+  const volume = await nameInProject(session, text, await knownVolumes(session));
+  if (replace)
+    await confirmHarm(session, { yes }, "deletes for good", () => [
+      `what volume ${volume} holds on ${to}`,
+    ]);
+  const stream = client.stream("copyVolume", {
+    params: { volume },
+    body: { to, from, replace, leaveUnnamed },
+    signal,
+  });
+  const steps = await Array.fromAsync(followed(session, stream));
+  const volumes = [...new Set(steps.map((step) => step.volume))];
+  const { node, services = [] } = steps[0] ?? {};
+  show(
+    session,
+    { volumes, from: node, to, services },
+    () => `copied ${volumes.join(", ")} to ${to}, and checked\n`,
+  );
+  session.note(
+    services.length === 0
+      ? `the original stays on ${node}; no task used it there, so none has moved. What is in use: skein volume ls\n`
+      : `the original stays on ${node}. To delete it: skein volume rm ${volumes.join(" ")} --node ${node}\n`,
+  );
+  if (!detach) await untilRunning(session, services);
+}
+
+/** `skein volume export VOLUME FILE`: the file is there only once it is whole. */
+export async function exportVolume(
+  session: Session,
+  text: string,
+  file: string,
+  { node, stop, detach }: Flags,
+): Promise<void> {
+  const { client, signal } = session;
+  const volume = await nameInProject(session, text, await knownVolumes(session));
+  let size = 0;
+  let source = "";
+  let stopped: readonly string[] = [];
+  async function* archive() {
+    const stream = client.stream("exportVolume", {
+      params: { volume },
+      body: { node, stop },
+      signal,
+    });
+    for await (const each of followed(session, stream)) {
+      const { step, data, bytes = 0, services = [] } = each;
+      size = bytes;
+      source = each.node;
+      if (data !== undefined) yield Buffer.from(data, "base64");
+      if (step === "stopping") stopped = services;
+      if (step !== "done" || services.length === 0) continue;
+      session.note(
+        `warning: ${services.join(", ")} ran meanwhile, so the files may not be of one moment. For a database, add --stop\n`,
+      );
+    }
+  }
+  await saveArchive(session, archive(), { file, isPacked: /\.t?gz$/.test(file) });
+  if (file === "-") {
+    // Progress would go where the archive goes.
+    if (stopped.length > 0) noteRestart(session, stopped.join(", "));
+    return;
+  }
+  show(
+    session,
+    { volume, file, bytes: size },
+    () => `exported ${volume} of ${source} (${bytes(size)}) to ${file}\n`,
+  );
+  if (!detach) await untilRunning(session, stopped);
+}
+
+/** `skein volume import VOLUME FILE`: nothing stops before all of the file is uploaded. */
+export async function importVolume(
+  session: Session,
+  text: string,
+  file: string,
+  { node, replace, detach, yes }: Flags,
+): Promise<void> {
+  const { client, signal } = session;
+  const known = await knownVolumes(session);
+  // Who replaces means one that is there.
+  const volume = replace
+    ? await nameInProject(session, text, known)
+    : await nameToFill(session, text, known, { yes });
+  if (replace)
+    await confirmHarm(session, { yes }, "deletes for good", () => [
+      `what volume ${volume} holds now, for every replica that uses it; its tasks stop until ${file} is in it`,
+    ]);
+  const tell = progressLines(session);
+  const pieces: Piece[] = [];
+  let size = 0;
+  for await (const portion of portions(unpacked(session, file), pieceBytes)) {
+    const piece = { digest: `sha256:${hash("sha256", portion)}`, size: portion.length };
+    await client.upload(piece, [portion], { signal });
+    pieces.push(piece);
+    size += piece.size;
+    tell(`uploading ${file}`, `: ${bytes(size)}`);
+    // To be asked for keeps the first ones from being cleaned up during a long upload.
+    await client.call("missingContent", {
+      body: { digests: pieces.map(({ digest }) => digest) },
+      signal,
+    });
+  }
+  const stream = client.stream("importVolume", {
+    params: { volume },
+    body: { pieces, node, replace },
+    signal,
+  });
+  const [{ node: on, services = [] } = {}] = await Array.fromAsync(followed(session, stream));
+  show(
+    session,
+    { volume, node: on, bytes: size, services },
+    () => `imported ${file} into ${volume} on ${on}\n`,
+  );
+  if (!detach) await untilRunning(session, services);
+}
+
+/** By what is in it, as a pipe has no name. */
+async function* unpacked(
+  { workingDirectory, signal }: Session,
+  file: string,
+): AsyncGenerator<Uint8Array> {
+  const path = resolve(workingDirectory, file);
+  try {
+    const rest = portions(
+      addAbortSignal(signal, openPipe(path, file) ?? createReadStream(path)),
+      512,
+    );
+    const first: Buffer = (await rest.next()).value ?? Buffer.alloc(0);
+    async function* all() {
+      yield first;
+      yield* rest;
+    }
+    if (first[0] === 0x1f && first[1] === 0x8b) yield* gunzipped(all());
+    else if (first.toString("latin1", 257, 262) === "ustar") yield* all();
+    else throw new Error("it is no tar archive, plain or gzip");
+  } catch (error) {
+    throw new CliError("usage", `${file} cannot be read: ${messageOf(error)}`);
+  }
+}
+
+function gunzipped(packed: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  const gunzip = createGunzip();
+  pipeline(packed, gunzip).catch(() => undefined); // Its reader gets the failure.
+  return gunzip;
+}
+
+/** Tells of the steps, and of what becomes of stopped tasks where they break off. */
+async function* followed(
+  session: Session,
+  steps: AsyncIterable<VolumeStep>,
+): AsyncGenerator<VolumeStep> {
+  const tell = progressLines(session);
+  let stopped = "";
+  let isDone = false;
+  try {
+    for await (const each of steps) {
+      const { step, volume, node, totalBytes, services = [] } = each;
+      isDone = step === "done";
+      if (step === "stopping" && services.length > 0) {
+        stopped = services.join(", ");
+        tell(`stopping ${stopped} on ${node}`);
+      }
+      const total =
+        totalBytes === undefined ? "" : ` of about ${bytes(Math.max(totalBytes, each.bytes ?? 0))}`;
+      if (step === "copying") tell(`copying ${volume}`, `: ${bytes(each.bytes ?? 0)}${total}`);
+      if (step === "checking") tell(`checking ${volume}`);
+      yield each;
+    }
+  } finally {
+    if (!isDone && stopped !== "") noteRestart(session, stopped);
+  }
+  if (!isDone)
+    throw new CliError("unreachable", "The daemon went away before the end. See: skein volume ls");
+}
+
+function noteRestart({ note }: Session, services: string): void {
+  note(`the cluster starts ${services} again by itself. See: skein ps\n`);
+}
+
+/** A line when something begins, and now and then how far it is. */
+function progressLines({ note, now }: Session): (what: string, howFar?: string) => void {
+  let last = { what: "", howFar: "", atMs: 0 };
+  return (what, howFar = "") => {
+    if (what === last.what && (howFar === last.howFar || now() - last.atMs < progressEveryMs))
+      return;
+    last = { what, howFar, atMs: now() };
+    note(`${what}${howFar}\n`);
+  };
+}
+
+async function untilRunning(session: Session, services: readonly string[]): Promise<void> {
+  for (const [namespace, keys] of Map.groupBy(services, (key) => key.slice(0, key.indexOf("/")))) {
+    const names = new Set(keys.map((key) => key.slice(namespace.length + 1)));
+    await followRollout(session, names, { namespace, isUpdate: false, changes: [] });
+  }
+}

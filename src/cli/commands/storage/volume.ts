@@ -1,0 +1,198 @@
+import type { VolumeList, VolumeView } from "../../../api/contract/index.ts";
+import { saveCommand } from "../../output/save-volume.ts";
+import { bytes, table } from "../../output/table.ts";
+import { nameInProject } from "../../session/bare-names.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmHarm } from "../../session/harm.ts";
+import { type Session, show } from "../../session/session.ts";
+import { isOfCluster } from "../cluster/is-of-cluster.ts";
+
+const byName = "one: skein volume rm VOLUME --node NODE";
+
+type Where = { readonly node?: string };
+
+/** `skein volume ls` */
+export async function listVolumes(
+  session: Session,
+  flags: Where & { readonly all?: boolean },
+): Promise<void> {
+  const views = (await gather(session, flags)).filter((view) => isInNamespace(session, view));
+  const shown = views.filter((view) => flags.all || isOfCluster(view));
+  show(session, shown, volumeTable);
+  if (session.output === "table") noteLeft(session, shown);
+}
+
+/** `skein volume inspect VOLUME` */
+export async function inspectVolume(session: Session, text: string, where: Where): Promise<void> {
+  const volume = await nameInProject(session, text, await knownVolumes(session));
+  const list = await session.client.call("getVolume", {
+    params: { volume },
+    signal: session.signal,
+  });
+  const views = await viewsOn(session, where, list);
+  if (views.length === 0 && where.node !== undefined) throw notFound(volume, where);
+  show(session, views, () => views.map(describe).join("\n"));
+}
+
+/** `skein volume rm VOLUME …`: none of them where one is used. */
+export async function removeVolumes(
+  session: Session,
+  texts: readonly string[],
+  where: Where & YesFlag,
+): Promise<void> {
+  const all = await gather(session, where);
+  const known = await knownVolumes(session);
+  const names = await Promise.all(texts.map((text) => nameInProject(session, text, known)));
+  const views = all.filter(({ name }) => names.includes(name));
+  const missing = names.find((name) => !views.some((view) => view.name === name));
+  if (missing !== undefined) throw notFound(missing, where);
+  const used = views.find(({ status }) => status === "used");
+  if (used !== undefined) {
+    const spare = views.find(({ name, status }) => name === used.name && status !== "used");
+    const remedy = spare
+      ? `For the copy on ${spare.node}, add --node ${spare.node}`
+      : "Remove that first.";
+    throw new CliError(
+      "conflict",
+      `The volume ${used.name} on ${used.node} is used by ${usersOf(used) || "a task that is stopping"}, now or after a roll-back. ${remedy}`,
+    );
+  }
+  await remove(session, views, where);
+}
+
+/** `skein volume prune` */
+export async function pruneVolumes(session: Session, flags: Where & YesFlag): Promise<void> {
+  const all = await gather(session, {});
+  const node = await nodeNameOf(session, flags);
+  // What was left behind may be all that there is, while the machine of its successor is away.
+  const hasSuccessor = (name: string) =>
+    all.some((view) => view.name === name && view.status === "used");
+  const found = all
+    .filter((view) => view.node === (node ?? view.node) && isInNamespace(session, view))
+    // A plugin may delete what other machines use.
+    .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
+    .filter(({ name, status }) => status === "unused" || (status === "left" && hasSuccessor(name)));
+  noteLeft(session, found);
+  // Whether its data is needed, only a person can tell.
+  const views = found.filter(({ status }) => !flags.yes || status !== "left");
+  if (views.length < found.length)
+    session.note(`--yes spares those that are left. To delete ${byName}\n`);
+  if (views.length === 0) return show(session, views, () => "nothing to remove\n");
+  const isAsked = session.ask !== undefined && session.output === "table";
+  if (flags.yes || isAsked) return await remove(session, views, flags);
+  show(session, views, volumeTable);
+  const how = views.some(({ status }) => status === "unused")
+    ? "those that are unused, with their data, add --yes"
+    : byName;
+  session.note(`nothing was removed. To delete ${how}\n`);
+}
+
+function notFound(volume: string, { node = "any machine" }: Where): CliError {
+  return new CliError(
+    "not_found",
+    `There is no volume "${volume}" on ${node}. See: skein volume ls`,
+  );
+}
+
+function noteLeft(session: Session, views: readonly VolumeView[]): void {
+  const saving = views
+    .filter(({ status }) => status === "left")
+    .map(({ name, node }) => `To save it: ${saveCommand(session, name, node)}\n`);
+  if (saving.length === 0) return;
+  session.note(
+    `notice: a volume that is left is the original of a copy, or of a machine that was given up and has returned. The latter may hold data that the one in use lacks.\n${saving.join("")}`,
+  );
+}
+
+async function remove(
+  session: Session,
+  views: readonly VolumeView[],
+  flags: YesFlag,
+): Promise<void> {
+  await confirmHarm(session, flags, "deletes for good", () =>
+    views.map(({ name, node }) => `the data of volume ${name} on ${node}`),
+  );
+  const { client, signal } = session;
+  for (const { name, node } of views) {
+    await client.call("removeVolume", { params: { volume: name }, query: { node }, signal });
+    if (session.output === "table") session.print(`removed ${name} on ${node}\n`);
+  }
+  show(session, views, () => "");
+}
+
+/** What a bare name may stand for. None while a machine is silent: it may have one of just that name. */
+export async function knownVolumes(session: Session): Promise<readonly VolumeView[]> {
+  if ((await session.project?.()) === undefined) return [];
+  const list = await session.client.call("listVolumes", { signal: session.signal });
+  return list.unanswered.length === 0 ? list.volumes : [];
+}
+
+async function gather(session: Session, where: Where): Promise<readonly VolumeView[]> {
+  const list = await session.client.call("listVolumes", { signal: session.signal });
+  return await viewsOn(session, where, list);
+}
+
+async function viewsOn(session: Session, where: Where, list: VolumeList) {
+  const name = await nodeNameOf(session, where);
+  const silent = list.unanswered.find(({ node }) => node === name);
+  if (silent !== undefined) throw new CliError("unreachable", silent.message);
+  return name === undefined
+    ? answered(session, list)
+    : list.volumes.filter(({ node }) => node === name);
+}
+
+async function nodeNameOf(
+  { client, signal }: Session,
+  { node }: Where,
+): Promise<string | undefined> {
+  return node && (await client.call("getNode", { params: { node }, signal })).name;
+}
+
+function answered(session: Session, { volumes, unanswered }: VolumeList): readonly VolumeView[] {
+  for (const { node, message } of unanswered)
+    session.note(`warning: without the volumes of ${node}: ${message}\n`);
+  return volumes;
+}
+
+/** By its label, not its name: `shop_old_data` may be of `shop` or of `shop_old`. */
+function isInNamespace({ namespace }: Session, { services, labels }: VolumeView): boolean {
+  if (namespace === undefined || labels["skein.namespace"] === namespace) return true;
+  return [...services, labels["skein.service"]].some((key) => key?.startsWith(`${namespace}/`));
+}
+
+/** The services that name a volume that is left use the one on another machine. */
+function usersOf({ status, services, containers }: VolumeView): string {
+  return [
+    ...(status === "left" ? [] : services),
+    ...containers.map(({ name }) => `container ${name}`),
+  ].join(", ");
+}
+
+function statusOf({ status, wasLeft }: VolumeView): string {
+  return wasLeft ? `${status} (left)` : status;
+}
+
+function volumeTable(views: readonly VolumeView[]): string {
+  return table(
+    ["VOLUME", "NODE", "KIND", "STATUS", "USED BY"],
+    views.map((view) => [view.name, view.node, view.kind, statusOf(view), usersOf(view) || "-"]),
+  );
+}
+
+function describe(view: VolumeView): string {
+  const pairs = (word: string, texts: VolumeView["labels"]) =>
+    Object.entries(texts).map((pair) => [word, pair.join("=")]);
+  return table(
+    ["volume", view.name],
+    [
+      ["node", view.node],
+      ["status", statusOf(view)],
+      ["used by", usersOf(view) || "-"],
+      ["size", view.sizeBytes === null ? "unknown" : bytes(view.sizeBytes)],
+      ["driver", `${view.driver} (${view.kind})`],
+      ...pairs("option", view.options),
+      ...pairs("label", view.labels),
+    ],
+  );
+}

@@ -1,0 +1,136 @@
+import { lstat, realpath } from "node:fs/promises";
+import { isAbsolute, posix, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { isatty } from "node:tty";
+import type { TaskView } from "../../../api/contract/index.ts";
+import { codeOf, counted } from "../../../lib/index.ts";
+import { type End, landingOf, nameOf, namesFolder } from "../../exec/cp/landing.ts";
+import { packed } from "../../exec/cp/pack.ts";
+import { TaskFiles } from "../../exec/cp/task-files.ts";
+import { unpack } from "../../exec/cp/unpack.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { findNamed, tasksOf } from "../../session/find-task.ts";
+import { type Session, show } from "../../session/session.ts";
+
+type Flags = {
+  readonly archive?: boolean;
+  readonly followLink?: boolean;
+  readonly all?: boolean;
+  readonly quiet?: boolean;
+  readonly container?: string;
+};
+
+/** `web:/etc/hosts`. */
+type InTask = { readonly task: string; readonly path: string };
+
+/** `skein cp SERVICE:PATH PATH`, and the other way round. */
+export async function cp(session: Session, from: string, to: string, flags: Flags): Promise<void> {
+  const [source, destination] = [inTask(from), inTask(to)];
+  const remote = source ?? destination;
+  if (remote === undefined || (source && destination) || [from, to, remote.path].includes("")) {
+    throw new CliError(
+      "usage",
+      `One of "${from}" and "${to}" has to be a path in a task, as web:/etc/hosts, and the other one of this machine. Write ./ before a local name with a colon.`,
+    );
+  }
+  if ((from === "-" && isatty(0)) || (to === "-" && isatty(1))) {
+    throw new CliError("usage", "- stands for a tar archive, which is nothing for a terminal.");
+  }
+  const named = await findNamed(session, remote.task);
+  const tasks = await tasksOf(session, named, { orEnded: true });
+  const chosen = flags.all && destination ? tasks : tasks.slice(0, 1);
+  if (from === "-" && chosen.length > 1) {
+    throw new CliError("usage", `Standard input goes to one task: name it, as ${chosen[0]?.name}`);
+  }
+  const copies: { readonly from: string; readonly to: string }[] = [];
+  for (const task of chosen) {
+    const files = new TaskFiles(session, task, flags.container ?? named.companion);
+    if (source) await download(session, files, { from: remote.path, to, ...flags });
+    else await upload(session, files, { from, to: remote.path, ...flags });
+    const there = `${task.name}:${remote.path}`;
+    copies.push(source ? { from: there, to } : { from, to: there });
+  }
+  if (to === "-" || flags.quiet) return;
+  show(session, copies, () => copies.map((each) => `copied ${each.from} to ${each.to}\n`).join(""));
+  if (destination) noteOthers(session, tasks.slice(chosen.length));
+}
+
+/** As Docker tells them apart: what begins like a path is one of this machine. */
+function inTask(text: string): InTask | undefined {
+  const colon = text.indexOf(":");
+  if (colon < 1 || isAbsolute(text) || text.startsWith(".")) return undefined;
+  return { task: text.slice(0, colon), path: text.slice(colon + 1) };
+}
+
+type Copy = Flags & { readonly from: string; readonly to: string };
+
+async function download(session: Session, files: TaskFiles, copy: Copy): Promise<void> {
+  const follows = copy.followLink === true || namesFolder(copy.from);
+  const from = asSource(await files.look(copy.from, { follows }), copy.from);
+  const root = from.name === "." ? "." : nameOf(from.path);
+  const archive = files.read(root === "." ? `${posix.join(from.path, "/")}.` : from.path);
+  if (copy.to === "-") return await pipeline(archive, process.stdout, { end: false });
+  const landing = landingOf(from, await lookHere(session, copy.to, { follows: true }));
+  requireFolder(await lookHere(session, landing.folder, { follows: true }));
+  await unpack(archive, { ...landing, root, ...handling(session, copy) });
+}
+
+async function upload(session: Session, files: TaskFiles, copy: Copy): Promise<void> {
+  const to = await files.look(copy.to, { follows: true });
+  if (copy.from === "-") {
+    requireFolder(to);
+    // A read of it that is under way would keep this command from ending.
+    return await files.write(to.path, process.stdin).finally(() => process.stdin.destroy());
+  }
+  const follows = copy.followLink === true || namesFolder(copy.from);
+  const from = asSource(await lookHere(session, copy.from, { follows }), copy.from);
+  const { folder, name } = landingOf(from, to);
+  if (to.kind === undefined) requireFolder(await files.look(folder, { follows: true }));
+  await files.write(folder, packed(from.path, { name, ...handling(session, copy) }));
+}
+
+function handling({ note }: Session, { archive = false }: Flags) {
+  const onLeftOut = (path: string) =>
+    note(`left out, as it is a device, pipe or socket: ${path}\n`);
+  return { keepsOwners: archive, onLeftOut };
+}
+
+async function lookHere(
+  { workingDirectory }: Session,
+  text: string,
+  { follows }: { readonly follows: boolean },
+): Promise<End> {
+  const typed = resolve(workingDirectory, text);
+  try {
+    const path = follows ? await realpath(typed) : typed;
+    const stats = await lstat(path);
+    if (stats.isDirectory()) return { text, path, kind: "folder" };
+    if (stats.isSymbolicLink()) return { text, path, kind: "link" };
+    return { text, path, kind: stats.isFile() ? "file" : "other" };
+  } catch (error) {
+    if (codeOf(error) !== "ENOENT") throw error;
+    // A link to nothing, or to a pipe as /dev/stdout is, is not to be replaced by a file.
+    const isLink = await lstat(typed).then(
+      () => true,
+      () => false,
+    );
+    return { text, path: typed, kind: isLink ? "other" : undefined };
+  }
+}
+
+function asSource(end: End, typed: string): End & { readonly name: string } {
+  if (end.kind === undefined) throw new CliError("not_found", `There is nothing at ${end.text}`);
+  if (end.kind === "other")
+    throw new CliError("usage", `${end.text} is neither a file nor a folder.`);
+  if (namesFolder(typed)) requireFolder(end);
+  return { ...end, name: nameOf(typed) };
+}
+
+function requireFolder({ kind, text }: End): void {
+  if (kind !== "folder") throw new CliError("not_found", `There is no folder ${text}`);
+}
+
+function noteOthers({ note }: Session, others: readonly TaskView[]): void {
+  if (others.length === 0) return;
+  note(`not copied to ${counted(others.length, "other task")} of the service: --all does that\n`);
+}

@@ -1,0 +1,59 @@
+import { isatty } from "node:tty";
+import type { TaskView } from "../../../api/contract/index.ts";
+import { taskId } from "../../../lib/index.ts";
+import { noteUnreadInput, passExitCode, requireTerminal, runConsole } from "../../exec/console.ts";
+import { findNamed, taskOf } from "../../session/find-task.ts";
+import type { Session } from "../../session/session.ts";
+import { variablesOf } from "../../session/variables.ts";
+
+/** `skein exec [-it] SERVICE[/TASK] CMD...` */
+export async function exec(
+  session: Session,
+  name: string,
+  command: readonly string[],
+  options: {
+    readonly interactive?: boolean;
+    readonly tty?: boolean;
+    readonly terminal?: boolean;
+    readonly env?: readonly string[];
+    readonly workdir?: string;
+    readonly user?: string;
+    readonly container?: string;
+  },
+): Promise<void> {
+  const { terminal = true, interactive = false, workdir, user } = options;
+  const isAtTerminal = [0, 1, 2].every(isatty);
+  const stdin = interactive || !terminal || (isAtTerminal && options.tty === undefined);
+  const environment = variablesOf(options.env ?? [], session);
+  if (terminal && options.tty && stdin) requireTerminal(process);
+  if (!stdin) noteUnreadInput(session);
+  await passExitCode(session, async () => {
+    const named = await findNamed(session, name);
+    const task = await taskOf(session, named);
+    const container = options.container ?? named.companion;
+    const tty = terminal && (options.tty ?? (isAtTerminal && (await hasTerminals(session, task))));
+    return await runConsole(
+      session.client,
+      {
+        ...{
+          kind: "exec",
+          taskId: taskId(task.id),
+          command: [...command],
+          environment,
+          tty,
+          stdin,
+        },
+        ...(container === undefined ? {} : { container }),
+        ...(workdir === undefined ? {} : { workingDirectory: workdir }),
+        ...(user === undefined ? {} : { user }),
+      },
+      { terminal: process, tty, signal: session.signal },
+    );
+  });
+}
+
+/** A plain process cannot be given one, which is an error only for who has asked for it. */
+async function hasTerminals({ client, signal }: Session, { nodeId }: TaskView): Promise<boolean> {
+  const { runtime } = await client.call("getNode", { params: { node: nodeId }, signal });
+  return runtime.split(" ")[0] !== "process";
+}

@@ -1,0 +1,44 @@
+import { randomBytes } from "node:crypto";
+import { oneOffSpec, type RunOptions } from "../../deploy/one-off.ts";
+import { handOverLogins } from "../../deploy/registries/hand-over.ts";
+import { noteUnreadInput, requireTerminal } from "../../exec/console.ts";
+import { launch } from "../../exec/launch.ts";
+import { noteServiceAsImage } from "../../project/whole-project.ts";
+import type { Session } from "../../session/session.ts";
+
+const defaultNamespace = "default";
+const maxNameLength = 50;
+
+/** `skein run [-d] [--rm] [-it] IMAGE [CMD...]` */
+export async function run(
+  session: Session,
+  image: string,
+  command: readonly string[],
+  options: RunOptions & { readonly registryAuth?: boolean },
+): Promise<void> {
+  const { detach = false, tty = false, interactive = false, rm = false } = options;
+  if (tty && interactive && !detach) requireTerminal(process);
+  if (!interactive && !detach) noteUnreadInput(session);
+  const namespace = session.namespace ?? defaultNamespace;
+  const name = options.name ?? `${nameOf(image)}-${randomBytes(3).toString("hex")}`;
+  const spec = await oneOffSpec(session, { image, command, name, namespace }, options);
+  const submit = async () => {
+    await noteServiceAsImage(session, image);
+    if (options.registryAuth !== false)
+      await handOverLogins(session, { namespace, services: [spec] });
+    const body = { services: [spec], dryRun: false, onlyNew: true };
+    // Nobody waits for it any more when there is a quorum again.
+    const query = { queue: "false" } as const;
+    const { signal } = session;
+    const { notices } = await session.client.call("applyServices", { query, body, signal });
+    for (const notice of notices) session.note(`warning: ${notice}\n`);
+  };
+  await launch(session, { namespace, name }, { detach, tty, interactive, rm, submit });
+}
+
+/** The image's own name, as a service can be named. */
+function nameOf(image: string): string {
+  const last = image.split("@")[0]?.split("/").at(-1)?.split(":")[0] ?? "";
+  const plain = last.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
+  return plain.slice(0, maxNameLength).replaceAll(/^-+|-+$/g, "") || "run";
+}

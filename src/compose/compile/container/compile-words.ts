@@ -1,0 +1,19 @@
+import { splitWords } from "../../../model/spec/values.ts";
+import type { Diagnostics } from "../../load/diagnostics.ts";
+import type { Section } from "../../load/section.ts";
+
+/** `command` and `entrypoint`: words as a list, or a line to be split into them. */
+export function compileWords(
+  section: Section,
+  key: "command" | "entrypoint",
+  diagnostics: Diagnostics,
+): readonly string[] | undefined {
+  const tree = section.tree(key);
+  if (tree === undefined || (tree.kind === "scalar" && tree.type === "null")) return undefined;
+  if (tree.kind !== "scalar") return section.texts(key).map((word) => word.text);
+  const split = splitWords(tree.text);
+  if (split === undefined) {
+    diagnostics.problem(tree.position, `\`${key}\` has a quote that is not closed`);
+  }
+  return split;
+}

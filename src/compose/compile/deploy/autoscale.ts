@@ -1,0 +1,121 @@
+import type { AutoscaleSpec } from "../../../model/spec/autoscale-spec.ts";
+import { duration, present, unless } from "../../../model/spec/diff/render-values.ts";
+import {
+  leastAutoscaleMs,
+  maxCpuPercent,
+  maxHoldMs,
+  maxWindowMs,
+} from "../../../model/spec/limits.ts";
+import { wayPastProxy } from "../../../model/spec/service-queries.ts";
+import type { Json, ServiceSpec } from "../../../model/spec/service-spec.ts";
+import type { Section } from "../../load/section.ts";
+
+const usual = { min: 1, windowMs: 10_000, idleMs: 300_000, holdMs: 30_000 };
+const usualCooldownMs = (windowMs: number) => Math.max(60_000, windowMs);
+
+type Scaled = Pick<ServiceSpec, "mode" | "template">;
+
+/** `x-autoscale` */
+export function compileAutoscale(service: Section, scaled: Scaled): Pick<ServiceSpec, "autoscale"> {
+  const section = service.child("x-autoscale");
+  if (section === undefined) return {};
+  const min = section.integer("min") ?? usual.min;
+  const cpuPercent = readPercent(section);
+  const concurrency = section.integer("concurrency");
+  const windowMs = readTime(section, "window", maxWindowMs) ?? usual.windowMs;
+  const autoscale: AutoscaleSpec = {
+    min,
+    max: section.integer("max") ?? Math.max(1, min),
+    ...(cpuPercent !== undefined && { cpuPercent }),
+    ...(concurrency !== undefined && { concurrency }),
+    windowMs,
+    cooldownMs: readTime(section, "cooldown", maxWindowMs) ?? usualCooldownMs(windowMs),
+    idleMs: readTime(section, "idle", Number.POSITIVE_INFINITY) ?? usual.idleMs,
+    holdMs: readTime(section, "hold", maxHoldMs) ?? usual.holdMs,
+  };
+  checkKeys(section, autoscale);
+  checkService(section, autoscale, scaled);
+  return { autoscale };
+}
+
+function readPercent(section: Section): number | undefined {
+  const text = section.text("cpu");
+  if (text === undefined) return undefined;
+  const percent = Number(/^(\d+) ?%?$/.exec(text)?.[1]);
+  if (percent >= 1 && percent <= maxCpuPercent) return percent;
+  section.reject("cpu", `a share from 1% to ${maxCpuPercent}%`, "write one such as `50%`");
+  return undefined;
+}
+
+function readTime(section: Section, key: string, mostMs: number): number | undefined {
+  const ms = section.durationMs(key);
+  if (ms === undefined || (ms >= leastAutoscaleMs && ms <= mostMs)) return ms;
+  section.reject(
+    key,
+    ms > mostMs ? `at most ${duration(mostMs)}` : `at least ${duration(leastAutoscaleMs)}`,
+  );
+  return undefined;
+}
+
+function checkKeys(section: Section, { min, max, windowMs, cooldownMs }: AutoscaleSpec): void {
+  const { diagnostics, position } = section;
+  if (!section.has("max")) {
+    diagnostics.problem(
+      position,
+      "`x-autoscale` has no `max`",
+      "say how many replicas there may be",
+    );
+  }
+  if (max < min) section.reject("max", `at least \`min\`, ${min}`);
+  if (cooldownMs < windowMs)
+    section.reject("cooldown", `at least \`window\`, ${duration(windowMs)}`);
+  if (max > Math.max(1, min) && !section.has("cpu") && !section.has("concurrency")) {
+    diagnostics.problem(
+      position,
+      "`x-autoscale` does not say what to scale by",
+      "add `cpu: 50%`, `concurrency: 20`, or both",
+    );
+  }
+  for (const key of ["idle", "hold"]) {
+    if (min === 0 || !section.has(key)) continue;
+    const what = `\`x-autoscale.${key}\` has no effect on a service that never sleeps`;
+    diagnostics.notice(section.positionOf(key), what, "write `min: 0`");
+  }
+}
+
+function checkService(
+  section: Section,
+  { min, concurrency }: AutoscaleSpec,
+  { mode, template }: Scaled,
+): void {
+  const { diagnostics } = section;
+  if (mode.kind !== "replicated") {
+    const what = `a service in mode \`${mode.kind}\` cannot be scaled`;
+    diagnostics.problem(section.position, what, "remove `x-autoscale`");
+  }
+  const way = wayPastProxy(template);
+  if (way === undefined) return;
+  if (min === 0) {
+    const what = `with ${way} requests do not pass the proxy, so none could wake the service`;
+    diagnostics.problem(section.positionOf("min"), what, "write `min: 1`");
+  }
+  if (concurrency !== undefined) {
+    const what = `with ${way} requests do not pass the proxy, which counts them`;
+    diagnostics.problem(section.positionOf("concurrency"), what, "scale by `cpu`");
+  }
+}
+
+export function renderAutoscale({ autoscale }: ServiceSpec): Readonly<Record<string, Json>> {
+  if (autoscale === undefined) return {};
+  const { min, max, cpuPercent, concurrency, windowMs, cooldownMs, idleMs, holdMs } = autoscale;
+  return present({
+    min,
+    max,
+    cpu: cpuPercent && `${cpuPercent}%`,
+    concurrency,
+    window: unless(windowMs, usual.windowMs, duration),
+    cooldown: unless(cooldownMs, usualCooldownMs(windowMs), duration),
+    idle: unless(idleMs, usual.idleMs, duration),
+    hold: unless(holdMs, usual.holdMs, duration),
+  });
+}

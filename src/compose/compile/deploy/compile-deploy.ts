@@ -1,0 +1,271 @@
+import { didYouMean } from "../../../lib/nearest.ts";
+import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
+import { readInteger } from "../../../model/spec/values.ts";
+import type { Diagnostics } from "../../load/diagnostics.ts";
+import { type Placed, Section } from "../../load/section.ts";
+import {
+  endpointModes,
+  failureActions,
+  modes,
+  placementStrategies,
+  restartConditions,
+  updateOrders,
+} from "../../schema/deploy-keys.ts";
+import { shortened } from "../../schema/tree.ts";
+import { compileJobMode } from "./compile-job.ts";
+import { platformWord } from "./compile-nodes.ts";
+
+type Restart = TaskTemplate["restart"];
+type Placement = ServiceSpec["placement"];
+type Constraint = Placement["constraints"][number];
+
+/** `deploy.mode` with `deploy.replicas` or `scale`. */
+export function compileMode(
+  service: Section,
+  deploy: Section | undefined,
+  {
+    retries,
+    kind,
+    diagnostics,
+  }: {
+    readonly retries: number;
+    readonly kind: ServiceSpec["mode"]["kind"];
+    readonly diagnostics: Diagnostics;
+  },
+): ServiceSpec["mode"] {
+  const replicas = deploy?.integer("replicas");
+  const scale = service.integer("scale");
+  if (deploy?.choice("endpoint_mode", endpointModes) === "dnsrr") {
+    diagnostics.remark(
+      deploy.positionOf("endpoint_mode"),
+      "`deploy.endpoint_mode: dnsrr` is read as `vip`: the name gives one address for all tasks",
+      "ask for `tasks.NAME` to get the address of each",
+    );
+  }
+  if (replicas !== undefined && scale !== undefined && replicas !== scale) {
+    diagnostics.problem(
+      service.positionOf("scale"),
+      `\`scale\` is ${scale} and \`deploy.replicas\` is ${replicas}`,
+      "keep one of them",
+    );
+  }
+  if (kind === "replicated") return { kind, replicas: replicas ?? scale ?? 1 };
+  if (kind === "replicated-job") {
+    return compileJobMode(service, { kind, replicas: replicas ?? scale, retries, diagnostics });
+  }
+  if ((replicas ?? scale) === 1) {
+    const what = `a number of replicas has no effect in mode \`${kind}\``;
+    diagnostics.remark(deploy?.positionOf("mode") ?? service.position, what);
+  } else if (replicas !== undefined || scale !== undefined) {
+    diagnostics.problem(
+      deploy?.positionOf("mode") ?? service.position,
+      `a service in mode \`${kind}\` runs once on every node and has no number of replicas`,
+      `remove \`replicas\`, or \`mode: ${kind}\``,
+    );
+  }
+  if (kind === "global") return { kind };
+  return compileJobMode(service, { kind, replicas: undefined, retries, diagnostics });
+}
+
+/** The mode as it is named; a schedule, or who waits for it to complete, makes a job. */
+export function compileModeKind(
+  deploy: Section | undefined,
+  {
+    isScheduled,
+    isAwaited,
+    diagnostics,
+  }: {
+    readonly isScheduled: boolean;
+    readonly isAwaited: boolean;
+    readonly diagnostics: Diagnostics;
+  },
+): ServiceSpec["mode"]["kind"] {
+  const said = deploy?.choice("mode", modes);
+  if (!isScheduled) {
+    // Somebody may well write the default out.
+    return isAwaited && said !== "global" && said !== "global-job"
+      ? "replicated-job"
+      : (said ?? "replicated");
+  }
+  if (deploy !== undefined && (said === "replicated" || said === "global")) {
+    diagnostics.problem(
+      deploy.positionOf("mode"),
+      `a service with \`x-schedule\` is a job, and not \`${said}\``,
+      "write `replicated-job` or `global-job`, or remove `mode`",
+    );
+  }
+  return said === "global-job" ? said : "replicated-job";
+}
+
+/** `deploy.update_config`. `stopsFirst`: two of its tasks cannot stand beside each other. */
+export function compileUpdate(
+  deploy: Section | undefined,
+  options: { readonly stopsFirst: boolean },
+): RolloutSpec {
+  const update = deploy?.child("update_config");
+  return {
+    parallelism: update?.integer("parallelism") ?? 1,
+    delayMs: update?.durationMs("delay") ?? 0,
+    order:
+      update?.choice("order", updateOrders) ?? (options.stopsFirst ? "stop-first" : "start-first"),
+    monitorMs: update?.durationMs("monitor") ?? 5_000,
+    failureAction: update?.choice("failure_action", failureActions) ?? "rollback",
+    maxFailureRatio: update?.number("max_failure_ratio") ?? 0,
+  };
+}
+
+/** `deploy.restart_policy`, or else `restart`. */
+export function compileRestart(service: Section, deploy: Section | undefined): Restart {
+  const plain = plainRestart(service);
+  const policy = deploy?.child("restart_policy");
+  if (policy === undefined) return plain;
+  const maxAttempts = policy.integer("max_attempts");
+  return {
+    condition: policy.choice("condition", restartConditions) ?? "any",
+    delayMs: policy.durationMs("delay") ?? 0,
+    windowMs: policy.durationMs("window") ?? 0,
+    ...(maxAttempts !== undefined && { maxAttempts }),
+  };
+}
+
+function plainRestart(service: Section): Restart {
+  const words = "`no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`";
+  const any: Restart = { condition: "any", delayMs: 0, windowMs: 0 };
+  const tree = service.tree("restart");
+  // YAML 1.1 readers, and so many people's files, take an unquoted `no` for `false`.
+  if (tree?.kind === "scalar" && tree.type === "boolean") {
+    service.reject("restart", words, 'write `"no"`');
+    return any;
+  }
+  const [word, attempts, ...rest] = (service.text("restart") ?? "always").split(":");
+  if (word === "on-failure" && rest.length === 0) {
+    if (attempts === undefined) return { ...any, condition: "on-failure" };
+    const maxAttempts = readInteger(attempts, { minimum: 0, maximum: 1_000_000 });
+    if (maxAttempts !== undefined) return { ...any, condition: "on-failure", maxAttempts };
+  }
+  if (attempts === undefined && word === "no") return { ...any, condition: "none" };
+  if (attempts !== undefined || (word !== "always" && word !== "unless-stopped")) {
+    const hint = didYouMean(word ?? "", ["always", "on-failure", "unless-stopped"]);
+    service.reject("restart", words, hint);
+  }
+  return any;
+}
+
+/** `deploy.placement`. */
+export function compilePlacement(
+  service: Section,
+  deploy: Section | undefined,
+  diagnostics: Diagnostics,
+): Placement {
+  const placement = deploy?.child("placement");
+  const maxReplicasPerNode = placement?.integer("max_replicas_per_node");
+  const constraints = (placement?.texts("constraints") ?? []).flatMap((item) => {
+    const constraint = readConstraint(item, diagnostics);
+    return constraint === undefined ? [] : [constraint];
+  });
+  const preferences = compilePreferences(placement, diagnostics);
+  const strategy = service.child("x-placement")?.choice("strategy", placementStrategies);
+  const priority = service.integer("x-priority") ?? 0;
+  return {
+    constraints,
+    ...(maxReplicasPerNode !== undefined && { maxReplicasPerNode }),
+    ...(preferences.length > 0 && { preferences }),
+    // Only what differs from the default is kept, so that naming the default changes nothing.
+    ...(strategy === "pack" && { strategy }),
+    ...(priority !== 0 && { priority }),
+  };
+}
+
+function compilePreferences(
+  placement: Section | undefined,
+  diagnostics: Diagnostics,
+): { readonly spread: string }[] {
+  const preferences: { readonly spread: string }[] = [];
+  for (const item of placement?.items("preferences") ?? []) {
+    const spread =
+      item instanceof Section ? item.text("spread") : /^spread=(.+)$/.exec(item.text)?.[1];
+    const key = attributeKey(spread ?? "");
+    if (isNodeAttribute(key)) preferences.push({ spread: key });
+    else if (/^node\.role|[=!]=/.test(key)) {
+      // Swarm passes over these as well.
+      const what = `to spread over \`${shortened(key)}\` has no effect`;
+      diagnostics.notice(item.position, what, "write `spread: node.labels.NAME`");
+    } else if (item instanceof Section && item.has("spread")) {
+      item.reject("spread", attributeWords);
+    } else {
+      const what = "a preference must name what to spread over";
+      diagnostics.problem(item.position, what, "write `spread: node.labels.NAME`");
+    }
+  }
+  return preferences;
+}
+
+const attributeWords =
+  "one of `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` and `node.labels.NAME`";
+
+function isNodeAttribute(key: string): boolean {
+  return constraintKeys.includes(key) || /^node\.labels\.[\w./-]+$/.test(key);
+}
+
+const constraintKeys = ["node.id", "node.hostname", "node.platform.os", "node.platform.arch"];
+
+function readConstraint(item: Placed, diagnostics: Diagnostics): Constraint | undefined {
+  const match = /^([^\s=!]+)\s*(==|!=)\s*(.+)$/.exec(item.text.trim());
+  const [, written = "", operator = "", value = ""] = match ?? [];
+  const key = attributeKey(written);
+  if (match === null) {
+    const what = `\`${shortened(item.text)}\` is not a constraint`;
+    diagnostics.problem(item.position, what, "write `key == value` or `key != value`");
+    return undefined;
+  }
+  if (key === "node.role") {
+    checkRole(item, { operator, value, diagnostics });
+    return undefined;
+  }
+  if (!isNodeAttribute(key)) {
+    diagnostics.problem(
+      item.position,
+      `\`${shortened(key)}\` is not something to choose nodes by`,
+      didYouMean(key, constraintKeys) ??
+        "use `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`",
+    );
+    return undefined;
+  }
+  if (/^engine\./i.test(written)) {
+    const what = `\`${shortened(written)}\` is read as \`${shortened(key)}\``;
+    // Until then no machine has the label, so that `!=` keeps the service away from none.
+    diagnostics.notice(item.position, what, "give the machines that label with `skein node label`");
+  }
+  return { key, operator: operator === "==" ? "==" : "!=", value: platformWord(key, value) };
+}
+
+/** As in Swarm, letter case counts in a label's own name only. */
+function attributeKey(written: string): string {
+  const label = /^(?:node|engine)\.labels\.(.+)$/i.exec(written)?.[1];
+  return label === undefined ? written.toLowerCase() : `node.labels.${label}`;
+}
+
+/** Swarm has managers and workers; here every machine is both, so either role chooses all. */
+function checkRole(
+  { position }: Placed,
+  {
+    operator,
+    value,
+    diagnostics,
+  }: { readonly operator: string; readonly value: string; readonly diagnostics: Diagnostics },
+): void {
+  const constraint = `\`node.role ${operator} ${shortened(value)}\``;
+  const hint = "to choose machines, label them and write `node.labels.NAME == value`";
+  if (!/^(?:manager|worker)$/i.test(value)) {
+    diagnostics.problem(
+      position,
+      `${constraint} names no role: there are \`manager\` and \`worker\``,
+    );
+  } else {
+    diagnostics.notice(
+      position,
+      `${constraint} holds on every machine, because all are equal`,
+      hint,
+    );
+  }
+}

@@ -1,0 +1,19 @@
+import { present } from "../../../model/spec/diff/render-values.ts";
+import { balanceStrategies } from "../../../model/spec/limits.ts";
+import type { ServiceSpec } from "../../../model/spec/service-spec.ts";
+import type { Section } from "../../load/section.ts";
+
+/** `x-balance`; nothing where it says nothing. */
+export function compileBalance(service: Section): Pick<ServiceSpec, "balance"> {
+  const section = service.child("x-balance");
+  if (section === undefined) return {};
+  const balance = present({
+    strategy: section.choice("strategy", balanceStrategies),
+    preferLocal: section.number("prefer_local"),
+    slowStartMs: section.durationMs("slow_start"),
+    maxFails: section.integer("max_fails"),
+    retryBudget: section.number("retry_budget"),
+    isPerRequest: section.boolean("per_request"),
+  });
+  return Object.keys(balance).length === 0 ? {} : { balance };
+}

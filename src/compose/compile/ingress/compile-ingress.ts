@@ -1,0 +1,142 @@
+import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
+import { plainPath } from "../../../model/spec/network/route-texts.ts";
+import type { IngressRule, Position } from "../../../model/spec/service-spec.ts";
+import type { Diagnostics } from "../../load/diagnostics.ts";
+import { type Placed, Section } from "../../load/section.ts";
+import { shortened } from "../../schema/tree.ts";
+import { splitPort } from "../network/compile-ports.ts";
+import { escaped } from "./compile-route-rules.ts";
+import { readHttps } from "./ingress-https.ts";
+import { readRouteOptions } from "./ingress-options.ts";
+import { checkPitfalls } from "./route-pitfalls.ts";
+
+const hostName =
+  /^(?:\*\.)?(?!.{254})[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)*$/;
+
+export type PlacedRule = { readonly rule: IngressRule; readonly position: Position };
+
+/** The `x-ingress` and `x-ports` of a service; `ports` are those it has otherwise. */
+export function compileIngress(
+  service: Section,
+  options: { readonly ports: readonly number[]; readonly diagnostics: Diagnostics },
+): readonly PlacedRule[] {
+  const drafts: (Draft | undefined)[] = [];
+  for (const item of service.items("x-ingress")) {
+    drafts.push(item instanceof Section ? longRule(item, options.diagnostics) : shortRule(item));
+  }
+  for (const item of service.items("x-ports")) {
+    // Those with `@host` are ports and no routes.
+    if (!(item instanceof Section) && !item.text.endsWith("@host"))
+      drafts.push(unclouded(item, options.diagnostics));
+  }
+  // Every rule has a port, though a redirect does not use it.
+  const anyPort = options.ports[0] ?? drafts.find((draft) => draft?.port)?.port ?? 80;
+  return drafts.flatMap((draft) => {
+    const port = draft?.port ?? (draft?.options?.redirect && anyPort);
+    const rule = draft === undefined ? undefined : finish({ ...draft, port }, options);
+    return rule === undefined ? [] : [rule];
+  });
+}
+
+type Draft = {
+  readonly host: string;
+  readonly path: string;
+  readonly port: number | undefined;
+  readonly options?: RouteOptions | undefined;
+  readonly https?: IngressRule["https"];
+  readonly position: Position;
+};
+
+/** `HOST[/PATH][:PORT]`. */
+function shortRule({ text, position }: Placed): Draft {
+  const { before, port } = splitPort(text);
+  const slash = before.indexOf("/");
+  return {
+    host: slash < 0 ? before : before.slice(0, slash),
+    path: slash < 0 ? "/" : before.slice(slash),
+    port,
+    position,
+  };
+}
+
+function longRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
+  const host = item.text("host");
+  const path = item.text("path") ?? "/";
+  const port = item.integer("port");
+  const options = readRouteOptions(item);
+  const https = readHttps(item);
+  if (!item.has("host")) {
+    diagnostics.problem(item.position, "the ingress rule has no `host`", "name the host to route");
+  }
+  if ([options?.stripsPrefix, options?.rewrite, options?.redirect].filter(Boolean).length > 1) {
+    const what = "`strip_prefix`, `rewrite` and `redirect` each say what becomes of the path";
+    diagnostics.problem(item.position, what, "keep one of them");
+  }
+  const isPortWrong = item.has("port") && port === undefined;
+  if (host === undefined || isPortWrong) return undefined;
+  if (/[:/]/.test(host)) {
+    const hint = "write the name alone; `port` and `path` are keys of their own";
+    diagnostics.problem(item.position, `\`${shortened(host)}\` is not a host name`, hint);
+    return undefined;
+  }
+  return { host, path, port, options, https, position: item.position };
+}
+
+/** uncloud's `HOST:PORT/http` and `/https`. */
+function unclouded(item: Placed, diagnostics: Diagnostics): Draft | undefined {
+  const [, text, scheme] = /^([^:/@]+:\d+)\/(https?)$/.exec(item.text) ?? [];
+  const https = scheme === "https" ? { redirects: true } : undefined;
+  if (text !== undefined) return { ...shortRule({ ...item, text }), https };
+  diagnostics.notYet(
+    item.position,
+    `\`x-ports: ${shortened(item.text)}\` is not supported yet`,
+    "write `HOST:PORT/http`, or use `ports` and `x-ingress`",
+  );
+  return undefined;
+}
+
+/** As browsers ask for it: `bücher.example` is `xn--bcher-kva.example`. */
+function asciiHost(host: string): string {
+  const isInternational = /\P{ASCII}/u.test(host) && /^[\P{ASCII}\w.*-]+$/u.test(host);
+  return (isInternational && URL.parse(`http://${host}`)?.hostname) || host.toLowerCase();
+}
+
+function finish(
+  draft: Draft,
+  options: { readonly ports: readonly number[]; readonly diagnostics: Diagnostics },
+): PlacedRule | undefined {
+  const { position } = draft;
+  const path = escaped(draft.path);
+  const { diagnostics } = options;
+  const host = asciiHost(draft.host);
+  if (!hostName.test(host)) {
+    const what = `\`${shortened(draft.host)}\` is not a host name`;
+    diagnostics.problem(position, what, "write a name such as `shop.example.com:8080`");
+    return undefined;
+  }
+  if (!plainPath.test(path)) {
+    const what = `\`${shortened(path)}\` is not a path`;
+    diagnostics.problem(position, what, "a path starts with `/` and has no spaces, `?` or `#`");
+    return undefined;
+  }
+  const ports = [...new Set(options.ports)];
+  const port = draft.port ?? (ports.length === 1 ? ports[0] : undefined);
+  if (port === undefined) {
+    const count = ports.length === 0 ? "no port" : `${ports.length} ports`;
+    diagnostics.problem(
+      position,
+      `the ingress rule for \`${host}\` names no port, and the service has ${count}`,
+      `write \`${host}${path === "/" ? "" : path}:PORT\``,
+    );
+    return undefined;
+  }
+  const rule = {
+    host,
+    path,
+    port,
+    ...(draft.options && { options: draft.options }),
+    ...(draft.https && { https: draft.https }),
+  };
+  checkPitfalls(rule, position, diagnostics);
+  return { rule, position };
+}

@@ -1,0 +1,147 @@
+import { isAddressRange, rangeShapes } from "../../../model/spec/network/address-ranges.ts";
+import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
+import {
+  fieldName,
+  fieldValue,
+  framingField,
+  kindOfHash,
+  maxPageLength,
+  plainPath,
+  redirectTarget,
+} from "../../../model/spec/network/route-texts.ts";
+import { readBoolean, readDuration } from "../../../model/spec/values.ts";
+import { Section } from "../../load/section.ts";
+import { shortened } from "../../schema/tree.ts";
+
+const yearMs = 365 * 86_400_000;
+
+/** As browsers send it: what is not ASCII stands as the escapes of its UTF-8. */
+export function escaped(path: string): string {
+  return path.toWellFormed().replace(/\P{ASCII}+/gu, encodeURIComponent);
+}
+
+export function readRewrite(entry: Section, key: string): string | undefined {
+  const text = entry.text(key);
+  if (text === undefined) return undefined;
+  if (plainPath.test(escaped(text))) return escaped(text);
+  entry.reject(key, "a path", "a path starts with `/` and has no spaces, `?` or `#`");
+  return undefined;
+}
+
+export function readRedirect(entry: Section, key: string): RouteOptions["redirect"] {
+  const value = entry.short(key);
+  if (value === undefined) return undefined;
+  const long = value instanceof Section ? value : undefined;
+  const to = escaped((value instanceof Section ? value.text("to") : value.text) ?? "");
+  if (!redirectTarget.test(to)) {
+    (long ?? entry).reject(
+      long ? "to" : key,
+      "a URL or a path",
+      "write `https://example.com` or `/new`",
+    );
+    return undefined;
+  }
+  return {
+    to,
+    ...(long?.boolean("permanent") && { isPermanent: true }),
+    ...(long?.boolean("keep_path") === false && { dropsPath: true }),
+  };
+}
+
+export function readHeaders(entry: Section, key: string): RouteOptions["requestHeaders"] {
+  const rules = [...entry.pairs(key)].map(([name, { position, text = "" }]) => {
+    const value = text.trim();
+    const fault = headerFault(name, value);
+    if (fault) entry.diagnostics.problem(position, `\`${shortened(name)}\` in \`${key}\` ${fault}`);
+    return { name, value };
+  });
+  return rules.length === 0 ? undefined : rules;
+}
+
+function headerFault(name: string, value: string): string | undefined {
+  if (!fieldName.test(name)) return "is not the name of a header";
+  if (framingField.test(name)) return "is written by the proxy alone, and must be left out";
+  if (value === "" && name.toLowerCase() === "host") return "can be set, but not removed";
+  return fieldValue.test(value) ? undefined : "must be one line of at most 8192 ASCII characters";
+}
+
+export function readRateLimit(entry: Section, key: string): RouteOptions["rateLimit"] {
+  const value = entry.short(key);
+  if (value === undefined) return undefined;
+  if (value instanceof Section) {
+    if (!value.has("requests")) value.reject("requests", "a number");
+    const requests = value.integer("requests") ?? 1;
+    const perMs = value.durationMs("per") ?? 1_000;
+    return { requests, perMs, burst: value.integer("burst") ?? requests };
+  }
+  const [, count, period = ""] = /^([1-9]\d{0,8})\/(\w+)$/.exec(value.text) ?? [];
+  const perMs = readDuration(period.replace(/^(?=[a-z])/, "1"));
+  if (perMs) return { requests: Number(count), perMs, burst: Number(count) };
+  entry.reject(key, "a number of requests in a time", "write `100/s` or `20/5m`");
+  return undefined;
+}
+
+/** Several may stand in one text with commas between, as Traefik has them. Argon2 has commas too. */
+export function splitUsers(text: string): readonly string[] {
+  return text.split(/,(?=[^,:$]+:)/).map((user) => user.trim());
+}
+
+/** No message repeats a line: it may be a password. */
+export function readUsers(entry: Section, key: string): RouteOptions["users"] {
+  if (!entry.has(key)) return undefined;
+  const { diagnostics } = entry;
+  const hint = "`htpasswd -nB NAME` prints such a line; write each `$` of it as `$$`";
+  const lines = entry
+    .texts(key)
+    .flatMap(({ text: list, position }) => splitUsers(list).map((text) => ({ text, position })));
+  if (lines.length === 0)
+    diagnostics.problem(entry.positionOf(key), `\`${key}\` names nobody`, hint);
+  const users = new Map<string, string>();
+  for (const { text, position } of lines) {
+    const [, name = "", written = ""] = /^([^:\p{Cc}]{1,255}):(.+)$/u.exec(text) ?? [];
+    // Caddy used to print bcrypt in Base64.
+    const hash = /^JDJ[+/A-Za-z\d]{77}$/.test(written) ? atob(written) : written;
+    if (kindOfHash(hash) === undefined) {
+      const what = `an entry of \`${key}\` is not \`NAME:HASH\` with a hash of bcrypt, Argon2id, MD5 or SHA-1`;
+      diagnostics.problem(position, what, hint);
+    } else if (users.has(name)) {
+      diagnostics.problem(position, `\`${key}\` names \`${shortened(name)}\` twice`, "keep one");
+    }
+    users.set(name, hash);
+  }
+  return [...users].map(([name, hash]) => ({ name, hash }));
+}
+
+export function readPage(entry: Section, key: string): string | undefined {
+  const page = entry.text(key);
+  if (page === undefined || page.length <= maxPageLength) return page;
+  const what = `\`${key}\` has ${page.length} characters; at most ${maxPageLength} are allowed`;
+  entry.diagnostics.problem(entry.positionOf(key), what, "load pictures from another host");
+  return undefined;
+}
+
+export function readHsts(entry: Section, key: string): RouteOptions["hsts"] {
+  const value = entry.short(key);
+  if (value === undefined) return undefined;
+  if (value instanceof Section) {
+    return {
+      maxAgeMs: value.durationMs("max_age") ?? yearMs,
+      ...(value.boolean("include_subdomains") && { includesSubdomains: true }),
+      ...(value.boolean("preload") && { isPreloaded: true }),
+    };
+  }
+  const isWanted = readBoolean(value.text);
+  if (isWanted === undefined) entry.reject(key, "true, false or a map", "write `{max_age: 24h}`");
+  return isWanted ? { maxAgeMs: yearMs } : undefined;
+}
+
+export function readRanges(entry: Section, key: string): string[] | undefined {
+  const ranges = entry.texts(key);
+  for (const { text, position } of ranges.filter(({ text }) => !isAddressRange(text))) {
+    entry.diagnostics.problem(
+      position,
+      `\`${shortened(text)}\` in \`${key}\` is not ${rangeShapes}`,
+    );
+  }
+  return ranges.length === 0 ? undefined : ranges.map(({ text }) => text);
+}

@@ -1,0 +1,76 @@
+import { didYouMean } from "../../../lib/nearest.ts";
+import type { DependencySpec } from "../../../model/spec/service-spec.ts";
+import type { Section } from "../../load/section.ts";
+import { shortened } from "../../schema/tree.ts";
+import type { CompiledService } from "../compile-service.ts";
+
+export type Link = {
+  readonly target: string;
+  readonly alias: string | undefined;
+  /** Whether the target is a service of the file, which then starts first. */
+  readonly isOfFile: boolean;
+};
+
+/** `links` and `external_links`. `known`: the service that each name of the file stands for. */
+export function compileLinks(section: Section, known: ReadonlyMap<string, string>): Link[] {
+  const { diagnostics } = section;
+  return ["links", "external_links"].flatMap((key) => {
+    const tree = section.tree(key);
+    if (tree?.kind === "scalar" && tree.type === "null") return [];
+    return section.texts(key).flatMap(({ text, position }) => {
+      const [, name, alias] = /^([^\s:]+)(?::([^\s:]+))?$/.exec(text) ?? [];
+      if (name === undefined) {
+        const hint = "write `SERVICE` or `SERVICE:NAME`";
+        diagnostics.problem(position, `\`${shortened(text)}\` is not a link`, hint);
+        return [];
+      }
+      const service = key === "links" ? known.get(name) : undefined;
+      if (key === "links" && service === undefined) {
+        const what = `there is no service \`${shortened(name)}\` in this file to link to`;
+        diagnostics.notice(position, what, () => didYouMean(name, known.keys()));
+      }
+      return {
+        target: service ?? name,
+        alias: alias === name || alias === service ? undefined : alias,
+        isOfFile: service !== undefined,
+      };
+    });
+  });
+}
+
+/**
+ * Lets services wait for those that they link to, as Compose does. Swarm does not, so its files
+ * may link in a circle: the link that would close one waits for nothing.
+ */
+export function waitingForLinks(
+  services: readonly (CompiledService & { readonly links: readonly Link[] })[],
+): readonly CompiledService[] {
+  const waits = new Map(services.map(({ spec }) => [spec.name, [...(spec.dependsOn ?? [])]]));
+  return services.map(({ links, ...service }) => {
+    const { spec } = service;
+    const targets = new Set(links.flatMap(({ target, isOfFile }) => (isOfFile ? target : [])));
+    if (targets.size === 0) return service;
+    const dependsOn = waits.get(spec.name) ?? [];
+    const later = waitersFor(spec.name, waits);
+    for (const each of dependsOn) targets.delete(each.service);
+    for (const target of targets) {
+      if (later.has(target) || !waits.has(target)) continue;
+      dependsOn.push({ service: target, condition: "started", isRequired: true, restart: false });
+    }
+    dependsOn.sort((a, b) => (a.service < b.service ? -1 : 1));
+    return dependsOn.length === 0 ? service : { ...service, spec: { ...spec, dependsOn } };
+  });
+}
+
+/** The service itself, and all that wait for it, also by way of others. */
+function waitersFor(
+  name: string,
+  waits: ReadonlyMap<string, readonly DependencySpec[]>,
+): ReadonlySet<string> {
+  const direct = new Map<string, string[]>(waits.keys().map((each) => [each, []]));
+  for (const [waiter, all] of waits)
+    for (const { service } of all) direct.get(service)?.push(waiter);
+  const found = new Set([name]);
+  for (const each of found) for (const waiter of direct.get(each) ?? []) found.add(waiter);
+  return found;
+}

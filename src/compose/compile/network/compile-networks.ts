@@ -1,0 +1,174 @@
+import { didYouMean } from "../../../lib/nearest.ts";
+import { networkName, usualAttachment } from "../../../model/spec/network/network-names.ts";
+import type { Attachment } from "../../../model/spec/network/network-spec.ts";
+import type { TaskTemplate } from "../../../model/spec/service-spec.ts";
+import type { Diagnostics } from "../../load/diagnostics.ts";
+import type { Section } from "../../load/section.ts";
+import { shortened } from "../../schema/tree.ts";
+import { compileLabels } from "../container/compile-environment.ts";
+import { readExternal } from "../external.ts";
+import type { PodGroup, Related } from "../pods/pod-groups.ts";
+
+type Member = Related & { readonly section: Section };
+type Mode = TaskTemplate["networkMode"];
+
+/** The top-level `networks`, by key. */
+export type Networks = ReadonlyMap<
+  string,
+  { readonly network: Attachment; readonly section: Section }
+>;
+
+/** Where a service is. Without attachments: on the usual network, or on none by its mode. */
+export type Membership = { readonly mode: Mode; readonly attachments: readonly Attachment[] };
+
+/** One that no service is on has to be written well, and may ask for anything. */
+export function compileNetworks(
+  top: Section,
+  services: readonly Member[],
+  { namespace, leftOut }: { readonly namespace: string; readonly leftOut: Diagnostics },
+): Networks {
+  const used = new Set(
+    services.flatMap(({ section, relations }) => {
+      const keys = section.references("networks").map(({ name }) => name);
+      const isElsewhere = (relations.networkMode ?? relations.networkOf) !== undefined;
+      return keys.length > 0 || isElsewhere ? keys : usualAttachment.key;
+    }),
+  );
+  const declared = top.named(
+    "networks",
+    (key) => `in network \`${key}\``,
+    (_tree, key) => (used.has(key) ? top.diagnostics : leftOut),
+  );
+  return new Map(
+    declared.map(({ name: key, section }) => {
+      const { isExternal, name = isExternal ? key : undefined } = readExternal(section);
+      const labels = compileLabels(section, section.diagnostics);
+      const network: Attachment = {
+        key,
+        ...(name !== undefined && name !== networkName(namespace, { key }) && { name }),
+        ...(section.boolean("internal") && { isInternal: true }),
+        ...(isExternal && { isExternal }),
+        ...(Object.keys(labels).length > 0 && { labels }),
+      };
+      return [key, { network, section }];
+    }),
+  );
+}
+
+/** By the file's names. A pod is on all networks that its containers name. */
+export function compileMemberships(
+  groups: readonly PodGroup[],
+  services: readonly Member[],
+  networks: Networks,
+): ReadonlyMap<string, Membership> {
+  const byName = new Map(services.map((each) => [each.name, each]));
+  return new Map(
+    groups.flatMap(({ members }) => {
+      const containers = members.flatMap((name) => byName.get(name) ?? []);
+      const membership = membershipOf(containers, networks);
+      return members.map((name) => [name, membership] as const);
+    }),
+  );
+}
+
+function membershipOf(containers: readonly Member[], networks: Networks): Membership {
+  const usual = networks.get(usualAttachment.key)?.network ?? usualAttachment;
+  const said = containers.flatMap((member) => {
+    const attachments = attachmentsOf(member, networks);
+    const { networkOf } = member.relations;
+    if (networkOf === undefined) {
+      return { member, attachments, mode: modeOf(member, attachments, usual) };
+    }
+    if (attachments.length > 0) {
+      const what = `\`networks\` has no effect here, because the network is that of \`${networkOf.text}\``;
+      member.diagnostics.notice(member.section.positionOf("networks"), what, "set it there");
+    }
+    return [];
+  });
+  const [first] = said;
+  const mode = first?.mode;
+  for (const { member } of said.filter((each) => each.mode !== mode)) {
+    member.diagnostics.problem(
+      member.section.positionOf("network_mode"),
+      `\`${member.name}\` is in one pod with \`${first?.member.name}\`, and has another \`network_mode\``,
+      "write the same at both",
+    );
+  }
+  // On its machine's network a service knows the names of `default`, and always has a way out.
+  if (mode === "none" || (mode === "host" && (usual.isInternal || modeBehind(usual)))) {
+    return { mode, attachments: [] };
+  }
+  const named = mode === undefined ? joined(said.flatMap(({ attachments }) => attachments)) : [];
+  const attachments = named.length > 0 ? named : [usual];
+  return { mode, attachments: attachments.every(isUsual) ? [] : attachments };
+}
+
+function attachmentsOf(
+  { section, relations, diagnostics }: Member,
+  networks: Networks,
+): Attachment[] {
+  if (relations.network !== undefined) {
+    if (section.has("networks")) section.reject("network_mode", "left out beside `networks`");
+    const key = relations.network;
+    const what = `\`network_mode\` is read as the external network \`${shortened(key)}\``;
+    diagnostics.remark(section.positionOf("network_mode"), what);
+    return [{ key, name: key, isExternal: true }];
+  }
+  return section.references("networks").map(({ name: key, position, section: entry }) => {
+    if (key !== usualAttachment.key && !networks.has(key)) {
+      const hint = () =>
+        didYouMean(key, networks.keys()) ??
+        `add \`${shortened(key)}:\` under the top-level \`networks:\``;
+      diagnostics.problem(position, `the network \`${shortened(key)}\` is not declared`, hint);
+    }
+    const aliases = entry.texts("aliases").flatMap(({ text }) => text || []);
+    return { key, ...networks.get(key)?.network, aliases };
+  });
+}
+
+function modeOf(member: Member, attachments: readonly Attachment[], usual: Attachment): Mode {
+  const { section, relations, diagnostics } = member;
+  const { networkMode } = relations;
+  if (attachments.length === 0) {
+    if (section.text("network_mode") === "bridge") {
+      const what = "`network_mode: bridge` is read as the network `default`";
+      diagnostics.remark(
+        section.positionOf("network_mode"),
+        what,
+        "`networks` keeps services apart",
+      );
+    }
+    return networkMode ?? modeBehind(usual);
+  }
+  const position = section.positionOf("networks");
+  if (networkMode !== undefined) {
+    const what = `a service with \`network_mode: ${networkMode}\` cannot be on \`networks\``;
+    diagnostics.problem(position, what, "remove one of the two keys");
+    return networkMode;
+  }
+  const mode = attachments.map(modeBehind).find((each) => each !== undefined);
+  if (mode !== undefined && attachments.length > 1) {
+    const what = `a service on the network \`${mode}\` cannot be on others as well`;
+    diagnostics.problem(position, what, "keep that one, or the others");
+  }
+  return mode;
+}
+
+/** Swarm has no `network_mode`: its files name the networks that every engine has. */
+function modeBehind({ name, isExternal }: Attachment): Mode {
+  return isExternal && (name === "host" || name === "none") ? name : undefined;
+}
+
+/** Each network once, and all sorted: another order makes no other service. */
+function joined(attachments: readonly Attachment[]): readonly Attachment[] {
+  const byKey = new Map<string, Attachment>();
+  for (const { aliases: own = [], ...network } of attachments) {
+    const aliases = [...new Set([...own, ...(byKey.get(network.key)?.aliases ?? [])])].sort();
+    byKey.set(network.key, { ...network, ...(aliases.length > 0 && { aliases }) });
+  }
+  return [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+}
+
+function isUsual({ key, ...rest }: Attachment): boolean {
+  return key === usualAttachment.key && Object.keys(rest).length === 0;
+}

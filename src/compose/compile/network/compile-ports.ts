@@ -1,0 +1,271 @@
+import { anyAddress, readAddress } from "../../../model/spec/network/port-address.ts";
+import { portText } from "../../../model/spec/network/port-claims.ts";
+import type { PortSpec, Position } from "../../../model/spec/service-spec.ts";
+import { readPort, readPortRange } from "../../../model/spec/values.ts";
+import type { Diagnostics } from "../../load/diagnostics.ts";
+import { type Placed, Section } from "../../load/section.ts";
+import { h2cWords } from "../../schema/ingress-keys.ts";
+import { appProtocols, portModes, protocols, proxyProtocols } from "../../schema/service-keys.ts";
+import { shortened } from "../../schema/tree.ts";
+import { noticeHiddenClients } from "./hidden-clients.ts";
+
+/** Each of these stands by itself in the template, in every report of a task and in the routes. */
+const maxPorts = 1_000;
+/** Each of these is a socket on every node. */
+const maxRangePorts = 20_000;
+/** For a port of every node that names no number, as in Swarm. */
+const usualChoice = { first: 30_000, last: 32_767 };
+
+export type PlacedPort = { readonly port: PortSpec; readonly position: Position };
+
+type Range = { readonly first: number; readonly last: number };
+
+/** The `ports` of a service. Ranges are taken apart, the shortest first, while there is room. */
+export function compilePorts(service: Section, diagnostics: Diagnostics): readonly PlacedPort[] {
+  const written = writtenPorts(service, diagnostics);
+  noticeHiddenClients(written, diagnostics);
+  const whole = rangesLeftWhole(written.map(({ port }) => port));
+  const position = service.positionOf("ports");
+  const hint = "give it `network_mode: host`, and it has all ports of its machine";
+  if (whole.values().some(({ mode, count }) => mode === "host" || count === undefined)) {
+    const what = `\`ports\` names more than ${maxPorts} ports`;
+    const remedy = `more are allowed in ranges such as \`10000-20000:10000-20000\`; or ${hint}`;
+    diagnostics.problem(position, what, remedy);
+    return [];
+  }
+  const total = whole.values().reduce((sum, { count = 1 }) => sum + count, 0);
+  if (total > maxRangePorts) {
+    const what = `the ranges of \`ports\` name ${total} ports; at most ${maxRangePorts} are allowed`;
+    diagnostics.problem(position, what, hint);
+    return [];
+  }
+  // The same port named in two files is one port; the later words on it count.
+  const ports = new Map<string, PlacedPort>();
+  for (const each of written) {
+    const parts = whole.has(identityOf(each.port)) ? [each.port] : takenApart(each.port);
+    for (const port of parts) ports.set(identityOf(port), { ...each, port });
+  }
+  return [...ports.values()].sort(
+    ({ port: left }, { port: right }) =>
+      left.target - right.target ||
+      (left.published ?? 0) - (right.published ?? 0) ||
+      (portText(left) < portText(right) ? -1 : 1),
+  );
+}
+
+function writtenPorts(service: Section, diagnostics: Diagnostics): readonly PlacedPort[] {
+  const placed = (ports: readonly PortSpec[], { position }: Placed | Section) =>
+    ports.map((port) => ({ port, position }));
+  const usual = service
+    .items("ports")
+    .flatMap((item) =>
+      placed(
+        item instanceof Section
+          ? withAffinity(longPort(item, diagnostics), item, diagnostics)
+          : shortPort(item, diagnostics),
+        item,
+      ),
+    );
+  const onHost = service.items("x-ports").flatMap((item) => {
+    if (item instanceof Section || !item.text.endsWith("@host")) return [];
+    const plain = { ...item, text: item.text.slice(0, -"@host".length) };
+    return placed(shortPort(plain, diagnostics, "host"), item);
+  });
+  return [...usual, ...onHost];
+}
+
+function identityOf(port: PortSpec): string {
+  return `${portText(port)} ${port.mode}`;
+}
+
+/** Those for whose parts there is no room, by their identity. An engine needs its ports one by one. */
+function rangesLeftWhole(ports: readonly PortSpec[]): ReadonlyMap<string, PortSpec> {
+  const turnOf = ({ mode, count = 1 }: PortSpec) => (mode === "host" ? 0 : count);
+  const whole = new Map<string, PortSpec>();
+  const parts = new Set<string>();
+  for (const port of ports.toSorted((a, b) => turnOf(a) - turnOf(b))) {
+    const mayFit = whole.size === 0 && (port.count ?? 1) <= maxPorts;
+    if (mayFit) for (const part of takenApart(port)) parts.add(identityOf(part));
+    if (!mayFit || parts.size > maxPorts) whole.set(identityOf(port), port);
+  }
+  return whole;
+}
+
+function takenApart({ count = 1, ...port }: PortSpec): readonly PortSpec[] {
+  return Array.from({ length: count }, (_, index) => ({
+    ...port,
+    target: port.target + index,
+    ...(port.published !== undefined && { published: port.published + index }),
+  }));
+}
+
+const addressHint = "write one such as `127.0.0.1` or `[::1]`, or none for all";
+
+/** The address of `ADDRESS:[PUBLISHED:]TARGET`, where there is one; without brackets, if both follow. */
+const leadingAddress =
+  /^(?:\[([\da-f:.]+)\]|(\d{1,3}(?:\.\d{1,3}){3})|([\da-f:]*::[\da-f:]*)(?=:[^:]*:[^:]*$)):/i;
+
+/** `[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`. */
+function shortPort(
+  item: Placed,
+  diagnostics: Diagnostics,
+  givenMode?: PortSpec["mode"],
+): readonly PortSpec[] {
+  const { text, position } = item;
+  const [addresses = "", protocolWord = "tcp", ...rest] = text.split("/");
+  const protocol = protocols.find((word) => word === protocolWord.toLowerCase());
+  if (protocol === undefined || rest.length > 0) {
+    const what = `\`${shortened(text)}\` has no valid protocol`;
+    diagnostics.problem(position, what, "after the `/` stands `tcp` or `udp`");
+    return [];
+  }
+  const [prefix = "", ...found] = leadingAddress.exec(addresses) ?? [];
+  const address = readAddress(found.find((text) => text !== undefined) ?? "");
+  if (address === undefined || /^[a-z[].*:.*:/i.test(addresses.slice(prefix.length))) {
+    diagnostics.problem(position, `\`${shortened(text)}\` begins with no IP address`, addressHint);
+    return [];
+  }
+  // An address that is a variable may be empty, and so stand for all.
+  const numbers = addresses.slice(prefix.length).replace(/^:(?=[^:]+:)/, "");
+  const target = numbers.slice(numbers.lastIndexOf(":") + 1);
+  const before = numbers.slice(0, Math.max(0, numbers.length - target.length - 1));
+  const targets = readPortRange(target);
+  const published = before === "" || before === "0" ? undefined : readPortRange(before);
+  if (targets === undefined || (published === undefined && before !== "" && before !== "0")) {
+    diagnostics.problem(
+      position,
+      `\`${shortened(text)}\` is not a port`,
+      "write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
+    );
+    return [];
+  }
+  const mode = givenMode ?? (published === undefined ? "host" : "ingress");
+  return pairUp(
+    { targets, published, address, protocol, mode, appProtocol: "auto" },
+    item,
+    diagnostics,
+  );
+}
+
+function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] {
+  const target = item.integer("target");
+  const publishedText = item.text("published");
+  const protocol = item.choice("protocol", protocols) ?? "tcp";
+  const spoken = item.text("app_protocol")?.toLowerCase() ?? "auto";
+  const appProtocol = appProtocols.find((word) => word === spoken) ?? "tcp";
+  const givenMode = item.choice("mode", portModes);
+  if (!item.has("target")) {
+    diagnostics.problem(item.position, "the port has no `target`", "name the container's port");
+  }
+  const address = readAddress(item.text("host_ip") ?? "");
+  if (address === undefined) item.reject("host_ip", "an IP address", addressHint);
+  if (target === undefined || address === undefined) return [];
+  const isDynamic = publishedText === undefined || publishedText === "0";
+  const published = isDynamic ? undefined : readPortRange(publishedText);
+  if (!isDynamic && published === undefined) {
+    item.reject("published", "a port from 1 to 65535, or 0 for a free one");
+    return [];
+  }
+  if (item.has("published") && publishedText === undefined) return [];
+  const mode = givenMode ?? (isDynamic ? "host" : "ingress");
+  const header = proxyHeaderOf(item, { protocol, mode, appProtocol });
+  const targets = { first: target, last: target };
+  const asked = published ?? (mode === "ingress" ? usualChoice : undefined);
+  const isH2c =
+    mode === "ingress" && protocol === "tcp" && h2cWords.some((word) => word === spoken);
+  return pairUp(
+    {
+      targets,
+      published: asked,
+      address,
+      protocol,
+      mode,
+      appProtocol,
+      ...header,
+      ...(isH2c && { isH2c }),
+    },
+    item,
+    diagnostics,
+  );
+}
+
+function withAffinity(
+  ports: readonly PortSpec[],
+  item: Section,
+  diagnostics: Diagnostics,
+): readonly PortSpec[] {
+  if (item.boolean("x-sticky") !== true) return ports;
+  if (ports.some(({ mode, protocol }) => mode !== "ingress" || protocol !== "tcp")) {
+    const what = "`x-sticky` is for TCP ports in mode `ingress`";
+    diagnostics.problem(item.positionOf("x-sticky"), what, "remove it, or publish such a port");
+  }
+  return ports.map((port) => ({ ...port, isSticky: true }));
+}
+
+function proxyHeaderOf(
+  item: Section,
+  { protocol, mode, appProtocol }: Pick<PortSpec, "protocol" | "mode" | "appProtocol">,
+): Pick<PortSpec, "proxyProtocol"> {
+  const proxyProtocol = item.choice("x-proxy-protocol", proxyProtocols);
+  if (proxyProtocol === undefined) return {};
+  if (protocol !== "tcp" || mode !== "ingress" || !["auto", "tcp"].includes(appProtocol)) {
+    item.diagnostics.problem(
+      item.positionOf("x-proxy-protocol"),
+      "`x-proxy-protocol` needs a TCP port in mode `ingress` that is passed on unread",
+      "in mode `host` the client's address arrives by itself, and with HTTP in `X-Forwarded-For`",
+    );
+  }
+  return { proxyProtocol };
+}
+
+function pairUp(
+  ports: Pick<PortSpec, "protocol" | "mode" | "appProtocol" | "isH2c"> & {
+    readonly address: string;
+    readonly targets: Range;
+    readonly published: Range | undefined;
+  },
+  at: { readonly position: Position },
+  diagnostics: Diagnostics,
+): readonly PortSpec[] {
+  const { targets, published, address, ...kind } = ports;
+  const rest = { ...(address !== anyAddress && { address }), ...kind };
+  const count = targets.last - targets.first + 1;
+  if (published === undefined || published.last - published.first + 1 === count) {
+    const fixed = published && { published: published.first };
+    return [{ target: targets.first, ...fixed, ...(count > 1 && { count }), ...rest }];
+  }
+  if (count === 1) return [{ target: targets.first, among: published, ...rest }];
+  diagnostics.problem(
+    at.position,
+    `the range ${published.first}-${published.last} is not as long as that of the container's ports`,
+    "both sides of a port range must be equally long",
+  );
+  return [];
+}
+
+/** The ports of `expose`. */
+export function compileExpose(service: Section, diagnostics: Diagnostics): readonly number[] {
+  return service.texts("expose").flatMap(({ text, position }) => {
+    // `8080:80`, left over from `ports`, publishes nothing under Compose either.
+    const range = readPortRange(text.replace(/^\d+:|\/(?:tcp|udp)$/g, ""));
+    if (range === undefined) {
+      const hint = "write a port such as `8080`, or a range such as `8080-8090`";
+      diagnostics.problem(position, `\`${shortened(text)}\` is not a port`, hint);
+      return [];
+    }
+    if (range.last - range.first >= maxPorts) {
+      const what = `\`${text}\` names more than ${maxPorts} ports, and is left out`;
+      diagnostics.notice(position, what, "other services reach the ports on which it listens");
+      return [];
+    }
+    const length = range.last - range.first + 1;
+    return Array.from({ length }, (_, index) => range.first + index);
+  });
+}
+
+/** A port behind the last colon: `:8080`, `host:8080`. */
+export function splitPort(text: string): { readonly before: string; readonly port?: number } {
+  const colon = text.lastIndexOf(":");
+  const port = colon < 0 ? undefined : readPort(text.slice(colon + 1));
+  return port === undefined ? { before: text } : { before: text.slice(0, colon), port };
+}

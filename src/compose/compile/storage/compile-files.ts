@@ -1,0 +1,91 @@
+import type { FileSpec } from "../../../model/spec/service-spec.ts";
+import type { ValueUse } from "../../../model/spec/storage/value-spec.ts";
+import type { LoadedManifest } from "../../load/load-manifest.ts";
+import type { Section } from "../../load/section.ts";
+import { compileLabels } from "../container/compile-environment.ts";
+import { readExternal } from "../external.ts";
+
+type Kind = ValueUse["kind"];
+type Variables = Readonly<Record<string, string>>;
+
+/** The top-level `configs` and `secrets`. */
+export type DeclaredFiles = Readonly<Record<`${Kind}s`, readonly FileSpec[]>>;
+
+export function compileFiles(
+  top: Section,
+  namespace: string,
+  environments: LoadedManifest["environments"],
+): DeclaredFiles {
+  const compile = (kind: Kind) =>
+    top
+      .named(`${kind}s`, (key) => `in ${kind} \`${key}\``)
+      .map(({ name: key, section }) =>
+        compileFile(section, {
+          kind,
+          key,
+          namespace,
+          included: environments.get(`${kind}s.${key}`),
+        }),
+      );
+  return { configs: compile("config"), secrets: compile("secret") };
+}
+
+function compileFile(
+  section: Section,
+  of: {
+    readonly kind: Kind;
+    readonly key: string;
+    readonly namespace: string;
+    readonly included: Variables | undefined;
+  },
+): FileSpec {
+  const { kind, key, namespace } = of;
+  const { isExternal, name } = readExternal(section);
+  const sources = [...sourcesOf(section, kind, of.included), ...(isExternal ? [external] : [])];
+  if (sources.length !== 1) {
+    const words = kind === "config" ? "`file`, `environment`, `content`" : "`file`, `environment`";
+    section.diagnostics.problem(
+      section.position,
+      `the ${kind} \`${key}\` must have one of ${words} or \`external: true\``,
+    );
+  }
+  const labels = compileLabels(section, section.diagnostics);
+  return {
+    key,
+    name: name ?? (isExternal ? key : `${namespace}_${key}`),
+    source: sources[0] ?? external,
+    ...(Object.keys(labels).length > 0 && { labels }),
+    ...(section.choice("template_driver", ["golang"]) && { isTemplate: true }),
+  };
+}
+
+const external = { kind: "external" } as const;
+
+function sourcesOf(
+  section: Section,
+  kind: Kind,
+  included: Variables | undefined,
+): readonly FileSpec["source"][] {
+  const path = section.text("file");
+  const variable = section.text("environment");
+  const content = kind === "config" ? contentOf(section) : undefined;
+  return [
+    ...(path === undefined ? [] : [{ kind: "file", path } as const]),
+    ...(variable === undefined
+      ? []
+      : [
+          {
+            kind: "environment",
+            variable,
+            ...(included && { read: () => included[variable] }),
+          } as const,
+        ]),
+    ...(content === undefined ? [] : [{ kind: "content", text: content } as const]),
+  ];
+}
+
+/** It may be empty: that is how a file of the image is blanked. */
+function contentOf(section: Section): string | undefined {
+  const tree = section.tree("content");
+  return tree?.kind === "scalar" && tree.type !== "null" ? tree.text : section.text("content");
+}

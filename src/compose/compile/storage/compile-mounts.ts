@@ -1,0 +1,250 @@
+import { isImageName } from "../../../model/spec/images/image-name.ts";
+import type { MountSpec, Position } from "../../../model/spec/service-spec.ts";
+import { storageKind } from "../../../model/spec/storage/volume-drivers.ts";
+import type { Diagnostics } from "../../load/diagnostics.ts";
+import { type Placed, Section } from "../../load/section.ts";
+import { mountKinds, propagations, recursions, selinuxRemedy } from "../../schema/service-keys.ts";
+import { shortened } from "../../schema/tree.ts";
+import { compileLabels } from "../container/compile-environment.ts";
+import { compileLocalMount } from "./compile-local-mount.ts";
+import { compileMemoryMode, memoryMount } from "./compile-tmpfs.ts";
+import type { Volumes } from "./compile-volumes.ts";
+
+type Context = {
+  readonly volumes: Volumes;
+  readonly environment: Readonly<Record<string, string>>;
+  /** The file of the service, which may take mounts over from another one. */
+  readonly file: string;
+  readonly diagnostics: Diagnostics;
+};
+type PlacedMount = { readonly mount: MountSpec; readonly position: Position };
+
+/** The last three are hints for desktop machines, which all engines pass over. */
+const shortWords = [
+  "",
+  "ro",
+  "rw",
+  "z",
+  "Z",
+  "nocopy",
+  ...propagations,
+  "cached",
+  "delegated",
+  "consistent",
+];
+
+/** The `volumes` and `tmpfs` of a service, by target. */
+export function compileMounts(
+  { section, position }: { readonly section: Section; readonly position: Position },
+  { volumes, diagnostics, environment }: Omit<Context, "file">,
+): readonly MountSpec[] {
+  const context = { volumes, diagnostics, environment, file: position.file };
+  const mounts = new Map<string, PlacedMount>();
+  for (const item of section.items("volumes")) {
+    const mount = item instanceof Section ? longMount(item, context) : shortMount(item, context);
+    if (mount !== undefined) add(mounts, { mount, position: item.position }, diagnostics);
+  }
+  for (const item of section.items("tmpfs")) {
+    if (item instanceof Section) continue;
+    add(mounts, { mount: memoryMount(item, diagnostics), position: item.position }, diagnostics);
+  }
+  return [...mounts.values()]
+    .map(({ mount }) => mount)
+    .sort((left, right) => (left.target < right.target ? -1 : 1));
+}
+
+/** Of two at one place the later one counts, as in Compose; within one file that is told. */
+function add(
+  mounts: Map<string, PlacedMount>,
+  placed: PlacedMount,
+  diagnostics: Diagnostics,
+): void {
+  const { mount, position } = placed;
+  if (!mount.target.startsWith("/")) {
+    const what = `the mount point \`${shortened(mount.target)}\` is not an absolute path`;
+    diagnostics.problem(position, what, "it is a path in the container and starts with `/`");
+    return;
+  }
+  const target = mount.target.replace(/(?<=.)\/+$/, "");
+  const first = mounts.get(target);
+  if (first !== undefined && first.position.file === position.file) {
+    const line = first.position.line;
+    diagnostics.notice(
+      position,
+      `this takes the place of the mount at \`${target}\` in line ${line}`,
+    );
+  }
+  mounts.set(target, { mount: { ...mount, target }, position });
+}
+
+/** `[SOURCE:]TARGET[:OPTIONS]`. */
+function shortMount(item: Placed, context: Context): MountSpec | undefined {
+  const { position } = item;
+  const parts = item.text.split(":");
+  const [source, target, options = "", ...rest] =
+    parts.length === 1 ? [undefined, ...parts] : parts;
+  if (source === "") {
+    const what = `the mount \`${shortened(item.text)}\` has an empty source`;
+    const hint = "name one, or write only the path for a volume without a name";
+    context.diagnostics.problem(position, what, hint);
+    return undefined;
+  }
+  if (target === undefined || target === "" || rest.length > 0) {
+    const what = `\`${shortened(item.text)}\` is not a mount`;
+    context.diagnostics.problem(position, what, "write `SOURCE:TARGET` or `SOURCE:TARGET:ro`");
+    return undefined;
+  }
+  const extra = shortOptions({ text: options, position }, source, context);
+  if (source === undefined) return { kind: "volume", target, ...extra };
+  const kind = /^[./~]/.test(source) ? "bind" : "volume";
+  return withSource({ kind, target, ...extra }, { text: source, position }, context);
+}
+
+function shortOptions(
+  { text, position }: Placed,
+  source: string | undefined,
+  context: Context,
+): Pick<MountSpec, "readOnly" | "propagation" | "noCopy"> {
+  const { diagnostics } = context;
+  // People leave the comma out of `ro,z`.
+  const options = text.split(/,|(?<=\bro)(?=[zZ]\b)/);
+  for (const option of options.filter((each) => !shortWords.includes(each))) {
+    const what = `there is no mount option \`${shortened(option)}\``;
+    // Compose passes over all of them, also where a mount was meant not to be written to.
+    const say = /^\W*(?:r[o0]|or\b|r$|read)|\bro\b/i.test(option) ? "problem" : "notice";
+    diagnostics[say](position, what, "write for example `ro`, or leave it out");
+  }
+  if (options.some((option) => /^z$/i.test(option))) {
+    noticeLabel("the mount option `z` or `Z`", { text: source ?? "", position }, context);
+  }
+  const propagation = options
+    .flatMap((option) => propagations.filter((word) => word === option))
+    .at(-1);
+  return {
+    readOnly: options.includes("ro"),
+    ...(propagation && { propagation }),
+    ...(options.includes("nocopy") && { noCopy: true }),
+  };
+}
+
+/** Engines label their volumes themselves, and delivered files lie in such. */
+function noticeLabel(option: string, source: Placed, { diagnostics, environment }: Context): void {
+  const { text, position } = source;
+  if (!text.startsWith("/")) return;
+  const here = environment["PWD"];
+  const doubt = here && `${text}/`.startsWith(`${here}/`) ? ", unless it is delivered" : "";
+  diagnostics.remark(position, `${option} has no effect`, selinuxRemedy + doubt);
+}
+
+function longMount(item: Section, context: Context): MountSpec | undefined {
+  const kind = item.choice("type", mountKinds);
+  const source = item.text("source");
+  const target = item.text("target");
+  const readOnly = item.boolean("read_only") === true || kind === "image";
+  for (const key of ["type", "target"]) {
+    if (!item.has(key)) context.diagnostics.problem(item.position, `the mount has no \`${key}\``);
+  }
+  if (kind === undefined || target === undefined) return undefined;
+  if (source === undefined) {
+    if (kind === "volume" || kind === "tmpfs")
+      return { kind, target, readOnly, ...mountOptions(item, kind, context) };
+    const hint = kind === "bind" ? "name the node's directory" : "name the image";
+    context.diagnostics.problem(item.position, `the ${kind} mount has no \`source\``, hint);
+    return undefined;
+  }
+  if (kind === "tmpfs") {
+    const what = "a mount of type `tmpfs` has no source";
+    context.diagnostics.problem(item.positionOf("source"), what, "remove `source`");
+    return undefined;
+  }
+  const bind = item.tree("bind");
+  const label = bind?.kind === "map" ? bind.entries.get("selinux") : undefined;
+  if (label) noticeLabel("`bind.selinux`", { text: source, position: label.keyPosition }, context);
+  const position = item.positionOf("source");
+  const mount = { kind, target, readOnly, ...mountOptions(item, kind, context) };
+  return withSource(mount, { text: source, position }, context);
+}
+
+/** `bind`, `volume`, `image` and `tmpfs` of a mount: those of another type would mean nothing. */
+function mountOptions(
+  item: Section,
+  kind: MountSpec["kind"],
+  { diagnostics }: Context,
+): Partial<MountSpec> {
+  const noCopy = item.child("volume")?.boolean("nocopy");
+  const volumeLabels = compileLabels(item.child("volume"), diagnostics);
+  const subpath = compileSubpath(item.child(kind === "image" ? kind : "volume"));
+  if (subpath !== undefined && !item.has("source")) {
+    diagnostics.problem(item.position, "a mount with `subpath` needs a `source` that has the path");
+  }
+  const memory = item.child("tmpfs");
+  const sizeBytes = memory?.bytes("size");
+  const mode = memory && compileMemoryMode(memory);
+  for (const key of mountKinds) {
+    if (key === kind || !item.has(key)) continue;
+    const what = `\`${key}\` says nothing about a mount of type \`${kind}\``;
+    diagnostics.problem(item.positionOf(key), what, `remove it, or write \`type: ${key}\``);
+  }
+  return {
+    ...bindOptions(item.child("bind")),
+    ...(Object.keys(volumeLabels).length > 0 && { volumeLabels }),
+    ...(subpath !== undefined && { subpath }),
+    ...(noCopy === true && { noCopy }),
+    ...(sizeBytes !== undefined && { sizeBytes }),
+    ...(mode !== undefined && { mode }),
+  };
+}
+
+function bindOptions(bind: Section | undefined): Partial<MountSpec> {
+  const propagation = bind?.choice("propagation", propagations);
+  const recursive = bind?.choice("recursive", recursions) ?? "enabled";
+  return {
+    ...(propagation !== undefined && { propagation }),
+    ...(recursive !== "enabled" && { recursive }),
+    ...(bind?.boolean("create_host_path") && { createsSource: true }),
+  };
+}
+
+function compileSubpath(options: Section | undefined): string | undefined {
+  const path = options?.text("subpath") ?? "";
+  const parts = path.split("/").filter((part) => part !== "" && part !== ".");
+  if (path.startsWith("/") || parts.includes("..")) {
+    options?.reject("subpath", "a relative path without `..`, such as `logs/web`");
+  }
+  return parts.join("/") || undefined;
+}
+
+function withSource(mount: MountSpec, source: Placed, context: Context): MountSpec | undefined {
+  const { text, position } = source;
+  const volume = context.volumes.get(text);
+  if (mount.kind === "bind") {
+    if (text.startsWith("/")) return { ...mount, source: text };
+    return compileLocalMount(mount, source, context.diagnostics);
+  }
+  if (mount.kind === "image") {
+    if (isImageName(text)) return { ...mount, source: text };
+    context.diagnostics.problem(position, `\`${shortened(text)}\` is not the name of an image`);
+    return undefined;
+  }
+  if (volume !== undefined) {
+    const { driver, volumeLabels } = volume.mount;
+    const device = driver?.options["device"] || "/";
+    // Compose sees such a directory from the manifest.
+    if (storageKind(driver) === "directory" && !device.startsWith("/")) {
+      const { target, readOnly, subpath = "." } = mount;
+      const local = { text: `${device}/${subpath}`, position };
+      return withSource({ kind: "bind", target, readOnly }, local, context);
+    }
+    const labels = mount.volumeLabels && {
+      volumeLabels: { ...volumeLabels, ...mount.volumeLabels },
+    };
+    return { ...mount, ...volume.mount, ...labels, source: volume.name };
+  }
+  const where = position.file === context.file ? "" : ` in ${context.file}`;
+  context.diagnostics.problem(
+    position,
+    `the volume \`${shortened(text)}\` is not declared${where}`,
+    `add \`${shortened(text)}:\` under the top-level \`volumes:\``,
+  );
+  return undefined;
+}

@@ -1,0 +1,54 @@
+import type { MountSpec } from "../../../model/spec/service-spec.ts";
+import { readBytes } from "../../../model/spec/values.ts";
+import type { Diagnostics } from "../../load/diagnostics.ts";
+import type { Placed, Section } from "../../load/section.ts";
+import { shortened } from "../../schema/tree.ts";
+
+/** Of tmpfs(5) and mount(8), those that engines pass on. */
+const tmpfsOption =
+  /^(?:exec|suid|dev|a?sync|dirsync|(?:no)?(?:mand|(?:dir|rel|strict)?atime)|[ug]id=\d+|nr_(?:inodes|blocks)=\d+[kmg]?|size=(?:0|\d+%)|mpol=[\w=:-]+)$/;
+
+const usualModes = [0o700, 0o750, 0o755, 0o770, 0o775, 0o777, 0o1770, 0o1777];
+
+/** `PATH[:OPTIONS]` of `tmpfs`. */
+export function memoryMount({ text, position }: Placed, diagnostics: Diagnostics): MountSpec {
+  const [target = "", options = ""] = text.split(/:(.*)/);
+  const mount: MountSpec = { kind: "tmpfs", target, readOnly: false };
+  for (const option of options.split(",").filter(Boolean)) {
+    const [name, value = ""] = option.split("=");
+    const sizeBytes = name === "size" ? readBytes(value) : undefined;
+    const mode = name === "mode" ? readMode(value) : undefined;
+    if (sizeBytes !== undefined && sizeBytes > 0) mount.sizeBytes = sizeBytes;
+    else if (mode !== undefined) mount.mode = mode;
+    else if (option === "ro") mount.readOnly = true;
+    else if (tmpfsOption.test(option)) mount.tmpfsOptions = [...(mount.tmpfsOptions ?? []), option];
+    // What all engines do by themselves.
+    else if (!["defaults", "rw", "noexec", "nosuid", "nodev"].includes(option)) {
+      const what = `\`tmpfs\` has no option \`${shortened(option)}\``;
+      diagnostics.problem(position, what, "write for example `size=64m,mode=1777,uid=70,exec`");
+    }
+  }
+  return mount;
+}
+
+/** `tmpfs.mode` of a mount. People write it in octal, and tools that rewrite YAML in decimal. */
+export function compileMemoryMode(memory: Section): number | undefined {
+  const text = memory.text("mode");
+  if (text === undefined) return undefined;
+  const octal = readMode(text);
+  const decimal = usualModes.find((mode) => String(mode) === text);
+  if (octal === undefined && decimal === undefined) {
+    memory.reject("mode", "an octal number such as `1777`");
+  } else if (octal !== undefined && decimal !== undefined) {
+    const what = `\`mode: ${text}\` is read as octal, so that its owner cannot use the directory in full`;
+    const hint = `for what Docker makes of it, write \`0${decimal.toString(8)}\``;
+    memory.diagnostics.notice(memory.positionOf("mode"), what, hint);
+  }
+  return octal ?? decimal;
+}
+
+/** An octal number, as `chmod` takes it. */
+function readMode(text: string): number | undefined {
+  const digits = /^(?:0o?)?([0-7]{1,4})$/.exec(text)?.[1];
+  return digits === undefined ? undefined : Number.parseInt(digits, 8);
+}

@@ -1,0 +1,111 @@
+import { nearest } from "../../../lib/nearest.ts";
+import type { FileSpec, MountSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
+import {
+  isValueName,
+  usualValueMode,
+  type ValueUse,
+  valueNameRule,
+} from "../../../model/spec/storage/value-spec.ts";
+import { valuePath } from "../../../model/spec/storage/value-uses.ts";
+import { asksForNothing } from "../../load/check-key.ts";
+import { type Placed, Section } from "../../load/section.ts";
+import { shortened } from "../../schema/tree.ts";
+import type { DeclaredFiles } from "./compile-files.ts";
+
+type Context = {
+  readonly kind: ValueUse["kind"];
+  readonly declared: readonly FileSpec[];
+  readonly diagnostics: Section["diagnostics"];
+};
+
+/** `configs` and `secrets` of a service, by target: another order makes no other container. */
+export function compileValueUses(
+  service: Section,
+  files: DeclaredFiles,
+  mounts: readonly MountSpec[],
+): Pick<TaskTemplate, "values"> {
+  const { diagnostics } = service;
+  const uses = new Map<string, ValueUse>();
+  for (const kind of ["config", "secret"] as const) {
+    const tree = service.tree(`${kind}s`);
+    if (tree === undefined || asksForNothing(tree, [])) continue;
+    for (const item of service.items(`${kind}s`)) {
+      const use = compileUse(item, { kind, declared: files[`${kind}s`], diagnostics });
+      if (use === undefined) continue;
+      const { target } = use;
+      const isOther = JSON.stringify(uses.get(target) ?? use) !== JSON.stringify(use);
+      if (isOther || target === "/" || mounts.some((mount) => mount.target === target)) {
+        const what = `the container has something else at \`${shortened(target)}\``;
+        diagnostics.problem(item.position, what, `give the ${kind} another \`target\``);
+      }
+      uses.set(target, use);
+    }
+  }
+  const values = [...uses.values()].sort((a, b) => (a.target < b.target ? -1 : 1));
+  return values.length === 0 ? {} : { values };
+}
+
+function compileUse(item: Placed | Section, context: Context): ValueUse | undefined {
+  const { kind } = context;
+  if (!(item instanceof Section)) {
+    const name = declaredName(item, context);
+    return name === undefined ? undefined : { kind, name, target: valuePath(kind, item.text) };
+  }
+  if (!item.has("source")) item.reject("source", `a key of the top-level \`${kind}s\``);
+  const [text, target] = [item.text("source"), item.text("target")];
+  const [mode, uid, gid] = [compileMode(item), item.integer("uid"), item.integer("gid")];
+  if (text === undefined) return undefined;
+  const use = compileUse({ text, position: item.positionOf("source") }, context);
+  return (
+    use && {
+      ...use,
+      ...(target !== undefined && { target: valuePath(kind, target) }),
+      ...(mode !== usualValueMode && { mode }),
+      ...(uid !== undefined && { uid }),
+      ...(gid !== undefined && { gid }),
+    }
+  );
+}
+
+/** What the cluster calls the one with this key. */
+export function declaredName({ text, position }: Placed, context: Context): string | undefined {
+  const { kind, declared, diagnostics } = context;
+  const it = `the ${kind} \`${shortened(text)}\``;
+  const file = declared.find(({ key }) => key === text);
+  if (file === undefined) {
+    const keys = declared.map(({ key }) => key);
+    const meant = nearest(text, keys);
+    const hint = meant ? `did you mean \`${meant}\`?` : `add it to the top-level \`${kind}s\``;
+    diagnostics.problem(position, `${it} is not declared`, hint);
+    return undefined;
+  }
+  const { name, source } = file;
+  const rival = declared.find(
+    (each) => each.name === name && JSON.stringify(each.source) !== JSON.stringify(source),
+  );
+  if (rival !== undefined) {
+    const what = `${it} has the same name as \`${shortened(rival.key)}\`, and another source`;
+    diagnostics.problem(position, what, "give one of them another `name`");
+  } else if (!isValueName(kind, name)) {
+    const what = `${it} cannot be called \`${shortened(name)}\``;
+    diagnostics.problem(position, what, `give it a \`name\` of ${valueNameRule}`);
+  }
+  return name;
+}
+
+/** A number without a zero in front is decimal, as to Docker, unless it can only be meant octal. */
+function compileMode(use: Section): number {
+  const text = use.text("mode");
+  const tree = use.tree("mode");
+  if (text === undefined || tree?.kind !== "scalar") return usualValueMode;
+  if (tree.type === "number" && /^[1-9]\d*$/.test(text) && Number(text) <= 0o777) {
+    if (/^(?:400|440|444|500)$/.test(text)) {
+      const what = `\`mode: ${text}\` is decimal, and means 0${Number(text).toString(8)}`;
+      use.diagnostics.notice(tree.position, what, `write \`0${text}\``);
+    }
+    return Number(text);
+  }
+  const digits = /^(?:0o)?0*([0-7]{1,3})$/.exec(text)?.[1];
+  if (digits === undefined) use.reject("mode", "permissions such as `0440`");
+  return digits === undefined ? usualValueMode : Number.parseInt(digits, 8);
+}

@@ -1,0 +1,112 @@
+import type { MountSpec, ServiceSpec, VolumeCare } from "../../../model/spec/service-spec.ts";
+import { Section } from "../../load/section.ts";
+import { shortened } from "../../schema/tree.ts";
+import { defaultKeptExports } from "../../schema/volume-keys.ts";
+import { compileLabels } from "../container/compile-environment.ts";
+import { compileTimes } from "../deploy/compile-job.ts";
+import { readExternal } from "../external.ts";
+
+type Declared = {
+  readonly name: string;
+  /** What each mount of it says. */
+  readonly mount: Pick<MountSpec, "driver" | "volumeLabels" | "isShared">;
+  readonly care: VolumeCare;
+};
+
+/** The declared volumes, by their keys under the top-level `volumes`. */
+export type Volumes = ReadonlyMap<string, Declared>;
+
+type Storage = Pick<ServiceSpec, "volumes" | "requiredPaths">;
+
+/** The top-level `volumes`. */
+export function compileVolumes(top: Section, namespace: string): Volumes {
+  const volumes = new Map<string, Declared>();
+  for (const { name: key, section } of top.named("volumes", (key) => `in volume \`${key}\``)) {
+    const { isExternal, name = isExternal ? key : `${namespace}_${key}` } = readExternal(section);
+    const driver = compileDriver(section);
+    const volumeLabels = compileLabels(section, section.diagnostics);
+    const exported = compileExport(section);
+    const mount: Declared["mount"] = {
+      ...(driver && { driver }),
+      ...(Object.keys(volumeLabels).length > 0 && { volumeLabels }),
+      ...(section.boolean("x-shared") && { isShared: true }),
+    };
+    const care = { ...(isExternal && { isExternal }), ...(exported && { export: exported }) };
+    volumes.set(key, { name, mount, care });
+  }
+  return volumes;
+}
+
+/** What a service says of its mounts beside its template. */
+export function compileStorage(
+  service: Section,
+  mounts: readonly MountSpec[],
+  volumes: Volumes,
+): Storage {
+  const cared = [...volumes.values()]
+    .filter(({ care }) => Object.keys(care).length > 0)
+    .filter(({ name }) => mounts.some(({ kind, source }) => kind === "volume" && source === name))
+    .map(({ name, care }) => [name, care]);
+  const requiredPaths = service
+    .items("volumes")
+    .filter((item) => item instanceof Section)
+    .filter((item) => item.child("bind")?.boolean("create_host_path") === false)
+    .flatMap((item) => item.text("source") ?? [])
+    .filter((path) => path.startsWith("/"));
+  return storageOf([{ volumes: Object.fromEntries(cared), requiredPaths }]);
+}
+
+/** That of several containers together. */
+export function storageOf(parts: readonly Storage[]): Storage {
+  const volumes = parts.flatMap((each) => Object.entries(each.volumes ?? {}));
+  const paths = new Set(parts.flatMap((each) => each.requiredPaths ?? []));
+  return {
+    ...(volumes.length > 0 && { volumes: sorted(volumes) }),
+    ...(paths.size > 0 && { requiredPaths: [...paths].sort() }),
+  };
+}
+
+function compileDriver(volume: Section): MountSpec["driver"] {
+  const name = volume.text("driver") || "local";
+  const given = volume.pairs("driver_opts");
+  const options = sorted([...given].map(([key, { text = "" }]) => [key, text]));
+  if (name !== "local") return { name, options };
+  // As where variables choose between a file server and nothing.
+  if (Object.values(options).every((value) => value === "")) return undefined;
+  for (const [key, { position }] of given) {
+    if (["type", "device", "o", "size"].includes(key)) continue;
+    const what = `the driver \`local\` has no option \`${shortened(key)}\``;
+    volume.diagnostics.problem(
+      position,
+      what,
+      "options of the mount go into `o`, with commas between",
+    );
+  }
+  if (given.keys().some((key) => key !== "size") && !(given.has("type") && options["device"])) {
+    volume.diagnostics.problem(
+      volume.positionOf("driver_opts"),
+      "the driver `local` needs both `type` and `device`",
+      "for a directory of the machine: `{type: none, o: bind, device: /srv/data}`",
+    );
+  }
+  return { name, options };
+}
+
+function compileExport(volume: Section): VolumeCare["export"] {
+  const times = compileTimes(volume, "x-export");
+  if (times === undefined) return undefined;
+  const { cron, timezone, section } = times;
+  const directory = section?.text("directory");
+  if (directory?.startsWith("/") === false) section?.reject("directory", "an absolute path");
+  return {
+    cron,
+    timezone,
+    keep: section?.integer("keep") ?? defaultKeptExports,
+    ...(directory !== undefined && { directory }),
+    ...(section?.boolean("stop") && { stops: true }),
+  };
+}
+
+function sorted<Value>(entries: readonly (readonly [string, Value])[]): Record<string, Value> {
+  return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
+}

@@ -1,0 +1,76 @@
+import type { PortSpec } from "../service-spec.ts";
+import { atAddress, portsText, readAddress } from "./port-address.ts";
+
+type Claimed = Pick<PortSpec, "published" | "protocol" | "address" | "count">;
+type Claim<Owner> = { readonly port: Claimed; readonly owner: Owner };
+
+/** `8080/tcp`, `127.0.0.1:8080/tcp`, `10000-20000/udp`: what a port takes of a machine. */
+export function claimText({ published = 0, count, address, protocol }: Claimed): string {
+  return `${atAddress(address, portsText(published, count))}/${protocol}`;
+}
+
+/** The left side of `PUBLISHED:TARGET` as it was asked for; undefined for any free port. */
+export function askedText({ published, among, count }: PortSpec): string | undefined {
+  if (among !== undefined) return `${among.first}-${among.last}`;
+  return published === undefined ? undefined : portsText(published, count);
+}
+
+/** A port in the short form of Compose. */
+export function portText(port: PortSpec): string {
+  const { address, target, count, protocol } = port;
+  return `${atAddress(address, askedText(port) ?? "")}:${portsText(target, count)}/${protocol}`;
+}
+
+export function covers({ published, count = 1 }: Claimed, number: number): boolean {
+  return published !== undefined && published <= number && number < published + count;
+}
+
+/** Whether it is the one at which a node serves host names: its proxy has that, in either mode. */
+export function isHttpPort(
+  { published, protocol }: Claimed,
+  httpPort: number | undefined,
+): boolean {
+  return protocol === "tcp" && published !== undefined && published === httpPort;
+}
+
+/** Who has which ports. As for the kernel, one on all addresses leaves room for no other. */
+export class PortClaims<Owner> {
+  readonly #single = new Map<number, Claim<Owner>[]>();
+  readonly #ranges: Claim<Owner>[] = [];
+
+  add(port: Claimed, owner: Owner): void {
+    const claim = { port, owner };
+    if (port.published === undefined) return;
+    if (port.count !== undefined) this.#ranges.push(claim);
+    else if (!this.#single.get(port.published)?.push(claim))
+      this.#single.set(port.published, [claim]);
+  }
+
+  /** Those who are in its way. */
+  rivalsOf(wanted: Claimed): readonly Owner[] {
+    const { published, count, protocol, address } = wanted;
+    if (published === undefined) return [];
+    const near =
+      count === undefined ? this.#single.get(published) : [...this.#single.values()].flat();
+    return [...(near ?? []), ...this.#ranges]
+      .filter(
+        ({ port }) =>
+          port.protocol === protocol &&
+          (port.address === undefined || address === undefined || port.address === address) &&
+          (covers(port, published) || covers(wanted, port.published ?? 0)),
+      )
+      .map(({ owner }) => owner);
+  }
+}
+
+/** What no file compiles to, and another program may submit; undefined for a sound port. */
+export function portFault(port: PortSpec): string | undefined {
+  const { published = 0, target, count, among, address, mode } = port;
+  if (address !== undefined && readAddress(address) !== address)
+    return "write the address in its shortest form, or leave it out for all";
+  if (among !== undefined && among.first > among.last) return "its range ends before it begins";
+  if (count === undefined) return undefined;
+  if (mode !== "ingress" || among !== undefined || published === 0)
+    return "`count` needs mode `ingress` and a fixed `published`";
+  return Math.max(published, target) + count > 65_536 ? "its range goes beyond 65535" : undefined;
+}

@@ -1,0 +1,36 @@
+import type { IngressRule, ServiceSpec, TaskTemplate } from "../service-spec.ts";
+import { joinPath } from "./posix-paths.ts";
+import type { ValueName, ValueUse } from "./value-spec.ts";
+
+/** The configs and secrets of all containers of a task. */
+export function valueUsesOf({ values = [], pod }: TaskTemplate): readonly ValueUse[] {
+  return [...values, ...(pod?.others.flatMap((each) => each.values ?? []) ?? [])];
+}
+
+/** The service with each of them changed. */
+export function mapValueUses(spec: ServiceSpec, change: (use: ValueUse) => ValueUse): ServiceSpec {
+  if (valueUsesOf(spec.template).length === 0) return spec;
+  const changed = <Container extends Pick<TaskTemplate, "values">>(container: Container) => ({
+    ...container,
+    ...(container.values && { values: container.values.map(change) }),
+  });
+  const { pod } = spec.template;
+  const others = pod && { pod: { ...pod, others: pod.others.map(changed) } };
+  return { ...spec, template: { ...changed(spec.template), ...others } };
+}
+
+/** Where a target lies in a container, also one that does not begin at the root. */
+export function valuePath(kind: ValueUse["kind"], target: string): string {
+  const isBeside = kind === "secret" && !target.startsWith("/");
+  return joinPath(isBeside ? "/run/secrets" : "/", `./${target}`);
+}
+
+/** The names of the secrets that hold the own certificate of a rule, and its key. */
+export function certificateSecretsOf({ https }: IngressRule): readonly string[] {
+  return [...new Set([https?.certificate, https?.key])].filter((name) => name !== undefined);
+}
+
+/** Those of all rules of a service. No container gets them, and their current version counts. */
+export function ingressValuesOf({ ingress }: ServiceSpec): readonly ValueName[] {
+  return ingress.flatMap(certificateSecretsOf).map((name) => ({ kind: "secret", name }));
+}

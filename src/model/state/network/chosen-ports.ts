@@ -1,0 +1,83 @@
+import { PortClaims, type PortSpec, portText, type ServiceSpec } from "../../spec/index.ts";
+import { type ClusterState, keyOf } from "../cluster-state.ts";
+
+/**
+ * The services with a port for each that asks for any of a range: the one that it has, else the one
+ * that it comes with, else the lowest that is free and not to be `avoided`. None where all are taken.
+ */
+export function withChosenPorts(
+  specs: readonly ServiceSpec[],
+  { services }: Pick<ClusterState, "services">,
+  avoided: ReadonlySet<number> = new Set(),
+): readonly ServiceSpec[] {
+  const open = specs.flatMap((spec) =>
+    spec.ports.flatMap((port) => (port.among ? { spec, port } : [])),
+  );
+  if (open.length === 0) return specs;
+  const claims = fixedPorts(specs, services);
+  const chosen = new Map<PortSpec, number>();
+  const choose = (port: PortSpec, candidates: Iterable<number | undefined>) => {
+    for (const published of candidates) {
+      if (chosen.has(port)) return;
+      if (published === undefined || !isAmong(port, published)) continue;
+      if (claims.rivalsOf({ ...port, published }).length > 0) continue;
+      claims.add({ ...port, published }, true);
+      chosen.set(port, published);
+    }
+  };
+  // All keep theirs before anybody takes a new one.
+  for (const { spec, port } of open) choose(port, heldFor(port, services.get(keyOf(spec))?.spec));
+  for (const { port } of open)
+    choose(
+      port,
+      [port.published].filter((each = 0) => !avoided.has(each)),
+    );
+  for (const { port } of open) choose(port, candidatesOf(port, avoided));
+  const settled = (port: PortSpec): PortSpec => {
+    if (port.among === undefined) return port;
+    const { published: _proposed, ...asked } = port;
+    return chosen.has(port) ? { ...asked, published: chosen.get(port) } : asked;
+  };
+  return specs.map((spec) => ({ ...spec, ports: spec.ports.map(settled) }));
+}
+
+/** The first for which {@link withChosenPorts} has found none, as a sentence. */
+export function noFreePort(specs: readonly ServiceSpec[]): string | undefined {
+  for (const spec of specs) {
+    const port = spec.ports.find(({ among, published }) => among && published === undefined);
+    if (port !== undefined)
+      return `Service ${keyOf(spec)} finds no free port for ${portText(port)}. Widen the range, or see who has them: skein ls`;
+  }
+  return undefined;
+}
+
+/** All that is not up for choice, ports of mode `host` among it. */
+function fixedPorts(specs: readonly ServiceSpec[], services: ClusterState["services"]) {
+  const claims = new PortClaims<true>();
+  const submitted = new Set(specs.map(keyOf));
+  const portsOf = ({ ports, template }: ServiceSpec) => [...ports, ...template.hostPorts];
+  const ofOthers = [...services].flatMap(([key, { spec }]) =>
+    submitted.has(key) ? [] : portsOf(spec),
+  );
+  const own = specs.flatMap(portsOf).filter(({ among }) => among === undefined);
+  for (const port of [...ofOthers, ...own]) claims.add(port, true);
+  return claims;
+}
+
+/** That of the same address comes first. */
+function heldFor({ target, protocol, address }: PortSpec, before: ServiceSpec | undefined) {
+  return (before?.ports ?? [])
+    .filter((port) => port.target === target && port.protocol === protocol)
+    .sort((a, b) => Number(b.address === address) - Number(a.address === address))
+    .map(({ published }) => published);
+}
+
+function isAmong({ among }: PortSpec, number: number): boolean {
+  return among !== undefined && among.first <= number && number <= among.last;
+}
+
+function* candidatesOf(port: PortSpec, avoided: ReadonlySet<number>): Iterable<number> {
+  for (let number = port.among?.first ?? 0; isAmong(port, number); number += 1) {
+    if (!avoided.has(number)) yield number;
+  }
+}

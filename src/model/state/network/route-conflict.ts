@@ -1,0 +1,43 @@
+import type { ServiceKey } from "../../../lib/index.ts";
+import { claimText, mayShareRoute, PortClaims, type RouteClaim } from "../../spec/index.ts";
+import type { Service } from "../cluster-state.ts";
+import { compareText } from "../cluster-state.ts";
+
+/**
+ * The first address that a submitted service cannot have, as a sentence with the way out: a
+ * port published on every node, or a host name and path. Undefined when each address has one
+ * owner, or is shared by weights.
+ */
+export function findRouteConflict(
+  services: ReadonlyMap<ServiceKey, Service>,
+  submitted: ReadonlySet<ServiceKey>,
+): string | undefined {
+  const ports = new PortClaims<ServiceKey>();
+  const hosts = new Map<string, RouteClaim & { readonly key: ServiceKey }>();
+  // Who was there already has its address; two that come together are told in any order.
+  const ordered = [...services].sort(
+    ([a], [b]) => Number(submitted.has(a)) - Number(submitted.has(b)) || compareText(a, b),
+  );
+  for (const [key, { spec }] of ordered) {
+    const taken = (address: string, owner: ServiceKey, change: string) =>
+      `Service ${key} cannot have ${address}: service ${owner} has it. ${change}, or remove that service: skein rm ${owner}`;
+    for (const port of spec.ports) {
+      const [owner] = ports.rivalsOf(port);
+      if (owner !== undefined)
+        return taken(`the published port ${claimText(port)}`, owner, "Publish another port");
+      ports.add(port, key);
+    }
+    for (const rule of spec.ingress) {
+      const route = rule.host + rule.path;
+      const owner = hosts.get(route);
+      if (owner !== undefined && !mayShareRoute(owner, { spec, rule }))
+        return taken(
+          `the host name and path ${route}`,
+          owner.key,
+          "Choose another host name or path",
+        );
+      hosts.set(route, { key, spec, rule });
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,104 @@
+import type { Socket as DatagramSocket, RemoteInfo } from "node:dgram";
+import type { Socket } from "node:net";
+import { longestTimerMs } from "../../../../lib/io/system.ts";
+import { framed, framesOf } from "./dns-message.ts";
+import { Quota } from "./dns-quota.ts";
+import { Responder, type ResponderSettings } from "./dns-responder.ts";
+
+const usualSettings = {
+  resolvConf: "/etc/resolv.conf",
+  upstreamPort: 53,
+  patienceMs: 1000,
+  // Clients wait for five seconds.
+  timeoutMs: 4000,
+  questions: { each: 256, all: 1024 },
+  connections: { each: 64, all: 256 },
+  /** How long a connection stays after its last whole question. Longer than any answer takes. */
+  idleMs: 10_000,
+};
+
+/** Questions of one connection whose answers are not yet sent. */
+const pipelinedMax = 16;
+const unsentDatagramsMax = 1024;
+
+export type DnsServerOptions = Pick<ResponderSettings, "resolve" | "isOwn"> &
+  Partial<typeof usualSettings>;
+
+/** Answers questions for names on sockets that others have opened. */
+export class DnsServer implements Disposable {
+  readonly #responder: Responder;
+  readonly #connections: Quota;
+  readonly #idleMs: number;
+  readonly #sockets = new Set<Socket>();
+  #isDisposed = false;
+
+  constructor(options: DnsServerOptions) {
+    const settings = { ...usualSettings, ...options };
+    this.#responder = new Responder(settings);
+    this.#connections = new Quota(settings.connections);
+    this.#idleMs = settings.idleMs;
+  }
+
+  serveDatagram(socket: DatagramSocket, message: Buffer, from: RemoteInfo): void {
+    this.#responder
+      .respond(message, from.address, "udp")
+      .then((answer) => {
+        if (answer === undefined || this.#isDisposed) return;
+        if (socket.getSendQueueCount() >= unsentDatagramsMax) return;
+        socket.send(answer, from.port, from.address, () => undefined);
+      })
+      // The socket was closed meanwhile.
+      .catch(() => undefined);
+  }
+
+  /** Takes over a connection that may be paused, and stays open when the other end has ended. */
+  serveStream(socket: Socket): void {
+    socket.on("error", () => undefined);
+    const source = socket.remoteAddress ?? "";
+    const place = this.#isDisposed || socket.destroyed ? undefined : this.#connections.take(source);
+    if (place === undefined) {
+      socket.destroy();
+      return;
+    }
+    const idle = setTimeout(() => socket.destroy(), Math.min(this.#idleMs, longestTimerMs));
+    this.#sockets.add(socket);
+    socket.setNoDelay().once("close", () => {
+      clearTimeout(idle);
+      this.#sockets.delete(socket);
+      place[Symbol.dispose]();
+    });
+    this.#converse(socket, source, idle).catch(() => socket.destroy());
+  }
+
+  [Symbol.dispose](): void {
+    this.#isDisposed = true;
+    this.#responder[Symbol.dispose]();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  /** Each answer goes out when it is ready (RFC 7766). Who does not read them is not read either. */
+  async #converse(socket: Socket, source: string, idle: NodeJS.Timeout): Promise<void> {
+    const open = new Set<Promise<unknown>>();
+    for await (const message of framesOf(socket.iterator({ destroyOnReturn: false }))) {
+      if (socket.destroyed) return;
+      idle.refresh();
+      const sent: Promise<unknown> = this.#reply(socket, message, source).then(() =>
+        open.delete(sent),
+      );
+      open.add(sent);
+      if (open.size >= pipelinedMax) await Promise.race(open);
+    }
+    await Promise.all(open);
+    socket.end();
+  }
+
+  async #reply(socket: Socket, message: Buffer, source: string): Promise<void> {
+    const answer = await this.#responder.respond(message, source, "tcp");
+    if (answer === undefined) {
+      socket.destroy();
+      return;
+    }
+    // By way of the event loop: a flood of questions must not hold up the traffic beside it.
+    await new Promise((resolve) => socket.write(framed(answer), () => setImmediate(resolve)));
+  }
+}

@@ -1,0 +1,233 @@
+import { counted, type NodeId, type ServiceKey } from "../../lib/index.ts";
+import { compareText } from "../../model/state/index.ts";
+
+export type RefusalCode =
+  | "not_alive"
+  | "draining"
+  | "constraint"
+  | "no_report"
+  | "engine_silent"
+  | "max_replicas_per_node"
+  | "equipment"
+  | "insufficient_cpu"
+  | "insufficient_memory"
+  | "host_port_in_use"
+  | "volume_elsewhere";
+
+type Amounts = { readonly cpuMillis: number; readonly memoryBytes: number };
+
+/** Why one node cannot take a task: the first predicate that failed, with its numbers. */
+export type Refusal = {
+  readonly nodeId: NodeId;
+  readonly nodeName: string;
+  readonly code: RefusalCode;
+  readonly message: string;
+  /** How much more of it would have to be free, where that is what is short. */
+  readonly missing?: { readonly cpuMillis?: number; readonly memoryBytes?: number };
+  /** Only of a node that would not have as much if nothing else ran there. */
+  readonly tooSmall?: { readonly needs: Amounts; readonly capacity: Amounts };
+};
+
+/** Why one replica is not where it should be yet. */
+export type Pending = {
+  readonly service: ServiceKey;
+  readonly slot: number;
+  /** Of a service that runs on every node: the one where it is missing. */
+  readonly nodeName?: string;
+  /**
+   * - `unplaceable`: no node can take it now; `nodes` says why, node by node.
+   * - `backing_off`: it failed lately and is tried again at `retryAtMs`.
+   * - `waiting_for_stop`: the task that it replaces has to end first, or its node to be ready for it.
+   * - `waiting_for_dependency`: a service that comes first is not as far as it has to be, or its
+   *   image cannot be had.
+   */
+  readonly cause: "unplaceable" | "backing_off" | "waiting_for_stop" | "waiting_for_dependency";
+  /** A sentence with names and numbers. */
+  readonly message: string;
+  readonly nodes: readonly Refusal[];
+  /** Wall clock, ms. */
+  readonly retryAtMs?: number;
+};
+
+/** Of each service that is not as it should be; others are absent. */
+export type Explanations = ReadonlyMap<ServiceKey, readonly Pending[]>;
+
+type Replica = Pick<Pending, "service" | "slot" | "nodeName">;
+
+/** What is the same whatever it waits for, and the name that its task will have. */
+function replicaOf({ service, slot, nodeName }: Replica) {
+  const replica = { service, slot, ...(nodeName === undefined ? {} : { nodeName }) };
+  return { replica, name: `${service}.${nodeName ?? slot}` };
+}
+
+export function explainUnplaceable(
+  place: Replica,
+  refusals: readonly Refusal[],
+  /** Why its last task was stopped, where that was to make room for another one. */
+  preempted?: string,
+): Pending {
+  const { replica, name } = replicaOf(place);
+  const nodes = [...Map.groupBy(refusals.toSorted(byName), ({ message }) => message)]
+    .map(([message, alike]) => `${alike.map(({ nodeName }) => nodeName).join(", ")}: ${message}`)
+    .join("; ");
+  const before = preempted === undefined ? "" : ` ${preempted}`;
+  const message =
+    refusals.length === 0
+      ? `${name} is pending: the cluster has no node for it.${before}`
+      : `${name} is pending: ${nodes}.${before}`;
+  return { ...replica, cause: "unplaceable", message, nodes: refusals };
+}
+
+export function explainBackOff(
+  place: Replica,
+  {
+    failures,
+    retryAtMs,
+    now,
+  }: { readonly failures: number; readonly retryAtMs: number; readonly now: number },
+): Pending {
+  const { replica, name } = replicaOf(place);
+  // Tasks are counted, of which each may have been started many times.
+  const tasks = failures === 1 ? "" : ` with ${failures} tasks in a row`;
+  const seconds = Math.max(1, Math.ceil((retryAtMs - now) / 1_000));
+  const message = `${name} has failed${tasks}; a new task is tried in ${seconds} s.`;
+  return { ...replica, cause: "backing_off", message, nodes: [], retryAtMs };
+}
+
+/** It has a higher priority than what is stopping there now, or was told to stop for it. */
+export function explainMakingRoom(
+  place: Replica,
+  { nodeName, victims }: { readonly nodeName: string; readonly victims: readonly string[] },
+): Pending {
+  const { replica, name } = replicaOf(place);
+  const whom = victims.length === 0 ? "what stops there now" : victims.join(", ");
+  const message = `${name} waits for room on ${nodeName}: until ${whom} has stopped.`;
+  return { ...replica, cause: "waiting_for_stop", message, nodes: [] };
+}
+
+export function explainWaitingForStop(place: Replica, nodeName: string): Pending {
+  const { replica, name } = replicaOf(place);
+  const message = `${name} waits until its predecessor on ${nodeName} has stopped.`;
+  return { ...replica, cause: "waiting_for_stop", message, nodes: [] };
+}
+
+export function explainAwaitedImage(
+  place: Replica,
+  { image, nodeName }: { readonly image: string; readonly nodeName: string },
+): Pending {
+  const { replica, name } = replicaOf(place);
+  const message = `${name} is updated when ${nodeName} has fetched ${image}.`;
+  return { ...replica, cause: "waiting_for_stop", message, nodes: [] };
+}
+
+export function explainMissingImage(
+  place: Replica,
+  {
+    image,
+    nodeName,
+    message,
+  }: { readonly image: string; readonly nodeName: string; readonly message: string },
+): Pending {
+  const { replica, name } = replicaOf(place);
+  const text = `${name} is not updated: ${nodeName} cannot fetch ${image}: ${message}`;
+  return { ...replica, cause: "waiting_for_dependency", message: text, nodes: [] };
+}
+
+export function explainDependency(place: Replica, what: string): Pending {
+  const { replica, name } = replicaOf(place);
+  const message = `${name} waits for ${what}.`;
+  return { ...replica, cause: "waiting_for_dependency", message, nodes: [] };
+}
+
+/**
+ * What could be done for a replica that fits nowhere, with the smallest amounts; empty where
+ * there is no short answer.
+ */
+export function whatWouldHelp(refusals: readonly Refusal[]): string {
+  // Where its data lies is where it runs: no other node can help, not even a new one.
+  if (refusals.some(({ code }) => code === "volume_elsewhere")) {
+    const homes = refusals.filter(({ code }) => code !== "volume_elsewhere");
+    const home = leastShort(homes) ?? homes.toSorted(byName)[0];
+    return home === undefined ? "" : whatWouldHelpAtHome(home);
+  }
+  const least = leastShort(refusals);
+  const others = "adding a node that fits";
+  return least === undefined
+    ? (largerMachine(refusals) ?? others)
+    : `${freeing(least)}, or ${others}`;
+}
+
+/** Where the least would have to be freed; of equal ones the first by name, as people see them. */
+export function leastShort(refusals: readonly Refusal[]): Refusal | undefined {
+  return refusals
+    .filter(({ missing, tooSmall }) => missing !== undefined && tooSmall === undefined)
+    .sort((a, b) => shortfall(a) - shortfall(b) || byName(a, b))[0];
+}
+
+function byName(a: Refusal, b: Refusal): number {
+  return compareText(a.nodeName, b.nodeName);
+}
+
+/** What a machine would have to have, where nothing that is freed makes room enough. */
+function largerMachine(refusals: readonly Refusal[]): string | undefined {
+  const small = refusals.flatMap(({ tooSmall }) => tooSmall ?? []);
+  const needs = small[0]?.needs;
+  if (needs === undefined) return undefined;
+  const cpuMillis = Math.max(...small.map(({ capacity }) => capacity.cpuMillis));
+  const memoryBytes = Math.max(...small.map(({ capacity }) => capacity.memoryBytes));
+  const wantedCpu = cpus(needs.cpuMillis);
+  const wantedMemory = `${memory(needs.memoryBytes)} of memory`;
+  const short = [
+    ...(needs.cpuMillis > cpuMillis
+      ? [{ wanted: wantedCpu, most: String(cpuMillis / 1_000) }]
+      : []),
+    ...(needs.memoryBytes > memoryBytes
+      ? [{ wanted: wantedMemory, most: memory(memoryBytes) }]
+      : []),
+  ];
+  if (short.length === 0) return `a machine with ${wantedCpu} and ${wantedMemory}; none has both`;
+  // One that is drained, say, may be larger.
+  const largest =
+    small.length === refusals.length ? "the largest" : "the largest that is open to it";
+  const [wanted, most] = [short.map((each) => each.wanted), short.map((each) => each.most)];
+  return `a machine with ${wanted.join(" and ")}; ${largest} has ${most.join(" and ")}`;
+}
+
+function whatWouldHelpAtHome(refusal: Refusal): string {
+  const { code, nodeName, missing, tooSmall } = refusal;
+  if (tooSmall !== undefined) {
+    const { cpuMillis, memoryBytes } = tooSmall.capacity;
+    return `reserving no more than ${nodeName} has, where the data is: ${cpus(cpuMillis)} and ${memory(memoryBytes)}`;
+  }
+  if (missing !== undefined) return freeing(refusal);
+  if (code === "not_alive") return `the return of ${nodeName}, which has the data`;
+  if (code === "draining") return `resuming ${nodeName}, which has the data`;
+  return "";
+}
+
+function freeing({ nodeName, missing: { cpuMillis, memoryBytes = 0 } = {} }: Refusal): string {
+  const amount = cpuMillis === undefined ? memory(memoryBytes) : cpus(cpuMillis);
+  return `freeing ${amount} on ${nodeName}`;
+}
+
+/** CPUs and memory are not comparable; a core counts as much as 4 GiB here. */
+function shortfall({ missing }: Refusal): number {
+  return (missing?.cpuMillis ?? 0) / 1_000 + (missing?.memoryBytes ?? 0) / (4 * 2 ** 30);
+}
+
+/** `1500` -> `1.5 CPUs`. */
+export function cpus(cpuMillis: number): string {
+  return counted(cpuMillis / 1_000, "CPU");
+}
+
+/** In the largest binary unit that keeps it above one, with at most one decimal. */
+export function memory(memoryBytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  let amount = memoryBytes;
+  let unit = 0;
+  while (Math.abs(amount) >= 1_024 && unit < units.length - 1) {
+    amount /= 1_024;
+    unit += 1;
+  }
+  return `${Math.round(amount * 10) / 10} ${units[unit]}`;
+}

@@ -1,0 +1,113 @@
+import { type NodeId, type ServiceKey, taskId } from "../../lib/index.ts";
+import { runsPerNode } from "../../model/spec/index.ts";
+import type { ClusterState, Observations } from "../../model/state/index.ts";
+import { countByNode, Draft } from "../draft.ts";
+import { defaultSchedulerSettings, Facts, priorityOf } from "../facts.ts";
+import { NodeUsages } from "../placement/node-usage.ts";
+import { describeLoad } from "../placement/placement.ts";
+import { fitsWhenEmpty, refusalOf } from "../placement/refusal.ts";
+import { type Plan, type PlanInput, plan } from "../plan.ts";
+import type { Pending } from "./explain.ts";
+
+/** What one node says to one more task of a service. */
+export type NodeVerdict = {
+  readonly nodeId: NodeId;
+  readonly nodeName: string;
+  readonly fits: boolean;
+  readonly message: string;
+};
+
+export type ServiceExplanation = {
+  readonly pending: readonly Pending[];
+  readonly nodes: readonly NodeVerdict[];
+  /** When its update goes on, if that waits out its `delay`; wall clock, ms. */
+  readonly delayedUntilMs: number | undefined;
+};
+
+/**
+ * Why a service's tasks are where they are: what each node would say to one more, and why
+ * some are not placed. Any node can tell, from the same facts that the leader decides by.
+ */
+export function explainService(
+  input: {
+    readonly state: ClusterState;
+    readonly observations: Observations;
+    /** Wall clock, ms. */
+    readonly now: number;
+  },
+  key: ServiceKey,
+): ServiceExplanation | undefined {
+  const service = input.state.services.get(key);
+  if (service === undefined) return undefined;
+  const newTaskId = () => taskId("nobody");
+  const { explanations, delayedUntilMs } = plan({ ...input, newTaskId });
+  const leaderSinceMs = Number.NEGATIVE_INFINITY;
+  const facts = new Facts({ ...input, settings: defaultSchedulerSettings, leaderSinceMs });
+  const draft = new Draft(facts, newTaskId);
+  const siblings = countByNode(draft.activeOf(key));
+  const slots = draft.runningOf(key).map(({ slot }) => slot);
+  const request = {
+    service,
+    template: service.spec.template,
+    slot: Math.max(0, ...slots) + 1,
+    siblings,
+    failures: new Map<NodeId, number>(),
+    only: undefined,
+    leaving: new Set<never>(),
+  };
+  const isPerNode = runsPerNode(service.spec.mode);
+  const nodes = facts.nodesInOrder.map((node): NodeVerdict => {
+    const { id, name } = node.node;
+    if (isPerNode && siblings.has(id) && facts.isAlive(id)) {
+      return { nodeId: id, nodeName: name, fits: false, message: "it has its one task already" };
+    }
+    const refusal = refusalOf(facts, draft.usages, request, node);
+    const message = refusal?.message ?? describeLoad(draft.usages, request, node);
+    return { nodeId: id, nodeName: name, fits: refusal === undefined, message };
+  });
+  return { pending: explanations.get(key) ?? [], nodes, delayedUntilMs: delayedUntilMs?.get(key) };
+}
+
+/** Whether some node would take a task of a service, if the room of those that it has were free. */
+export function wouldFindPlace(
+  input: Pick<PlanInput, "state" | "observations" | "now">,
+  key: ServiceKey,
+): boolean {
+  const service = input.state.services.get(key);
+  if (service === undefined) return false;
+  const tasks = new Map(input.state.tasks.entries().filter(([, task]) => task.service !== key));
+  const facts = new Facts({
+    ...input,
+    state: { ...input.state, tasks },
+    settings: defaultSchedulerSettings,
+    leaderSinceMs: Number.NEGATIVE_INFINITY,
+  });
+  const request = {
+    service,
+    template: service.spec.template,
+    slot: 1,
+    siblings: new Map<NodeId, number>(),
+    failures: new Map<NodeId, number>(),
+    only: undefined,
+    leaving: new Set<never>(),
+  };
+  // Others may have to make room for it.
+  if (priorityOf(service) > facts.lowestPriority) return fitsWhenEmpty(facts, request);
+  const usages = new NodeUsages(facts);
+  return facts.nodesInOrder.some((node) => refusalOf(facts, usages, request, node) === undefined);
+}
+
+/** Why replicas of these services are pending, and when that may change by itself. */
+export function explainPending(
+  input: Pick<
+    PlanInput,
+    "state" | "observations" | "now" | "leaderSinceMs" | "silentForMs" | "only"
+  >,
+): Omit<Plan, "command"> {
+  let ids = 0;
+  const newTaskId = () => {
+    ids += 1;
+    return taskId(`nobody${ids}`);
+  };
+  return plan({ ...input, newTaskId });
+}

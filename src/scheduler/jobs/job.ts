@@ -1,0 +1,308 @@
+import type { NodeId, ServiceKey } from "../../lib/index.ts";
+import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
+import {
+  countResults,
+  isFinal,
+  type JobRun,
+  type Service,
+  type Task,
+  unmetConstraint,
+} from "../../model/state/index.ts";
+import { countByNode, type Draft } from "../draft.ts";
+import { explainBackOff, explainUnplaceable } from "../explain/explain.ts";
+import { failuresByNode, moveToAnother } from "../failures.ts";
+import { place } from "../placement/placement.ts";
+import { makeRoom } from "../placement/preemption.ts";
+import { replacesLostReason, wasNotStarted } from "../reasons.ts";
+import { startDueRuns } from "./job-schedule.ts";
+
+type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;
+
+/** One thing that a run has to get done: a slot, or a node of a job that runs on every one. */
+type Place = {
+  readonly slot: number;
+  readonly only: NodeId | undefined;
+  readonly nodeName?: string;
+};
+
+/** A place where nobody is at work. */
+type OpenPlace = {
+  readonly place: Place;
+  readonly failures: readonly Task[];
+  /** The task of a lost node, which may still do the work. */
+  readonly lost: Task | undefined;
+};
+
+/** The output of the tasks of so many ended runs is kept. */
+const keptRuns = 5;
+/** How long a job that is removed at its end is kept after it. */
+const keptAfterEndMs = 10_000;
+const backOffFirstMs = 1_000;
+const backOffMaxMs = 60_000;
+
+/**
+ * Brings the runs of a job forward: starts what is due, notes what has ended, tries again
+ * what failed, and ends a run when all its places succeeded or one failed too often.
+ */
+export function planJob(draft: Draft, key: ServiceKey, service: Service, mode: JobMode): void {
+  noteResults(draft, key);
+  const runs = startDueRuns(draft, key, service);
+  for (const run of runs) {
+    if (draft.isFull) return;
+    if (run.state === "active") advance(draft, { key, service, mode, run });
+  }
+  dropOldRuns(draft, key, runs);
+  if (service.spec.removedAtEnd) removeEnded(draft, key, runs);
+}
+
+/** Not at once, so that there is a moment to see how it ended. */
+function removeEnded(draft: Draft, key: ServiceKey, runs: readonly JobRun[]): void {
+  const last = runs.at(-1);
+  if (last === undefined || runs.some(({ state }) => state === "active")) return;
+  const removeAtMs = (last.endedAtMs ?? last.startedAtMs) + keptAfterEndMs;
+  if (removeAtMs > draft.facts.now) draft.wakeAt(removeAtMs);
+  else draft.remove(key);
+}
+
+/** Agrees on what nodes report of tasks that ended, and stops those whose node drains. */
+function noteResults(draft: Draft, key: ServiceKey): void {
+  for (const task of draft.runningOf(key)) {
+    if (task.run === undefined) draft.stop(task, "The service became a job.");
+    else if (task.result === undefined) noteResult(draft, task);
+  }
+}
+
+function noteResult(draft: Draft, task: Task): void {
+  const { facts } = draft;
+  const status = facts.status(task);
+  const node = facts.nodes.get(task.nodeId);
+  if (moveToAnother(draft, task)) return;
+  if (status !== undefined && isFinal(status)) {
+    draft.finish(task, status);
+  } else if (node === undefined) {
+    draft.forget(task);
+  } else if (node.node.eligibility === "drain" && !facts.isLost(task)) {
+    draft.stop(task, "Its node is draining.");
+  } else {
+    const lostAtMs = facts.lostAtMs(task);
+    if (lostAtMs !== undefined) draft.wakeAt(lostAtMs);
+  }
+}
+
+type RunInput = {
+  readonly key: ServiceKey;
+  readonly service: Service;
+  readonly mode: JobMode;
+  readonly run: JobRun;
+};
+
+function advance(draft: Draft, input: RunInput): void {
+  const { key, service, mode, run } = input;
+  const template = service.templates.get(run.revision);
+  if (template === undefined) {
+    end(draft, input, "failed", `Revision ${run.revision} is not known any more.`);
+    return;
+  }
+  // Stopped ones do not count: of a service that was removed and made anew, runs have old numbers.
+  const tasks = Map.groupBy(
+    draft.runningOf(key).filter((task) => task.run === run.number),
+    (task) => (mode.kind === "global-job" ? task.nodeId : task.slot),
+  );
+  const places = placesOf(draft, input);
+  const open: OpenPlace[] = [];
+  let busy = 0;
+  for (const place of places) {
+    const known = tasks.get(place.only ?? place.slot) ?? [];
+    const done = known.find(({ result }) => result?.outcome === "succeeded");
+    const { atWork, lost } = keepOne(draft, known, done);
+    if (done !== undefined) continue;
+    const failures = known.filter(({ result }) => result?.outcome === "failed");
+    if (atWork !== undefined || failures.some((task) => isEnding(draft, task))) busy += 1;
+    else if (failures.length > mode.retries) {
+      end(draft, input, "failed", whyFailed(place, failures));
+      return;
+    } else open.push({ place, failures, lost });
+  }
+  if (open.length === 0 && busy === 0 && places.length > 0) {
+    end(draft, input, "succeeded", "");
+    return;
+  }
+  const limit = mode.kind === "global-job" ? places.length : mode.parallelism;
+  let started = 0;
+  for (const place of open) {
+    if (busy + started >= limit || draft.isFull) return;
+    if (startAttempt(draft, input, template, place)) started += 1;
+  }
+}
+
+/**
+ * Stops all tasks of a place but the one that has been at work the longest, or all when its work
+ * is `done`. One whose node is lost may have completed unseen, or be back with it: it is only
+ * stopped when another one has completed.
+ */
+function keepOne(
+  draft: Draft,
+  known: readonly Task[],
+  done: Task | undefined,
+): { readonly atWork: Task | undefined; readonly lost: Task | undefined } {
+  const active = known
+    .filter(isActive)
+    .toSorted(
+      (a, b) => atWorkSinceMs(draft, a) - atWorkSinceMs(draft, b) || a.createdAtMs - b.createdAtMs,
+    );
+  const atWork = active.find((task) => !draft.facts.isLost(task));
+  const lost = active.find((task) => draft.facts.isLost(task));
+  for (const task of active) {
+    if (done !== undefined) {
+      draft.stop(task, `The task on ${draft.facts.nodeNameOf(done)} has done its work.`);
+    } else if (task !== atWork && task !== lost) {
+      draft.stop(task, "Another task does the same work.");
+    }
+  }
+  return { atWork, lost };
+}
+
+function placesOf(draft: Draft, { key, service, mode, run }: RunInput): readonly Place[] {
+  if (mode.kind === "replicated-job") {
+    return Array.from({ length: mode.completions }, (_, i) => ({ slot: i + 1, only: undefined }));
+  }
+  // A node that is missed for a moment may still be at work; one that is lost is not.
+  const atWork = new Set(
+    draft.activeOf(key).flatMap((task) => (task.run === run.number ? task.nodeId : [])),
+  );
+  const { now, nodesInOrder } = draft.facts;
+  return nodesInOrder
+    .filter(({ lostAtMs = Infinity }) => lostAtMs > now)
+    .filter(({ node, status }) => status === "alive" || atWork.has(node.id))
+    .filter(({ node }) => node.eligibility === "active")
+    .filter((node) => unmetConstraint(service.spec, node) === undefined)
+    .map(({ node }) => ({ slot: 1, only: node.id, nodeName: node.name }));
+}
+
+function startAttempt(
+  draft: Draft,
+  { key, service, run }: RunInput,
+  template: TaskTemplate,
+  { place: where, failures, lost }: OpenPlace,
+): boolean {
+  const { now } = draft.facts;
+  const replica = { service: key, ...where };
+  const last = failures.at(-1);
+  if (last !== undefined) {
+    const retryAtMs = retryAt(template, failures, now);
+    if (retryAtMs > now) {
+      draft.explain(explainBackOff(replica, { failures: failures.length, retryAtMs, now }));
+      draft.wakeAt(retryAtMs);
+      return false;
+    }
+  }
+  const request = {
+    service,
+    template,
+    ...where,
+    siblings: countByNode(draft.activeOf(key)),
+    failures: failuresByNode([...failures, ...startsThatFailed(draft, key, run)]),
+    leaving: new Set<never>(),
+  };
+  const placement = place(draft.facts, draft.usages, request);
+  if (placement.kind === "unplaceable") {
+    if (makeRoom(draft, request, placement.refusals)) return true;
+    draft.explain(explainUnplaceable(replica, placement.refusals));
+    return false;
+  }
+  const { nodeId, why } = placement;
+  const { number, revision } = run;
+  const reason = reasonOf(draft, number, { failures, lost });
+  const instead = lost === undefined ? {} : { replaces: lost.id };
+  draft.create(
+    {
+      service: key,
+      slot: where.slot,
+      revision,
+      nodeId,
+      reason,
+      placement: why,
+      run: number,
+      ...instead,
+    },
+    template,
+  );
+  return true;
+}
+
+/** They were tried elsewhere, and are no attempts of the job. */
+function startsThatFailed(draft: Draft, key: ServiceKey, run: JobRun): readonly Task[] {
+  return draft.stoppedOf(key).filter((task) => task.run === run.number && wasNotStarted(task));
+}
+
+function reasonOf(
+  { facts }: Draft,
+  run: number,
+  { failures, lost }: Pick<OpenPlace, "failures" | "lost">,
+): string {
+  if (lost !== undefined) return replacesLostReason(facts, lost);
+  const last = failures.at(-1);
+  return last === undefined
+    ? `Run ${run} of the job.`
+    : `Tries again in run ${run}: attempt ${failures.length} failed on ${facts.nodeNameOf(last)}.`;
+}
+
+/** 1 s, 2 s, 4 s … after the last failure, and never sooner than the manifest says. */
+function retryAt(template: TaskTemplate, failures: readonly Task[], now: number): number {
+  const pauseMs = Math.min(backOffFirstMs * 2 ** (failures.length - 1), backOffMaxMs);
+  // A node whose clock is ahead must not make us wait longer.
+  const failedAtMs = Math.min(now, Math.max(...failures.map(({ result }) => result?.atMs ?? 0)));
+  return failedAtMs + Math.max(pauseMs, template.restart.delayMs);
+}
+
+function end(
+  draft: Draft,
+  { key, run }: RunInput,
+  state: "succeeded" | "failed",
+  message: string,
+): void {
+  const { number } = run;
+  const counts = countResults(run, draft.runningOf(key));
+  draft.changeRun(key, { kind: "end", number, state, atMs: draft.facts.now, message, counts });
+  for (const task of draft.activeOf(key)) {
+    if (task.run === run.number) draft.stop(task, `Run ${run.number} of the job has ${state}.`);
+  }
+}
+
+function whyFailed({ slot, only }: Place, failures: readonly Task[]): string {
+  const last = failures.at(-1)?.result;
+  const where = only === undefined ? `task ${slot}` : "the task of one node";
+  const times = failures.length === 1 ? "once" : `${failures.length} times`;
+  return `${where} failed ${times}: ${last?.message || `exit code ${last?.exitCode ?? "unknown"}`}`;
+}
+
+/** Stops what belongs to no run that goes on, and forgets the output of old ones. */
+function dropOldRuns(draft: Draft, key: ServiceKey, runs: readonly JobRun[]): void {
+  const withTasks = runs.filter(({ state }) => state !== "active" && state !== "skipped");
+  const kept = new Set(withTasks.slice(-keptRuns).map(({ number }) => number));
+  const active = new Set(runs.flatMap(({ state, number }) => (state === "active" ? number : [])));
+  for (const task of draft.runningOf(key)) {
+    if (draft.isFull) return;
+    if (task.run === undefined || active.has(task.run)) continue;
+    if (isActive(task)) draft.stop(task, `Run ${task.run} of the job is over.`);
+    else if (!kept.has(task.run)) draft.stop(task, `The last ${keptRuns} runs are kept.`);
+  }
+}
+
+/** One that was interrupted with its engine has begun anew, however old it is. */
+function atWorkSinceMs({ facts }: Draft, task: Task): number {
+  const status = facts.status(task);
+  return status?.phase === "running" ? status.sinceMs : Number.MAX_SAFE_INTEGER;
+}
+
+/**
+ * Whether something of an attempt that is over still runs: the container itself where it is
+ * unhealthy, or another one of its pod. The next attempt may write to the same volume.
+ */
+function isEnding({ facts }: Draft, task: Task): boolean {
+  return facts.status(task)?.containerId !== undefined && facts.isAlive(task.nodeId);
+}
+
+function isActive({ desired, result }: Task): boolean {
+  return desired === "running" && result === undefined;
+}

@@ -1,0 +1,132 @@
+import type { NodeId, TaskId } from "../../lib/index.ts";
+import type {
+  ClusterState,
+  Member,
+  Observations,
+  Task,
+  TaskStatus,
+} from "../../model/state/index.ts";
+
+type Now = { readonly wallMs: number; readonly monotonicMs: number };
+
+/** Since when something is as it is. */
+type Begun = {
+  /** As it was said, by the wall clock of whoever said it. */
+  readonly saidMs: number;
+  readonly what: string;
+  /** By this leader's monotonic clock. */
+  readonly atMs: number;
+};
+
+/** News takes its time, and so far the clocks of machines differ that are kept right. */
+const toleranceMs = 1_000;
+
+/**
+ * Makes facts fit for a planner that reckons with wall clocks: those differ between machines, and
+ * this one's may be set while it leads. Whoever waits for something to have lasted five seconds
+ * would else wait for a day, or not at all. What this leader saw begin counts from then, by its
+ * monotonic clock; for what it found, the word of the others has to do, but nothing begins in the
+ * future.
+ */
+export class WallTimes {
+  #tasks = new Map<string, Begun>();
+  #statuses = new Map<string, Begun>();
+  #members = new Map<string, Begun>();
+  /** Nodes that told how their tasks were when this leader last looked. */
+  #heard: ReadonlySet<NodeId> = new Set();
+
+  /** The same facts, with times that this clock can be compared with; if all can, the very same. */
+  inThePast(
+    { state, observations }: { readonly state: ClusterState; readonly observations: Observations },
+    now: Now,
+  ): { readonly state: ClusterState; readonly observations: Observations } {
+    const created = new Ages(this.#tasks, now);
+    const tasks = changed(state.tasks, (task) => taskInThePast(task, created));
+    const changes = new Ages(this.#members, now);
+    const members = changed(observations.members, (member, node): Member => {
+      const sinceMs = changes.begun(node, member.status, member.sinceMs);
+      return sinceMs === member.sinceMs ? member : { ...member, sinceMs };
+    });
+    const phases = new Ages(this.#statuses, now);
+    const reports = changed(observations.reports, (report, node) => {
+      const isWitnessed = this.#heard.has(node);
+      let hasOther = false;
+      const statuses = report.tasks.map((status) => {
+        const next = statusInThePast(status, phases, isWitnessed);
+        if (next !== status) hasOther = true;
+        return next;
+      });
+      return hasOther ? { ...report, tasks: statuses } : report;
+    });
+    this.#tasks = created.after;
+    this.#members = changes.after;
+    this.#statuses = phases.after;
+    this.#heard = new Set(
+      [...observations.reports.keys()].filter(
+        (node) => observations.members.get(node)?.status === "alive",
+      ),
+    );
+    const isSame = members === observations.members && reports === observations.reports;
+    return {
+      state: tasks === state.tasks ? state : { ...state, tasks },
+      observations: isSame ? observations : { members, reports },
+    };
+  }
+}
+
+/** When things of one kind began, as known from before and as they are now. */
+class Ages {
+  readonly after = new Map<string, Begun>();
+  readonly #before: ReadonlyMap<string, Begun>;
+  readonly #now: Now;
+
+  constructor(before: ReadonlyMap<string, Begun>, now: Now) {
+    this.#before = before;
+    this.#now = now;
+  }
+
+  /** By this machine's wall clock as it is now. */
+  begun(id: string, what: string, saidMs: number, isWitnessed = false): number {
+    const { wallMs, monotonicMs } = this.#now;
+    const before = this.#before.get(id);
+    const isKnown = before?.saidMs === saidMs && before.what === what;
+    const ageMs = isWitnessed ? 0 : Math.max(0, wallMs - saidMs);
+    const begun = isKnown ? before : { saidMs, what, atMs: monotonicMs - ageMs };
+    this.after.set(id, begun);
+    const sinceMs = wallMs - (monotonicMs - begun.atMs);
+    const isRight = saidMs <= wallMs && Math.abs(sinceMs - saidMs) <= toleranceMs;
+    return isRight ? saidMs : sinceMs;
+  }
+}
+
+function taskInThePast(task: Task, ages: Ages): Task {
+  const createdAtMs = ages.begun(task.id, "created", task.createdAtMs);
+  const { result } = task;
+  const atMs =
+    result === undefined ? undefined : ages.begun(`${task.id} ended`, result.outcome, result.atMs);
+  if (createdAtMs === task.createdAtMs && atMs === result?.atMs) return task;
+  const ended = result === undefined || atMs === undefined ? {} : { result: { ...result, atMs } };
+  return { ...task, createdAtMs, ...ended };
+}
+
+function statusInThePast(status: TaskStatus, ages: Ages, isWitnessed: boolean): TaskStatus {
+  const { taskId, phase, health } = status;
+  const what = `${phase} ${health}`;
+  const sinceMs = ages.begun(taskId, what, status.sinceMs, isWitnessed);
+  return sinceMs === status.sinceMs ? status : { ...status, sinceMs };
+}
+
+/** The map with each value as `change` gives it; the very same map when nothing changes. */
+function changed<Key extends NodeId | TaskId, Value>(
+  map: ReadonlyMap<Key, Value>,
+  change: (value: Value, key: Key) => Value,
+): ReadonlyMap<Key, Value> {
+  let next: Map<Key, Value> | undefined;
+  for (const [key, value] of map) {
+    const other = change(value, key);
+    if (other === value) continue;
+    next ??= new Map(map);
+    next.set(key, other);
+  }
+  return next ?? map;
+}

@@ -1,0 +1,81 @@
+import { counted } from "../../lib/index.ts";
+import {
+  containersOf,
+  countOfKind,
+  type DeviceRequest,
+  type Equipment,
+  type GenericResource,
+  genericResourcesOf,
+  type TaskTemplate,
+} from "../../model/spec/index.ts";
+
+export type EquipmentNeeds = {
+  readonly devices: readonly DeviceRequest[];
+  readonly resources: readonly GenericResource[];
+};
+
+const bare: Equipment = { drivers: [], resources: [] };
+const gpuDrivers = ["nvidia", "amd"];
+
+export function equipmentNeedsOf(template: TaskTemplate): EquipmentNeeds {
+  return {
+    devices: containersOf(template).flatMap((each) => each.template.deviceRequests ?? []),
+    resources: genericResourcesOf(template),
+  };
+}
+
+/** What a node lacks, in words. Devices are shared, as in Compose; resources are not, as in Swarm. */
+export function missingEquipment(
+  needs: EquipmentNeeds,
+  equipment: Equipment = bare,
+  taken: readonly GenericResource[] = [],
+): string | undefined {
+  for (const request of needs.devices) {
+    const missing =
+      request.driver === "cdi"
+        ? missingByName(request, equipment)
+        : missingGpus(request, equipment);
+    if (missing !== undefined) return missing;
+  }
+  for (const { kind, count } of needs.resources) {
+    const all = countOfKind(equipment.resources, kind);
+    if (all === 0) return `its engine has no ${kind} among its node-generic-resources`;
+    const free = Math.max(0, all - countOfKind(taken, kind));
+    if (count > free) return `${count} ${kind} needed, ${free} of ${all} free`;
+  }
+  return undefined;
+}
+
+function missingByName(
+  { ids = [] }: DeviceRequest,
+  { drivers, devices }: Equipment,
+): string | undefined {
+  if (!drivers.includes("cdi"))
+    return "its engine has no CDI, which needs Docker 25 or newer with the feature cdi on";
+  const absent = ids.find((id) => devices?.includes(id) === false);
+  return absent === undefined ? undefined : `its engine reports no device ${absent}`;
+}
+
+function missingGpus(
+  { driver, count = 1, ids = [] }: DeviceRequest,
+  { drivers, devices = [] }: Equipment,
+): string | undefined {
+  const chosen = (driver === undefined ? gpuDrivers : [driver]).find((each) =>
+    drivers.includes(each),
+  );
+  if (chosen === undefined)
+    return `its engine reports no ${driver === undefined ? "driver for GPUs" : `device driver ${driver}`}`;
+  // Each is listed by its number, and again by other names.
+  const prefix = `${chosen}.com/gpu=`;
+  const isNumber = (id: string) => /^\d+$/.test(id);
+  const numbers = devices
+    .filter((id) => id.startsWith(prefix))
+    .map((id) => id.slice(prefix.length))
+    .filter(isNumber);
+  if (numbers.length === 0) return undefined; // Only a start will tell.
+  const absent = ids.find((id) => isNumber(id) && !numbers.includes(id));
+  if (absent !== undefined) return `its engine reports no GPU ${absent}`;
+  return count > numbers.length
+    ? `${counted(count, "GPU")} needed, it has ${numbers.length}`
+    : undefined;
+}

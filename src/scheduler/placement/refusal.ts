@@ -1,0 +1,181 @@
+import { counted, type NodeId } from "../../lib/index.ts";
+import { claimText, isLoopback, reservationOf } from "../../model/spec/index.ts";
+import {
+  describeUnmet,
+  fullTaskName,
+  holdersOf,
+  type NodeReport,
+  staticHostPorts,
+  unmetConstraint,
+} from "../../model/state/index.ts";
+import { cpus, memory, type Refusal, type RefusalCode } from "../explain/explain.ts";
+import type { Facts, NodeFacts } from "../facts.ts";
+import { type EquipmentNeeds, equipmentNeedsOf, missingEquipment } from "./equipment.ts";
+import type { NodeUsages } from "./node-usage.ts";
+import type { PlacementRequest } from "./placement-request.ts";
+import { type VolumeNeed, volumeNeeds } from "./volume-needs.ts";
+
+type Shortage = Pick<Refusal, "code" | "message" | "missing" | "tooSmall">;
+
+/** Why a node cannot take one more task: the first predicate that fails, with its numbers. */
+export function refusalOf(
+  facts: Facts,
+  usages: NodeUsages,
+  request: PlacementRequest,
+  candidate: NodeFacts,
+  needs: Needs = needsOf(facts, usages, request),
+): Refusal | undefined {
+  const { node, status, report } = candidate;
+  const refuse = (code: RefusalCode, message: string): Refusal => ({
+    nodeId: node.id,
+    nodeName: node.name,
+    code,
+    message,
+  });
+  // First of all: that the data is elsewhere explains more than that there is no room here.
+  const elsewhere = needs.volumes.find(({ nodes }) => !nodes.includes(node.id))?.why;
+  if (elsewhere !== undefined) return refuse("volume_elsewhere", elsewhere);
+  if (status !== "alive") return refuse("not_alive", notAliveMessage(facts, candidate));
+  if (node.eligibility !== "active") return refuse("draining", "the node is draining");
+  const unmet = unmetConstraint(request.service.spec, candidate);
+  if (unmet !== undefined) return refuse("constraint", describeUnmet(unmet, candidate));
+  if (report === undefined)
+    return refuse("no_report", "the node has not reported its capacity yet");
+  if (report.isEngineSilent === true)
+    return refuse("engine_silent", "its container engine does not answer");
+  const address = lackingAddress(request, report);
+  if (address !== undefined)
+    return refuse("constraint", `it does not have the address ${address} of a host port`);
+
+  const siblings = request.siblings.get(node.id) ?? 0;
+  const most = request.service.spec.placement.maxReplicasPerNode;
+  if (most !== undefined && siblings >= most) {
+    return refuse(
+      "max_replicas_per_node",
+      `it has ${counted(siblings, "replica")} of at most ${most}`,
+    );
+  }
+  // Before what others may be stopped for, which would not help with this.
+  const lacking = missingEquipment(needs.equipment, report.equipment, usages.of(node.id).resources);
+  if (lacking !== undefined) return refuse("equipment", lacking);
+  const shortage = shortageOf(usages, request, candidate);
+  if (shortage !== undefined) {
+    const { code, message, ...amounts } = shortage;
+    return { ...refuse(code, message), ...amounts };
+  }
+  if (needs.ports.length === 0) return undefined;
+  const port = takenPort(facts, usages, { ...request, ...needs }, node.id);
+  return port === undefined ? undefined : refuse("host_port_in_use", port);
+}
+
+/**
+ * Whether a node that meets the constraints has as much as the task reserves, if nothing else
+ * ran there. One that has not reported yet may have.
+ */
+export function fitsWhenEmpty(
+  { nodesInOrder }: Facts,
+  { service, template, only }: Pick<PlacementRequest, "service" | "template" | "only">,
+): boolean {
+  const { cpuMillis = 0, memoryBytes = 0 } = reservationOf(template);
+  const equipment = equipmentNeedsOf(template);
+  return nodesInOrder.some((candidate) => {
+    const { node, report } = candidate;
+    if (only !== undefined && node.id !== only) return false;
+    if (unmetConstraint(service.spec, candidate) !== undefined) return false;
+    if (report === undefined) return true;
+    if (missingEquipment(equipment, report.equipment) !== undefined) return false;
+    return report.capacity.cpuMillis >= cpuMillis && report.capacity.memoryBytes >= memoryBytes;
+  });
+}
+
+/** What is the same for every node that is asked, so that it is worked out once. */
+export type Needs = {
+  readonly volumes: readonly VolumeNeed[];
+  readonly ports: readonly string[];
+  readonly equipment: EquipmentNeeds;
+};
+
+export function needsOf(facts: Facts, usages: NodeUsages, request: PlacementRequest): Needs {
+  return {
+    volumes: volumeNeeds(facts, usages, request),
+    ports: staticHostPorts(request.template),
+    equipment: equipmentNeedsOf(request.template),
+  };
+}
+
+/** With how long it has been so, where that is known, and when its tasks are given to others. */
+function notAliveMessage({ now }: Facts, { status, lostAtMs, sinceMs }: NodeFacts): string {
+  const wait = lostAtMs === undefined ? 0 : lostAtMs - now;
+  const outlook = wait > 0 ? `, and its tasks are replaced in ${seconds(wait)} s` : "";
+  // It is planned for as a failed one, but may just be joining.
+  if (sinceMs === undefined) return `the node has not been heard from yet${outlook}`;
+  const age = Number.isFinite(sinceMs) ? `${seconds(now - sinceMs)} s` : undefined;
+  const [timed, untimed] =
+    status === "suspect"
+      ? [`has been suspect for ${age}`, "is suspect"]
+      : [`${status} ${age} ago`, `has ${status}`];
+  return `the node ${age === undefined ? untimed : timed}${outlook}`;
+}
+
+function seconds(ms: number): number {
+  return Math.max(0, Math.round(ms / 1_000));
+}
+
+function shortageOf(
+  usages: NodeUsages,
+  { template }: PlacementRequest,
+  { node, report }: NodeFacts,
+): Shortage | undefined {
+  if (report === undefined) return undefined;
+  const usage = usages.of(node.id);
+  const { capacity } = report;
+  const needs = reservationOf(template);
+  const freeCpu = capacity.cpuMillis - usage.cpuMillis;
+  if (needs.cpuMillis !== undefined && needs.cpuMillis > freeCpu) {
+    const numbers = `${cpus(needs.cpuMillis)} needed, ${freeCpu / 1_000} of ${capacity.cpuMillis / 1_000} free`;
+    const missing = { cpuMillis: needs.cpuMillis - freeCpu };
+    return { code: "insufficient_cpu", message: numbers, missing, ...tooSmall(needs, capacity) };
+  }
+  const freeMemory = capacity.memoryBytes - usage.memoryBytes;
+  if (needs.memoryBytes !== undefined && needs.memoryBytes > freeMemory) {
+    const numbers = `${memory(needs.memoryBytes)} of memory needed, ${memory(freeMemory)} of ${memory(capacity.memoryBytes)} free`;
+    const missing = { memoryBytes: needs.memoryBytes - freeMemory };
+    return { code: "insufficient_memory", message: numbers, missing, ...tooSmall(needs, capacity) };
+  }
+  return undefined;
+}
+
+/** Nothing where it would fit if nothing else ran there. */
+function tooSmall(
+  { cpuMillis = 0, memoryBytes = 0 }: ReturnType<typeof reservationOf>,
+  capacity: NodeReport["capacity"],
+): Pick<Refusal, "tooSmall"> {
+  if (cpuMillis <= capacity.cpuMillis && memoryBytes <= capacity.memoryBytes) return {};
+  return { tooSmall: { needs: { cpuMillis, memoryBytes }, capacity } };
+}
+
+function lackingAddress({ template }: PlacementRequest, { portAddresses }: NodeReport) {
+  return template.hostPorts.find(
+    ({ address }) => address !== undefined && !(portAddresses?.[address] ?? isLoopback(address)),
+  )?.address;
+}
+
+function takenPort(
+  facts: Facts,
+  usages: NodeUsages,
+  { ports, leaving, template }: Needs & PlacementRequest,
+  nodeId: NodeId,
+): string | undefined {
+  for (const key of ports) {
+    const holder = holdersOf(usages.of(nodeId).hostPorts, key).find(({ id }) => !leaving.has(id));
+    if (holder !== undefined) {
+      return `host port ${key} is in use by ${fullTaskName(facts.state, holder)}`;
+    }
+  }
+  for (const port of template.hostPorts) {
+    const [publisher] = facts.publishedPorts.rivalsOf(port);
+    if (publisher !== undefined)
+      return `port ${claimText(port)} is published on every node by ${publisher}`;
+  }
+  return undefined;
+}

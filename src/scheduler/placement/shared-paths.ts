@@ -1,0 +1,93 @@
+import { dataPaths, mountsOf, runsPerNode, type ServiceSpec } from "../../model/spec/index.ts";
+import { type ClusterState, keyOf, unmetConstraint, volumeName } from "../../model/state/index.ts";
+import type { Facts, NodeFacts } from "../facts.ts";
+import type { NodeUsages } from "./node-usage.ts";
+import type { PlacementRequest } from "./placement-request.ts";
+import { tyingVolumes } from "./shared-volumes.ts";
+
+type Groups = ReadonlyMap<ServiceSpec, readonly ServiceSpec[]>;
+
+const groupsByServices = new WeakMap<object, Groups>();
+
+/**
+ * Services that hand each other files through a directory of the machine have to meet on one, and
+ * a successor wants the directory that its predecessor had. Gives how much speaks for a node. It is
+ * no need: the directory may be a file server's, which all machines have.
+ */
+export function pullOfPaths(
+  { state }: Facts,
+  usages: NodeUsages,
+  { service, slot, siblings }: PlacementRequest,
+): (node: NodeFacts) => number {
+  const group = groupsByServices
+    .getOrInsertComputed(state.services, () => groupsOf(state))
+    .get(service.spec);
+  if (group === undefined) return () => 0;
+  const members = group.filter(({ mode }) => slot <= ("replicas" in mode ? mode.replicas : 1));
+  const byNode = Map.groupBy(members, (spec) => {
+    const [volume] = tyingVolumes(spec, slot);
+    return (volume && usages.homeOf(volume.key)) ?? usages.lastNodeOf(keyOf(spec), slot);
+  });
+  const unplaced = byNode.get(undefined) ?? [];
+  return (candidate) => {
+    const { id } = candidate.node;
+    // Replicas still spread.
+    if (siblings.get(id)) return 0;
+    const mayFollow = unplaced.filter((spec) => unmetConstraint(spec, candidate) === undefined);
+    return (byNode.get(id)?.length ?? 0) + mayFollow.length;
+  };
+}
+
+/** Each service with data paths, and all that paths and volumes tie to it, also by way of others. */
+function groupsOf({ services }: ClusterState): Groups {
+  const specs = [...services.values()]
+    .map(({ spec }) => spec)
+    .filter(({ mode }) => !runsPerNode(mode));
+  const uses = specs.flatMap(pathUses);
+  if (uses.length === 0) return new Map();
+  const volumes = specs.flatMap((spec) =>
+    tyingVolumes(spec, 1).map(({ volume }) => ({ spec, by: volume })),
+  );
+  const ties = [...tiesByPaths(uses), ...volumes];
+  const tiesOf = Map.groupBy(ties, ({ spec }) => spec);
+  const unfollowed = Map.groupBy(ties, ({ by }) => by);
+  const groups = new Map<ServiceSpec, readonly ServiceSpec[]>();
+  for (const { spec: first } of uses) {
+    if (groups.has(first)) continue;
+    const found = new Set([first]);
+    for (const member of found) {
+      for (const { by } of tiesOf.get(member) ?? []) {
+        for (const { spec } of unfollowed.get(by) ?? []) found.add(spec);
+        unfollowed.delete(by);
+      }
+    }
+    const group = [...found];
+    for (const member of group) groups.set(member, group);
+  }
+  return groups;
+}
+
+/** With the namespace before each path, for only services of one are brought together. */
+function pathUses(spec: ServiceSpec) {
+  return dataPaths(mountsOf(spec.template)).map(({ path, isWritten }) => ({
+    spec,
+    path: spec.namespace + volumeName(path, spec, { slot: 1 }),
+    isWritten,
+  }));
+}
+
+/** A mount ties to each mounted directory that it is or lies in, if either is written to. */
+function tiesByPaths(uses: ReturnType<typeof pathUses>) {
+  const mounted = new Set(uses.map(({ path }) => path));
+  const written = new Set(uses.filter(({ isWritten }) => isWritten).map(({ path }) => path));
+  const changing = new Set([...written].flatMap(withParents));
+  return uses.flatMap(({ spec, path }) =>
+    withParents(path)
+      .filter((outer) => mounted.has(outer) && (changing.has(path) || written.has(outer)))
+      .map((by) => ({ spec, by })),
+  );
+}
+
+function withParents(path: string): string[] {
+  return path.split("/").map((_, i, parts) => parts.slice(0, i + 1).join("/"));
+}

@@ -1,0 +1,318 @@
+import type { ServiceKey } from "../../lib/index.ts";
+import {
+  keyOf,
+  rolloutOf,
+  type Service,
+  type Task,
+  templateOf,
+  unmetConstraint,
+} from "../../model/state/index.ts";
+import type { Draft } from "../draft.ts";
+import { isUpToDate } from "../facts.ts";
+import { isFailing, isPassedOver, rememberedFailures, restartsSoFar } from "../failures.ts";
+import { mayReturn } from "../fencing.ts";
+import { fillPosition, replacePosition } from "../fill.ts";
+import { hasHopelessImage, isFetching } from "../images.ts";
+import { countPlaces } from "../places.ts";
+import type { Position } from "../positions.ts";
+import { wasStoppedFirst } from "../reasons.ts";
+import { isUpdatedInSleep } from "../sleepers.ts";
+import { canaryQuota } from "./canary.ts";
+import { stopsFirst } from "./stops-first.ts";
+import {
+  hasShown,
+  isProven,
+  type UpdateWatch,
+  wasStartedAgain,
+  watchUpdate,
+} from "./update-watch.ts";
+
+/** So many places that cannot be updated now are passed over in one plan. */
+const maxPassedOver = 20;
+
+/**
+ * Stops a roll-out that fails too often: pauses it, or asks for the previous revision.
+ * One that was resumed is judged once it is agreed which restarts are forgiven. Returns whether
+ * it decided anything; the rest of the service is then left to the next pass.
+ *
+ * A roll-out is going on while a task of another revision is remembered, running or
+ * stopped; `forget.ts` keeps one until the new tasks have been serving for `monitorMs`.
+ */
+export function judgeRollout(draft: Draft, key: ServiceKey, service: Service): boolean {
+  const { failureAction, maxFailureRatio } = rolloutOf(service);
+  if (service.rollout === "paused" || failureAction === "continue") return false;
+  const tasks = draft.tasksOf(key);
+  const areAllNew = tasks.every((task) => isUpToDate(service, task.revision));
+  if (areAllNew && !isUpdatedInSleep(service, draft.facts.now)) return false;
+  if (service.resumedAtIndex !== undefined && service.forgivenRestarts === undefined) {
+    draft.setRollout(key, "normal", { forgivenRestarts: restartsSoFar(draft, key, service) });
+    return true;
+  }
+  const failing = tasks.filter((task) =>
+    task.revision === service.revision
+      ? isFailing(draft.facts, service, task)
+      : hasHopelessImage(draft.facts, task),
+  );
+  const isGlobal = service.spec.mode.kind === "global";
+  const places = new Set(failing.map((task) => (isGlobal ? task.nodeId : task.slot)));
+  const total = canaryQuota(draft, key, service) ?? countPlaces(draft.facts, service);
+  if (places.size === 0 || places.size / Math.max(1, total) <= maxFailureRatio) return false;
+  // Going back once is help; going back from there would be going round in circles.
+  const canGoBack = failureAction === "rollback" && service.rollout === "normal";
+  draft.setRollout(key, canGoBack ? "rolled_back" : "paused");
+  return true;
+}
+
+/**
+ * Brings every position to exactly one task that is as it should be. Positions that lost
+ * their task, or whose node drains, are served at once; those with an older revision
+ * `parallelism` at a time, the next when the ones before serve.
+ */
+export function settlePositions(
+  draft: Draft,
+  service: Service,
+  positions: readonly Position[],
+): void {
+  const watch = watchUpdate(draft, service, positions);
+  const surviving = positions.map((each) => dropSuperfluous(draft, service, each, watch));
+  const isUpdating = surviving.some(({ leaving }) =>
+    leaving.some(({ cause }) => cause === "revision"),
+  );
+  let busy = 0;
+  const stopped = surviving.flatMap(({ leaving }) => leaving);
+  const isStopping = stopsFirst(draft, service, stopped);
+  for (const position of surviving) {
+    if (draft.isFull) return;
+    // Else the old one was there until the new one had shown what it can.
+    const isWatched =
+      isStopping || position.staying.some((task) => wasStartedAgain(draft, service, task));
+    if (isOnItsWay(draft, service, position, { all: surviving, watch })) busy += 1;
+    else if (isUpdating && isWatched && !hasShown(draft, service, position, watch)) busy += 1;
+  }
+  rollForward(draft, service, surviving, busy);
+}
+
+/**
+ * Serves what cannot wait, and tells whether the position has a task that does not serve
+ * yet, or is about to: such ones use up the roll-out's parallelism.
+ */
+function isOnItsWay(
+  draft: Draft,
+  service: Service,
+  position: Position,
+  { all, watch }: { readonly all: readonly Position[]; readonly watch: UpdateWatch },
+): boolean {
+  const { staying, leaving } = position;
+  if (staying.length > 0) {
+    // Of a global service, on a node that was lost: it may never come, and holds up nobody.
+    return !staying.some(
+      (task) =>
+        draft.facts.isLost(task) ||
+        isPassedOver(draft.facts, service, task) ||
+        isProven(draft, service, position, { task, watch }),
+    );
+  }
+  if (leaving.length === 0) {
+    return fillPosition(draft, service, position, all) || isOwed(draft, service, position);
+  }
+  const isUrgent = leaving.some(({ cause }) => cause === "lost" || cause === "drain");
+  return isUrgent && replacePosition(draft, service, position, all);
+}
+
+/**
+ * Whether an update has emptied the place and nothing could be started there since, for want of
+ * room. Nothing is owed where it was tried and failed: for that there is `failureAction`.
+ */
+function isOwed(draft: Draft, service: Service, position: Position): boolean {
+  const { service: key, slot, only } = position;
+  if (rememberedFailures(draft, position, service.revision).length > 0) return false;
+  return draft
+    .stoppedOf(key)
+    .filter((task) => (only === undefined ? task.slot === slot : task.nodeId === only))
+    .some((task) => wasStoppedForUpdate(draft, service, task));
+}
+
+/** Whether it would still be running but for an update: its node is there, and should run it. */
+export function wasStoppedForUpdate({ facts }: Draft, service: Service, task: Task): boolean {
+  const node = facts.nodes.get(task.nodeId);
+  if (!wasStoppedFirst(task) || node === undefined || facts.isLost(task)) return false;
+  if (service.spec.mode.kind !== "global") return true;
+  // Nobody else takes the place of one that is away, drains, or meets the constraints no more.
+  const isFit = unmetConstraint(service.spec, node) === undefined;
+  return isFit && node.status === "alive" && node.node.eligibility === "active";
+}
+
+/**
+ * Stops what is doubled, and what leaves once its work is done by another. While a roll-out is
+ * paused, both revisions may stay: the new one has to have shown that it works, or else a crash
+ * loop that is up for a moment would take the place of what served.
+ */
+function dropSuperfluous(
+  draft: Draft,
+  service: Service,
+  position: Position,
+  watch: UpdateWatch,
+): Position {
+  const { facts } = draft;
+  const isPaused = service.rollout === "paused";
+  const [kept, ...doubles] = position.staying.toSorted(
+    (a, b) =>
+      Number(facts.isSettled(b)) - Number(facts.isSettled(a)) ||
+      Number(hasProven(draft, service, b)) - Number(hasProven(draft, service, a)) ||
+      (isPaused ? a.revision - b.revision : b.revision - a.revision) ||
+      a.createdAtMs - b.createdAtMs ||
+      (a.id < b.id ? -1 : 1),
+  );
+  for (const task of doubles) {
+    if (!isLookedAt(draft, task)) draft.stop(task, "Another task does the same work.");
+  }
+  if (kept === undefined) {
+    return withoutOutdatedDoubles(draft, service, withoutLostDoubles(draft, service, position));
+  }
+  const isDone = isProven(draft, service, position, { task: kept, watch });
+  // Also what was lost: its node may be back before the other one serves, and then has it still.
+  const leaving = position.leaving.filter((each) => {
+    const { task, cause } = each;
+    if (mayReturn(service, task, cause) && isUpToDate(service, task.revision)) return true;
+    if (isDone) draft.stop(task, stopReasonOf(draft, service, each, kept));
+    return !isDone;
+  });
+  return { ...position, staying: [kept], leaving };
+}
+
+/** Whether a task serves, and has done so for the time of `monitor`. */
+export function hasProven({ facts }: Draft, service: Service, task: Task): boolean {
+  const sinceMs = facts.settledSinceMs(task);
+  return sinceMs !== undefined && facts.now - sinceMs >= rolloutOf(service).monitorMs;
+}
+
+/** Where an older task still serves, one that was lost with its node needs no care of its own. */
+function withoutLostDoubles(draft: Draft, service: Service, position: Position): Position {
+  const present = position.leaving.filter(({ cause }) => cause !== "lost");
+  if (present.length === 0) {
+    const [first, ...others] = position.leaving.toSorted(
+      (a, b) => a.task.createdAtMs - b.task.createdAtMs,
+    );
+    for (const { task } of others) draft.stopLost(task);
+    return { ...position, leaving: first === undefined ? [] : [first] };
+  }
+  for (const { task, cause } of position.leaving) {
+    if (cause !== "lost" || mayReturn(service, task, cause)) continue;
+    draft.stopLost(task);
+  }
+  return { ...position, leaving: present };
+}
+
+/**
+ * An update that is overtaken by another leaves the old task and its unfinished successor. One
+ * of them is enough until the newest serves; both might take the room that the newest needs.
+ * The one that has been serving for `monitorMs` stays: the other may have come up just now, only
+ * to crash again.
+ */
+function withoutOutdatedDoubles(draft: Draft, service: Service, position: Position): Position {
+  const { facts } = draft;
+  const [kept, ...doubles] = position.leaving.toSorted(
+    (a, b) =>
+      Number(facts.isSettled(b.task)) - Number(facts.isSettled(a.task)) ||
+      Number(hasProven(draft, service, b.task)) - Number(hasProven(draft, service, a.task)) ||
+      Number(a.cause === "drain") - Number(b.cause === "drain") ||
+      a.task.createdAtMs - b.task.createdAtMs ||
+      (a.task.id < b.task.id ? -1 : 1),
+  );
+  if (kept === undefined) return position;
+  const isServed = facts.isSettled(kept.task);
+  const superfluous = doubles.filter(({ task, cause }) => {
+    // What is not heard of may serve all the same.
+    const mayStop = cause !== "lost" && (isServed || facts.isAlive(task.nodeId));
+    return mayStop && !isLookedAt(draft, task);
+  });
+  for (const { task } of superfluous) draft.stop(task, "Another task does the same work.");
+  return { ...position, leaving: position.leaving.filter((each) => !superfluous.includes(each)) };
+}
+
+/** Whether it stays though it is unhealthy and another does its work: somebody wants to see why. */
+function isLookedAt(draft: Draft, task: Task): boolean {
+  const isKept = templateOf(draft.facts.state, task)?.healthCheck?.keepUnhealthy === true;
+  return isKept && draft.facts.status(task)?.health === "unhealthy";
+}
+
+function rollForward(
+  draft: Draft,
+  service: Service,
+  positions: readonly Position[],
+  busy: number,
+): void {
+  const due = positions.filter(
+    ({ staying, leaving }) =>
+      staying.length === 0 &&
+      leaving.length > 0 &&
+      leaving.every(({ cause }) => cause !== "lost" && cause !== "drain"),
+  );
+  if (due.length === 0) return;
+  const { parallelism, delayMs } = rolloutOf(service);
+  const [{ service: key } = { service: undefined }] = positions;
+  const quota = key === undefined ? undefined : canaryQuota(draft, key, service);
+  const forCanary = quota === undefined ? positions.length : quota - updatedPlaces(positions);
+  const budget = Math.min((parallelism === 0 ? positions.length : parallelism) - busy, forCanary);
+  if (budget <= 0 || isTooSoon(draft, service, positions, delayMs)) return;
+  // What does not serve is replaced first: that costs nothing.
+  const order = due.toSorted(
+    (a, b) => Number(isServing(draft, a)) - Number(isServing(draft, b)) || a.slot - b.slot,
+  );
+  let left = budget;
+  // A place that backs off after a failure, or has no room, must not hold up all others.
+  for (const position of order.slice(0, budget + maxPassedOver)) {
+    if (draft.isFull || left === 0) return;
+    if (replacePosition(draft, service, position, positions)) left -= 1;
+    // It is as good as empty, and comes next: none that serves goes in its stead.
+    else if (!isServing(draft, position) && isFetching(draft.facts, position)) left -= 1;
+  }
+}
+
+/** Whether the tasks of the batch before have not been serving for `delayMs` yet. */
+function isTooSoon(
+  draft: Draft,
+  service: Service,
+  positions: readonly Position[],
+  delayMs: number,
+): boolean {
+  const since = positions
+    .flatMap(({ staying }) => staying)
+    .filter((task) => task.revision === service.revision)
+    .map((task) => draft.facts.settledSinceMs(task) ?? 0);
+  const nextMs = Math.max(0, ...since) + delayMs;
+  if (nextMs <= draft.facts.now) return false;
+  draft.delayUpdate(keyOf(service.spec), nextMs);
+  return true;
+}
+
+function isServing(draft: Draft, { leaving }: Position): boolean {
+  return leaving.some(({ task }) => draft.facts.isSettled(task));
+}
+
+function stopReasonOf(
+  draft: Draft,
+  service: Service,
+  { task, cause }: Position["leaving"][number],
+  kept: Task,
+): string {
+  const successor = `a new task on ${draft.facts.nodeNameOf(kept)}`;
+  switch (cause) {
+    case "lost":
+      return `Its ${draft.facts.whatWasLost(task)} was lost; ${successor} replaces it.`;
+    case "drain":
+      return `Its node is draining; ${successor} replaces it.`;
+    case "constraint":
+      return `Its node does not meet the constraints any more; ${successor} replaces it.`;
+    case "dependency":
+      return `A service that it depends on was updated; ${successor} replaces it.`;
+    case "revision":
+      return `Updated to revision ${service.revision}; ${successor} replaces it.`;
+  }
+}
+
+/** How many of these places have a task that is as the newest revision says, or are free for one. */
+function updatedPlaces(positions: readonly Position[]): number {
+  return positions.filter(({ staying, leaving }) => staying.length > 0 || leaving.length === 0)
+    .length;
+}

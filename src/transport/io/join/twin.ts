@@ -1,0 +1,101 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { generateKeyPair } from "@libp2p/crypto/keys";
+import { peerIdFromPrivateKey } from "@libp2p/peer-id";
+import { type NodeId, nodeId } from "../../../lib/index.ts";
+import type { NodeSigner } from "../../node-signer.ts";
+import { PeerCodec } from "../../peer-codec.ts";
+import { ask } from "../exchange.ts";
+import { createHost } from "../host.ts";
+import { peerAddress, splitAddress } from "../peer-address.ts";
+import type { Identity } from "../pki/identity.ts";
+import { nodeSigner } from "../pki/node-signer.ts";
+import { joinProtocol } from "../strangers.ts";
+import type { JoinRequest } from "./join-messages.ts";
+
+/** For the machine to answer at all, and for the rest. */
+const greetingMs = 2_000;
+const meetingMs = 8_000;
+
+const packr = new PeerCodec();
+const multistream = "/multistream/1.0.0\n";
+
+/** What a twin signs of itself, for the one connection over which it speaks. */
+function twinWords(speaker: NodeId, where: string): Uint8Array {
+  return Buffer.from(`skein-twin 1\n${speaker}\n${where}`);
+}
+
+export function isTwin(
+  signer: NodeSigner,
+  self: NodeId,
+  {
+    speaker,
+    where,
+    signature,
+  }: {
+    readonly speaker: NodeId;
+    readonly where: string;
+    readonly signature: Uint8Array;
+  },
+): boolean {
+  return signer.verify(self, twinWords(speaker, where), signature);
+}
+
+/**
+ * Whether a daemon with this very identity runs at that address already. It is told `where` its
+ * data was copied to, if it was. Nobody connects as itself to itself: this goes under a name that
+ * is made up for it.
+ */
+export async function meetsTwin(
+  identity: Identity,
+  {
+    address,
+    where,
+    signal,
+  }: {
+    readonly address: string;
+    readonly where: string | undefined;
+    readonly signal: AbortSignal;
+  },
+): Promise<boolean> {
+  // A proxy without its daemon, which is what a restart finds, says nothing.
+  if (!(await speaksLibp2p(address))) return false;
+  const privateKey = await generateKeyPair("Ed25519");
+  const speaker = nodeId(peerIdFromPrivateKey(privateKey).toString());
+  const bounded = AbortSignal.any([signal, AbortSignal.timeout(meetingMs)]);
+  const host = await createHost({
+    identity: { nodeId: speaker, privateKey },
+    listen: undefined,
+    isAdmitted: () => false,
+  });
+  try {
+    const connection = await host.dial(peerAddress(address), { signal: bounded });
+    if (connection.remotePeer.toString() !== identity.nodeId) return false;
+    if (where === undefined) return true;
+    const signature = nodeSigner(identity).sign(twinWords(speaker, where));
+    const request: JoinRequest = { kind: "twin", where, signature };
+    // A daemon of an earlier version does not understand it; that it is there is what counts.
+    await ask(connection, joinProtocol, packr.pack(request), bounded).catch(() => undefined);
+    return true;
+  } catch {
+    return false;
+  } finally {
+    await host.stop();
+  }
+}
+
+async function speaksLibp2p(address: string): Promise<boolean> {
+  const { host, port } = splitAddress(address);
+  const socket = connect({ host, port, timeout: greetingMs });
+  socket.on("timeout", () => socket.destroy());
+  socket.write(`${String.fromCharCode(multistream.length)}${multistream}`);
+  const hasSpoken = once(socket, "data").then(
+    () => true,
+    () => false,
+  );
+  const hasClosed = once(socket, "close").then(
+    () => false,
+    () => false,
+  );
+  return await Promise.race([hasSpoken, hasClosed]).finally(() => socket.destroy());
+}
