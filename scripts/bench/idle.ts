@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeView, ServiceView } from "../../src/api/contract/index.ts";
-import { testImage, whyNoDocker } from "../../test/runtime/docker-fixture.ts";
+import { testImage, whyNoDocker } from "../../test/agent/runtime/docker-fixture.ts";
 import { DemoNode } from "../demo/cluster.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser } from "playwright-core";
-import { testImage, whyNoDocker } from "../../test/runtime/docker-fixture.ts";
+import { testImage, whyNoDocker } from "../../test/agent/runtime/docker-fixture.ts";
 import { DemoNode } from "../demo/cluster.ts";
 import { startRelay, visit } from "./browser.ts";
 import { Camera } from "./camera.ts";

@@ -3,8 +3,8 @@ import type { Listener, SocketLook } from "../../src/agent/index.ts";
 import { Cell, nodeId, taskId } from "../../src/lib/index.ts";
 import { maxListeningPorts } from "../../src/model/state/index.ts";
 import { task } from "../builders.ts";
-import { reportOf, taskStatus } from "../cluster/reports.ts";
 import { matchWhole } from "../match-whole.ts";
+import { reportOf, taskStatus } from "../model/state/reports.ts";
 import { healthCheck, podOf } from "./containers.ts";
 import { only, Rig } from "./rig.ts";
 

@@ -2,7 +2,7 @@ import t from "tap";
 import { withSecretsHidden, withSecretsRestored } from "../../src/api/views/hidden-values.ts";
 import { mask, shownValue } from "../../src/api/views/secret-looks.ts";
 import { serviceSpec, template } from "../builders.ts";
-import { put, stateAfter } from "../cluster/states.ts";
+import { put, stateAfter } from "../model/state/states.ts";
 
 t.test("a value is hidden by its name", async (t) => {
   const hidden = (names: string) =>

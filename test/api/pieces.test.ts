@@ -7,7 +7,7 @@ import type { Handlers } from "../../src/api/contract/index.ts";
 import { startApiServer } from "../../src/api/server/io/server.ts";
 import { silentLogger as logger } from "../../src/lib/index.ts";
 import { contentHandlers } from "../../src/node/content-handlers.ts";
-import { pieceOf, threeMembers } from "../content/members.ts";
+import { pieceOf, threeMembers } from "../transport/blobs/members.ts";
 
 await t.test("pieces go up and down, larger than any other request", async (t) => {
   const { a, b, root, signal } = await threeMembers(t);

@@ -1,8 +1,8 @@
 import t from "tap";
 import { promotedSpec } from "../../src/api/views/promotion.ts";
-import { put, webAfter } from "../cluster/states.ts";
+import { valid } from "../compose/parse.ts";
 import { matchWhole } from "../match-whole.ts";
-import { valid } from "../spec/parse.ts";
+import { put, webAfter } from "../model/state/states.ts";
 
 t.test(
   "a service that another is promoted over keeps its networks and outside names",

@@ -8,7 +8,7 @@ import { codeOf, messageOf, nodeId, serviceKey, taskId } from "../../src/lib/ind
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { type Command, type Grant, noObservations } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, task, updateTasks } from "../builders.ts";
-import { reportOf } from "../cluster/reports.ts";
+import { reportOf } from "../model/state/reports.ts";
 
 /** What a manifest could reach, and is refused. Every route is tried in `test/e2e/roles.test.ts`. */
 

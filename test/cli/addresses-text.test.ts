@@ -1,6 +1,6 @@
 import t from "tap";
 import { shortEndpoints } from "../../src/cli/output/addresses-text.ts";
-import { web } from "../spec/parse.ts";
+import { web } from "../compose/parse.ts";
 
 t.test("URLs beyond the room for them are counted", async (t) => {
   const endpoints = ["https://a.test", "https://b.test", "https://c.test"];

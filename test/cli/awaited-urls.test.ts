@@ -2,7 +2,7 @@ import t from "tap";
 import type { ServiceView } from "../../src/api/contract/index.ts";
 import { withAwaitedUrls } from "../../src/cli/rollout/awaited-urls.ts";
 import type { Session } from "../../src/cli/session/session.ts";
-import { web } from "../spec/parse.ts";
+import { web } from "../compose/parse.ts";
 
 t.test("up waits for a certificate, and tells of a few that fail", async (t) => {
   const route = (host: string, certificate: object, scheme = "http") => ({

@@ -10,7 +10,7 @@ import type { Piece } from "../../src/lib/piece.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { contentHandlers } from "../../src/node/content-handlers.ts";
 import { serviceSpec, template } from "../builders.ts";
-import { pieceOf, threeMembers } from "../content/members.ts";
+import { pieceOf, threeMembers } from "../transport/blobs/members.ts";
 import { quietSession } from "./views.ts";
 
 async function cluster(t: Test) {

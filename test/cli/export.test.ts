@@ -4,7 +4,7 @@ import { exportManifest } from "../../src/cli/commands/deploy/manifest.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { serviceSpec } from "../builders.ts";
-import { valid } from "../spec/parse.ts";
+import { valid } from "../compose/parse.ts";
 
 /** A daemon that knows these services, at the far end of the real client. */
 function session(services: readonly ServiceSpec[]) {

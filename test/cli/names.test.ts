@@ -19,7 +19,7 @@ import {
   namesOn,
   type Running,
   withoutNames,
-} from "../daemon/named-cluster.ts";
+} from "../features/diagnostics/named-cluster.ts";
 import { quietSession, serviceView, taskView } from "./views.ts";
 
 type Case = {

@@ -10,7 +10,7 @@ import { Cell, nodeId, taskId } from "../../src/lib/index.ts";
 import { noObservations } from "../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../builders.ts";
-import { reportOf } from "../cluster/reports.ts";
+import { reportOf } from "../model/state/reports.ts";
 import { quietSession } from "./views.ts";
 
 t.test("the pulls of every machine are told with their size, whichever is asked", async (t) => {

@@ -3,7 +3,7 @@ import { ApiClient } from "../../src/api/client/client.ts";
 import type { EventView, ServiceView, StatusView } from "../../src/api/contract/index.ts";
 import { up } from "../../src/cli/commands/deploy/up.ts";
 import { serviceSpec } from "../builders.ts";
-import { web } from "../spec/parse.ts";
+import { web } from "../compose/parse.ts";
 import { quietSession, serviceView } from "./views.ts";
 
 type ClosedPort = StatusView["closedPorts"][number];

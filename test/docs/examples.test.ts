@@ -3,7 +3,7 @@ import t from "tap";
 import { namesRules } from "../../src/model/state/index.ts";
 import { barrierBetween, describeServices } from "../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf } from "../builders.ts";
-import { valid } from "../spec/parse.ts";
+import { valid } from "../compose/parse.ts";
 
 const root = new URL("../../", import.meta.url);
 const read = (path: string) => readFileSync(new URL(path, root), "utf8");

@@ -5,7 +5,7 @@ import { tools } from "../../src/cli/compat/table/tools.ts";
 import type { Habit } from "../../src/cli/hints/habit.ts";
 
 const page = new URL("../../docs/reference/other-tools.md", import.meta.url);
-const marker = "<!-- From here on generated from src/cli/habits/table/. -->\n";
+const marker = "<!-- From here on generated from src/cli/compat/table/. -->\n";
 
 const code = (text: string) => `\`${text.replaceAll("|", "\\|")}\``;
 const noteOf = (habit: Habit) => (habit.kind === "same" ? "works" : habit.note);

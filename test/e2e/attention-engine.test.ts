@@ -4,7 +4,6 @@ import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import t from "tap";
-import { notLong } from "../long.ts";
 import {
   docker,
   proxySocket,
@@ -12,7 +11,8 @@ import {
   testImage,
   whyNoDocker,
   whyNoRegistry,
-} from "../runtime/docker-fixture.ts";
+} from "../agent/runtime/docker-fixture.ts";
+import { notLong } from "../long.ts";
 import { rests, Scene } from "./attention/scene.ts";
 import { shortDirectory } from "./directory.ts";
 import { shell } from "./one-node.ts";

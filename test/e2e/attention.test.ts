@@ -239,7 +239,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
   await t.test("a clock is hours ahead when its machine starts", long, async (t) => {
     const file = join(scene.directory, "ahead");
     writeFileSync(file, String(3 * 3_600_000));
-    const clock = import.meta.resolve("../certificates/moved-clock.mjs");
+    const clock = import.meta.resolve("../features/certificates/moved-clock.mjs");
     const variables = [`NODE_OPTIONS=--import=${clock}`, `CLOCK_AHEAD_FILE=${file}`];
     await scene.restart(4, { flags, variables });
     const item = await scene.tells(t, {

@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import type { EventView, ServiceView } from "../../src/api/contract/index.ts";
+import { testImage } from "../agent/runtime/docker-fixture.ts";
 import { isLong } from "../long.ts";
-import { testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, shell, whyNoNode } from "./one-node.ts";
 

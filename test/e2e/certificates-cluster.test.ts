@@ -4,7 +4,13 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { dayMs } from "../../src/model/state/certificates/schedule.ts";
-import { filesIn, filesWithKeys, noPebble, Outside, unmaskedLog } from "../certificates/outside.ts";
+import {
+  filesIn,
+  filesWithKeys,
+  noPebble,
+  Outside,
+  unmaskedLog,
+} from "../features/certificates/outside.ts";
 import { notLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 import { Machines, machinesUnavailable, neighbour } from "./machines.ts";
@@ -33,7 +39,7 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   await point("shop.test", numbers);
   writeFileSync(file("ahead"), "0");
   Object.assign(process.env, outside.environment, {
-    NODE_OPTIONS: `--import=${import.meta.resolve("../certificates/moved-clock.mjs")}`,
+    NODE_OPTIONS: `--import=${import.meta.resolve("../features/certificates/moved-clock.mjs")}`,
     CLOCK_AHEAD_FILE: file("ahead"),
   });
   stack.defer(() => {

@@ -7,7 +7,13 @@ import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { ApiClient } from "../../src/api/client/client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import { mint } from "../../src/features/certificates/io/mint.ts";
-import { filesIn, filesWithKeys, noPebble, Outside, unmaskedLog } from "../certificates/outside.ts";
+import {
+  filesIn,
+  filesWithKeys,
+  noPebble,
+  Outside,
+  unmaskedLog,
+} from "../features/certificates/outside.ts";
 import { notLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 

@@ -2,8 +2,8 @@ import { chmodSync, chownSync, cpSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture } from "../../scripts/demo/cluster.ts";
-import { writeFiles } from "../deliveries/files.ts";
-import { testImage } from "../runtime/docker-fixture.ts";
+import { testImage } from "../agent/runtime/docker-fixture.ts";
+import { writeFiles } from "../features/file-sync/files.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, shell, whyNoNode } from "./one-node.ts";
 

@@ -6,8 +6,8 @@ import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { ApiClient } from "../../src/api/client/client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { EventView, TaskView } from "../../src/api/contract/index.ts";
+import { docker, testImage } from "../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../match-whole.ts";
-import { docker, testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { shell, whyNoNode } from "./one-node.ts";
 

@@ -3,7 +3,12 @@ import { get } from "node:http";
 import { join } from "node:path";
 import t from "tap";
 import type { TaskView } from "../../src/api/contract/index.ts";
-import { docker, startRegistry, testImage, whyNoRegistry } from "../runtime/docker-fixture.ts";
+import {
+  docker,
+  startRegistry,
+  testImage,
+  whyNoRegistry,
+} from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { brief, OneNode, shell, whyNoNode } from "./one-node.ts";
 

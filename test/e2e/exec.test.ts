@@ -6,7 +6,7 @@ import t from "tap";
 import { DemoNode, skein } from "../../scripts/demo/cluster.ts";
 import { root } from "../../scripts/run.ts";
 import type { TaskView } from "../../src/api/contract/index.ts";
-import { docker, testImage } from "../runtime/docker-fixture.ts";
+import { docker, testImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, shell, whyNoNode } from "./one-node.ts";
 

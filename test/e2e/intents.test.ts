@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
 import type { IntentView, NodeView, StatusView, TaskView } from "../../src/api/contract/index.ts";
-import { docker, testImage, whyNoDocker } from "../runtime/docker-fixture.ts";
+import { docker, testImage, whyNoDocker } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 
 /** Changes without a quorum, by three daemons on the real engine. */

@@ -1,8 +1,8 @@
 import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
 import type { ServiceView, StatusView, TaskView } from "../../src/api/contract/index.ts";
+import { docker, testImage } from "../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../match-whole.ts";
-import { docker, testImage } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, shell, whyNoNode } from "./one-node.ts";
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { request } from "../../scripts/demo/cluster.ts";
 import type { ServiceView, TaskView } from "../../src/api/contract/index.ts";
-import { docker, testImage } from "../runtime/docker-fixture.ts";
+import { docker, testImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { brief, OneNode, shell, whyNoNode } from "./one-node.ts";
 

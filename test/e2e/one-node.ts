@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
-import { testImage, whyNoDocker } from "../runtime/docker-fixture.ts";
+import { testImage, whyNoDocker } from "../agent/runtime/docker-fixture.ts";
 
 /** Why nothing can be run on a real engine here; false where it can. */
 export async function whyNoNode(): Promise<string | false> {

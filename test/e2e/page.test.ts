@@ -6,7 +6,7 @@ import { launchBrowser, startRelay, visit, whyNoBrowser } from "../../scripts/pa
 import { ApiClient } from "../../src/api/client/client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../src/api/contract/index.ts";
-import { testImage } from "../runtime/docker-fixture.ts";
+import { testImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { eventually } from "./figures/pair.ts";
 import { shell, whyNoNode } from "./one-node.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
 import type { ServiceView, TaskView } from "../../src/api/contract/index.ts";
+import { docker } from "../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../match-whole.ts";
-import { docker } from "../runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, shell, whyNoNode } from "./one-node.ts";
 

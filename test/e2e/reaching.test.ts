@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { capture, DemoNode, request, skein } from "../../scripts/demo/cluster.ts";
 import type { TaskView } from "../../src/api/contract/index.ts";
-import { buildBareImage } from "../runtime/docker-fixture.ts";
+import { buildBareImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { brief, OneNode, shell, whyNoNode } from "./one-node.ts";
 

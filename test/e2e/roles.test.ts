@@ -17,7 +17,7 @@ import type { CreatedToken, ServiceView } from "../../src/api/contract/index.ts"
 import { codeOf, messageOf, taskId } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
 import { decodeToken } from "../../src/transport/token.ts";
-import { docker, testImage } from "../runtime/docker-fixture.ts";
+import { docker, testImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, whyNoNode } from "./one-node.ts";
 import { type Place, trials } from "./roles/requests.ts";

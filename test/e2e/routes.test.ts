@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import t from "tap";
 import { parse } from "yaml";
 import type { TaskView } from "../../src/api/contract/index.ts";
-import { testImage } from "../runtime/docker-fixture.ts";
+import { testImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { brief, OneNode, whyNoNode } from "./one-node.ts";
 

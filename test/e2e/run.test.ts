@@ -7,7 +7,7 @@ import t from "tap";
 import { skein } from "../../scripts/demo/cluster.ts";
 import { root } from "../../scripts/run.ts";
 import type { ServiceView } from "../../src/api/contract/index.ts";
-import { testImage } from "../runtime/docker-fixture.ts";
+import { testImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, whyNoNode } from "./one-node.ts";
 

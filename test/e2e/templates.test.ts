@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import type { TaskView } from "../../src/api/contract/index.ts";
-import { docker, testImage } from "../runtime/docker-fixture.ts";
+import { docker, testImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode, whyNoNode } from "./one-node.ts";
 

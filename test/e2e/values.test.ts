@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { capture } from "../../scripts/demo/cluster.ts";
 import type { NodeView, TaskView, ValueView } from "../../src/api/contract/index.ts";
-import { testImage } from "../runtime/docker-fixture.ts";
+import { testImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { filesHolding, holds, logEntries } from "./needles.ts";
 import { OneNode, whyNoNode } from "./one-node.ts";

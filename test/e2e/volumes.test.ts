@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { docker, testImage } from "../runtime/docker-fixture.ts";
+import { docker, testImage } from "../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "./directory.ts";
 import { brief, OneNode, shell, whyNoNode } from "./one-node.ts";
 

@@ -11,7 +11,7 @@ import type { Handlers, WatchDocument } from "../../src/api/contract/index.ts";
 import { stalledReaderMs } from "../../src/api/contract/watch-routes.ts";
 import { startApiServer } from "../../src/api/server/io/server.ts";
 import { silentLogger } from "../../src/lib/index.ts";
-import { Mirror } from "../live/mirror.ts";
+import { Mirror } from "../features/watch/mirror.ts";
 import { notLong } from "../long.ts";
 import { shortDirectory } from "./directory.ts";
 

@@ -17,7 +17,7 @@ import { serviceSpecSchema } from "../../src/model/spec/service-spec.ts";
  * run and are printed.
  */
 
-const folder = new URL("../spec/corpus/", import.meta.url);
+const folder = new URL("../compose/corpus/", import.meta.url);
 const corpus = readdirSync(folder).map((name) => readFileSync(new URL(name, folder), "utf8"));
 const rounds = 1_000;
 

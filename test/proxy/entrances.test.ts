@@ -9,8 +9,8 @@ import { planOpenings } from "../../src/proxy/discovery/openings.ts";
 import { readGreeting } from "../../src/proxy/http/server-name.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
 import { portsUnknownTo } from "../../src/proxy/older-proxy.ts";
-import { put, stateAfter } from "../cluster/states.ts";
-import { web } from "../spec/parse.ts";
+import { web } from "../compose/parse.ts";
+import { put, stateAfter } from "../model/state/states.ts";
 import { backend, freePort, local, published, startBackend, startRig } from "./fixtures/rig.ts";
 
 /** The body of the answer, or the code of the error. */

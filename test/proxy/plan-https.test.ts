@@ -3,8 +3,8 @@ import { nodeId } from "../../src/lib/index.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
 import { task } from "../builders.ts";
-import { put, stateAfter } from "../cluster/states.ts";
-import { web } from "../spec/parse.ts";
+import { web } from "../compose/parse.ts";
+import { put, stateAfter } from "../model/state/states.ts";
 
 function service(lines: string, name = "web") {
   const { ports, ingress, template } = web(lines);

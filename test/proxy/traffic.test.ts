@@ -11,7 +11,7 @@ import {
   trafficFigures,
 } from "../../src/lib/stats/index.ts";
 import { countedRoutesOf } from "../../src/proxy/index.ts";
-import { web } from "../spec/parse.ts";
+import { web } from "../compose/parse.ts";
 import { askOver, h2cRoute, openSession, startH2cServer } from "./fixtures/http2.ts";
 import {
   ask,

@@ -3,7 +3,7 @@ import {
   deviceRequestsOf,
   equipmentOf,
 } from "../../src/agent/runtime/io/docker/containers/docker-equipment.ts";
-import { problemsOf, web, webFile } from "../spec/parse.ts";
+import { problemsOf, web, webFile } from "../compose/parse.ts";
 import { planOf } from "./scene.ts";
 
 /** From a manifest, and what the engine of n2 says of itself, to a plan; n1 has nothing. */

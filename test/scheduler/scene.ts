@@ -17,7 +17,7 @@ import { defaultSchedulerSettings, Facts, type FactsInput } from "../../src/sche
 import { plan } from "../../src/scheduler/plan.ts";
 import { failedReason, updateReason } from "../../src/scheduler/reasons.ts";
 import { clusterNode, clusterOf, serviceSpec, task, template } from "../builders.ts";
-import { reportOf } from "../cluster/reports.ts";
+import { reportOf } from "../model/state/reports.ts";
 
 export const now = 1_000_000;
 export const GiB = 2 ** 30;

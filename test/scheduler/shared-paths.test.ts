@@ -1,6 +1,6 @@
 import t from "tap";
 import { serviceKey } from "../../src/lib/index.ts";
-import { valid } from "../spec/parse.ts";
+import { valid } from "../compose/parse.ts";
 import { World } from "./world.ts";
 
 /** Submits services, given by their keys in a manifest; tells the nodes of each. */

@@ -25,7 +25,7 @@ export function hidingProtocols(
   };
 }
 
-/** The field is not public: `test/network/strangers.test.ts` would miss it. */
+/** The field is not public: `test/transport/strangers.test.ts` would miss it. */
 function offer(connection: Connection, registrar: Components["registrar"]): void {
   if (!("components" in connection) || typeof connection.components !== "object") return;
   connection.components = Object.create(connection.components, { registrar: { value: registrar } });

@@ -6,7 +6,7 @@ import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import { ApiClient } from "../../../src/api/client/client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { Attention, StatusView } from "../../../src/api/contract/index.ts";
-import { Mirror } from "../../live/mirror.ts";
+import { Mirror } from "../../features/watch/mirror.ts";
 
 const patienceMs = 150_000;
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
-import { testImage } from "../../runtime/docker-fixture.ts";
+import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell } from "../one-node.ts";
 

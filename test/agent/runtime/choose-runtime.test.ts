@@ -1,0 +1,114 @@
+import { spawnSync } from "node:child_process";
+import { chmod, chown, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { createServer as createHttpServer } from "node:http";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { chooseRuntime } from "../../../src/agent/runtime/io/choose-runtime.ts";
+import { silentLogger } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import { contractOwner } from "./container-runtime.contract.ts";
+import { whyNoDocker } from "./docker-fixture.ts";
+
+const dataDir = await mkdtemp(join(tmpdir(), "skein-choose-"));
+t.teardown(() => rm(dataDir, { recursive: true }));
+const { signal } = new AbortController();
+const options = { ...contractOwner, dataDir, logger: silentLogger, clock: systemClock, signal };
+
+const none = { ...options, socketPath: join(dataDir, "none"), programPath: dataDir };
+
+t.test("auto takes the process runtime where no engine is installed, and says why", async (t) => {
+  const chosen = await chooseRuntime("auto", none);
+  await using _runtime = chosen.runtime;
+  t.equal(chosen.kind, "process");
+  t.match(chosen.reason, /No container engine is installed.*none/);
+});
+
+t.test("auto runs no plain processes in place of an engine that", async (t) => {
+  const isNoEngine = async (t: Test, wanted: Parameters<typeof chooseRuntime>[1]) => {
+    const chosen = await chooseRuntime("auto", wanted);
+    await using _runtime = chosen.runtime;
+    t.equal(chosen.kind, "docker");
+    t.match(chosen.reason, /cannot be used now.*--runtime process/);
+  };
+
+  await t.test("does not run", async (t) => {
+    const programPath = await mkdtemp(join(dataDir, "bin-"));
+    await writeFile(join(programPath, "dockerd"), "", { mode: 0o755 });
+    await isNoEngine(t, { ...none, programPath });
+  });
+
+  await t.test("has left its socket behind", async (t) => {
+    const socketPath = join(dataDir, "left.sock");
+    const leave = `require("net").createServer().listen(${JSON.stringify(socketPath)}, () => process.kill(process.pid, "SIGKILL"))`;
+    spawnSync(process.execPath, ["-e", leave]);
+    await isNoEngine(t, { ...none, socketPath });
+  });
+
+  await t.test("answers that it may not", async (t) => {
+    const socketPath = join(dataDir, "refusing.sock");
+    const server = createHttpServer((_, response) => response.writeHead(403).end("{}"));
+    await new Promise<void>((resolve) => server.listen(socketPath, resolve));
+    t.teardown(() => server.close());
+    await isNoEngine(t, { ...none, socketPath });
+  });
+
+  const skip = process.getuid?.() === 0 ? false : "needs root, to be somebody else";
+  await t.test("lets only others use its socket", { skip }, async (t) => {
+    const socketPath = join(dataDir, "closed.sock");
+    const server = createServer();
+    await new Promise<void>((resolve) => server.listen(socketPath, resolve));
+    t.teardown(() => server.close());
+    await chmod(socketPath, 0o600);
+    await chmod(dataDir, 0o755);
+    const mine = await mkdtemp(join(tmpdir(), "skein-choose-"));
+    t.teardown(() => rm(mine, { recursive: true }));
+    await chown(mine, 65_534, 65_534);
+    process.seteuid?.(65_534);
+    try {
+      await isNoEngine(t, { ...none, dataDir: mine, socketPath });
+    } finally {
+      process.seteuid?.(0);
+    }
+  });
+});
+
+t.test(
+  "auto takes an engine that is there and silent, after 2 s, for it may be busy after a boot",
+  async (t) => {
+    const socketPath = join(dataDir, "hanging.sock");
+    const sockets = new Set<{ destroy(): void }>();
+    const server = createServer((socket) => sockets.add(socket));
+    await new Promise<void>((resolve) => server.listen(socketPath, resolve));
+    t.teardown(() => {
+      for (const socket of sockets) socket.destroy();
+      server.close();
+    });
+    const beginMs = performance.now();
+    const chosen = await chooseRuntime("auto", { ...options, socketPath });
+    await using _runtime = chosen.runtime;
+    t.equal(chosen.kind, "docker");
+    t.ok(performance.now() - beginMs < 4_000);
+  },
+);
+
+t.test(
+  "auto takes the engine that answers",
+  { skip: (await whyNoDocker()) ?? false },
+  async (t) => {
+    const chosen = await chooseRuntime("auto", options);
+    await using _runtime = chosen.runtime;
+    t.equal(chosen.kind, "docker");
+    t.match(chosen.reason, /answers \(\d/);
+  },
+);
+
+t.test("what is asked for is taken", async (t) => {
+  const process = await chooseRuntime("process", options);
+  await process.runtime[Symbol.asyncDispose]();
+  t.equal(process.kind, "process");
+  const docker = await chooseRuntime("docker", { ...options, socketPath: join(dataDir, "none") });
+  await docker.runtime[Symbol.asyncDispose]();
+  t.equal(docker.kind, "docker", "even while its engine is down: it may come back");
+});

@@ -1,0 +1,27 @@
+import { buffer } from "node:stream/consumers";
+import type { Volume, VolumeStore } from "../../../src/agent/runtime/index.ts";
+
+/** A volume is the archive that was last written to it. `onWrite` may hold that up, or change it. */
+export function memoryVolumes() {
+  const volumes = new Map<string, Volume>();
+  const files = new Map<string, Buffer>();
+  const paths = new Set<string>();
+  const hooks = { onWrite: async (archive: Buffer, _signal: AbortSignal) => archive };
+  const store: VolumeStore = {
+    list: async () => [...volumes.values()],
+    find: async (name) => volumes.get(name),
+    users: async () => [],
+    size: async (name) => files.get(name)?.length,
+    create: async ({ name, driver = "local", options = {}, labels = {} }) =>
+      volumes.getOrInsert(name, { name, driver, options, labels, mountpoint: "" }),
+    hasPath: async (path) => paths.has(path),
+    makePath: async (path) => void paths.add(path),
+    remove: async (name) => void (volumes.delete(name) && files.delete(name)),
+    async *read(name) {
+      yield files.get(name) ?? Buffer.alloc(1_024);
+    },
+    write: async (name, archive, { signal }) =>
+      void files.set(name, await hooks.onWrite(await buffer(archive), signal)),
+  };
+  return { store, files, paths, hooks };
+}

@@ -1,0 +1,45 @@
+import type { Test } from "tap";
+import { ProcSocketLook } from "../../../src/agent/io/socket-look.ts";
+import { NetworkWatch } from "../../../src/agent/network/network-watch.ts";
+import type { ContainerRequest, ContainerRuntime } from "../../../src/agent/runtime/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import type { TaskTemplate } from "../../../src/model/spec/index.ts";
+import { containerRequest, taskTemplate } from "./container-runtime.contract.ts";
+
+/** Nobody asks this resolver. */
+export const names = {
+  resolver: "198.18.0.1",
+  askerDomain: "t1.task.cluster.local",
+  address: "198.18.1.7",
+};
+
+/** Starts containers with names, and tells what an agent would report of their networks. */
+export function networkRig(t: Test, runtime: ContainerRuntime) {
+  const signal = AbortSignal.timeout(80_000);
+  const watch = new NetworkWatch({
+    lookAtSockets: () => new ProcSocketLook(),
+    expectationOf: () => ({ isInit: false, ports: [] }),
+    clock: systemClock,
+    onChange: () => undefined,
+  });
+  t.teardown(async () => {
+    await watch[Symbol.asyncDispose]();
+    const late = { signal: AbortSignal.timeout(30_000) };
+    await Promise.all((await runtime.list(late)).map(({ id }) => runtime.remove(id, late)));
+    await runtime[Symbol.asyncDispose]();
+  });
+  /** Resolves when its program has printed a line. */
+  return async (template: Partial<TaskTemplate>, more: Partial<ContainerRequest> = {}) => {
+    const request = { ...containerRequest(taskTemplate(template)), names, ...more };
+    const id = await runtime.run(request, { signal });
+    let printed = "";
+    for await (const { text } of runtime.logs(id, { follow: true, signal })) {
+      printed = text;
+      break;
+    }
+    await watch.watch(await runtime.list({ signal }));
+    const shell = async (script: string) =>
+      (await runtime.exec(id, ["sh", "-c", script], { signal })).output.trim();
+    return { id, taskId: request.taskId, printed, network: watch.of(request.taskId), shell };
+  };
+}

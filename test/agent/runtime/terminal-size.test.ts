@@ -1,0 +1,26 @@
+import { PassThrough } from "node:stream";
+import t from "tap";
+import {
+  DockerConsole,
+  type DockerProcess,
+} from "../../../src/agent/runtime/io/docker/streams/docker-console.ts";
+
+t.test("keys reach a terminal only once it has the size that was asked for before", async (t) => {
+  const stream = new PassThrough();
+  const resized = Promise.withResolvers<void>();
+  const process = { resize: () => resized.promise } as unknown as DockerProcess;
+  const terminal = new DockerConsole(stream, {
+    tty: true,
+    process,
+    signal: new AbortController().signal,
+  });
+  const done = Promise.all([
+    terminal.resize({ columns: 80, rows: 24 }),
+    terminal.write(Buffer.from("top")),
+  ]);
+  await new Promise(setImmediate);
+  t.equal(stream.read(), null);
+  resized.resolve();
+  await done;
+  t.equal(`${stream.read()}`, "top");
+});

@@ -1,0 +1,196 @@
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { Command } from "commander";
+import t, { type Test } from "tap";
+import { addDaemonCommand } from "../../../src/cli/command.ts";
+import { defaultGroup, removingGroup } from "../../../src/cli/install/group.ts";
+import { places } from "../../../src/cli/install/places.ts";
+import {
+  copying,
+  isLedByCommand,
+  removeUnusedCopies,
+} from "../../../src/cli/install/program-copy.ts";
+import { takeSteps, writing } from "../../../src/cli/install/steps.ts";
+import { findUnit } from "../../../src/cli/install/system.ts";
+import { settingsOf } from "../../../src/cli/install/uninstall.ts";
+import { readSetup, unitText } from "../../../src/cli/install/unit.ts";
+import { readVariables, variablesOf, variablesText } from "../../../src/cli/install/variables.ts";
+import { randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
+import { shareSocket } from "../../../src/node/operators.ts";
+import { readSettings } from "../../../src/node/settings.ts";
+
+/** The parts that need no systemd; test/e2e/service.test.ts has the whole. */
+
+const shipped = readFileSync(new URL("../../../deploy/skein.service", import.meta.url), "utf8");
+const program = new Command();
+addDaemonCommand(program, { version: "0", mainPath: "" });
+const options = program.commands[0]?.options ?? [];
+const session = { note: () => undefined, signal: new AbortController().signal };
+const failing = { says: "fail", take: () => Promise.reject(new Error("no start")) };
+
+t.test("every flag of the daemon is kept in a variable that the daemon reads", async (t) => {
+  const read = new Set<string | symbol>();
+  readSettings({}, new Proxy({}, { get: (_, name) => void read.add(name) }));
+  const flags = Object.fromEntries(options.map((option) => [option.attributeName(), ["x"]]));
+  t.strictSame(
+    Object.keys(variablesOf(options, flags, {})).sort(),
+    [...read].filter((name) => name !== "HOME").sort(),
+  );
+});
+
+t.test("settings are read as they were written, or refused", async (t) => {
+  const random = seededRandom(1);
+  const letters = "a \"'\\$`#=%é";
+  const text = () =>
+    Array.from({ length: 8 }, () => letters[randomBelow(random, letters.length)]).join("");
+  const variables = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`V${i}`, text()]));
+  t.strictSame(readVariables(variablesText({ ...variables, EMPTY: "" })), variables);
+  t.strictSame(variablesOf(options, { dataDir: "d" }, { SKEIN_DATA_DIR: "/e", PATH: "/" }), {
+    SKEIN_DATA_DIR: join(process.cwd(), "d"),
+  });
+  t.throws(() => variablesOf(options, { name: "a\nB=c" }, {}), /--name: .* one line/);
+  t.throws(() => variablesOf(options, { label: ["a=b,c=d"] }, {}), /has a comma/);
+});
+
+function setupOf(t: Test, unit: string, dropIns: Record<string, string> = {}) {
+  const at = t.testdir({ unit, dropIns, more: "# SKEIN_NAMES=off\nSKEIN_TIMING=wan\n" });
+  return readSetup(shipped, options, {
+    unit: `${at}/unit`,
+    dropIns: `${at}/dropIns`,
+    settings: `${at}/none`,
+  });
+}
+
+const unitWith = (rest: string) =>
+  shipped.replace(/^EnvironmentFile.*\n/m, "").replace(/skein daemon$/m, (start) => start + rest);
+
+t.test("a unit of one's own gives its settings, and loses no other line", async (t) => {
+  const { variables, dropIns } = setupOf(
+    t,
+    unitWith(
+      ` --voters 3\nNice=3\nEnvironment="A=b=c d" SKEIN_NAME=x\nEnvironmentFile=${t.testdirName}/more`,
+    ),
+    {
+      "a.conf":
+        "[Service]\nExecStart=\nExecStart=/opt/skein daemon --name=n \\\n --label 'a=1 2' --label b=3\nCPUWeight=5",
+      "b.conf": "[Unit]\nAfter=vpn.service",
+    },
+  );
+  t.strictSame(variables, {
+    A: "b=c d",
+    SKEIN_NAME: "n",
+    SKEIN_TIMING: "wan",
+    SKEIN_LABELS: "a=1 2,b=3",
+  });
+  t.strictSame(
+    [...dropIns.values()],
+    ["[Service]\nCPUWeight=5\n", "[Unit]\n[Service]\nNice=3\n[Install]\n"],
+  );
+  t.equal(setupOf(t, unitWith("")).dropIns.size, 0);
+  const link = "\nDocumentation=https://www.npmjs.com/package/skein";
+  t.equal(setupOf(t, unitWith(link)).dropIns.size, 0, "but for the link of earlier packages");
+  const later = { "a.conf": "[Service]\nEnvironment=A=b" };
+  t.equal(
+    setupOf(t, unitText(shipped, "/data", "/copy/bin/skein"), later).dropIns.size,
+    0,
+    "nor is one taken over twice",
+  );
+});
+
+t.test("one that would not do the same afterwards is refused", async (t) => {
+  t.throws(() => setupOf(t, unitWith("\nUser=ann")), /runs as ann/);
+  t.throws(() => setupOf(t, unitWith(" $FLAGS")), /what \$FLAGS stands for/);
+  t.throws(() => setupOf(t, unitWith(" --fast")), /--fast is no flag/);
+  t.throws(() => setupOf(t, "ExecStart=/bin/sh start.sh"), /does not begin with/);
+});
+
+t.test("the program is copied once, and a failure brings back what was there", async (t) => {
+  const root = t.testdir({ bin: { skein: "" }, dist: { "main.mjs": "1" }, node: "", unit: "old" });
+  const at = { copies: join(root, "lib"), command: join(root, "command") };
+  const steps = () => copying(root, join(root, "node"), at);
+  await takeSteps(session, await steps());
+  const first = realpathSync(at.command);
+  t.equal(statSync(first).mode & 0o122, 0o100);
+  t.strictSame(await steps(), []);
+  const ledFrom = (from?: string) => isLedByCommand({ SKEIN_INSTALLED: from }, at);
+  t.strictSame(
+    await Promise.all([dirname(dirname(first)), root, undefined].map(ledFrom)),
+    [true, false, false],
+    "what an upgrade has brought is no new package",
+  );
+
+  writeFileSync(join(root, "dist/main.mjs"), "2");
+  const files = ["unit", "etc/settings"].flatMap((name) => writing(join(root, name), "new", 0o600));
+  await t.rejects(takeSteps(session, [...(await steps()), ...files, failing]), /no start/);
+  t.equal(realpathSync(at.command), first);
+  t.equal(readdirSync(at.copies).length, 1);
+  t.equal(readFileSync(join(root, "unit"), "utf8"), "old");
+  t.notOk(existsSync(join(root, "etc")));
+
+  await takeSteps(session, await steps());
+  await removeUnusedCopies(at);
+  t.strictSame([existsSync(first), existsSync(at.command)], [false, true]);
+  await t.rejects(copying(root, "", { ...at, command: join(root, "unit") }), /would be lost/);
+});
+
+/** Until the test ends, that program of the system is these lines of shell. */
+function standIn(t: Test, name: string, lines: string): void {
+  const directory = t.testdir();
+  writeFileSync(join(directory, name), `#!/bin/sh\n${lines}`, { mode: 0o755 });
+  const { PATH: before } = process.env;
+  process.env["PATH"] = `${directory}:${before}`;
+  t.teardown(() => void Object.assign(process.env, { PATH: before }));
+}
+
+t.test("a group that was there gets no access, and is not removed", async (t) => {
+  standIn(t, "getent", '[ $1 = group ] && echo skein:x:7: || echo "knitter:x:7:7::/:"');
+  t.equal(await defaultGroup(), undefined);
+  t.strictSame(await removingGroup({}), []);
+  t.strictSame(await removingGroup({ operatorGroup: "skein" }), [], "it is an account's own");
+});
+
+t.test(
+  "a unit is found where systemd has it",
+  { skip: existsSync(places.unit) && "this host has the service" },
+  async (t) => {
+    standIn(t, "systemctl", `echo ${import.meta.filename}`);
+    t.equal(await findUnit(), import.meta.filename);
+  },
+);
+
+t.test("uninstall is told the data directory only where no service says it", async (t) => {
+  const dataDir = "/srv/skein";
+  t.equal(settingsOf({}, { dataDir }, false).dataDirectory, dataDir);
+  t.equal(settingsOf({ SKEIN_DATA_DIR: dataDir }, { dataDir }, true).dataDirectory, dataDir);
+  t.throws(() => settingsOf({}, { dataDir }, true), /has its data in \/var\/lib\/skein/);
+});
+
+t.test("a checkout is not installed as it was built some time ago", async (t) => {
+  const root = t.testdir({ src: { "a.ts": "" }, dist: { "main.mjs": "" } });
+  utimesSync(join(root, "dist/main.mjs"), 1, 1);
+  await t.rejects(copying(root, "", { copies: root, command: root }), /npm run build/);
+});
+
+t.test(
+  "the socket is opened to the named group only, also when the operator is gone",
+  async (t) => {
+    const path = join(t.testdir(), "socket");
+    writeFileSync(path, "", { mode: 0o600 });
+    await shareSocket(path, { operatorGroup: "no-such-group" }, silentLogger);
+    t.equal(statSync(path).mode & 0o777, 0o600);
+    await shareSocket(
+      path,
+      { operator: "no-such-user", operatorGroup: `${process.getgid?.()}` },
+      silentLogger,
+    );
+    t.equal(statSync(path).mode & 0o777, 0o660);
+  },
+);

@@ -1,0 +1,160 @@
+import t from "tap";
+import { notFound } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
+import { resolveArgv } from "../../../src/agent/runtime/io/process/process-command.ts";
+import { endOfExited, newTaskRecord } from "../../../src/agent/task-record.ts";
+import type { Scope } from "../../../src/api/server/rbac/scope.ts";
+import { sentenceFor } from "../../../src/api/server/rbac/sentences.ts";
+import { failureOf, isInterruption } from "../../../src/features/alerts/failure.ts";
+import { notStartedReason } from "../../../src/scheduler/reasons.ts";
+import { template } from "../../builders.ts";
+
+/** In the agent's own words, so that a change of them shows here. */
+function ended(how: Partial<Parameters<typeof endOfExited>[2]>, name = ""): string {
+  const state = { kind: "exited", exitCode: 1, isOomKilled: false, error: "" } as const;
+  const end = { ...state, finishedAtMs: 0, lastOutput: "", ...how };
+  return endOfExited(newTaskRecord, { name, role: "main" }, end).message;
+}
+
+function told(message: string): readonly string[] {
+  const said = { message, template: template(), node: "n2", isRepeated: true };
+  const { reason, predicate, remedy, actions = [] } = failureOf(said);
+  return [reason, predicate(2), remedy, ...actions.map(({ command }) => command)];
+}
+
+t.test("what a node says of a task becomes a cause and a remedy", async (t) => {
+  const cases: readonly (readonly [message: string, ...start: string[]])[] = [
+    [
+      ended({ lastOutput: 'Cannot read "a". Giving up.' }, "cache"),
+      "crash_loop",
+      'keep ending with exit code 1 in the container cache, after printing "Cannot read "a". Giving up."',
+    ],
+    [
+      "The container was stopped: Its post_start hook 1 (a) failed: no",
+      "unhealthy",
+      "fail the post_start hook 1 (a): no",
+    ],
+    [
+      "The container web cannot be started: mkdir /var/lib/docker/x: no space left on device",
+      "start_failed",
+      "cannot start: mkdir /var/lib/docker/x: no space left on device",
+      "Free space on n2.",
+    ],
+    [ended({ exitCode: 137 }), "crash_loop", "keep being killed from outside"],
+    [
+      ended({ exitCode: 137, isOomKilled: true }),
+      "out_of_memory",
+      "keep being killed because n2 ran out of memory",
+    ],
+    [
+      notFound("registry.test/web:1", "unauthorized", undefined).message,
+      "image_unavailable",
+      "cannot start: the image registry.test/web:1 cannot be pulled: unauthorized",
+      "Correct the image's name, or, if it is private, give the cluster a login for its registry.",
+      "skein registry login registry.test",
+    ],
+    [
+      notFound("registry.test/web:1", "dial tcp: connection refused", undefined).message,
+      "image_unavailable",
+      "cannot start: the image registry.test/web:1 cannot be pulled: dial tcp: connection refused",
+      "Let the machines reach its registry, or correct the image's name and deploy again.",
+    ],
+    [
+      "The container is unhealthy: GET /up answered with status 500.",
+      "unhealthy",
+      "fail the health check: GET /up answered with status 500",
+    ],
+    [
+      "It does not listen yet on port 80, or only on its own localhost. It listens on port 3000: if that is meant, name it in the Compose file.",
+      "not_listening",
+      "do not listen on port 80, but on 3000",
+    ],
+    [
+      "The port 53 of this machine is taken, so the container shop-dns-1 cannot start: free it, or publish another.",
+      "start_failed",
+      "cannot start: the port 53 of n2 is taken",
+      "Free it, or publish another.",
+    ],
+    [
+      'The container c cannot be started: failed to create shim task: OCI runtime create failed: exec: "serve": executable file not found in $PATH: unknown',
+      "start_failed",
+      'cannot start: exec: "serve": executable file not found in $PATH',
+      "Correct command or entrypoint in the service's file, or the image, and deploy again: the first item has to be a program that can be run.",
+    ],
+    [
+      `The process runtime has no container images, and web:1@sha256:${"a".repeat(64)} is neither a folder nor a program of this machine: give a path.`,
+      "image_unavailable",
+      "cannot start: the process runtime has no container images, and web:1 is neither a folder nor a program of n2",
+    ],
+    [
+      "The command serve is not an executable file of this machine.",
+      "start_failed",
+      "cannot start: the command serve is not an executable file of n2",
+    ],
+    [
+      "This machine's engine has no driver nfs for the volume a. Install it on this machine.",
+      "start_failed",
+      "cannot start: n2's engine has no driver nfs for the volume a",
+      "Install it on n2.",
+    ],
+    [
+      "The image web:1 is for linux/arm64, and this machine is linux/amd64. Build it anew.",
+      "image_unavailable",
+      "cannot start: the image web:1 is for linux/arm64, and n2 is linux/amd64",
+    ],
+    [
+      ended({ lastOutput: "No GPU in this machine" }),
+      "crash_loop",
+      'keep ending with exit code 1, after printing "No GPU in this machine"',
+    ],
+    [
+      "The command unshare is missing: install util-linux.",
+      "start_failed",
+      "cannot start: the command unshare is missing: install util-linux",
+    ],
+    [
+      "Something new of a later version.",
+      "start_failed",
+      "cannot start: something new of a later version",
+    ],
+  ];
+  for (const [message, ...start] of cases) {
+    t.strictSame(told(message).slice(0, start.length), start);
+  }
+  t.ok(isInterruption(ended({ isInterrupted: true })), "the engine's end is not the task's fault");
+});
+
+t.test("what is hidden from a viewer in a task's message is hidden in a cause", async (t) => {
+  const viewer = { seesValues: false, isWholeCluster: true } as Scope;
+  for (const message of [
+    "The container is unhealthy: The command ended with exit code 1. Bad login. Tried hunter2",
+    "The container is unhealthy: The check of the image ended with exit code 1. Tried hunter2",
+    "The container is unhealthy: Its post_start hook 1 (login hunter2) failed: no",
+    "The container was stopped: Its post_start hook 1 (login hunter2) failed: no",
+    "The container is unhealthy: GET /up?key=hunter2 answered with status 500.",
+    'The container c cannot be started: exec: "run. With hunter2": not found',
+    "The command run. With hunter2 is not an executable file of this machine.",
+    "The command run hunter2. Then: give hunter2 is not an executable file of this machine.",
+    'The container c cannot be started: exec: "run: give hunter2": not found',
+    "The command run hunter2 and what was cut o",
+  ]) {
+    const words = told(message);
+    t.match(words.join(), "hunter2");
+    t.notMatch(words.map((each) => sentenceFor(viewer, each)).join(), "hunter2");
+  }
+});
+
+t.test("a command is hidden from a viewer also where its sentence was cut off", async (t) => {
+  const viewer = { seesValues: false, isWholeCluster: true } as Scope;
+  const message = `The command run hunter2 ${"x".repeat(600)} is not an executable file.`;
+  t.equal(
+    sentenceFor(viewer, notStartedReason("n3", message)),
+    "Failed: it could not be started on n3: The command <hidden by skein>",
+  );
+});
+
+t.test("a plain process that has no program is told of without its arguments", async (t) => {
+  const slipped = { ...template(), image: "/usr/bin", command: ["serve --password hunter2"] };
+  await t.rejects(resolveArgv(slipped, {}), {
+    message: "The command serve … is not an executable file of this machine.",
+  });
+});

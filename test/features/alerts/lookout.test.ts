@@ -1,0 +1,403 @@
+import t from "tap";
+import { Lookout } from "../../../src/features/alerts/index.ts";
+import { nodeId, randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import type { Task, TaskStatus } from "../../../src/model/state/index.ts";
+import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
+import { linkWarnings } from "../../../src/node/report/link-warning.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { World, type WorldOptions, web } from "../../scheduler/world.ts";
+import { Looking, leading } from "./looking.ts";
+
+const GiB = 2 ** 30;
+const crashed = 'The container exited (exit code 3). It printed last: "No db. Bye".';
+
+function running(spec: Partial<ServiceSpec> = {}, options: WorldOptions = {}) {
+  const world = new World(["n1", "n2", "n3"], options);
+  const looking = new Looking(world);
+  world.put(spec);
+  looking.run(10_000);
+  /** The first task that should run changes so, now. */
+  const set = (change: Partial<TaskStatus>) => {
+    const [first] = world.running();
+    if (first !== undefined) world.setStatus(first.id, { sinceMs: world.now, ...change });
+  };
+  return { world, looking, set };
+}
+
+const replicas = (count: number) => ({ mode: { kind: "replicated", replicas: count } }) as const;
+const reserving = (reservations: object) => ({ template: template({ reservations }) });
+const only = (name: string) => ({
+  placement: { constraints: [{ key: "node.hostname", operator: "==", value: name } as const] },
+});
+
+t.test("starts, healthy updates, scaling and drains never need anybody", async (t) => {
+  for (let seed = 1; seed <= 12; seed += 1) {
+    const random = seededRandom(seed);
+    const world = new World(["n1", "n2", "n3"], { seed });
+    const looking = new Looking(world);
+    const order = seed % 2 === 0 ? "stop-first" : "start-first";
+    // Stopping first, it fills the machines: each new task waits for the room of an old one.
+    const cpuMillis = order === "stop-first" ? 2_000 : 100;
+    const version = (number: number): Partial<ServiceSpec> => ({
+      ...(seed % 3 === 0 ? { mode: { kind: "global" } } : replicas(order === "stop-first" ? 6 : 4)),
+      template: template({ image: `web:${number}`, reservations: { cpuMillis } }),
+      update: { ...serviceSpec().update, order, monitorMs: 1_000 },
+    });
+    const shown = new Set<string>();
+    for (let number = 1; number <= 3; number += 1) {
+      world.put(version(number));
+      if (number === 3 && order === "start-first") world.drain("n2");
+      for (const ids of looking.run(2_000 + randomBelow(random, 20_000))) shown.add(ids);
+    }
+    t.strictSame([...shown], [""], `seed ${seed}`);
+  }
+});
+
+t.test("tasks without a place are one thing, with the one cause that counts", async (t) => {
+  const cases: readonly (readonly [Partial<ServiceSpec>, ...string[]])[] = [
+    [
+      { ...replicas(5), ...reserving({ cpuMillis: 2_500 }) },
+      "2 of 5 tasks have no place: each reserves 2.5 CPUs, and the most that is free is 1.5 CPUs on n1.",
+      "Free 1 CPU on n1, reserve less in deploy.resources.reservations, or add a machine.",
+      "skein why shop/web",
+      "skein scale shop/web=3",
+    ],
+    [
+      reserving({ memoryBytes: 16 * GiB }),
+      "All 3 tasks have no place: each reserves 16 GiB of memory, and the largest machine that is open to them has 8 GiB.",
+      "Reserve less in deploy.resources.reservations, or add a larger machine.",
+      "skein why shop/web",
+    ],
+    [
+      { ...replicas(1), ...only("n9") },
+      "Its task has no place: no machine meets the constraint node.hostname == n9.",
+      "Change the constraints in the service's file and deploy again, or add a machine that meets them.",
+      "skein why shop/web",
+    ],
+  ];
+  for (const [spec, ...words] of cases) t.strictSame(running(spec).looking.words(), [words]);
+});
+
+t.test("a missing label is offered for a machine that would then take the task", async (t) => {
+  const constraints = [
+    { key: "node.labels.disk", operator: "==", value: "fast ssd" },
+    { key: "node.labels.zone", operator: "==", value: "b" },
+  ] as const;
+  const { world, looking } = running({ placement: { constraints: [...constraints] } });
+  const offered = () => {
+    looking.run(30_000);
+    return looking.concerns().flatMap(({ actions }) => actions.map(({ command }) => command));
+  };
+  world.join("n4", { zone: "b", disk: "slow" });
+  world.join("n5", { zone: "b" });
+  world.drain("n5");
+  t.strictSame(offered(), ["skein why shop/web"]);
+  world.join("n6", { zone: "b" });
+  t.strictSame(offered(), ["skein why shop/web", "skein node label n6 'disk=fast ssd'"]);
+});
+
+t.test("a lost machine is told first, and then what it alone could run", async (t) => {
+  const { world, looking } = running({ ...replicas(1), ...only("n3") });
+  world.setMember("n3", "suspect");
+  t.strictSame(looking.run(3_000), [""], "a suspicion is none");
+  world.setMember("n3", "failed");
+  const lostAtMs = world.now;
+  t.strictSame(looking.run(10_000), [
+    "node/n3:node_lost",
+    "node/n3:node_lost,service/shop/web:no_place",
+  ]);
+  t.strictSame(
+    looking.concerns().map(({ cause }) => cause),
+    [
+      "n3 does not answer, and 1 task of it is not replaced yet.",
+      "Its task has no place: only n3, which does not answer, could take it.",
+    ],
+  );
+  t.equal(looking.concerns()[0]?.sinceMs, lostAtMs);
+  world.setMember("n3", "alive");
+  t.strictSame(looking.words(), []);
+});
+
+t.test("a machine that is upgraded is missed only when it stays away", async (t) => {
+  const { world, looking } = running(replicas(0));
+  looking.said.set("n2", { isUpgrading: true });
+  world.setMember("n2", "left");
+  t.strictSame(looking.run(59_000), [""]);
+  t.strictSame(looking.run(2_000), ["", "node/n2:node_lost"]);
+});
+
+t.test("a drain that cannot end is the machine's, since it was asked for", async (t) => {
+  const { world, looking } = running({ ...replicas(3), ...reserving({ cpuMillis: 3_000 }) });
+  world.drain("n2");
+  const askedAtMs = world.now;
+  t.strictSame(looking.run(30_000), ["node/n2:drain_blocked:shop/web"]);
+  const [concern] = looking.concerns();
+  t.match(concern, { namespace: "shop", severity: "warning", cause: /most that is free is 1 CPU/ });
+  t.ok(Math.abs((concern?.sinceMs ?? 0) - askedAtMs) <= 250);
+});
+
+t.test("one end is an accident; a loop is told without a pause until it is over", async (t) => {
+  const { world, looking, set } = running();
+  set({ restarts: 1, message: crashed });
+  const beganAtMs = world.now;
+  t.strictSame([...looking.words(), ...looking.run(2_000)], [""]);
+  const shown = new Set<string>();
+  for (let restarts = 2; restarts <= 5; restarts += 1) {
+    set({ restarts, phase: "starting" });
+    for (const ids of looking.run(1_000)) shown.add(ids);
+    set({ phase: "running" });
+    for (const ids of looking.run(3_000)) shown.add(ids);
+  }
+  t.strictSame([...shown], ["service/shop/web:crash_loop"]);
+  t.match(looking.concerns()[0], {
+    cause: '1 of 3 tasks keeps ending with exit code 3, after printing "No db. Bye".',
+    sinceMs: beganAtMs,
+  });
+  t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs, "anywhere");
+  const [first] = world.running();
+  if (first !== undefined) world.fail(first.id, crashed);
+  t.strictSame(looking.run(8_000), ["service/shop/web:crash_loop"], "nor when it is replaced");
+  t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs);
+  t.strictSame(looking.run(10_000), ["service/shop/web:crash_loop", ""]);
+});
+
+t.test("what failed at a place that was scaled away is told no more", async (t) => {
+  const behaviourOf = (_: string, { slot }: Task) => (slot === 1 ? "serves" : "fails");
+  const { world, looking } = running({}, { behaviourOf });
+  t.equal(looking.concerns()[0]?.tasks, 2);
+  world.scale(1);
+  t.equal(looking.run(3_000).at(-1), "");
+  t.ok(world.tasks().length > 1, "though its tasks are remembered");
+});
+
+t.test("ends of long ago do not make a loop of one more, but a slow loop is one", async (t) => {
+  const { world, looking, set } = running();
+  const endAfter = (ms: number, restarts: number) => {
+    world.pass(ms);
+    looking.concerns();
+    set({ restarts, message: crashed });
+    return looking.concerns().map(({ reason }) => reason);
+  };
+  t.strictSame([endAfter(0, 1), endAfter(3_600_000, 2), endAfter(3_600_000, 3)], [[], [], []]);
+  t.strictSame([endAfter(120_000, 4), endAfter(120_000, 5)], [[], ["crash_loop"]]);
+  world.pass(119_000);
+  t.equal(looking.concerns().length, 1, "also between two ends");
+});
+
+t.test("one kill for lack of memory is a warning for ten minutes", async (t) => {
+  const { world, looking, set } = running({ template: template({ limits: { memoryBytes: GiB } }) });
+  const message =
+    "The container was killed because it used more memory than its limit (exit code 137).";
+  set({ restarts: 1, message });
+  t.match(looking.concerns()[0], {
+    severity: "warning",
+    cause: "1 of 3 tasks was killed for using more memory than the limit of 1 GiB.",
+  });
+  world.pass(600_000);
+  t.strictSame(looking.words(), []);
+});
+
+t.test("a start is slow only after five minutes", async (t) => {
+  const { world, looking } = running(replicas(1), { startMs: { min: 400_000, max: 400_001 } });
+  t.strictSame(looking.words(), []);
+  world.pass(300_000);
+  t.match(
+    looking.concerns()[0]?.cause,
+    /^Its task has not started: n\d is still fetching the image/,
+  );
+  world.pass(100_000);
+  t.strictSame(looking.words(), []);
+});
+
+t.test("a fenced task that waits for a quorum is no slow start", async (t) => {
+  const { world, looking, set } = running({
+    ...replicas(1),
+    failover: { afterMs: 40_000, isFenced: true },
+  });
+  world.pass(600_000);
+  set({ phase: "preparing", sinceMs: world.now - 400_000 });
+  t.match(looking.words().join(), "fetching the image");
+  const log = { ...leading, leader: undefined, hasQuorum: false };
+  looking.own = { log, leaderlessSinceMs: world.now };
+  t.notMatch(looking.words().join(), "fetching the image");
+});
+
+t.test("an update that waits for an image that cannot be had says so", async (t) => {
+  const message = "The image web:2 is not on this machine and cannot be pulled: manifest unknown.";
+  const update = { ...serviceSpec().update, order: "stop-first" } as const;
+  const imageOf = () => ({ isThere: false, failures: 1, message });
+  const { world, looking } = running({ update }, { imageOf });
+  world.put({ update, template: template({ image: "web:2" }) });
+  looking.run(1_000);
+  t.strictSame(looking.words(), [
+    [
+      "The update to revision 2 cannot start on n1: the image web:2 cannot be pulled: manifest unknown.",
+      "Correct the image's name and deploy again.",
+      "skein why shop/web",
+      "skein rollback shop/web",
+    ],
+  ]);
+  world.submit({ kind: "roll_back_service", service: web, nowMs: world.now });
+  t.strictSame(looking.words(), []);
+});
+
+t.test("no roll-back is offered to a revision that failed the same way", async (t) => {
+  const { world, looking, set } = running(replicas(1));
+  world.put({ ...replicas(1), template: template({ image: "web:2" }) });
+  looking.run(60_000);
+  set({ restarts: 3, message: crashed });
+  const offers = (before: string | undefined) => {
+    const { concerns } = new Lookout().look({ ...looking.circumstances, recall: () => before });
+    return concerns[0]?.actions.some(({ kind }) => kind === "rollback");
+  };
+  t.strictSame([offers(undefined), offers(crashed)], [true, false]);
+});
+
+t.test("without a quorum the silent voters are one thing; an election is none", async (t) => {
+  const { world, looking } = running(replicas(0));
+  const log = { ...leading, leader: undefined, hasQuorum: false };
+  looking.own = { log, leaderlessSinceMs: world.now };
+  t.strictSame(looking.run(9_000), [""]);
+  looking.run(1_000);
+  t.match(looking.concerns()[0]?.cause, /^No leader is heard, though 3 of 3 voters answer/);
+  looking.own = { log, leaderlessSinceMs: world.now };
+  for (const name of ["n2", "n3"]) world.setMember(name, "failed");
+  t.strictSame(
+    looking.concerns().map(({ id }) => id),
+    ["cluster:no_quorum"],
+  );
+  const offered = () => looking.concerns()[0]?.actions.map(({ label }) => label);
+  t.strictSame(offered(), ["Examine", "Recover"]);
+  for (const name of ["n2", "n3"]) world.setMember(name, "failed", { isGone: true });
+  t.strictSame(offered(), ["Examine", "Start on n2", "Recover"], "as many as a quorum lacks");
+  world.setMember("n2", "alive");
+  t.match(looking.concerns()[0], { cause: /^2 of 3 voters answer again/, remedy: /few seconds/ });
+  looking.run(10_000);
+  t.match(looking.concerns()[0], { cause: /^No leader is heard/, remedy: /^Examine the links/ });
+  looking.own = { log, nowMs: world.now - 3_600_000, leaderlessSinceMs: world.now - 3_700_000 };
+  t.match(looking.concerns()[0]?.cause, /^No leader is heard/, "also by a clock that was set back");
+  looking.own = { ...looking.own, warnings: linkWarnings(world.state, [nodeId("n2")]) };
+  t.match(looking.concerns()[0], { cause: /^n1 has a broken link/, remedy: /another machine/ });
+});
+
+t.test("a machine that was back between two looks is missed since it went again", async (t) => {
+  const { world, looking } = running(replicas(0));
+  const since = () => looking.concerns().find(({ reason }) => reason === "node_lost")?.sinceMs ?? 0;
+  world.setMember("n3", "failed");
+  const first = since();
+  world.setMember("n3", "alive");
+  world.pass(30_000);
+  world.setMember("n3", "failed");
+  t.equal(since() - first, 30_000);
+});
+
+t.test("an update that is rolled back like the one before has its own time", async (t) => {
+  const behaviourOf = (image: string) => (image.startsWith("bad") ? "fails" : "serves");
+  const { world, looking } = running(replicas(1), { behaviourOf });
+  const update = { ...serviceSpec().update, failureAction: "rollback" } as const;
+  for (const image of ["bad:1", "bad:2"]) {
+    const fromMs = world.now;
+    world.put({ ...replicas(1), template: template({ image }), update });
+    world.run(30_000);
+    const concern = looking.concerns().find(({ reason }) => reason === "update_rolled_back");
+    t.ok((concern?.sinceMs ?? 0) >= fromMs, image);
+  }
+});
+
+t.test("a restart that is rolled back blames no change", async (t) => {
+  const update = { ...serviceSpec().update, failureAction: "rollback" } as const;
+  const { world, looking } = running(
+    { ...replicas(1), update },
+    { behaviourOf: (_, { revision }) => (revision === 2 ? "fails" : "serves") },
+  );
+  world.submit({ kind: "steer_service", service: web, action: "restart", nowMs: world.now });
+  world.run(30_000);
+  matchWhole(t, looking.concerns(), [
+    { cause: /^The restart was rolled back/, remedy: /^Mend what keeps/ },
+  ]);
+});
+
+t.test("a fault that a restart has not mended is told once", async (t) => {
+  const { world, looking } = running({}, { behaviourOf: () => "dies" });
+  looking.run(60_000);
+  world.submit({ kind: "steer_service", service: web, action: "restart", nowMs: world.now });
+  looking.run(60_000);
+  for (const { id } of world.running()) {
+    world.setStatus(id, { phase: "running", health: "unhealthy", message: "No db." });
+  }
+  matchWhole(t, looking.concerns(), [
+    { reason: "update_failed", tasks: 3, cause: /^The restart is paused: all 3 tasks .*db/ },
+  ]);
+});
+
+t.test("without a quorum nobody is told to give up what runs on the silent ones", async (t) => {
+  const { world, looking } = running({ ...replicas(1), ...only("n3") });
+  const log = { ...leading, leader: undefined, hasQuorum: false };
+  looking.own = { log, leaderlessSinceMs: world.now };
+  for (const name of ["n2", "n3"]) world.setMember(name, "failed");
+  t.equal(looking.run(120_000).at(-1), "cluster:no_quorum");
+});
+
+t.test("without a quorum a service is named that has tasks on silent machines only", async (t) => {
+  const causeWith = (spec: Parameters<typeof running>[0]) => {
+    const { world, looking } = running(spec);
+    const log = { ...leading, leader: undefined, hasQuorum: false };
+    looking.own = { log, leaderlessSinceMs: world.now };
+    for (const name of ["n2", "n3"]) world.setMember(name, "failed");
+    return looking.concerns()[0]?.cause;
+  };
+  t.match(
+    causeWith({ ...replicas(1), ...only("n3") }),
+    /have to wait, and shop\/web has no task on a machine that answers\.$/,
+  );
+  t.match(
+    causeWith({ ...replicas(3), failover: { afterMs: 40_000, isFenced: true } }),
+    /have to wait, and shop\/web is fenced and stops here\.$/,
+  );
+  for (const count of [0, 3]) t.match(causeWith(replicas(count)), /changes have to wait\.$/);
+});
+
+t.test("a lost leader is still told of while the others elect the next", async (t) => {
+  const { world, looking } = running(replicas(0));
+  world.setMember("n2", "failed");
+  looking.own = { log: { ...leading, hasQuorum: false }, leaderlessSinceMs: world.now };
+  t.strictSame(looking.run(1_000), ["node/n2:node_lost"]);
+});
+
+t.test("what only a machine without its engine could run has no place", async (t) => {
+  const { world, looking } = running({ ...replicas(1), ...only("n3") });
+  world.silenceEngine("n3");
+  t.strictSame(looking.run(15_000), [
+    "node/n3:engine_silent",
+    "node/n3:engine_silent,service/shop/web:no_place",
+  ]);
+});
+
+t.test(
+  "what a machine says of itself keeps its id and its time while figures change",
+  async (t) => {
+    const { world, looking } = running(replicas(0));
+    looking.said.set("n2", { warnings: clockWarnings(45_000) });
+    const [first] = looking.concerns();
+    world.pass(3_600_000);
+    looking.said.set("n2", { warnings: clockWarnings(3 * 3_600_000) });
+    const [later] = looking.concerns();
+    t.match(later, {
+      id: first?.id,
+      sinceMs: first?.sinceMs,
+      cause: /^The clock of n2 is 3 h ahead/,
+      remedy: "Set it by NTP.",
+    });
+    looking.own = { self: nodeId("n2"), warnings: clockWarnings(3 * 3_600_000) };
+    t.strictSame(looking.concerns(), [later], "in the same words where it is asked itself");
+    looking.own = {};
+    world.setMember("n2", "failed");
+    t.strictSame(
+      looking.concerns().map(({ reason }) => reason),
+      ["node_lost"],
+      "and may be true no more once it is silent",
+    );
+  },
+);

@@ -1,0 +1,226 @@
+import t from "tap";
+import { Lookout } from "../../../src/features/alerts/index.ts";
+import { Cell } from "../../../src/lib/index.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { TwinWatch } from "../../../src/node/identity/twin-watch.ts";
+import { explainService, whatWouldHelp } from "../../../src/scheduler/index.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { World, type WorldOptions, web } from "../../scheduler/world.ts";
+import { Looking } from "./looking.ts";
+
+/** What is said is so, is said once, and what is offered leads somewhere. */
+
+const GiB = 2 ** 30;
+
+function cluster(options: WorldOptions = {}) {
+  const world = new World(["n1", "n2", "n3"], options);
+  const looking = new Looking(world);
+  const deploy = (spec: Partial<ServiceSpec>, forMs = 10_000) => {
+    world.put(spec);
+    looking.run(forMs);
+  };
+  return { world, looking, deploy };
+}
+
+const replicas = (count: number) => ({ mode: { kind: "replicated", replicas: count } }) as const;
+const version = (image: string, reservations: object = {}) => ({
+  template: template({ image, reservations }),
+});
+const only = (name: string) => ({
+  placement: { constraints: [{ key: "node.hostname", operator: "==", value: name } as const] },
+});
+
+t.test("a place whose task failed, and that no machine takes now, counts once", async (t) => {
+  const { world, looking, deploy } = cluster({ behaviourOf: () => "fails" });
+  deploy(version("web:1", { cpuMillis: 3_000 }));
+  world.drain("n3");
+  const counts = new Set<string>();
+  world.run(60_000, () => {
+    const concerns = looking.concerns().filter(({ object }) => object === "service/shop/web");
+    const tasks = concerns.reduce((sum, each) => sum + each.tasks, 0);
+    if (concerns.some(({ reason }) => reason === "no_place")) counts.add(`${tasks} of 3`);
+  });
+  t.strictSame([...counts], ["3 of 3"]);
+});
+
+t.test("a roll-back is offered only to a revision that would find a place", async (t) => {
+  const behaviourOf = (image: string) => (image === "web:bad" ? "fails" : "serves");
+  const offered = (first: Partial<ServiceSpec>, second: Partial<ServiceSpec>) => {
+    const { world, looking, deploy } = cluster({ behaviourOf });
+    deploy({ name: "other", ...version("other:1", { cpuMillis: 2_000 }) });
+    deploy({ ...replicas(0), ...first });
+    deploy(second);
+    t.equal(world.state.services.get(web)?.revision, 2);
+    const concerns = looking.concerns();
+    t.not(concerns.length, 0);
+    return concerns.some(({ actions }) => actions.some(({ kind }) => kind === "rollback"));
+  };
+  const needing = (cpuMillis: number, image = "web:1") => version(image, { cpuMillis });
+  t.equal(offered(needing(9_000), needing(8_000)), false, "too large for any machine");
+  t.equal(offered(needing(3_000), needing(1_000, "web:bad")), false, "too large beside others");
+  t.equal(offered(needing(1), { ...needing(2), ...only("n9") }), false, "constraints stay");
+  t.equal(offered(needing(2_000), needing(8_000)), true);
+  t.equal(offered(needing(2_000), needing(2_000, "web:bad")), true, "in the room of its own");
+});
+
+t.test("a roll-back that fails too is told as that, and can be finished", async (t) => {
+  let isBroken = false;
+  const { world, looking, deploy } = cluster({
+    behaviourOf: () => (isBroken ? "fails" : "serves"),
+  });
+  const update = {
+    ...serviceSpec().update,
+    order: "stop-first",
+    failureAction: "rollback",
+  } as const;
+  deploy({ ...replicas(1), update, ...version("web:1") }, 60_000);
+  isBroken = true;
+  deploy({ ...replicas(1), update, ...version("web:2") }, 30_000);
+  const failed = "The update to revision 2 failed, and so did the roll-back to revision 1";
+  t.strictSame(looking.words(), [
+    [
+      `${failed}: its new task cannot start: exited with code 1.`,
+      "What ran before fails too: look for a cause outside the service, such as its data or what it calls.",
+      "skein why shop/web",
+    ],
+  ]);
+  isBroken = false;
+  looking.run(120_000);
+  const [concern] = looking.concerns();
+  t.match(concern, { severity: "warning", cause: failed, remedy: /^No task fails now: finish/ });
+  t.match(concern?.actions.at(-1), { kind: "resume_rollout", label: "Finish the roll-back" });
+  world.submit({ kind: "steer_rollout", service: web, action: "resume", nowMs: world.now });
+  t.strictSame(looking.run(10_000), [""]);
+});
+
+t.test("status and why name the same machine on which to make room", async (t) => {
+  const named = (prepare: (world: World) => void) => {
+    const { world, looking, deploy } = cluster();
+    // Ids are drawn by chance: their order is not that of the names.
+    const nodes = [...world.state.nodes].map(
+      ([id, node], i) => [id, { ...node, name: `m${3 - i}` }] as const,
+    );
+    world.state = { ...world.state, nodes: new Map(nodes) };
+    deploy({ ...replicas(3), ...version("web:1", { cpuMillis: 2_500, memoryBytes: 5 * GiB }) });
+    prepare(world);
+    world.scale(4);
+    looking.run(6_000);
+    const { state, observations, now } = world;
+    const [pending] = explainService({ state, observations, now }, web)?.pending ?? [];
+    const texts = [looking.concerns()[0]?.remedy ?? "", whatWouldHelp(pending?.nodes ?? [])];
+    return texts.map((text) => /^free(?:ing)? (.*? on m\d)/i.exec(text)?.[1]);
+  };
+  t.strictSame(
+    named(() => undefined),
+    ["1 CPU on m1", "1 CPU on m1"],
+    "on a tie",
+  );
+  t.strictSame(
+    named((world) => world.setCapacity("n3", { cpuMillis: 8_000, memoryBytes: 5 * GiB })),
+    ["1 CPU on m2", "1 CPU on m2"],
+    "where one lacks memory, and others CPUs",
+  );
+});
+
+t.test("one task is spoken of as one, and several as several", async (t) => {
+  const causeOf = (spec: Partial<ServiceSpec>) => {
+    const { world, looking, deploy } = cluster();
+    world.drain("n3");
+    deploy(spec);
+    return looking.concerns()[0]?.cause;
+  };
+  t.strictSame(
+    [
+      causeOf({ ...replicas(2), ...only("n3") }),
+      causeOf({ ...replicas(1), ...version("web:1", { cpuMillis: 9_000 }) }),
+    ],
+    [
+      "Both tasks have no place: only n3, which is drained, could take them.",
+      "Its task has no place: it reserves 9 CPUs, and the largest machine that is open to it has 4 CPUs.",
+    ],
+  );
+});
+
+t.test("a copy of a machine is told of until none has been started for a while", async (t) => {
+  const { looking } = cluster();
+  const clock = new VirtualClock();
+  const twins = new TwinWatch(clock, new Cell(looking.circumstances.state));
+  twins.met("/var/lib/skein on spare");
+  looking.said.set("n2", { warnings: twins.warnings() });
+  t.equal(looking.concerns()[0]?.reason, "node_copied");
+  t.strictSame(looking.words(), [
+    [
+      "A copy of n2's data directory was started in the last ten minutes: /var/lib/skein on spare; it refused to run.",
+      "Delete the copy; that machine can join with a directory of its own.",
+      "skein doctor",
+    ],
+  ]);
+  await clock.advance(600_001);
+  looking.said.set("n2", { warnings: twins.warnings() });
+  t.strictSame(looking.words(), []);
+});
+
+t.test("daemons with different issuers are told of until all have the same", async (t) => {
+  const { world, looking } = cluster();
+  const https = { issuer: "local", hosts: new Map() };
+  const told = (issuer: string) => {
+    looking.said.set("n1", { httpsPort: 443, issuer: "local" });
+    looking.said.set("n2", { httpsPort: 443, issuer });
+    const state = { ...world.state, https };
+    const { concerns } = new Lookout().look({ ...looking.circumstances, state });
+    return concerns.map(({ id, cause, remedy }) => [id, cause, remedy]);
+  };
+  t.strictSame(told("https://ca.test/directory"), [
+    [
+      "cluster:issuer_differs",
+      "The cluster's issuer is local, not that of n2.",
+      "Give all daemons the same --issuer.",
+    ],
+  ]);
+  t.strictSame(told("local"), []);
+});
+
+t.test(
+  "who keeps looking is told of a missing place by the leader's word, or a look later",
+  async (t) => {
+    const toldAt = (isSaidByLeader: boolean) => {
+      const { world, looking } = cluster();
+      const lookout = new Lookout();
+      const look = () => lookout.look(looking.circumstances, { looksAgain: true }).concerns.length;
+      world.put(version("web:1", { cpuMillis: 9_000 }));
+      if (isSaidByLeader) world.plan();
+      return [look(), look()];
+    };
+    t.strictSame(
+      [toldAt(true), toldAt(false)],
+      [
+        [1, 1],
+        [0, 1],
+      ],
+    );
+  },
+);
+
+t.test("a task without a place is told all the while that others come and go", async (t) => {
+  const going = (reservations: object) => {
+    const { world, looking, deploy } = cluster();
+    const other = { name: "other", ...version("other:1", reservations) };
+    const big = { ...replicas(4), ...version("web:1", { cpuMillis: 2_500 }) };
+    deploy(other);
+    const stopOther = () => world.put({ ...other, ...replicas(0) });
+    return { looking, stopOther, placeBig: () => world.put(big) };
+  };
+  const told = "service/shop/web:no_place";
+
+  const before = going({ cpuMillis: 100 });
+  before.placeBig();
+  t.equal(before.looking.run(2_000).at(-1), told);
+  before.stopOther();
+  t.strictSame(before.looking.run(10_000), [told], "what was told stays");
+
+  const atOnce = going({});
+  atOnce.stopOther();
+  atOnce.placeBig();
+  t.strictSame(atOnce.looking.run(10_000), [told], "who holds no room frees none");
+});

@@ -1,0 +1,186 @@
+import t from "tap";
+import { supposeLoad } from "../../../src/features/autoscale/index.ts";
+import { readingOf } from "../../../src/features/autoscale/reading.ts";
+import { nodeId, taskId } from "../../../src/lib/index.ts";
+import {
+  apply,
+  type ClusterState,
+  type Command,
+  type Member,
+  noObservations,
+  replicasOf,
+  type TaskStatus,
+} from "../../../src/model/state/index.ts";
+import { planRoutes } from "../../../src/proxy/index.ts";
+import { plan } from "../../../src/scheduler/plan.ts";
+import { applyAll, serviceSpec, task, template, updateTasks } from "../../builders.ts";
+import { problemsOf, webFile } from "../../compose/parse.ts";
+import { reportOf, taskStatus } from "../../model/state/reports.ts";
+import { clusterWith, scaledTo, stepTo, up, web, webIn } from "./services.ts";
+
+const after = (state: ClusterState, ...commands: Command[]) =>
+  replicasOf(webIn(applyAll(commands, state)));
+const outcome = (state: ClusterState, command: Command) =>
+  apply(state, state.index + 1, command).outcome;
+const scale = (replicas: number): Command => ({
+  kind: "scale_service",
+  service: web,
+  replicas,
+  nowMs: 0,
+});
+const steer = (action: "stop" | "restart"): Command => ({
+  kind: "steer_service",
+  service: web,
+  action,
+  nowMs: 0,
+});
+const update = up({}, { template: template({ image: "web:2" }) });
+const fixed = up({}, { autoscale: undefined });
+const observed = (status: Partial<TaskStatus> = {}, member: Member["status"] = "alive") => ({
+  members: new Map([[nodeId("n1"), { status: member, sinceMs: 0 }]]),
+  reports: new Map([
+    reportOf("n1", { tasks: [taskStatus({ network: { tcp: [80], udp: [] }, ...status })] }),
+  ]),
+});
+
+const planned = (state: ClusterState, observations = observed(), now = 0) =>
+  plan({ state, observations, now, newTaskId: () => taskId("t2") }).command;
+
+t.test("a change keeps the replicas within its bounds, and wakes what sleeps", async (t) => {
+  t.equal(after(scaledTo(7), update), 7);
+  t.equal(after(scaledTo(7), up({ max: 3 }), up()), 3);
+  t.equal(after(scaledTo(7), up({ min: 9 })), 9);
+  t.equal(after(scaledTo(7), fixed), 1);
+  t.equal(after(clusterWith(fixed, scale(5)), up()), 5);
+  t.equal(after(scaledTo(0), up()), 0);
+  t.equal(after(scaledTo(0), update), 1);
+  t.equal(after(scaledTo(0), steer("restart")), 1);
+});
+
+t.test("a step that was overtaken is rejected, and no step overtakes a person", async (t) => {
+  const before = scaledTo(3);
+  for (const other of [stepTo(4, before), scale(3), update, steer("stop")]) {
+    t.match(outcome(applyAll([other], before), stepTo(0, before)), { code: "stale" });
+  }
+  t.match(outcome(before, stepTo(13, before)), { code: "invalid" });
+  t.equal(webIn(scaledTo(4, before)).version, webIn(before).version);
+});
+
+t.test("a person scales within the bounds, and a quota counts the upper one", async (t) => {
+  t.equal(after(scaledTo(0), scale(4), up()), 4);
+  t.match(outcome(scaledTo(2), scale(13)), { message: /from 0 to 12. For 13, change/ });
+  t.match(outcome(scaledTo(2), scale(0)), { message: /skein stop shop.web/ });
+  const limited = clusterWith({ kind: "set_quota", namespace: "shop", quota: { tasks: 11 } });
+  t.match(outcome(limited, up()), { code: "quota_exceeded" });
+});
+
+t.test("who depends on a service that sleeps is started", async (t) => {
+  const dependsOn = [
+    { service: "web", condition: "healthy", isRequired: true, restart: false } as const,
+  ];
+  const state = applyAll([up({}, { name: "front", dependsOn })], scaledTo(0));
+  t.strictSame(
+    planned(state)?.create.map(({ service }) => service),
+    ["shop/front"],
+  );
+});
+
+t.test("waking does not wait again for what the first start has waited for", async (t) => {
+  const dependsOn = [
+    { service: "gone", condition: "started", isRequired: true, restart: false } as const,
+  ];
+  const fresh = clusterWith(up({}, { dependsOn }));
+  t.equal(planned(fresh), undefined);
+  t.equal(planned(scaledTo(1, scaledTo(0, fresh)))?.create.length, 1);
+});
+
+t.test("an update of a service that sleeps is rolled back when it fails", async (t) => {
+  const broken = up(
+    {},
+    {
+      template: template({ image: "web:2" }),
+      update: { ...serviceSpec().update, failureAction: "rollback" },
+    },
+  );
+  const state = applyAll([broken, updateTasks({ create: [task({ revision: 2 })] })], scaledTo(0));
+  const failed = observed({ phase: "failed" });
+  t.equal(planned(state, failed)?.rollouts[0]?.state, "rolled_back");
+  t.strictSame(planned(state, failed, 3_600_000)?.rollouts, [], "but not for a crash much later");
+});
+
+t.test("proxies count and hold only for those who need it", async (t) => {
+  const metered = (...commands: Command[]) =>
+    planRoutes({
+      state: clusterWith(...commands),
+      observations: noObservations,
+      self: nodeId("n1"),
+    }).metered;
+  t.strictSame(metered(up()), [{ service: web, holdMs: 30_000 }]);
+  t.strictSame(metered(up({ min: 1 })), [{ service: web }]);
+  t.equal(metered(up({ min: 1, concurrency: undefined, cpuPercent: 50 })), undefined);
+  t.equal(metered(up(), steer("stop")), undefined);
+  t.equal(metered(fixed), undefined);
+});
+
+t.test("proxies learn that a service sleeps only where others share its route", async (t) => {
+  const metered = (options: object) => {
+    const ingress = [{ host: "shop.test", path: "/", port: 80, options }];
+    const state = scaledTo(0, clusterWith(up({}, { ingress })));
+    return planRoutes({ state, observations: noObservations, self: nodeId("n1") }).metered;
+  };
+  t.strictSame(metered({}), [{ service: web, holdMs: 30_000 }]);
+  t.strictSame(metered({ weight: 0 }), [{ service: web, holdMs: 30_000, isAsleep: true }]);
+});
+
+t.test("what could not be woken, or would lose data, stays awake", async (t) => {
+  const state = scaledTo(1);
+  const read = (...how: Parameters<typeof observed>) =>
+    readingOf(
+      { state, observations: observed(...how), figures: new Map(), atMs: 0 },
+      webIn(state),
+      [task()],
+    );
+  t.equal(read().whyAwake, undefined);
+  t.match(read({ holdsVolumes: true }).whyAwake, "volumes without a name");
+  t.match(read({ network: { tcp: [], udp: [] } }).whyAwake, "listens on no port");
+  t.match(read({}, "left").whyAwake, "n1 could not wake it");
+  t.ok(read({ health: "starting" }).isUsed);
+});
+
+t.test("a supposed load gives what the leader would do", async (t) => {
+  const suppose = (concurrency: number, cpuMillis = 0, state = scaledTo(3)) =>
+    supposeLoad(state, { service: web, concurrency, cpuMillis });
+  for (const [load, replicas] of [
+    [0, 0],
+    [40, 2],
+    [65, 3],
+    [67, 4],
+  ] as const)
+    t.match(suppose(load), { replicas });
+  t.match(suppose(900), { replicas: 12, reason: /too much for `max: 12`/ });
+  const small = template({ reservations: { cpuMillis: 200 }, limits: { cpuMillis: 900 } });
+  t.match(suppose(40, 500, clusterWith(up({ cpuPercent: 50 }, { template: small }))), {
+    replicas: 5,
+  });
+  t.match(suppose(0, 500), "does not scale by CPU");
+  t.match(suppose(5, 0, clusterWith(fixed)), "does not scale by itself");
+});
+
+t.test("a file that cannot work is refused, with the remedy", async (t) => {
+  const onHost = "ports: [{target: 80, mode: host}]";
+  for (const [lines = "", problem] of [
+    ["{cpu: 50}", "has no `max`"],
+    ["{max: 3}", "what to scale by"],
+    ["{min: 3, max: 2}", "at least `min`, 3"],
+    ["{max: 2, cpu: 0.5}", "such as `50%`"],
+    ["{max: 1, window: 20s, cooldown: 5s}", "at least `window`, 20s"],
+    ["{min: 0, max: 1, hold: 2m}", "at most 55s"],
+    ["{max: 1}\ndeploy: {mode: global}", "cannot be scaled"],
+    ["{min: 0, max: 1}\nnetwork_mode: host", "none could wake"],
+    [`{max: 2, concurrency: 5}\n${onHost}`, "scale by `cpu`"],
+  ]) {
+    t.match(problemsOf(webFile(`x-autoscale: ${lines}`)), { length: 1, 0: problem }, lines);
+  }
+  const pod = `${webFile("x-autoscale: {max: 3}")}\n  side: {image: a, network_mode: "service:web"}`;
+  t.equal(problemsOf(pod).length, 1, "once for a pod");
+});

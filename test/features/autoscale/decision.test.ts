@@ -1,0 +1,58 @@
+import t from "tap";
+import { importWithEdit } from "../../../sim/planted-source.ts";
+import { messageOf } from "../../../src/lib/index.ts";
+import { isLong } from "../../long.ts";
+import { World } from "./world.ts";
+
+const seeds = isLong ? 600 : 12;
+
+async function firstViolation(Made: typeof World): Promise<string | undefined> {
+  for (let seed = 0; seed < seeds; seed += 1) {
+    try {
+      await new Made(seed).run(500);
+    } catch (error) {
+      return `seed ${seed}: ${messageOf(error)}`;
+    }
+  }
+  return undefined;
+}
+
+t.test(
+  "[I1] [I2] replicas follow any load in time, and do not flap",
+  { timeout: 600_000 },
+  async (t) => {
+    t.equal(await firstViolation(World), undefined);
+  },
+);
+
+const bugs = [
+  ["a new leader grows at once", "scaler", "first.atMs + policy.windowMs", "0"],
+  ["a new leader shrinks at once", "scaler", "first.atMs + policy.cooldownMs", "0"],
+  ["a step down is forgotten", "scaler", "replicas < this.#last.replicas", "false"],
+  ["a step up is forgotten", "scaler", "replicas > this.#last.replicas", "false"],
+  ["a gap in the figures is forgotten", "scaler", " || missing !== undefined", ""],
+  ["use does not keep it awake", "scaler", " || isUsed", ""],
+  ["only the last window counts", "scaler", "this.#peaks[0]?.load ?? mean", "mean"],
+  ["a peak counts for ever", "scaler", "peak.atMs >= atMs - policy.cooldownMs", "true"],
+  ["a cooldown begins a window early", "scaler", "Peak({ atMs, ", "Peak({ atMs: fromMs, "],
+  ["a surge waits for the mean", "scaler", "times: 2", "times: 99"],
+  ["the rest of a surge waits for the mean", "scaler", "isRising || ", ""],
+  ["a spike is taken for a surge", "scaler", "ofWindow: 1 / 3", "ofWindow: 1 / 30"],
+  ["there is no tolerance", "need", "tolerance = 1.1", "tolerance = 1"],
+  ["an update is overlooked", "reading", "return isOver", "return true"],
+  ["a leader remembers its last term", "scaling-loop", "this.#watched.clear();", ""],
+  ["a person's change is overlooked", "scaling-loop", "service?.version !== version", "false"],
+] as const;
+
+for (const [name, file, find, replace] of bugs) {
+  t.test(`a planted bug is found: ${name}`, async (t) => {
+    const edit = { file: `autoscale/${file}.ts`, find, replace };
+    const broken = await importWithEdit(
+      new URL("world.ts", import.meta.url),
+      edit,
+      /src\/features\/autoscale\//,
+    );
+    const violation = await firstViolation((broken as { World: typeof World }).World);
+    t.ok(violation, String(violation));
+  });
+}

@@ -1,0 +1,183 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import t, { type Test } from "tap";
+import { randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
+import type { Endpoint } from "../../../src/proxy/index.ts";
+import { heldPerServiceMax, letThroughDialsMax } from "../../../src/proxy/io/limits.ts";
+import { ServiceDemand } from "../../../src/proxy/io/upstream/service-demand.ts";
+import {
+  ask,
+  backend,
+  exchangeRaw,
+  freePort,
+  local,
+  published,
+  startBackend,
+  startRig,
+  startTcpServer,
+  until,
+  web,
+} from "../../proxy/fixtures/rig.ts";
+
+async function sleeping(t: Test, appProtocol: "auto" | "tcp" = "auto") {
+  const rig = await startRig(t);
+  const port = await freePort();
+  const route = (endpoints: readonly Endpoint[], metered = [{ service: web, holdMs: 55_000 }]) =>
+    rig.route({
+      publishedPorts: [published(port, endpoints, appProtocol)],
+      hostRoutes: [{ host: "a.example", path: "/", backend: backend(...endpoints) }],
+      metered,
+    });
+  await route([]);
+  const { demands } = rig.engine;
+  const held = (count: number) => until(() => demands.of(web)?.held === count, `${count} are held`);
+  return { port, httpPort: rig.configuration.httpPort, route, demands, held, engine: rig.engine };
+}
+
+const startEcho = (t: Test) =>
+  startBackend(t, "echo", (request, response) => request.pipe(response));
+
+t.test("requests are held with their bodies, and the daemon is told", async (t) => {
+  const { port, httpPort, route, demands, held } = await sleeping(t);
+  const wanted = demands.wanted([web]);
+  const bodies = Array.from({ length: 20 }, (_, i) => `${i} `.repeat(i ** 4));
+  const answers = bodies.map((body, i) => ask(i % 2 ? port : httpPort, { method: "POST", body }));
+  t.strictSame(await wanted, [web]);
+  await held(bodies.length);
+  t.strictSame(demands.take(), { [web]: { concurrency: 0, isUsed: true } });
+  await route([local("t1", (await startEcho(t)).port)]);
+  t.ok((await Promise.all(answers)).every(({ body }, i) => String(body) === bodies[i]));
+  t.ok(demands.take()[web]?.concurrency, "they were load");
+  await until(() => demands.take()[web]?.isUsed === false, "kept connections are no use");
+});
+
+for (const appProtocol of ["tcp", "auto"] as const) {
+  t.test(`a silent connection waits for the server's greeting (${appProtocol})`, async (t) => {
+    const { port, route, held } = await sleeping(t, appProtocol);
+    const heard = exchangeRaw(port, "");
+    await held(1);
+    await route([local("t1", await startTcpServer(t, (socket) => socket.end("220 hello")))]);
+    t.equal(await heard, "220 hello");
+  });
+}
+
+t.test("who connects first and asks later takes one turn", async (t) => {
+  const { port, route, demands, held, engine } = await sleeping(t);
+  const echo = await startEcho(t);
+  const socket = connect(port, "127.0.0.1");
+  t.teardown(() => socket.destroy());
+  await held(1);
+  socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  await until(() => engine.stats().requests > 0, "the request has arrived");
+  demands.sweep();
+  t.equal(demands.of(web)?.held, 1);
+  await Promise.all([once(socket, "data"), route([local("t1", echo.port)])]);
+  t.equal(echo.seen.connections, 1);
+});
+
+t.test("no request is lost, whenever the service falls asleep", async (t) => {
+  const { port, route } = await sleeping(t);
+  const echo = await startEcho(t);
+  const random = seededRandom(7);
+  const answers = [];
+  for (let round = 0; round <= 80; round += 1) {
+    answers.push(ask(port, { method: "POST", body: "once" }));
+    for (let turn = randomBelow(random, 6); turn > 0; turn -= 1) await new Promise(setImmediate);
+    await route(round % 2 ? [] : [local(`t${round}`, echo.port)]);
+  }
+  t.ok((await Promise.all(answers)).every(({ status }) => status === 200));
+  t.equal(echo.seen.requests, answers.length);
+});
+
+t.test("who waits for a service that is stopped is told", async (t) => {
+  const { port, route, held } = await sleeping(t);
+  const answer = ask(port);
+  await held(1);
+  await route([], []);
+  t.equal((await answer).status, 503);
+});
+
+t.test("one that sleeps keeps its share of a route", async (t) => {
+  const rig = await startRig(t);
+  const other = {
+    ...backend(local("t1", (await startEcho(t)).port)),
+    service: serviceKey("shop", "other"),
+  };
+  await rig.route({
+    hostRoutes: [other, backend()].map((each) => ({
+      host: "a.example",
+      path: "/",
+      options: { weight: 1 },
+      backend: each,
+    })),
+    metered: [{ service: web, holdMs: 55_000, isAsleep: true }],
+  });
+  const answers = Array.from({ length: 6 }, () => ask(rig.configuration.httpPort));
+  t.strictSame(await rig.engine.demands.wanted([web]), [web]);
+  rig.engine.demands.close();
+  await Promise.all(answers);
+});
+
+t.test("so many are held, for so long", async (t) => {
+  let nowMs = 0;
+  const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
+  demand.holdMs = 5_000;
+  const reach = () =>
+    demand.reach(
+      () => false,
+      async () => "found",
+    );
+  const held = Array.from({ length: heldPerServiceMax }, reach);
+  t.equal(await reach(), undefined);
+  nowMs = 4_999;
+  demand.review();
+  t.equal(demand.held, heldPerServiceMax);
+  nowMs = 5_000;
+  demand.review();
+  t.strictSame(new Set(await Promise.all(held)), new Set([undefined]));
+});
+
+t.test("few connect at a time, and those behind them still wait no longer than said", async (t) => {
+  let nowMs = 0;
+  const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
+  demand.holdMs = 5_000;
+  const connected = Promise.withResolvers<string>();
+  const held = Array.from({ length: 50 }, () =>
+    demand.reach(
+      () => nowMs > 0,
+      () => connected.promise,
+    ),
+  );
+  nowMs = 1;
+  demand.review();
+  demand.count(held.length);
+  for (const _ of held) demand.count(-1);
+  nowMs = 5_000;
+  demand.review();
+  connected.resolve("found");
+  t.equal((await Promise.all(held)).filter(Boolean).length, letThroughDialsMax);
+});
+
+t.test("concurrency is a mean over time", async (t) => {
+  let nowMs = 0;
+  const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
+  demand.count(9);
+  nowMs = 250;
+  demand.count(-8);
+  nowMs = 1_000;
+  t.strictSame(demand.take(), { concurrency: 3, isUsed: true });
+  nowMs = 2_000;
+  t.strictSame(demand.take(), { concurrency: 1, isUsed: true });
+});
+
+t.test("a request that a replica is slow to accept is load", async (t) => {
+  let nowMs = 0;
+  const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
+  const connect = async () => {
+    nowMs = 500;
+    return "found";
+  };
+  await demand.reach(() => true, connect);
+  nowMs = 1_000;
+  t.equal(demand.take().concurrency, 0.5);
+});

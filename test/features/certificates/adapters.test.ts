@@ -1,0 +1,58 @@
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo, Server } from "node:net";
+import { join } from "node:path";
+import tls from "node:tls";
+import t from "tap";
+import { presentByHook } from "../../../src/features/certificates/io/dns-hook.ts";
+import { knock } from "../../../src/features/certificates/io/knock.ts";
+import { challengeCertificate, mint } from "../../../src/features/certificates/io/mint.ts";
+import { silentLogger as logger } from "../../../src/lib/index.ts";
+import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
+
+const { signal } = new AbortController();
+const question = { host: "a.test", token: "token", answer: "answer" };
+
+t.test("a certificate is taken in any order, or refused with the reason", async (t) => {
+  const nowMs = Date.UTC(2030, 0);
+  const authority = await mint.newAuthority("c1");
+  const { chainPem, keyPem } = await mint.sign(authority, "*.a.test", nowMs);
+  const read = (pem: string, host = "b.a.test", days = 0) =>
+    mint.read(pem, host, nowMs + days * dayMs);
+  const whole = (keyPem + authority.rootPem + chainPem).replaceAll("\n", "\r\n");
+  const pair = { chainPem: chainPem + authority.rootPem, keyPem, untilMs: nowMs + 90 * dayMs };
+  t.strictSame(read(whole), pair);
+  t.strictSame(read(whole, "*.a.test"), pair);
+  t.equal(read(whole, "a.test"), "the certificate is for DNS:*.a.test, not for a.test");
+  t.match(read(whole, "b.a.test", 91), /ended at 2030-04-01/);
+  t.match(read(whole, "b.a.test", -2), /begins at 2029-12-31/);
+  t.match(read(chainPem), /no private key/);
+  t.match(read(keyPem), /no certificate/);
+  t.match(read(chainPem + mint.newKey()), /not that of the certificate/);
+  t.match(read(chainPem.replace("MII", "AAA") + keyPem), /TLS refuses it/);
+});
+
+t.test("a knock tells this cluster from another server", async (t) => {
+  const address = "127.0.0.1";
+  const portOf = async (server: Server) => {
+    await once(server.listen(0, address), "listening");
+    t.teardown(() => void server.close());
+    return (server.address() as AddressInfo).port;
+  };
+  const { chainPem: cert, keyPem: key } = await challengeCertificate("a.test", "answer");
+  const httpPort = await portOf(createServer((_, response) => response.end("answer")));
+  const httpsPort = await portOf(tls.createServer({ cert, key }));
+  const at = { address, httpPort, httpsPort };
+  t.match(await knock(at, question, { signal }), { http: "ours", tls: "ours" });
+  const other = { ...question, answer: "else" };
+  t.match(await knock(at, other, { signal }), { http: "other", tls: "other" });
+});
+
+t.test("of a DNS hook that fails the last words are told", async (t) => {
+  const hook = join(t.testdir(), "hook");
+  const present = () => presentByHook(hook, { ...question, way: "dns-01" }, { signal, logger });
+  await t.rejects(present(), { code: "setup", message: /ENOENT/ });
+  writeFileSync(hook, '#!/bin/sh\necho "cannot $*" >&2; exit 1\n', { mode: 0o755 });
+  await t.rejects(present(), { message: /cannot present _acme-challenge\.a\.test\. answer/ });
+});

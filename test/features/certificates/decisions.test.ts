@@ -1,0 +1,195 @@
+import t from "tap";
+import { openWays } from "../../../src/features/certificates/index.ts";
+import type { Knock } from "../../../src/features/certificates/ways.ts";
+import { keysNeededOn } from "../../../src/features/secrets/index.ts";
+import { nodeId } from "../../../src/lib/index.ts";
+import { CertificateError } from "../../../src/model/state/certificates/errors.ts";
+import {
+  chosenIssuer,
+  issuerWarnings,
+} from "../../../src/model/state/certificates/issuer-choice.ts";
+import {
+  afterFailure,
+  dayMs,
+  dueAtMs,
+  keptUntilMs,
+  requireRoomForOrder,
+} from "../../../src/model/state/certificates/schedule.ts";
+import {
+  certificateViews,
+  certificateWarnings,
+  redirectsToHttps,
+} from "../../../src/model/state/certificates/views.ts";
+import { wantedHosts } from "../../../src/model/state/certificates/wanted.ts";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import type {
+  ClusterState,
+  Command,
+  HostRecord,
+  NodeReport,
+} from "../../../src/model/state/index.ts";
+import { applyAll } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { reportOf } from "../../model/state/reports.ts";
+import { put, stateAfter, verdict } from "../../model/state/states.ts";
+import { certificate, envelope, issuer, putHost, routing, rule } from "./states.ts";
+
+const host = "a.test";
+const wish = { host, source: issuer, secrets: [] };
+const hourMs = dayMs / 24;
+
+function facts(state: ClusterState, ...said: readonly Partial<NodeReport>[]) {
+  const reports = new Map(
+    said.map((each, i) => reportOf(`n${i + 1}`, { httpsPort: 443, ...each })),
+  );
+  return { state, observations: { members: new Map(), reports } };
+}
+
+t.test("one machine that names an issuer is enough, also while it is away", async (t) => {
+  const [fresh, agreed] = [stateAfter(), routing([])];
+  t.equal(chosenIssuer(facts(fresh, {}, { issuer: "local" })), "local");
+  t.equal(chosenIssuer(facts(agreed, {})), issuer);
+  t.match(chosenIssuer(facts(agreed, {}, {})), /letsencrypt/);
+  const split = facts(agreed, { issuer: "local" }, { issuer });
+  t.equal(chosenIssuer(split), issuer);
+  matchWhole(t, issuerWarnings(split), [/not that of n1\./]);
+  t.equal(chosenIssuer(facts(agreed, { httpsPort: undefined }, { httpsPort: undefined })), "off");
+});
+
+t.test("reserved names never go to the default issuer, and localhost to none", async (t) => {
+  const usual = chosenIssuer(facts(stateAfter(), {}, {}));
+  const sourceAt = (issuer: string, name: string) =>
+    wantedHosts(routing([rule(name)], { kind: "put_https", shared: { issuer } })).get(name)?.source;
+  for (const name of ["localhost", "a.localhost", "10.0.0.1"])
+    t.equal(sourceAt(issuer, name), "local");
+  for (const name of "a.test *.a.example example.com a.example.org a.internal a.local nas".split(
+    " ",
+  )) {
+    t.strictSame([sourceAt(usual, name), sourceAt(issuer, name)], ["local", issuer], name);
+  }
+  t.equal(sourceAt(usual, "test.not-a-test"), usual);
+});
+
+t.test("a certificate is renewed with a third of its time left, or for a reason", async (t) => {
+  const record = { certificate: certificate() };
+  t.equal(dueAtMs(wish, record, 1), 600);
+  t.equal(dueAtMs(wish, { ...record, isRenewalAsked: true }, 1), 0);
+  const local = { ...wish, source: "local" };
+  t.equal(dueAtMs(local, record, 1), 0, "another issuer");
+  const ahead = { ...certificate("local", 99 * dayMs), sinceMs: 9 * dayMs };
+  t.equal(dueAtMs(local, { certificate: ahead }, 1), 0, "signed by a clock that was ahead");
+  t.equal(
+    keptUntilMs({ certificate: ahead, orderedAtMs: [0] }),
+    99 * dayMs,
+    "kept without a route",
+  );
+});
+
+/** When the issuer is asked within so long, if it fails in these ways in turn. */
+function tries(withinMs: number, ...codes: readonly CertificateError["code"][]): number[] {
+  const times: number[] = [];
+  let record: HostRecord = {};
+  for (let nowMs = 0; nowMs < withinMs; nowMs = dueAtMs(wish, record, nowMs)) {
+    const error = new CertificateError(codes[times.length % codes.length] ?? "away", {
+      cause: "",
+      remedy: "",
+    });
+    record = afterFailure(record, error, { source: issuer, nowMs });
+    times.push(nowMs);
+  }
+  return times;
+}
+
+t.test("failures are backed off within the issuer's limits", async (t) => {
+  t.equal(tries(hourMs, "refused").length, 4);
+  t.equal(tries(hourMs, "refused", "away").length, 7, "an outage does not begin the count anew");
+  t.equal(tries(dayMs, "away").length, 56);
+  t.equal(tries(dayMs, "limit").length, 24);
+  const error = new CertificateError("away", { cause: "", remedy: "" });
+  const ahead = afterFailure({}, error, { source: issuer, nowMs: 365 * dayMs });
+  t.equal(dueAtMs(wish, ahead, 1), 0, "a wait by a clock that was a year ahead");
+  const busy = routing([], putHost(host, { orderedAtMs: Array(280).fill(0) }));
+  t.throws(() => requireRoomForOrder(busy, hourMs), { code: "limit", waitMs: 2 * hourMs });
+  t.doesNotThrow(() => requireRoomForOrder(busy, 3 * hourMs));
+});
+
+t.test("only a name that leads here is ordered, by a port that is open", async (t) => {
+  const at = (http: Knock["http"], tls = http, address = "192.0.2.1") => ({ address, http, tls });
+  const ways = (...knocks: readonly Knock[]) => openWays(host, knocks, false);
+  t.strictSame(ways(at("ours"), at("closed")), ["http-01", "tls-alpn-01"]);
+  t.strictSame(ways(at("closed", "ours")), ["tls-alpn-01"]);
+  t.strictSame(ways(at("ours"), at("closed", "ours")), ["tls-alpn-01", "http-01"]);
+  t.equal(openWays(host, [at("ours")], true).at(-1), "dns-01");
+  t.equal(openWays(host, [at("ours", "ours", "10.0.0.1")], true)[0], "dns-01");
+  t.throws(() => ways(at("closed")), /ports 80 and 443 are closed/);
+  t.throws(() => ways(at("ours"), at("other", "other", "192.0.2.9")), /leads to 192\.0\.2\.9, /);
+  t.throws(() => openWays("*.a.test", [at("ours")], false), /has no hook/);
+  t.throws(() => openWays("*.a.test", [], true), /no address/);
+});
+
+t.test("HTTP is redirected while clients trust the certificate, or on request", async (t) => {
+  const having = (source: string) =>
+    routing([], putHost(host, { certificate: certificate(source) }));
+  const [asked, refused] = [rule(host, { redirects: true }), rule(host, { redirects: false })];
+  t.ok(redirectsToHttps(having(issuer), rule(host), 899));
+  t.notOk(redirectsToHttps(having(issuer), rule(host), 900));
+  t.notOk(redirectsToHttps(having(issuer), refused, 1));
+  t.notOk(redirectsToHttps(having(issuer), rule(host, { mode: "off" }), 1));
+  t.notOk(redirectsToHttps(having("local"), rule(host), 1));
+  t.ok(redirectsToHttps(having("local"), asked, 1));
+  t.notOk(redirectsToHttps(routing([]), asked, 1));
+});
+
+t.test("a name from before the upgrade is redirected only on request, for good", async (t) => {
+  const upgraded = stateAfter(
+    put({ ingress: [rule(host)] }),
+    { kind: "raise_rules", rules: 3 },
+    put({ ingress: [rule(host), rule("new.test")] }),
+    ...[host, "new.test"].map((name) => putHost(name, { certificate: certificate() })),
+  );
+  const { state } = decodeState(encodeState(upgraded));
+  t.notOk(redirectsToHttps(state, rule(host), 1));
+  t.ok(redirectsToHttps(state, rule(host, { redirects: true }), 1));
+  t.ok(redirectsToHttps(state, rule("new.test"), 1));
+});
+
+t.test("the authority is never replaced, and its key is passed on to nobody", async (t) => {
+  const make = (key: string): Command => {
+    const sealed = { key, box: "" };
+    return {
+      kind: "put_https",
+      shared: { authority: { rootPem: key, key: sealed }, account: sealed },
+    };
+  };
+  const state = routing(
+    [],
+    make("first"),
+    make("next"),
+    putHost(host, { certificate: certificate() }),
+  );
+  t.match(state.https, { authority: { rootPem: "first" }, account: { key: "first" } });
+  t.strictSame([...keysNeededOn(state, nodeId("n2"))], [envelope.key]);
+});
+
+t.test("an own certificate holds its secret, and its end is told a month ahead", async (t) => {
+  const value = { kind: "secret", name: "pem" } as const;
+  const body = { kind: "sealed", ...envelope } as const;
+  const rules = [rule(host, { mode: "local" }), rule(host, { certificate: "pem" }, "/b")];
+  const stored = routing(rules, {
+    kind: "put_value",
+    value,
+    version: 1,
+    body,
+    goesWithUsers: true,
+    nowMs: 1,
+  });
+  t.match(verdict(stored, { kind: "remove_value", value }), /used by shop\/web/);
+  t.equal(applyAll([put()], stored).values, undefined, "it goes with the rule");
+  const own = certificate(wantedHosts(stored).get(host)?.source, 40 * dayMs);
+  const state = applyAll([putHost(host, { certificate: own })], stored);
+  t.strictSame(certificateWarnings(state, 9 * dayMs), []);
+  matchWhole(t, certificateWarnings(state, 11 * dayMs), [
+    /ends on 1970-02-10.*skein secret set pem/,
+  ]);
+  t.match(certificateViews(state, 41 * dayMs).get(host), { state: "expired", issuer: "own" });
+});

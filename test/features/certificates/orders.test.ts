@@ -1,0 +1,49 @@
+import t from "tap";
+import { importWithEdit, type SourceEdit } from "../../../sim/planted-source.ts";
+import { messageOf } from "../../../src/lib/index.ts";
+import { isLong } from "../../long.ts";
+import * as world from "./sim-world.ts";
+
+async function firstFailure({ runOrders }: typeof world, seeds: number) {
+  for (let seed = 1; seed <= seeds; seed++) {
+    const failure = await runOrders(seed).then(() => undefined, messageOf);
+    if (failure !== undefined) return `seed ${seed}: ${failure}`;
+  }
+  return undefined;
+}
+
+t.test("whoever leads, a name never has two orders, and gets its certificate", async (t) => {
+  t.equal(await firstFailure(world, isLong ? 3_000 : 60), undefined);
+});
+
+const bugs: Readonly<Record<string, SourceEdit>> = {
+  "a former leader may still write": {
+    file: "model/state/fsm/apply-https.ts",
+    find: "storedHost(state, host).version !== seen",
+    replace: "false",
+  },
+  "an order that is on its way is not waited for": {
+    file: "features/certificates/order.ts",
+    find: "2 * issuerCallMs",
+    replace: "0",
+  },
+  "a leader orders however late the log has answered": {
+    file: "features/certificates/order.ts",
+    find: "clock.monotonic() - askedAtMs >= issuerCallMs",
+    replace: "false",
+  },
+  "an order is forgotten when the issuer is away": {
+    file: "model/state/certificates/schedule.ts",
+    find: 'kind === "refused" ? withoutOrder',
+    replace: "true ? withoutOrder",
+  },
+};
+
+for (const [name, edit] of Object.entries(bugs)) {
+  t.test(`it would be found that ${name}`, async (t) => {
+    const url = new URL("./sim-world.ts", import.meta.url);
+    const broken = await importWithEdit(url, edit, /\/certificates\/|apply-https/);
+    const failure = await firstFailure(broken as typeof world, 200);
+    t.match(failure, /two orders/, String(failure));
+  });
+}

@@ -1,0 +1,86 @@
+import {
+  type Issuer,
+  issuerCallMs,
+  type OrderStatus,
+} from "../../../src/features/certificates/parts.ts";
+import type { Clock } from "../../../src/lib/index.ts";
+import { CertificateError } from "../../../src/model/state/certificates/errors.ts";
+
+type Order = {
+  readonly host: string;
+  readonly url: string;
+  status: "pending" | "ready" | "valid" | "invalid";
+  keyPem?: string;
+};
+
+type Surroundings = {
+  readonly clock: Clock;
+  /** True so often while there are faults. */
+  readonly befalls: (chance: number) => boolean;
+  /** Mostly short, and never longer than this. */
+  readonly delay: (atMostMs: number) => Promise<void>;
+  readonly violated: (text: string) => void;
+};
+
+const failure = (code: CertificateError["code"], waitMs?: number) =>
+  new CertificateError(code, { cause: code, remedy: "", waitMs });
+
+/** Takes every order, as pebble does, and tells of a second one beside one that has not failed. */
+export class SimIssuer {
+  readonly #orders: Order[] = [];
+  readonly #around: Surroundings;
+
+  constructor(around: Surroundings) {
+    this.#around = around;
+  }
+
+  accountFor(host: string, signal: AbortSignal): Issuer {
+    const { befalls, delay } = this.#around;
+    /** What was sent arrives, also where its sender is gone by then. */
+    const call = async <T>(act: () => T): Promise<T> => {
+      signal.throwIfAborted();
+      await delay(issuerCallMs);
+      if (befalls(0.03)) throw failure("away");
+      const result = act();
+      await delay(2_000);
+      signal.throwIfAborted();
+      if (befalls(0.05)) throw failure("away");
+      return result;
+    };
+    const advance = (url: string, from: Order["status"], to: Partial<Order>) =>
+      call(() => {
+        const order = this.#orders[Number(url)];
+        if (order?.status === from) Object.assign(order, to);
+      });
+    return {
+      order: () => call(() => this.#place(host)),
+      findOrder: () => call(() => this.#standing(host)?.url),
+      status: (url) => call(() => statusOf(this.#orders[Number(url)])),
+      start: ({ url }) => advance(url, "pending", { status: befalls(0.2) ? "invalid" : "ready" }),
+      finalize: (url, keyPem) => advance(url, "ready", { status: "valid", keyPem }),
+    };
+  }
+
+  #standing(host: string): Order | undefined {
+    return this.#orders.find((each) => each.host === host && each.status !== "invalid");
+  }
+
+  #place(host: string): string {
+    const { befalls, violated, clock } = this.#around;
+    if (this.#standing(host)) violated(`two orders for ${host} at ${clock.monotonic()} ms`);
+    if (befalls(0.05)) throw failure("limit", 90_000);
+    const url = String(this.#orders.length);
+    this.#orders.push({ host, url, status: "pending" });
+    return url;
+  }
+}
+
+/** A certificate is here the text of the key that it is for. */
+function statusOf(order: Order | undefined): OrderStatus {
+  if (order === undefined || order.status === "invalid") throw failure("refused");
+  const { host, url, status: kind, keyPem = "" } = order;
+  if (kind === "valid") return { kind, chainPem: keyPem };
+  if (kind === "ready") return { kind };
+  const challenge = { host, url, way: "http-01", token: "", answer: "", isStarted: false } as const;
+  return { kind, challenges: [challenge] };
+}

@@ -1,0 +1,110 @@
+import { VirtualTime } from "../../../sim/virtual-time.ts";
+import { startIssuing } from "../../../src/features/certificates/issuing-loop.ts";
+import type { IssuingParts, Mint } from "../../../src/features/certificates/parts.ts";
+import {
+  Cell,
+  type Clock,
+  randomBelow,
+  seededRandom,
+  silentLogger,
+} from "../../../src/lib/index.ts";
+import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
+import { putHosts, putHttps } from "../../../src/model/state/fsm/apply-https.ts";
+import { type ClusterState, storedHost } from "../../../src/model/state/index.ts";
+import { SimIssuer } from "./sim-issuer.ts";
+import { issuer, routing, rule } from "./states.ts";
+
+const hosts = ["a.test", "b.test", "c.test", "d.test"];
+
+/**
+ * Three nodes with the real loop. Leaders change, believe for a while that they still lead, and
+ * see the log late; proposals and calls are slow or lose their answers.
+ * @throws where a name is ordered twice, or has no certificate after the faults are over.
+ */
+export async function runOrders(seed: number): Promise<void> {
+  const time = new VirtualTime();
+  const clock = clockOf(time);
+  const random = seededRandom(seed);
+  const never = new AbortController();
+  let hasFaults = true;
+  const befalls = (chance: number) => hasFaults && randomBelow(random, 1_000) < chance * 1_000;
+  const delay = (ms: number) => clock.sleep(randomBelow(random, befalls(0.3) ? ms : 50), never);
+  const acme = new SimIssuer({ clock, befalls, delay, violated: (text) => time.violated(text) });
+  let agreed = routing(hosts.map((host) => rule(host)));
+  const nodes = [0, 1, 2].map(() => ({ state: new Cell(agreed), isLeader: new Cell(false) }));
+  const submitter =
+    (state: Cell<ClusterState>): IssuingParts["submit"] =>
+    async (command) => {
+      await delay(5_000);
+      const next = { ...agreed, index: agreed.index + 1 };
+      const applied =
+        command.kind === "put_hosts" ? putHosts(next, command) : putHttps(next, command);
+      agreed = applied.state;
+      for (const node of nodes) void delay(10_000).then(() => node.state.set(agreed));
+      await delay(120_000);
+      if (befalls(0.05)) throw new Error("the answer of the log is lost");
+      state.set(agreed);
+      return applied.outcome;
+    };
+  const mint = plainMint();
+  for (const node of nodes) {
+    startIssuing({
+      ...node,
+      issuer: new Cell(issuer),
+      submit: submitter(node.state),
+      seal: (_name, box) => ({ key: "", box }),
+      open: (_name, { box }) => box,
+      mint,
+      connect: async ({ host }, { signal }) => acme.accountFor(host, signal),
+      waysTo: () => delay(3_000).then(() => ["http-01"]),
+      present: async () => new AsyncDisposableStack(),
+      clock,
+      logger: silentLogger,
+    });
+  }
+  for (let term = 0; term < 12; term++) {
+    const leader = nodes[randomBelow(random, nodes.length)];
+    leader?.state.set(agreed);
+    leader?.isLeader.set(true);
+    await time.passUntil(clock.monotonic() + randomBelow(random, befalls(0.3) ? 100_000 : 500));
+    for (const node of nodes) node.isLeader.set(node === leader);
+    await time.passUntil(clock.monotonic() + randomBelow(random, befalls(0.5) ? 10_000 : 500));
+  }
+  hasFaults = false;
+  const isDone = () => hosts.every((host) => storedHost(agreed, host).record.certificate);
+  if ((await time.until(dayMs, isDone, 120_000)) === undefined) throw new Error("no certificate");
+}
+
+function plainMint(): Mint {
+  let keys = 0;
+  const unused = () => Promise.reject(new Error("no name is local"));
+  return {
+    newKey: () => `key ${keys++}`,
+    newTicketKey: () => "tickets",
+    newAuthority: unused,
+    sign: unused,
+    read: (pem, _host, nowMs) => {
+      const [chainPem = "", keyPem] = pem.split("\n");
+      return chainPem === keyPem ? { chainPem, keyPem, untilMs: nowMs + 90 * dayMs } : "other key";
+    },
+  };
+}
+
+function clockOf(time: VirtualTime): Clock {
+  const { queue } = time;
+  return {
+    now: () => dayMs + queue.now,
+    monotonic: () => queue.now,
+    sleep: (ms, { signal }) =>
+      new Promise((resolve, reject) => {
+        signal.throwIfAborted();
+        const abort = () => reject(signal.reason);
+        signal.addEventListener("abort", abort);
+        queue.after(ms, () => {
+          signal.removeEventListener("abort", abort);
+          time.stir();
+          resolve();
+        });
+      }),
+  };
+}

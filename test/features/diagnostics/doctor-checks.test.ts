@@ -1,0 +1,21 @@
+import t from "tap";
+import { nodeId } from "../../../src/lib/index.ts";
+import { tryDataPath } from "../../../src/node/report/doctor-checks.ts";
+import { tlsIdentity } from "../../../src/proxy/io/mesh/data-path.ts";
+import { makeAuthority } from "../../proxy/fixtures/certificates.ts";
+import { authority, freePort, startRig } from "../../proxy/fixtures/rig.ts";
+
+const self = nodeId("n1");
+
+t.test("the way of a user's request to another machine is tried, and why it is shut", async (t) => {
+  const rig = await startRig(t, "n2");
+  const there = { id: nodeId("n2"), address: `127.0.0.1:${rig.configuration.edgePort}` };
+  const ours = tlsIdentity(await authority.issue(self));
+  t.equal(await tryDataPath(there, ours), undefined, "also while nothing is published");
+  t.match(await tryDataPath({ ...there, id: nodeId("n3") }, ours), /not issued for node n3/);
+  const stranger = await makeAuthority();
+  const foreign = tlsIdentity({ ...(await stranger.issue(self)), ca: authority.pem });
+  t.match(await tryDataPath(there, foreign), /closed/, "it refuses our certificate");
+  const nobody = { ...there, address: `127.0.0.1:${await freePort()}` };
+  t.match(await tryDataPath(nobody, ours), /ECONNREFUSED/);
+});

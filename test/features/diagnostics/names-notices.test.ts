@@ -1,0 +1,164 @@
+import t from "tap";
+import { namesFindings } from "../../../src/features/diagnostics/doctor/io/names-findings.ts";
+import {
+  namelessNotices,
+  unenforcedNotices,
+} from "../../../src/features/diagnostics/network/io/nameless.ts";
+import {
+  type MachineNames,
+  namesWarnings,
+} from "../../../src/features/diagnostics/network/io/own-names.ts";
+import { lacksWayOut } from "../../../src/features/diagnostics/network/io/way-out.ts";
+import { missingRule } from "../../../src/features/diagnostics/network/missing-rule.ts";
+import type { EventDraft } from "../../../src/features/events/index.ts";
+import { watchRefusals } from "../../../src/features/events/io/refusal-events.ts";
+import { noticeLoneNetworks } from "../../../src/features/services/lone-networks.ts";
+import { silentLogger as logger, taskId } from "../../../src/lib/index.ts";
+import type { Refusal } from "../../../src/proxy/discovery/index.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { serviceSpec } from "../../builders.ts";
+import { namedCluster, namesOff, namesOn, type Running, withoutNames } from "./named-cluster.ts";
+
+const { signal } = new AbortController();
+
+t.test("containers without names are told of where they would miss them", async (t) => {
+  const told = async (services: Record<string, Running>, names: MachineNames) => {
+    const inquiry = { ...namedCluster(services), visit: async () => ({ names }), signal };
+    return (await namelessNotices(inquiry, "shop")).join("|");
+  };
+  const both = { web: withoutNames, db: withoutNames };
+  t.match(await told({ ...both, db: {} }, namesOn), /next replaced.*skein restart shop\/web$/);
+  t.match(
+    await told(both, namesOff),
+    /off on n1, n2: ip is.*iproute2.*restart shop\/db shop\/web$/s,
+  );
+  t.equal(await told(both, { ...namesOff, isChosen: true }), "");
+  t.equal(await told({ web: withoutNames }, namesOn), "");
+});
+
+t.test("replicas that have only each other are told of where a restart gives names", async (t) => {
+  const cluster = namedCluster({ web: withoutNames });
+  const { tasks } = cluster.state;
+  const id = taskId("second");
+  for (const first of [...tasks.values()]) tasks.set(id, { ...first, id, slot: 2 });
+  const told = (names: MachineNames, namespace = "shop") =>
+    namelessNotices({ ...cluster, visit: async () => ({ names }), signal }, namespace);
+  t.match((await told(namesOn)).join(), /skein restart shop\/web$/);
+  t.strictSame([await told(namesOff), await told(namesOn, "blog")], [[], []]);
+});
+
+t.test("who deploys hears of a machine that does not keep these services apart", async (t) => {
+  const cluster = namedCluster({ web: { network: { allow: [] } } });
+  for (const report of cluster.observations.reports.values())
+    Object.assign(report, { warnings: ["any"] });
+  const told = (namespace: string, names: MachineNames) =>
+    unenforcedNotices({ ...cluster, visit: async () => ({ names }), signal }, namespace);
+  t.match(
+    (await told("shop", namesOff)).join(),
+    /^n1: the separation of shop\/web .* not enforced/,
+  );
+  t.strictSame([await told("blog", namesOff), await told("shop", namesOn)], [[], []]);
+});
+
+t.test("an external network on which nobody else is may be misspelt", async (t) => {
+  const on = (name: string) => ({
+    network: { attachments: [{ key: name, name, isExternal: true as const }] },
+  });
+  const { state } = namedCluster({
+    edge: { namespace: "infra", ...on("proxy") },
+    web: on("porxy"),
+  });
+  t.match(noticeLoneNetworks([serviceSpec(on("porxy"))], state).join(), /Did you mean "proxy"/);
+  t.strictSame(noticeLoneNetworks([serviceSpec(on("proxy"))], state), []);
+});
+
+t.test(
+  "a machine warns of separation that it does not enforce, and of a range in vain",
+  async (t) => {
+    const apart = { network: { allow: [] } };
+    const usual = { ...namedCluster({ web: apart }), names: namesOn, runtime: "docker" };
+    const warned = (machine: Partial<Parameters<typeof namesWarnings>[0]>) =>
+      namesWarnings({ ...usual, askedRange: "198.18.0.0/15", ...machine }).join("|");
+    t.equal(warned({}), "");
+    t.match(warned({ names: namesOff }), /shop\/web .* not enforced .* are off/);
+    t.match(
+      warned({ names: { way: "route", problems: ["taken"] } }),
+      /^taken\|.*without a firewall/,
+    );
+    const starting = (isChosen: boolean) => ({ names: { ...namesOff, isChosen }, unheardForMs: 0 });
+    t.equal(warned(starting(false)), "", "it is not known yet");
+    t.match(warned({ ...starting(false), unheardForMs: 30_000 }), /not enforced/, "not for ever");
+    t.match(warned(starting(true)), /not enforced/);
+    t.match(warned({ runtime: "process" }), /plain processes/);
+    t.equal(warned({ ...namedCluster({ web: {}, db: apart }), names: namesOff }), "");
+    t.match(warned({ askedRange: "10.8.0.0/16" }), /10.8.0.0\/16 has no effect.*198.18.0.0\/15/);
+  },
+);
+
+t.test("to the doctor a lesser way is a hint, and a firewall in the way a problem", async (t) => {
+  const found = (sight: Parameters<typeof namesFindings>[1]) =>
+    namesFindings("n1", sight)
+      .map(({ severity, remedy }) => `${severity} ${remedy}`)
+      .join("|");
+  t.equal(found({ names: namesOn }), "");
+  t.equal(found({ names: namesOff }), "warning On n1: apt-get install iproute2");
+  t.equal(found({ names: namesOn, blocked: { rule: "ufw allow" } }), "problem On n1: ufw allow");
+});
+
+t.test("the way out is missed only where the rules can be read, and none gives it", async (t) => {
+  const lacks = (outputs: Record<string, string>) =>
+    lacksWayOut(async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")));
+  t.ok(await lacks({ iptables: "-P POSTROUTING ACCEPT", nft: "snat to ip saddr map @fixed" }));
+  t.notOk(await lacks({ iptables: "-A POSTROUTING ! -o docker0 -j MASQUERADE" }));
+  t.notOk(await lacks({ iptables: "", nft: "oifname eth0 snat ip to 192.0.2.1" }));
+  t.notOk(await lacks({ nft: "" }));
+});
+
+t.test("the missing rule is one of the firewall that the machine has", async (t) => {
+  const rule = (outputs: Record<string, string>) =>
+    missingRule(
+      { bridge: "br0", subnet: "S", range: "R" },
+      async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")),
+    );
+  const table = (name: string, chain: string) =>
+    `table ${name} {\n\tchain ${chain} {\n\t\ttype filter hook input priority 0; policy drop;\n\t}\n}\n`;
+  const iptables = { iptables: "-P INPUT DROP", nft: table("ip filter", "INPUT") };
+  t.equal(await rule({ ...iptables, ufw: "Status: active" }), "ufw allow in on br0 to R");
+  t.equal(
+    await rule({ ...iptables, ufw: "Status: inactive" }),
+    "iptables -I INPUT -i br0 -d R -j ACCEPT",
+  );
+  t.match(await rule({ "firewall-cmd": "public\n" }), /--zone=public .*address=R accept/);
+  t.equal(
+    await rule({ nft: table("ip skein", "guard") + table("inet wall", "in") }),
+    "nft insert rule inet wall in iifname br0 ip daddr R accept",
+  );
+});
+
+t.test(
+  "refused calls are all counted, in one event a minute for a pair, and few in all",
+  async (t) => {
+    const clock = new VirtualClock();
+    const told: EventDraft[] = [];
+    const refusal = { from: "shop/web", to: "shop/db", why: "not_allowed", count: 2 } as const;
+    let refusals: readonly Refusal[] | undefined;
+    const proxy = { takeRefusals: async () => refusals ?? Promise.reject(new Error("restarts")) };
+    using _ = watchRefusals({
+      node: "n1",
+      proxy,
+      events: { note: (draft) => told.push(draft) },
+      clock,
+      logger,
+    });
+    const countsAfter = async (ms: number, meanwhile: typeof refusals) => {
+      refusals = meanwhile;
+      await clock.advance(ms);
+      return told.splice(0).map(({ object, message }) => `${object.name} ${/\d+/.exec(message)}`);
+    };
+    t.strictSame(await countsAfter(10_000, undefined), []);
+    t.strictSame(await countsAfter(60_000, [refusal]), ["web 2"]);
+    t.strictSame(await countsAfter(180_000, []), ["web 10"]);
+    const many = Array.from({ length: 100 }, (_, n) => ({ ...refusal, to: `shop/db${n}` }));
+    t.strictSame(await countsAfter(10_000, many), [...Array(10).fill("web 2"), "cluster 180"]);
+  },
+);

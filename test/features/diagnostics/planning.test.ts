@@ -1,0 +1,73 @@
+import t from "tap";
+import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import { whatIfView, whyView } from "../../../src/features/diagnostics/planning.ts";
+import { nodeId, serviceKey } from "../../../src/lib/index.ts";
+import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { Scene, now as sceneNow, upFor } from "../../scheduler/scene.ts";
+import { World } from "../../scheduler/world.ts";
+
+const web = serviceKey("shop", "web");
+
+t.test("why says what holds a roll-out", async (t) => {
+  const put = (image: string) => {
+    const specs = [serviceSpec({ template: template({ image }) })];
+    return { kind: "put_services", specs, nowMs: 0 } as const;
+  };
+  const pause = { kind: "steer_rollout", service: web, action: "pause", nowMs: 0 } as const;
+  const begun = [put("web:1"), updateTasks({ create: [task()] }), put("web:2")];
+  const running = applyAll(begun, clusterOf("n1"));
+  const answer = (state: typeof running) => {
+    const observations = { members: new Map(), reports: new Map() };
+    const facts = { state, observations, log: {}, pending: new Map() };
+    return whyView(facts as unknown as Facts, web, 0).rollout;
+  };
+  t.equal(answer(running), "");
+  t.match(answer(applyAll([pause], running)), /paused by hand.*skein rollout resume shop\/web$/);
+});
+
+t.test("why says when an update that waits out its delay goes on", async (t) => {
+  const answer = (servedMs: number, delayMs = 60_000) => {
+    const { state, observations } = new Scene(
+      { replicas: 2, revision: 2, update: { delayMs } },
+      { a: { revision: 2, ...upFor(servedMs) }, b: { slot: 2 } },
+    );
+    const facts = { state, observations, log: {}, pending: new Map() };
+    return whyView(facts as unknown as Facts, web, sceneNow);
+  };
+  t.equal(answer(18_000).rollout, "the update waits out its delay; the next task follows in 42 s");
+  t.match(answer(46_000, 3_600_000).rollout, /follows in 59 min$/);
+  t.strictSame(answer(18_000).pending, []);
+  t.equal(answer(60_000).rollout, "");
+});
+
+t.test(
+  "what if no majority of the voters is left: tasks stay, and nothing is decided",
+  async (t) => {
+    const world = new World(["n1", "n2", "n3"]);
+    world.put();
+    world.run(3_000);
+    const { state, observations, now } = world;
+    const log = { voters: ["n1", "n2", "n3"].map(nodeId) };
+    const facts = { state, observations, log, pending: new Map() } as unknown as Facts;
+    const without = (...kill: string[]) =>
+      whatIfView(facts, { commands: [], kill, addNodes: [] }, now);
+    matchWhole(t, without("n2"), { services: [{ before: 3, after: 3 }], undecided: "" });
+    const { services, undecided } = without("n2", "n3");
+    matchWhole(t, services, [{ before: 3, after: 1, moves: [{ to: null }, { to: null }] }]);
+    t.match(undecided, /^Only 1 of 3 voters would be left, too few to decide anything/);
+  },
+);
+
+t.test("what would be refused is refused for the same reason", async (t) => {
+  const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
+  const put = { kind: "put_services", specs: [serviceSpec({ mode })], nowMs: 0 } as const;
+  const state = applyAll([put], clusterOf("n1"));
+  const observations = { members: new Map(), reports: new Map() };
+  const facts = { state, observations, log: {}, pending: new Map() } as unknown as Facts;
+  const scale = { kind: "scale_service", service: web, replicas: 3, nowMs: 0 } as const;
+  t.throws(() => whatIfView(facts, { commands: [scale], kill: [], addNodes: [] }, 0), {
+    code: "invalid",
+    message: /is a job/,
+  });
+});

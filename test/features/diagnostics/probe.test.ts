@@ -1,0 +1,55 @@
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { decode, encode } from "dns-packet";
+import t, { type Test } from "tap";
+import { type Probe, probeFrom } from "../../../src/features/diagnostics/network/io/probe.ts";
+import { listensOnLoopback } from "../../../src/features/exec/io/loopback-listener.ts";
+
+const host = "127.0.0.1";
+const { signal } = new AbortController();
+
+async function listen(t: Test, onCall: (socket: Socket) => void, at = host): Promise<number> {
+  const server = createServer((socket) => onCall(socket.on("error", () => undefined).resume()));
+  await once(server.listen(0, at), "listening");
+  t.teardown(() => server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+t.test(
+  "a try asks the resolver, calls, and tells a reset from a connection that lasts",
+  async (t) => {
+    const names = createSocket("udp4", (message, { port }) => {
+      if (message.length === 1) return names.send(message, port, host);
+      const { id, questions = [] } = decode(message);
+      const answers = questions
+        .filter(({ name }) => name === "db.asker")
+        .map(({ name }) => ({ type: "A", name, data: host }) as const);
+      names.send(encode({ type: "response", id, questions, answers }), port, host);
+    });
+    await once(names.bind(0, host), "listening");
+    t.teardown(() => names.close());
+    const { port } = names.address();
+    const usual = {
+      host: "db",
+      searchDomain: "asker",
+      resolver: `${host}:${port}`,
+      patienceMs: 20_000,
+      holdMs: 20_000,
+    };
+    const tried = async (probe: Partial<Probe>) =>
+      (await probeFrom(undefined, { ...usual, protocol: "tcp", ...probe }, signal)).outcome;
+    t.equal(await tried({ host: "other" }), "no_name");
+    t.equal(await tried({ port: await listen(t, () => undefined), holdMs: 1 }), "accepted");
+    t.equal(await tried({ port: await listen(t, (socket) => socket.resetAndDestroy()) }), "reset");
+    t.equal(await tried({ port, protocol: "udp" }), "answered");
+  },
+);
+
+const skip = process.platform !== "linux" && "needs /proc";
+t.test("who listens only on localhost is told from who listens for all", { skip }, async (t) => {
+  const isFound = async (at: string) =>
+    listensOnLoopback(process.pid, "tcp", await listen(t, () => undefined, at));
+  t.ok(await isFound(host));
+  t.notOk(await isFound("0.0.0.0"));
+});

@@ -1,0 +1,29 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { text } from "node:stream/consumers";
+import t from "tap";
+import { connectWithin } from "../../../src/features/exec/io/inner-loopback.ts";
+
+const skip = process.getuid?.() !== 0 && "only root may enter a network";
+const { signal } = new AbortController();
+
+t.test(
+  "a connection that is made in a process's network loses no first word",
+  { skip },
+  async (t) => {
+    const server = createServer((socket) => socket.end("hello"));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const { port } = server.address() as AddressInfo;
+    const here = { id: "here", pid: process.pid };
+    const heard = Array.from({ length: 30 }, async () =>
+      text(await connectWithin(here, port, signal)),
+    );
+    t.strictSame(new Set(await Promise.all(heard)), new Set(["hello"]));
+    await once(server.close(), "close");
+    await t.rejects(connectWithin(here, port, signal), { code: "ECONNREFUSED" });
+    await t.rejects(
+      connectWithin({ id: "gone", pid: 2 ** 30 }, port, signal),
+      /cannot be entered: nsenter/,
+    );
+  },
+);

@@ -1,0 +1,292 @@
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { mkdir, open } from "node:fs/promises";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import type { VolumeStore } from "../../../src/agent/runtime/index.ts";
+import {
+  DockerEngine,
+  engineSocketPath,
+} from "../../../src/agent/runtime/io/docker/docker-engine.ts";
+import { DockerVolumeStore } from "../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
+import {
+  decodeListing,
+  encodeListing,
+  plainDirectory,
+} from "../../../src/features/file-sync/index.ts";
+import { Depot } from "../../../src/features/file-sync/io/depot.ts";
+import { Descent } from "../../../src/features/file-sync/io/descent.ts";
+import { openDiskFolder } from "../../../src/features/file-sync/io/disk-folder.ts";
+import { EngineFolder } from "../../../src/features/file-sync/io/engine-folder.ts";
+import { shareReceipts } from "../../../src/features/file-sync/io/inheritance.ts";
+import { findPlace, listLocalFiles } from "../../../src/features/file-sync/io/local-files.ts";
+import { makeParcel } from "../../../src/features/file-sync/io/parcel.ts";
+import { Receipts } from "../../../src/features/file-sync/io/receipts.ts";
+import { assert, randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import { contractOwner } from "../../agent/runtime/container-runtime.contract.ts";
+import { docker, testImage, whyNoDocker } from "../../agent/runtime/docker-fixture.ts";
+import { threeMembers } from "../../transport/blobs/members.ts";
+import { type Files, readFiles, writeFiles } from "./files.ts";
+
+const volume = `skein-test-depot-${process.pid}`;
+
+/** Two nodes whose one volume is a directory, unless an engine is given. */
+async function setUp(t: Test, engine?: VolumeStore) {
+  const { root, signal, a, b } = await threeMembers(t);
+  const wanted = { signal };
+  const local = join(root, "local");
+  let index = 0;
+  async function pack(files: Files, within = "") {
+    const place = findPlace(`./${within}`, { project: writeFiles(local, files), home: root });
+    const { entries } = listLocalFiles(place, { mountPoints: [], project: root });
+    const parcel = makeParcel(place.real, entries);
+    const pieces = await Promise.all(parcel.map(({ bytes }) => a.content.put([bytes], wanted)));
+    return { volume, within, pieces, isFile: place.kind === "file" };
+  }
+  function node(member: typeof a) {
+    const path = join(root, `volume-${member.id}`);
+    const made = { name: volume, driver: "local", options: {}, labels: {}, mountpoint: path };
+    const directory: Pick<VolumeStore, "find" | "create"> = {
+      find: async () => (existsSync(path) ? made : undefined),
+      create: async () => ({ ...made, mountpoint: writeFiles(path, {}) }),
+    };
+    const volumes = engine ?? (directory as VolumeStore);
+    const receipts = new Receipts(`${path}-receipts`);
+    const depot = new Depot({
+      volumes,
+      openFolder: async (each) => (await openDiskFolder(path)) ?? new EngineFolder(volumes, each),
+      content: member.content,
+      receipts,
+      inherit: shareReceipts(receipts, member, () => [a.id, b.id]),
+      index: () => ++index,
+    });
+    const deliver = async (files: Files, within = "") =>
+      depot.deliver(await pack(files, within), wanted);
+    const check = async (files: Files, overwrite: boolean) => {
+      const [listing] = (await pack(files)).pieces;
+      assert(listing, "a parcel begins with its listing");
+      return await depot.check({ volume, within: "", listing, overwrite }, wanted);
+    };
+    return { path, depot, member, receipts, deliver, check };
+  }
+  return { root, local, wanted, pack, ...node(a), other: node(b) };
+}
+
+t.test("whatever both sides do, each file is that of the side that changed it", async (t) => {
+  const { path, deliver, check } = await setUp(t);
+  const random = seededRandom(1);
+  const draw = () => [null, "", "x", "y"][randomBelow(random, 4)] ?? null;
+  const names = Array.from({ length: 30 }, (_, i) => `d${i % 3}/${i} ü\n/file`);
+  let base: Files = Object.fromEntries(names.map((name) => [name, draw()]));
+  await deliver(base);
+  for (const overwrite of [false, true, false]) {
+    const ours = Object.fromEntries(names.map((name) => [name, draw()]));
+    const theirs = Object.fromEntries(names.map((name) => [name, draw()]));
+    writeFiles(path, theirs);
+    const both = names.filter((name) => new Set([base[name], ours[name], theirs[name]]).size === 3);
+    t.strictSame((await check(ours, overwrite)).conflicts, both.sort());
+    await deliver(ours);
+    const expected = names.map((name) => {
+      const isKept = ours[name] === base[name] || (both.includes(name) && !overwrite);
+      return [name, (isKept ? theirs : ours)[name]];
+    });
+    t.strictSame(readFiles(path), Object.fromEntries(expected.filter(([, text]) => text !== null)));
+    base = ours;
+  }
+});
+
+t.test(
+  "a directory goes, or becomes a file, only where the application has nothing in it",
+  async (t) => {
+    const { path, local, deliver } = await setUp(t);
+    await deliver({ "a/1": "", "b/1": "", "c/1": "", "d/1": "", e: "" });
+    writeFiles(path, { "b/own": "", "d/own": "" });
+    writeFiles(local, { a: null, b: null, c: null, d: null, e: null });
+    t.strictSame((await deliver({ c: "file", d: "file", "e/1": "" })).conflicts, ["d"]);
+    t.strictSame(readFiles(path), { "b/own": "", c: "file", "d/own": "", "e/1": "" });
+    t.notOk(existsSync(join(path, "a")));
+  },
+);
+
+t.test("a database whose local beginnings are gone stays whole", async (t) => {
+  const { path, deliver } = await setUp(t);
+  await deliver({ version: "1", "tables/cold": "1", "tables/hot": "1" });
+  const before = readFiles(writeFiles(path, { "tables/hot": "2" }));
+  t.strictSame((await deliver({ version: null, tables: null })).conflicts, ["tables/hot"]);
+  t.strictSame(readFiles(path), before);
+});
+
+t.test("modes are merged apart from content", async (t) => {
+  const { path, local, deliver } = await setUp(t);
+  await deliver({ a: "1", b: "1" });
+  chmodSync(join(writeFiles(path, { b: "own" }), "a"), 0o600);
+  chmodSync(join(local, "b"), 0o755);
+  t.strictSame((await deliver({ a: "2" })).conflicts, []);
+  t.strictSame(readFiles(path), { a: "2", b: "own" });
+  t.strictSame(
+    ["a", "b"].map((name) => statSync(join(path, name)).mode & 0o777),
+    [0o600, 0o755],
+  );
+});
+
+t.test("nothing leads out of a volume", async (t) => {
+  const { root, path, depot, deliver, check, wanted } = await setUp(t);
+  const outside = writeFiles(join(root, "outside"), { a: "1", b: "1" });
+  await deliver({ "sub/a": "1", "sub/b": "1", file: "1" });
+  await using descent = new Descent(path);
+  const name = await descent.to("sub/late");
+  renameSync(join(path, "sub"), join(path, "moved"));
+  symlinkSync(outside, join(path, "sub"));
+  writeFileSync(name, "");
+  symlinkSync(join(outside, "a"), join(writeFiles(path, { file: null }), "file"));
+  await t.rejects(depot.locate({ volume, within: "sub/a" }, wanted), /"sub" .* is a link/);
+  await t.rejects(depot.locate({ volume, within: "../outside" }, wanted), /no path inside/);
+  t.throws(() => decodeListing(encodeListing([plainDirectory("../outside")])));
+  const { conflicts } = await check({ "sub/a": "2", "sub/b": null, "sub/c": "2", file: "2" }, true);
+  t.strictSame(conflicts, ["file", "sub/a", "sub/c"]);
+  await deliver({});
+  t.has(readFiles(path), { "sub/a": "2", "sub/c": "2", file: "2" });
+  t.strictSame(readFiles(outside), { a: "1", b: "1" });
+});
+
+t.test("the merge goes on where a volume has been copied to", async (t) => {
+  const { path, deliver, other } = await setUp(t);
+  await deliver({ ours: "1", theirs: "1", removed: "1" });
+  cpSync(writeFiles(path, { theirs: "own", removed: null }), other.path, { recursive: true });
+  t.strictSame((await other.deliver({ ours: "2" })).conflicts, []);
+  t.strictSame(readFiles(other.path), { ours: "2", theirs: "own" });
+});
+
+t.test("a delivery that was cut short is finished by the next", async (t) => {
+  const { path, depot, pack, wanted } = await setUp(t);
+  const to = await pack({ a: "", b: "1" });
+  await t.rejects(
+    depot.deliver({ ...to, pieces: to.pieces.slice(0, 1) }, wanted),
+    /"b" are in none/,
+  );
+  await depot.deliver(to, wanted);
+  t.strictSame(readFiles(path), { a: "", b: "1" });
+});
+
+t.test("an update that was cut short is undone by a rollback", async (t) => {
+  const { path, depot, pack, wanted } = await setUp(t);
+  const old = await pack({ changed: "1", removed: "1", theirs: "1" });
+  await depot.deliver(old, wanted);
+  const next = await pack({ added: "", changed: "", removed: null, theirs: "2" });
+  await t.rejects(depot.deliver({ ...next, pieces: next.pieces.slice(0, 1) }, wanted), /in none/);
+  t.strictSame(readFiles(path), { added: "", changed: "", theirs: "1" });
+  t.notOk(depot.isDelivered(old));
+  writeFiles(path, { theirs: "own" });
+  t.strictSame((await depot.deliver(old, wanted)).conflicts, []);
+  t.strictSame(readFiles(path), { changed: "1", removed: "1", theirs: "own" });
+});
+
+t.test("what is written while the files are on their way is kept", async (t) => {
+  const { other, member, pack, wanted } = await setUp(t);
+  await other.deliver({ a: "1" });
+  const next = await pack({ a: "2" });
+  const { readFrom } = member.store;
+  member.store.readFrom = (digest, offset) => {
+    if (digest === next.pieces[1]?.digest) writeFiles(other.path, { a: "own" });
+    return readFrom(digest, offset);
+  };
+  t.strictSame((await other.depot.deliver(next, wanted)).conflicts, ["a"]);
+  t.strictSame(readFiles(other.path), { a: "own" });
+});
+
+t.test("what is imported after a first delivery has failed is not overwritten", async (t) => {
+  const { path, depot, pack, wanted } = await setUp(t);
+  const to = await pack({ a: "1" });
+  await t.rejects(depot.deliver({ ...to, pieces: to.pieces.slice(0, 1) }, wanted), /in none/);
+  await depot.beforeFilling(volume, wanted);
+  writeFiles(path, { a: "imported" });
+  await depot.deliver(to, wanted);
+  t.strictSame(readFiles(path), { a: "imported" });
+});
+
+t.test("a receipt goes once its volume has, and no other machine may ask for it", async (t) => {
+  const { path, depot, deliver, receipts, wanted } = await setUp(t);
+  const leftBy = async (isNeeded: boolean) => {
+    await depot.sweep(() => isNeeded, wanted);
+    return await receipts.volumes();
+  };
+  await deliver({ a: "1" });
+  t.strictSame(await leftBy(false), [volume]);
+  rmSync(path, { recursive: true });
+  t.strictSame(await leftBy(true), [volume]);
+  t.strictSame(await leftBy(false), []);
+});
+
+t.test("leave to overwrite ends with the next check", async (t) => {
+  const { path, deliver, check } = await setUp(t);
+  await deliver({ a: "1" });
+  writeFiles(path, { a: "own" });
+  await check({ a: "2" }, true);
+  await check({}, false);
+  t.strictSame((await deliver({})).conflicts, ["a"]);
+});
+
+t.test("a container that outlives a failed update still writes to its file", async (t) => {
+  const { path, deliver } = await setUp(t);
+  await deliver({ file: "old" }, "file");
+  await using mounted = await open(join(path, "file"), "r+");
+  await deliver({ file: "bad" }, "file");
+  t.equal(await mounted.readFile("utf8"), "old");
+  await deliver({ file: "old" }, "file");
+  await mounted.write("er");
+  t.equal(readFileSync(join(path, "file"), "utf8"), "older");
+});
+
+t.test("a write is noticed at any depth, and a change of mode is none", async (t) => {
+  const { path, depot, deliver, wanted } = await setUp(t);
+  await deliver({ "a/b/c": "1" });
+  chmodSync(join(path, "a/b/c"), 0o600);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  using watch = await depot.watch({ volume, within: "" }, resolve, wanted);
+  t.ok(watch);
+  await mkdir(join(path, "a/b/new"));
+  await promise;
+  t.equal(await depot.watch({ volume, within: "" }, resolve, wanted), undefined);
+});
+
+const skip = (await whyNoDocker()) ?? false;
+
+t.test(
+  "without its engine's disk a daemon merges all the same, but cannot remove",
+  { skip },
+  async (t) => {
+    using engine = await DockerEngine.open(engineSocketPath(process.env["DOCKER_HOST"]));
+    const { deliver } = await setUp(t, new DockerVolumeStore(engine, contractOwner));
+    t.teardown(() => docker("volume", "rm", "-f", volume));
+    const inside = (line: string) =>
+      docker(
+        "run",
+        "--rm",
+        "--network=none",
+        "-v",
+        `${volume}:/v`,
+        "-w/v",
+        testImage,
+        "sh",
+        "-c",
+        line,
+      );
+    const many = (text: string) =>
+      Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`d/${i}`, text]));
+    await deliver({ ...many("1"), both: "1", old: "1" });
+    // So much that the engine is still sending when the entry that was asked for has been read.
+    await inside("echo own > both; head -c 8000000 /dev/zero > large");
+    t.strictSame(await deliver({ ...many("2"), old: null }), { conflicts: [], stuck: ["old"] });
+    t.strictSame(await deliver({ both: "2", new: "2" }), { conflicts: ["both"], stuck: [] });
+    t.match(await inside("echo $(grep . both d/7 new)"), "both:own d/7:2 new:2");
+  },
+);

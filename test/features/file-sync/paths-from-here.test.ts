@@ -1,0 +1,60 @@
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import t from "tap";
+import { withPathsFromHere } from "../../../src/cli/deploy/files/paths-from-here.ts";
+import { valid } from "../../compose/parse.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+
+const here = shortDirectory(t);
+
+function submitted(
+  volumes: readonly string[],
+  { running = [] as readonly string[], projectPath = ".", PWD = here, isUpgraded = true } = {},
+) {
+  const textOf = (volumes: readonly string[]) =>
+    JSON.stringify({ services: { web: { image: "x", volumes } } });
+  const files = {
+    files: [{ name: "c.yaml", text: textOf(volumes) }],
+    environment: { PWD },
+    projectPath,
+  };
+  const notes: string[] = [];
+  const services = withPathsFromHere(valid("", files), {
+    ...{ files, workingDirectory: here, isUpgraded, note: (text) => notes.push(text) },
+    running: valid(textOf(running)).services,
+  });
+  const sources = services[0]?.template.mounts.map(({ source }) => source?.replace(here, "HERE"));
+  return { template: services[0]?.template, sources, notes: notes.join("") };
+}
+
+t.test("a path that begins with $PWD is delivered like a relative one", async (t) => {
+  t.strictSame(
+    submitted(["$PWD/a/:/1:ro", "$PWD:/2", "$PWD/../b:/3", "/:/host:ro"]),
+    submitted(["./a:/1:ro", ".:/2", "../b:/3", "/:/host:ro"]),
+  );
+  t.strictSame(submitted(["$PWD/a:/1"], { projectPath: "deploy" }).sources, ["../a"]);
+});
+
+t.test("a service keeps the data that it has on its machine", async (t) => {
+  const { sources, notes } = submitted(["$PWD/data:/1", "$PWD/data/sub:/2", "$PWD/new:/3"], {
+    running: [`${here}/data:/1`],
+  });
+  t.strictSame(sources, ["HERE/data", "HERE/data/sub", "./new"]);
+  t.match(notes, /data is mounted from each machine.*write `\.\/data`/);
+});
+
+t.test("what can only mean a path of the machines remains one", async (t) => {
+  execFileSync("mkfifo", [join(here, "pipe")]);
+  for (const mount of [
+    `${here}/a:/a`,
+    "$PWD:$PWD",
+    "$PWD/pipe:/a",
+    "$PWD/a:/a:rshared",
+    "$PWD/{{.Task.Slot}}:/a",
+    "$PWD-old:/a",
+  ]) {
+    t.match(submitted([mount]).sources?.[0], /^HERE/, mount);
+  }
+  t.strictSame(submitted(["$PWD/a:/a"], { PWD: "/usr" }).sources, ["/usr/a"]);
+  t.strictSame(submitted(["$PWD/a:/a"], { isUpgraded: false }).sources, ["HERE/a"]);
+});

@@ -1,0 +1,99 @@
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import t, { type Test } from "tap";
+import { readExceptions } from "../../../src/features/firewall/exceptions.ts";
+import {
+  type FirewallRules,
+  firewallTable,
+} from "../../../src/features/firewall/firewall-rules.ts";
+import { tcpPort } from "../../../src/features/firewall/open-ports.ts";
+import { scriptOf } from "../../../src/proxy/discovery/index.ts";
+
+const canRun =
+  spawnSync("unshare", [
+    "--net",
+    "sh",
+    "-c",
+    "nft list tables && ip addr add fd00::1 dev lo && busybox true",
+  ]).status === 0;
+const skip = !canRun && "needs root, nft, ip, busybox and IPv6";
+
+async function networkNamespace(t: Test) {
+  const holder = spawn("unshare", ["--net", "sh", "-c", "echo; exec cat"]);
+  t.teardown(() => void holder.stdin.end());
+  await once(holder.stdout, "data");
+  const enter = [`--net=/proc/${holder.pid}/ns/net`, "sh", "-ec"];
+  const sh = (line: string, input = "") =>
+    execFileSync("nsenter", [...enter, line], { input, encoding: "utf8" });
+  return { pid: holder.pid, sh };
+}
+
+/** Notes what has passed the firewall. */
+const witness = `table inet witness {
+  set seen { type nf_proto . inet_proto . inet_service; flags dynamic; }
+  chain input { type filter hook input priority 100; meta l4proto { tcp, udp } add @seen { meta nfproto . meta l4proto . th dport }; }
+}`;
+
+/** Port 1 is let in and refuses, before and after: so nothing is still on its way. */
+const knock = `
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { connect } from "node:net";
+for (const [host, type, dhcp, client] of [["10.9.0.1", "udp4", 67, 68], ["fe80::1%eth0", "udp6", 547, 546]]) {
+  await once(connect(1, host), "error");
+  for (const port of [80, 81, 90, 91]) connect(port, host).on("error", () => {});
+  const socket = createSocket(type).bind(dhcp);
+  for (const port of [80, client]) await new Promise((sent) => socket.send("x", port, host, sent));
+  await once(connect(1, host), "error");
+}
+process.exit();`;
+
+t.test("what the kernel makes of the rules", { skip }, async (t) => {
+  const [machine, outside] = [await networkNamespace(t), await networkNamespace(t)];
+  machine.sh(`ip link add eth0 type veth peer name eth0 netns ${outside.pid}`);
+  for (const [i, { sh }] of [machine, outside].entries()) {
+    sh(
+      `ip addr add 10.9.0.${i + 1}/24 dev eth0; ip addr add fe80::${i + 1}/64 dev eth0 nodad; ip link set eth0 up`,
+    );
+  }
+  const nft = (script: string) => machine.sh("cat | nft -f -", `${script}\n`);
+  nft(witness);
+  const ports = [
+    tcpPort(1, "cluster"),
+    tcpPort(80, "http"),
+    tcpPort(80, "shop/web"),
+    { ...tcpPort(81, "shop/db"), address: "10.9.0.1" },
+  ];
+  function passing(rules: Pick<FirewallRules, "confirmed" | "tried">, trialLeftMs: number) {
+    nft(
+      scriptOf(
+        undefined,
+        firewallTable({ ports, bridges: ["docker0"], ...rules }, trialLeftMs),
+      ).join("\n"),
+    );
+    if (trialLeftMs === 0)
+      machine.sh("while nft list set inet skein_firewall trial | grep -q expires; do :; done");
+    nft("flush set inet witness seen");
+    outside.sh(`'${process.execPath}' --input-type=module`, knock);
+    const seen = nft("list set inet witness seen").matchAll(/ipv(\d) \. (\w+) \. (\d{2,})/g);
+    return [...seen]
+      .map(([, family, protocol, port]) => `${port}/${protocol}${family}`)
+      .sort()
+      .join(" ");
+  }
+  const confirmed = readExceptions({ allow: ["90"], trust: ["wg0", "10.8.0.0/24", "fd00::/8"] });
+  const tried = readExceptions({ allow: ["91-95"], trust: [] });
+  const always = "546/udp6 68/udp4 80/tcp4 80/tcp6 81/tcp4";
+  t.equal(passing({ confirmed, tried }, 600_000), `${always} 91/tcp4 91/tcp6`, "a trial, and DHCP");
+  t.equal(
+    passing({ confirmed, tried }, 0),
+    `${always} 90/tcp4 90/tcp6`,
+    "ends in what was confirmed",
+  );
+  t.match(outside.sh("busybox ping -c1 10.9.0.1"), "1 packets received");
+  t.equal(
+    passing({ confirmed: undefined, tried }, 0).split(" ").length,
+    12,
+    "or in no rules at all",
+  );
+});

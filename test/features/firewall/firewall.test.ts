@@ -1,0 +1,136 @@
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { readExceptions } from "../../../src/features/firewall/exceptions.ts";
+import { FirewallHook } from "../../../src/features/firewall/io/firewall-hook.ts";
+import { MachineFirewall } from "../../../src/features/firewall/io/machine-firewall.ts";
+import { readSshPorts } from "../../../src/features/firewall/io/ssh-ports.ts";
+import { planOpenPorts, tcpPort } from "../../../src/features/firewall/open-ports.ts";
+import { nodeId } from "../../../src/lib/index.ts";
+import { noObservations } from "../../../src/model/state/index.ts";
+import { applyAll, clusterOf } from "../../builders.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+import { put } from "../../model/state/states.ts";
+
+t.test(
+  "published ports are open but on loopback, those of host names while there are any",
+  async (t) => {
+    const port = { target: 80, protocol: "tcp", mode: "ingress", appProtocol: "auto" } as const;
+    const ports = [
+      ...[8001, 8000, 8003].map((published) => ({ ...port, published })),
+      { ...port, published: 5432, address: "127.0.0.1" },
+      { ...port, published: 10_000, count: 2_000, address: "10.0.0.5", protocol: "udp" as const },
+    ];
+    const facts = {
+      observations: noObservations,
+      self: nodeId("n1"),
+      clusterPort: 7946,
+      httpPort: 80,
+      httpsPort: 443,
+    };
+    const openFor = (spec: object) =>
+      planOpenPorts({ ...facts, state: applyAll([put(spec)], clusterOf("n1")) });
+    t.strictSame(openFor({ ports }), [
+      tcpPort(7946, "cluster"),
+      { ...tcpPort(8000, "shop/web"), last: 8001 },
+      tcpPort(8003, "shop/web"),
+      { protocol: "udp", first: 10_000, last: 11_999, address: "10.0.0.5", purpose: "shop/web" },
+    ]);
+    const ingress = [{ host: "a.test", path: "/", port: 80 }];
+    t.strictSame(
+      openFor({ ingress }).map(({ first }) => first),
+      [80, 443, 7946],
+    );
+  },
+);
+
+t.test(
+  "SSH is found by its socket, its settings or systemd, and else taken to be at 22",
+  async (t) => {
+    const sockets = `LISTEN 0      128    [::]:2201 [::]:* users:(("sshd",pid=7,fd=4))
+LISTEN 0      128    [::1]:6010 [::]:* users:(("sshd",pid=9,fd=7))
+LISTEN 0      511    0.0.0.0:3000 0.0.0.0:* users:(("node",pid=8,fd=4))`;
+    const settings = "port 22\nlistenaddress 10.0.0.1:2202\n";
+    const units =
+      "[::]:2203   ssh.socket  ssh.service\n0.0.0.0:111 rpcbind.socket rpcbind.service\n";
+    t.strictSame(readSshPorts({ sockets, settings, units }), [2201, 2202, 2203]);
+    t.strictSame(readSshPorts({ sockets: "", settings: "", units: "" }), [22]);
+  },
+);
+
+t.test("an exception that is no port or source is refused", async (t) => {
+  for (const word of ["0", "70000", "9-8", "80/sctp", "80 accept", ""])
+    t.throws(() => readExceptions({ allow: [word], trust: [] }), /is no port/, word);
+  for (const word of ["10.0.0.0/33", "10.0.0", 'a" drop', ""])
+    t.throws(() => readExceptions({ allow: [], trust: [word] }), /is no address/, word);
+});
+
+t.test("only what was confirmed in time outlasts the minute and the daemon", async (t) => {
+  const scripts: string[] = [];
+  let nowMs = 0;
+  let ports = [tcpPort(22, "ssh")];
+  const options = {
+    file: join(shortDirectory(t), "firewall.json"),
+    clock: { monotonic: () => nowMs },
+    nft: async (lines: readonly string[]) => String(scripts.push(lines.join("\n"))),
+    needs: async () => ({ ports, bridges: [] }),
+  };
+  const allowing = (word: string) => readExceptions({ allow: [word], trust: [] });
+  const firewall = new MachineFirewall(options);
+  await Promise.all([firewall.mend(), firewall.follow()]);
+  t.strictSame(scripts, [], "unasked, nothing is touched");
+  await firewall.try(allowing("90"));
+  nowMs = 45_000;
+  ports = [tcpPort(23, "ssh")];
+  await firewall.follow();
+  t.match(scripts.at(-1), "timeout 15000ms", "a change does not prolong a trial");
+  nowMs = 60_000;
+  await t.rejects(firewall.confirm(), /No rules wait/);
+  await firewall.follow();
+  t.notOk(existsSync(options.file));
+  await firewall.try(allowing("91"));
+  await firewall.confirm();
+  await firewall.try(allowing("92"));
+  await new MachineFirewall(options).mend();
+  t.strictSame(scripts.at(-1)?.match(/dport 9\d/g), ["dport 91"]);
+});
+
+t.test("the table of a former data directory is noticed, and goes only on request", async (t) => {
+  let table = "goto confirmed";
+  const firewall = new MachineFirewall({
+    file: join(shortDirectory(t), "firewall.json"),
+    clock: { monotonic: () => 0 },
+    nft: async ([first = ""]) => {
+      if (!first.startsWith("list ")) table = "";
+      return table;
+    },
+    needs: async () => ({ ports: [], bridges: [] }),
+  });
+  await Promise.all([firewall.mend(), firewall.follow(), firewall.lookForStray()]);
+  t.ok(firewall.hasStray);
+  t.not(table, "");
+  await firewall.disable();
+  t.notOk(firewall.hasStray);
+  await firewall.lookForStray();
+  t.notOk(firewall.hasStray);
+});
+
+t.test("the hook is told to close all that it may have opened, also after a restart", async (t) => {
+  const program = join(shortDirectory(t), "hook");
+  const script = '#!/bin/sh\ntee "$0.in" | grep -q broken || exit 0\necho no quota >&2; exit 3\n';
+  writeFileSync(program, script, { mode: 0o755 });
+  const start = () => new FirewallHook(program, `${program}.json`);
+  async function tell(hook: FirewallHook, numbers: readonly number[], node = "n1") {
+    writeFileSync(`${program}.in`, "{}");
+    const ports = numbers.map((number) => tcpPort(number, "shop/web"));
+    await hook.tell({ node, nodes: [], ports }, new AbortController().signal);
+    const { open, close } = JSON.parse(readFileSync(`${program}.in`, "utf8"));
+    return [open, close].map((list?: typeof ports) => list?.map(({ first }) => first));
+  }
+  const hook = start();
+  t.strictSame(await tell(hook, [1, 2]), [[1, 2], []]);
+  t.strictSame(await tell(hook, [1, 2]), [undefined, undefined], "no change, no call");
+  t.strictSame(await tell(hook, [2, 3]), [[3], [1]]);
+  await t.rejects(tell(hook, [2, 4], "broken"), /hook fails \(3\): no quota/);
+  t.strictSame(await tell(start(), [2]), [[2], [4, 3]]);
+});

@@ -1,0 +1,171 @@
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import type { ImageStore } from "../../../src/agent/runtime/image-store.ts";
+import { Bringer } from "../../../src/features/images/io/bringer.ts";
+import { cleanImages } from "../../../src/features/images/io/cleaner.ts";
+import { imageHandlers } from "../../../src/features/images/io/image-handlers.ts";
+import type { ImageParts } from "../../../src/features/images/io/image-parts.ts";
+import { ImagePeers } from "../../../src/features/images/io/image-peers.ts";
+import { Ledger } from "../../../src/features/images/io/ledger.ts";
+import { OwnImages } from "../../../src/features/images/io/own-images.ts";
+import { pinImage } from "../../../src/features/images/io/pins.ts";
+import type { PinOptions } from "../../../src/features/images/pin-images.ts";
+import { Cell, silentLogger as logger } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import { noObservations } from "../../../src/model/state/index.ts";
+import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { threeMembers } from "../../transport/blobs/members.ts";
+
+const dayMs = 86_400_000;
+const built = (id: string) => `web:1@content:${id.repeat(64)}`;
+const served = (id: string) => `web:1@sha256:${id.repeat(64)}`;
+
+/** An engine whose images are digits, the higher the newer. */
+function storeOf(names: Map<string, string>): ImageStore {
+  const noArchives = () => Promise.reject(new Error("no image travels in this test"));
+  return {
+    find: async (name) => {
+      const id = names.get(name);
+      if (id === undefined) return undefined;
+      const tags = [...names.keys()].filter((each) => names.get(each) === id);
+      const rest = { platform: "linux/amd64", layers: [], size: 1, digests: [] };
+      return { id, fingerprint: id.repeat(64), createdAtMs: Number(id), tags, ...rest };
+    },
+    tag: async (id, name) => void names.set(name, id),
+    remove: async (name) => names.delete(name),
+    ...{ recent: noArchives, reusesLayers: noArchives, save: noArchives, load: noArchives },
+  };
+}
+
+async function machine(t: Test, rules = 3) {
+  const { a, root, signal } = await threeMembers(t);
+  const { network, content } = a;
+  const names = new Map<string, string>();
+  const world = { nowMs: 0, latest: "" };
+  const state = new Cell(applyAll([], { ...clusterOf("a"), rules }));
+  const openLedger = () => new Ledger(join(root, "images.json"), logger);
+  const ledger = openLedger();
+  const parts: ImageParts = {
+    ...{ self: a.id, state, ledger, content, logger, signal },
+    own: new OwnImages({ store: storeOf(names), content, ledger, signal }),
+    peers: new ImagePeers({ network, state, observations: new Cell(noObservations) }),
+    registries: {
+      pin: async () => world.latest || undefined,
+      pull: async (image) => void names.set(image, image.slice(-1)),
+    },
+    platform: async () => "linux/amd64",
+    catchUp: async () => undefined,
+    clock: { ...systemClock, now: () => world.nowMs },
+  };
+  return {
+    ...{ names, world, parts, signal },
+    pin: (more: Partial<PinOptions> = {}) =>
+      pinImage(parts, "web:1", { namespace: "shop", isDryRun: false, signal, ...more }),
+    bring: (image: string, more: Partial<ImageParts> = {}) =>
+      new Bringer({ ...parts, ...more }).bring(image, { signal }),
+    /** As a daemon that was started anew. */
+    clean: async (more: Partial<ImageParts> = {}) =>
+      (
+        await cleanImages({ ...parts, ledger: openLedger(), ...more }, { which: "overdue", signal })
+      ).map(({ image }) => image),
+    run: (image: string, more: object = {}) => {
+      const specs = [serviceSpec({ template: template({ image, ...more }) })];
+      state.set(applyAll([{ kind: "put_services", specs, nowMs: 0 }], state.get()));
+    },
+  };
+}
+
+t.test("a list of images names the machines that are down", async (t) => {
+  const { parts, signal } = await machine(t);
+  const [id = parts.self] = parts.state.get().nodes.keys();
+  const members = new Map([[id, { status: "failed" as const, sinceMs: 0, incarnation: 0 }]]);
+  const observations = new Cell({ ...noObservations, members });
+  const peers = new ImagePeers({
+    network: { self: id } as never,
+    state: parts.state,
+    observations,
+  });
+  const { failures } = await imageHandlers({ ...parts, peers }).listImages({ signal } as never);
+  matchWhole(t, failures, [{ node: "a", message: /is down/ }]);
+});
+
+t.test("a pull policy says when the registry is asked again", async (t) => {
+  const { world, pin } = await machine(t);
+  const running = served("1");
+  world.latest = running;
+  t.equal(await pin({ policy: "daily" }), running);
+  world.latest = served("2");
+  t.equal(await pin({ policy: "daily", running }), running);
+  t.equal(await pin({ policy: "always", running }), served("2"));
+  world.nowMs += dayMs;
+  t.equal(await pin({ policy: "never", running }), running);
+  t.equal(await pin({ policy: "daily", running }), served("2"));
+  world.latest = "";
+  const warnings: string[] = [];
+  t.equal(await pin({ policy: "always", running, warn: (text) => warnings.push(text) }), running);
+  t.match(warnings.join(), "No registry says");
+});
+
+t.test(
+  "a tag that was built here is followed, but not back to what was pushed long ago",
+  async (t) => {
+    const { names, pin, parts, signal } = await machine(t);
+    names.set("web:1", "1");
+    t.equal(await pin({ isDryRun: true }), built("1"));
+    t.equal(names.size, 1, "a dry run tags nothing");
+    await pin();
+    names.set("web:1", "2");
+    t.equal(await pin({ running: built("1") }), built("2"));
+    await parts.own.name(built("1"), { signal });
+    t.equal(await pin({ running: built("2") }), built("2"));
+  },
+);
+
+t.test("where the engine cannot say whether there is a newer build, that is told", async (t) => {
+  const { pin, parts } = await machine(t);
+  parts.own.store.find = () => Promise.reject(new Error("It is busy."));
+  const warnings: string[] = [];
+  t.equal(await pin({ running: built("1"), warn: (text) => warnings.push(text) }), built("1"));
+  t.match(warnings.join(), /newer web:1.*It is busy/);
+});
+
+t.test("nothing is pinned by content before all machines are upgraded", async (t) => {
+  const { names, pin } = await machine(t, 2);
+  names.set("web:1", "1");
+  t.equal(await pin(), undefined);
+});
+
+t.test(
+  "nothing else is run in the place of a build, and nothing pulled against a policy",
+  async (t) => {
+    const { names, bring, run } = await machine(t);
+    names.set("web:1", "1");
+    await t.rejects(bring(built("2")), /No machine that answers has this build/);
+    await t.rejects(
+      bring(built("1"), { platform: async () => "linux/arm64" }),
+      /is for linux\/amd64, and this machine is linux\/arm64/,
+    );
+    run(served("3"), { pullPolicy: "never" });
+    await t.rejects(bring(served("3")), { code: "image_not_found" });
+  },
+);
+
+t.test(
+  "clean-up leaves what runs, what a rollback needs, and what is somebody else's",
+  async (t) => {
+    const { names, world, bring, run, clean } = await machine(t);
+    names.set(served("5"), "5").set("web:1", "6");
+    for (const image of [...["1", "2", "3", "4", "5"].map(served), built("6"), "moved:7"])
+      await bring(image);
+    names.set("mine:1", "4").set("web:1", "8").set("moved:7", "9");
+    run(served("1"));
+    run(served("2"));
+    const before = names.size;
+    t.strictSame(await clean(), []);
+    world.nowMs += dayMs;
+    await t.rejects(clean({ catchUp: () => Promise.reject(new Error("no quorum")) }));
+    t.strictSame(await clean(), [served("3")]);
+    t.equal(names.size, before - 1);
+  },
+);

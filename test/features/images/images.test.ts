@@ -1,0 +1,110 @@
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { gzipSync } from "node:zlib";
+import t from "tap";
+import { pack } from "tar-stream";
+import { factsOf, identityIn } from "../../../src/agent/runtime/io/inspection.ts";
+import { type ImageRecord, overdue, planLayers } from "../../../src/features/images/index.ts";
+import { readArchive, writeArchive } from "../../../src/features/images/io/archive.ts";
+import { openFileStore } from "../../../src/transport/blobs/io/file-store.ts";
+import { matchWhole } from "../../match-whole.ts";
+
+const wanted = { signal: new AbortController().signal };
+
+t.test(
+  "a fingerprint is the same in every engine and release, and differs with what runs",
+  async (t) => {
+    const config = { Cmd: ["a", "b"], Labels: { x: "1", y: "2" } };
+    const of = (more: object) =>
+      factsOf({
+        Id: "1",
+        Os: "linux",
+        Architecture: "amd64",
+        RootFS: { Layers: ["l"] },
+        Config: config,
+        ...more,
+      }).fingerprint;
+    const stored = "1e22170e76a81589f20cb4e9070af586405db348730474a5a2365ff85db9d24a";
+    t.equal(of({}), stored);
+    const wordy = {
+      ...config,
+      Labels: { y: "2", x: "1" },
+      User: "",
+      Env: [],
+      Volumes: null,
+      Image: "0",
+    };
+    t.equal(of({ Id: "2", Config: wordy }), stored);
+    t.equal(
+      identityIn({ os: "linux", architecture: "amd64", config, rootfs: { diff_ids: ["l"] } })
+        .fingerprint,
+      stored,
+    );
+    t.not(of({ Architecture: "arm64" }), stored);
+    t.not(of({ RootFS: { Layers: ["m"] } }), stored);
+    t.not(of({ Config: { ...config, Cmd: ["b", "a"] } }), stored);
+    t.not(of({ Config: { ...config, Healthcheck: { Test: ["NONE"] } } }), stored);
+  },
+);
+
+t.test("layers that a machine has are left out, or copied from its own images", async (t) => {
+  // Capitals are large.
+  const plan = (image: string, reusesLayers: boolean, pieces = "") =>
+    planLayers(
+      [...image].map((id) => ({ diffId: id, digest: id, size: id < "a" ? 2 ** 24 : 1 })),
+      {
+        images: ["A", "ABc", "XY"].map((id) => ({ id, layers: [...id] })),
+        reusesLayers,
+        hasPiece: (digest) => pieces.includes(digest),
+      },
+    );
+  t.strictSame(plan("ABD", true), { reused: 2, donors: [] });
+  t.strictSame(plan("AB", true), { reused: 2, donors: [] });
+  t.strictSame(plan("ADB", true), { reused: 1, donors: ["ABc"] });
+  t.strictSame(plan("ADc", true), { reused: 1, donors: [] });
+  t.strictSame(plan("ABY", false), { reused: 0, donors: ["ABc", "XY"] });
+  t.strictSame(plan("ABY", false, "AB"), { reused: 0, donors: ["XY"] });
+});
+
+t.test("an archive is taken apart and put together, with linked and packed layers", async (t) => {
+  const pieces = await openFileStore(t.testdir());
+  const saved = pack();
+  saved.entry({ name: "2/layer.tar", type: "symlink", linkname: "../1/layer.tar" });
+  saved.entry({ name: "1/layer.tar" }, "lowest");
+  saved.entry({ name: "blobs/sha256/3" }, gzipSync("top"));
+  saved.entry({ name: "c.json" }, JSON.stringify({ rootfs: { diff_ids: ["a", "a", "b"] } }));
+  const Layers = ["1/layer.tar", "2/layer.tar", "blobs/sha256/3"];
+  saved.entry({ name: "manifest.json" }, JSON.stringify([{ Config: "c.json", Layers }]));
+  saved.finalize();
+  const bytes = await buffer(saved);
+  const parcel = await readArchive(Readable.from([bytes]), pieces, wanted);
+  matchWhole(t, parcel.layers, [
+    { size: 6 },
+    { size: 6 },
+    { diffId: "b", size: gzipSync("top").length },
+  ]);
+  const written = (reused: number) => writeArchive(parcel, pieces, { tag: "a:1", reused });
+  t.strictSame(await readArchive(written(0), pieces, wanted), parcel);
+  t.ok((await buffer(written(1))).includes("lowest"));
+  t.notOk((await buffer(written(2))).includes("lowest"));
+  await t.rejects(
+    readArchive(Readable.from([bytes.subarray(0, 1_027)]), pieces, wanted),
+    "one that is cut",
+  );
+  await pieces.remove(parcel.config.digest);
+  await t.rejects(buffer(written(0)), "one whose piece is gone");
+});
+
+t.test(
+  "unused images go after a day, and after an hour where they take too much room",
+  async (t) => {
+    const record = (name: string, hours: number | undefined, gigabytes: number): ImageRecord => ({
+      ...{ name, id: name, image: name, origin: "pulled", size: gigabytes * 2 ** 30 },
+      unusedSinceMs: hours && -hours * 3_600_000,
+    });
+    const due = (...records: ImageRecord[]) => overdue(records, 0).map(({ name }) => name);
+    t.strictSame(due(record("used", undefined, 9), record("a", 23, 1), record("b", 24, 1)), ["b"]);
+    t.strictSame(due(record("older", 3, 3), record("newer", 2, 3)), ["older"]);
+    t.strictSame(due(record("fresh", 0.5, 9)), []);
+  },
+);

@@ -1,0 +1,63 @@
+import t from "tap";
+import { noticeMovedImages } from "../../../src/features/images/moved-images.ts";
+import { nodeId, taskId } from "../../../src/lib/index.ts";
+import { type NodeReport, noObservations } from "../../../src/model/state/index.ts";
+import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
+
+const old = `hub/web:1@sha256:${"a".repeat(64)}`;
+const now = `hub/web:1@sha256:${"b".repeat(64)}`;
+
+type Said = {
+  /** What runs, and what the file names. */
+  readonly runs: string;
+  readonly named: string;
+  readonly isMadeOf?: boolean;
+  readonly hasTask?: boolean;
+};
+
+/** What is told to who submits a service again whose container `c1` runs on the node asked. */
+async function noticesOf({ runs, named, isMadeOf = false, hasTask = true }: Said) {
+  const spec = (image: string) => serviceSpec({ template: template({ image }) });
+  const state = applyAll(
+    [
+      { kind: "put_services", specs: [spec(runs)], nowMs: 0 },
+      ...(hasTask ? [updateTasks({ create: [task()] })] : []),
+    ],
+    clusterOf("n1"),
+  );
+  const status = { taskId: taskId("t1"), containerId: "c1", phase: "running" };
+  const reports = new Map([[nodeId("n1"), { tasks: [status] } as unknown as NodeReport]]);
+  const kept = named === "app:2" ? named : runs;
+  return await noticeMovedImages([spec(named)], [spec(kept)], {
+    facts: { self: nodeId("n1"), state, observations: { ...noObservations, reports } },
+    pin: async (image) => (image === "hub/web:1" ? now : undefined),
+    isMadeOf: async (containerId) => containerId !== "c1" || isMadeOf,
+    signal: new AbortController().signal,
+  });
+}
+
+t.test("Who submits a service again hears that its tag stands for another image", async (t) => {
+  t.strictSame(await noticesOf({ runs: "app:latest", named: "app:latest" }), [
+    "On n1 the tag app:latest stands for another image than the one that shop/web runs. To run that one: skein restart shop/web",
+  ]);
+  t.strictSame(await noticesOf({ runs: "/srv/app", named: "/srv/app" }), [
+    "On n1 /srv/app has changed since shop/web was started. To run it as it is now: skein restart shop/web",
+  ]);
+  t.strictSame(await noticesOf({ runs: old, named: "hub/web:1" }), [
+    `On n1 the tag hub/web:1 stands for another image than the one that shop/web runs. To run that one, name it in the file: ${now}`,
+  ]);
+  t.strictSame(await noticesOf({ runs: old.replace("web", "api"), named: "hub/api:1" }), [
+    "On n1 the tag hub/api:1 stands for another image than the one that shop/web runs. To run that one, give it a tag of its own and name that in the file.",
+  ]);
+});
+
+t.test(
+  "and nothing where that is not so, or is meant, or new containers start anyway",
+  async (t) => {
+    t.strictSame(await noticesOf({ runs: "app:1", named: "app:1", isMadeOf: true }), []);
+    t.strictSame(await noticesOf({ runs: old, named: "hub/web:1", isMadeOf: true }), []);
+    t.strictSame(await noticesOf({ runs: old, named: old }), []);
+    t.strictSame(await noticesOf({ runs: "app:1", named: "app:2" }), []);
+    t.strictSame(await noticesOf({ runs: "app:1", named: "app:1", hasTask: false }), []);
+  },
+);

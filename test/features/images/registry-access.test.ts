@@ -1,0 +1,60 @@
+import t from "tap";
+import type { PullOptions } from "../../../src/agent/runtime/container-runtime.ts";
+import { RegistryAccess } from "../../../src/features/images/io/registry-access.ts";
+import { Cell, CodedError, nodeId } from "../../../src/lib/index.ts";
+import { type StoredValue, valueKey } from "../../../src/model/state/index.ts";
+import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
+
+const image = "a.test/web:1";
+const wanted = { signal: new AbortController().signal };
+
+/** n1 runs the image for `shop`. Each login is its own name, and the registry takes one. */
+function accessWhere(accepted: string, refusal = "denied") {
+  const specs = [serviceSpec({ template: template({ image }) })];
+  const logins = ["a.test", "shop@a.test", "blog@a.test", "a.test:5000", "shop@b.test"].map(
+    (name): StoredValue => ({ kind: "login", name, labels: {}, current: 1, versions: [] }),
+  );
+  const tried: string[] = [];
+  const ask = ({ login }: PullOptions) => {
+    tried.push(Object.values(login ?? ["none"]).join());
+    return tried.at(-1) === accepted;
+  };
+  const access = new RegistryAccess({
+    self: nodeId("n1"),
+    state: new Cell({
+      ...applyAll([{ kind: "put_services", specs, nowMs: 0 }], clusterOf("n1")),
+      tasks: new Map([[task().id, task()]]),
+      values: new Map(logins.map((each) => [valueKey(each), each])),
+    }),
+    open: async ({ name }) => Buffer.from(JSON.stringify({ identitytoken: name })),
+    runtime: {
+      ensureImage: async (_, options) => {
+        if (!ask(options)) throw new CodedError("image_not_found", `${refusal}: ${tried.at(-1)}`);
+      },
+      pinImage: async (_, options) => (ask(options) ? "pinned" : undefined),
+    },
+  });
+  return { access, tried };
+}
+
+t.test("a pull tries the namespace's login, the stored one, none, and no other", async (t) => {
+  const { access, tried } = accessWhere("none");
+  await access.pull(image, wanted);
+  t.strictSame(tried, ["shop@a.test", "a.test", "none"]);
+  await t.rejects(accessWhere("blog@a.test").access.pull(image, wanted), {
+    code: "image_not_found",
+    message: "denied: shop@a.test",
+  });
+});
+
+t.test("a registry that is silent is not asked again", async (t) => {
+  const { access, tried } = accessWhere("none", "i/o timeout");
+  await t.rejects(access.pull(image, wanted));
+  t.strictSame(tried, ["shop@a.test"]);
+});
+
+t.test("a tag is looked up with the logins of the namespace that submits it", async (t) => {
+  const { access, tried } = accessWhere("a.test");
+  t.equal(await access.pin(image, { ...wanted, namespace: "blog" }), "pinned");
+  t.strictSame(tried, ["blog@a.test", "a.test"]);
+});

@@ -1,0 +1,41 @@
+import t from "tap";
+import type { LogLine } from "../../../src/agent/runtime/index.ts";
+import { searchLog } from "../../../src/features/logs/log-search.ts";
+import { seededRandom } from "../../../src/lib/index.ts";
+
+async function* each(lines: readonly LogLine[]): AsyncIterable<LogLine> {
+  yield* lines;
+}
+
+t.test("a search gives what filtering all lines and keeping the last would", async (t) => {
+  const random = seededRandom(7);
+  const below = (limit: number) => Math.floor(random.next() * limit);
+  const wrong = [];
+  for (let round = 0; round < 500; round += 1) {
+    // Many lines share a time, and some are dated back.
+    const lines = Array.from({ length: below(30) }, (_, index): LogLine => {
+      const text = `${below(2) === 0 ? "Hit" : "miss"} ${index}`;
+      return { stream: "stdout", timeMs: Math.floor(index / 4) - below(2), text };
+    });
+    const search = { follow: below(2) === 0, match: "hIT", tail: below(12), untilMs: below(9) };
+    const hits = lines.filter(
+      (line) => line.text.startsWith("Hit") && line.timeMs <= search.untilMs,
+    );
+    const expected = hits.slice(Math.max(0, hits.length - search.tail));
+    const found = await Array.fromAsync(searchLog(() => each(lines), search));
+    if (found.length !== expected.length || found.some((line, at) => line !== expected[at])) {
+      wrong.push({ round, search });
+    }
+  }
+  t.strictSame(wrong, []);
+});
+
+t.test("a log that is rotated during a search loses none of its last lines", async (t) => {
+  const lines = [1, 2, 3, 4, 5].map(
+    (n): LogLine => ({ stream: "stdout", timeMs: n, text: `x${n}` }),
+  );
+  const readings = [lines.slice(0, 4), lines.slice(2)];
+  const read = () => each(readings.shift() ?? []);
+  const found = await Array.fromAsync(searchLog(read, { follow: true, match: "x", tail: 2 }));
+  t.strictSame(found, lines.slice(2));
+});

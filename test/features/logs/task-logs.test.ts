@@ -1,0 +1,172 @@
+import t from "tap";
+import { containerLabels, MemoryMachine, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
+import type { LogEntry } from "../../../src/api/contract/index.ts";
+import { TaskLogs } from "../../../src/features/logs/task-logs.ts";
+import { Cell, nodeId, silentLogger, type TaskId, taskId } from "../../../src/lib/index.ts";
+import { systemClock as clock } from "../../../src/lib/io/system.ts";
+import type { ClusterState, Task } from "../../../src/model/state/index.ts";
+import { createMemoryNetwork, PeerCodec } from "../../../src/transport/index.ts";
+import { clusterOf, task, template } from "../../builders.ts";
+
+/** One node, whose tasks print what a test has them print. */
+function startNode({
+  logger = silentLogger,
+  self = nodeId("n1"),
+  hub = createMemoryNetwork(),
+} = {}) {
+  const machine = new MemoryMachine({ clock });
+  const runtime = new MemoryRuntime({ machine, nodeId: self, clusterId: "c1" });
+  const network = hub.join(self);
+  const state = new Cell<ClusterState>(clusterOf("n1"));
+  const logs = new TaskLogs({ self, network, runtime, state, clock, logger });
+  /** Runs the next container of a task, which prints these lines. */
+  const run = async (id: TaskId, restarts: number, ...lines: readonly string[]) => {
+    const labels = { [containerLabels.taskId]: id, [containerLabels.restarts]: String(restarts) };
+    const request = { taskId: id, name: `${id}-${restarts}`, template: template(), labels };
+    const containerId = await runtime.run(request, { signal: new AbortController().signal });
+    for (const line of lines) machine.print(containerId, "stdout", line);
+    return containerId;
+  };
+  const setTasks = (...tasks: readonly Task[]) => {
+    const { index } = state.get();
+    const known = new Map(tasks.map((each) => [each.id, each]));
+    state.set({ ...state.get(), index: index + 1, tasks: known });
+  };
+  return { logs, machine, run, setTasks };
+}
+
+async function textsOf(lines: AsyncIterator<LogEntry>, count: number): Promise<readonly string[]> {
+  const texts: string[] = [];
+  while (texts.length < count) {
+    const next = await lines.next();
+    if (next.done === true) break;
+    texts.push(next.value.text);
+  }
+  return texts;
+}
+
+t.test("who follows gets the end of what there was, and all that comes", async (t) => {
+  const { logs, machine, run, setTasks } = startNode();
+  const first = task();
+  const second = task({ id: taskId("t2"), slot: 2 });
+  const containerId = await run(first.id, 0, "one", "two", "three");
+  setTasks(first);
+  const ending = new AbortController();
+  const { signal } = ending;
+  const lines = logs.of(() => true, { follow: true, tail: 1, signal })[Symbol.asyncIterator]();
+  t.strictSame(await textsOf(lines, 1), ["three"]);
+
+  machine.crash(await run(second.id, 0, "starting", "no database"), 7);
+  setTasks(first, second);
+  t.strictSame(await textsOf(lines, 2), ["starting", "no database"], "of a new task");
+
+  machine.crash(containerId, 1);
+  await run(first.id, 1, "four", "five");
+  t.strictSame(await textsOf(lines, 2), ["four", "five"], "of the next container");
+  ending.abort();
+});
+
+t.test("the runs of a job come one after the other", async (t) => {
+  const { logs, run, setTasks } = startNode();
+  const runs = [2, 1].map((n) => task({ id: taskId(`t${n}`), run: n, createdAtMs: n }));
+  for (const { id } of runs) await run(id, 0, `${id} begins`, `${id} ends`);
+  setTasks(...runs);
+  const { signal } = new AbortController();
+  const lines = logs.of(() => true, { follow: false, signal })[Symbol.asyncIterator]();
+  t.strictSame(await textsOf(lines, 5), ["t1 begins", "t1 ends", "t2 begins", "t2 ends"]);
+});
+
+t.test("a node that does not answer is named, once while it is followed", async (t) => {
+  const ending = new AbortController();
+  let failures = 0;
+  const debug = () => {
+    failures += 1;
+    // Once for the first reading; while it is followed, it is tried again twice.
+    if (failures === 4) ending.abort();
+  };
+  const { logs, run, setTasks } = startNode({ logger: { ...silentLogger, debug } });
+  const here = task();
+  const there = task({ id: taskId("t2"), slot: 2, nodeId: nodeId("n2") });
+  await run(here.id, 0, "one");
+  setTasks(here, there);
+  const { signal } = new AbortController();
+  const entries = await Array.fromAsync(logs.of(() => true, { follow: false, signal }));
+  const seen = entries.map(({ task, stream }) => `${task} ${stream}`).sort();
+  t.strictSame(seen, ["web.1 stdout", "web.2 missing"]);
+
+  const options = { follow: true, tail: 0, signal: ending.signal };
+  const lines = logs.of(({ id }) => id === there.id, options)[Symbol.asyncIterator]();
+  t.match(await lines.next(), { value: { stream: "missing" } });
+  t.match(await lines.next(), { done: true }, "though it was tried again meanwhile");
+  t.equal(failures, 4);
+});
+
+t.test("who wants nothing of the past gets a silent task's next container whole", async (t) => {
+  const { logs, machine, run, setTasks } = startNode();
+  const containerId = await run(taskId("t1"), 0, "old");
+  setTasks(task());
+  const ending = new AbortController();
+  const { signal } = ending;
+  const lines = logs.of(() => true, { follow: true, tail: 0, signal })[Symbol.asyncIterator]();
+  const next = textsOf(lines, 2);
+  // Somebody reads its lines.
+  while (machine.find(containerId)?.changed.size === 0) {
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  machine.crash(containerId, 1);
+  machine.crash(await run(taskId("t1"), 1, "starting", "no database"), 7);
+  t.strictSame(await next, ["starting", "no database"]);
+  ending.abort();
+});
+
+const printed = ["Error one", "fine", "an ERROR two", "error.*three", "fine"];
+
+t.test("each machine searches its own logs, and the tail is of what is found", async (t) => {
+  const hub = createMemoryNetwork();
+  const asked = startNode({ hub });
+  const other = startNode({ hub, self: nodeId("n2") });
+  const there = task({ nodeId: nodeId("n2") });
+  const containerId = await other.run(there.id, 0, ...printed);
+  for (const node of [asked, other]) node.setTasks(there);
+  const ending = new AbortController();
+  const { signal } = ending;
+  const found = async (search: { match?: string; tail?: number; untilMs?: number }) => {
+    const entries = asked.logs.of(() => true, { follow: false, signal, ...search });
+    return (await Array.fromAsync(entries)).map(({ text }) => text);
+  };
+  t.strictSame(await found({ match: "error" }), ["Error one", "an ERROR two", "error.*three"]);
+  t.strictSame(await found({ match: "error", tail: 2 }), ["an ERROR two", "error.*three"]);
+  t.strictSame(await found({ match: "r.*t" }), ["error.*three"], "text is no pattern");
+  t.strictSame(await found({ untilMs: 1 }), []);
+
+  const following = { follow: true, match: "error", tail: 1, signal };
+  const lines = asked.logs.of(() => true, following)[Symbol.asyncIterator]();
+  t.strictSame(await textsOf(lines, 1), ["error.*three"]);
+  for (const line of ["fine", "error four"]) other.machine.print(containerId, "stderr", line);
+  t.strictSame(await textsOf(lines, 1), ["error four"]);
+  ending.abort();
+});
+
+t.test(
+  "the lines of a machine that is too old to search are searched by the asked one",
+  async (t) => {
+    const hub = createMemoryNetwork();
+    const { logs, setTasks } = startNode({ hub });
+    const codec = new PeerCodec();
+    const { signal } = new AbortController();
+    hub.join(nodeId("n2")).handleStream("/skein/logs/1", async (_, stream) => {
+      const first = await stream.frames()[Symbol.asyncIterator]().next();
+      const { tail = printed.length } = codec.unpack(first.value) as { tail?: number };
+      for (const [timeMs, text] of [...printed.entries()].slice(-tail)) {
+        await stream.send(codec.pack({ stream: "stdout", timeMs, text }), { signal });
+      }
+      await stream.close();
+    });
+    setTasks(task({ nodeId: nodeId("n2") }));
+    const search = { follow: false, match: "ERROR", untilMs: 2, tail: 1, signal };
+    t.match(await Array.fromAsync(logs.of(() => true, search)), {
+      length: 1,
+      0: { text: "an ERROR two" },
+    });
+  },
+);

@@ -1,0 +1,118 @@
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { parse } from "yaml";
+import { durations } from "../../../src/features/metrics/io/exposition.ts";
+import { families } from "../../../src/features/metrics/io/families.ts";
+
+const file = join(import.meta.dirname, "../../../deploy/prometheus/alerts.yaml");
+const skip = !existsSync("/usr/bin/promtool") && "needs Debian's prometheus";
+
+type Rule = { readonly alert: string; readonly expr: string };
+const { groups } = parse(readFileSync(file, "utf8")) as { groups: { rules: Rule[] }[] };
+const rules = groups.flatMap((group) => group.rules);
+
+const of = (node: string) => `job="skein",instance="${node}",node="${node}"`;
+const web = `${of("n1")},namespace="shop",service="web"`;
+const day = 86_400;
+
+/** Each series with its first value, and what it gains in a minute; close to the thresholds. */
+const well = {
+  up: [`up{${of("n1")}}`, 1],
+  quorum: [`skein_node_has_quorum{${of("n1")}}`, 1],
+  otherQuorum: [`skein_node_has_quorum{${of("n2")}}`, 1],
+  voters: [`skein_cluster_voters{${of("n1")}}`, 3],
+  votersAlive: [`skein_cluster_voters_alive{${of("n1")}}`, 3],
+  engine: [`skein_node_engine_up{${of("n1")}}`, 1],
+  proxy: [`skein_node_proxy_up{${of("n1")}}`, 1],
+  memory: [`skein_node_memory_used_bytes{${of("n1")}}`, 89],
+  allMemory: [`skein_node_memory_capacity_bytes{${of("n1")}}`, 100],
+  disk: [`skein_node_disk_used_bytes{${of("n1")}}`, 89],
+  allDisk: [`skein_node_disk_capacity_bytes{${of("n1")}}`, 100],
+  membership: [`skein_node_certificate_expiry_timestamp_seconds{${of("n1")}}`, 15 * day],
+  running: [`skein_service_replicas_running{${web}}`, 2],
+  desired: [`skein_service_replicas_desired{${web}}`, 2],
+  failed: [`skein_service_update_failed{${web}}`, 0],
+  restarts: [`skein_task_restarts_total{${web},task="web.1"}`, 40],
+  used: [`skein_task_memory_working_set_bytes{${web}}`, 89],
+  limit: [`skein_task_memory_limit_bytes{${web}}`, 100],
+  throttled: [`skein_task_cpu_throttled_seconds_total{${web}}`, 0, 12],
+  good: [`skein_http_requests_total{${web},code="2xx"}`, 0, 600],
+  errors: [`skein_http_requests_total{${web},code="5xx"}`, 0, 24],
+  broken: [`skein_http_broken_responses_total{${web}}`, 0],
+  quick: [`skein_http_request_duration_seconds_bucket{${web},le="2.5"}`, 0, 96],
+  slow: [`skein_http_request_duration_seconds_bucket{${web},le="5"}`, 0, 100],
+  timed: [`skein_http_request_duration_seconds_bucket{${web},le="+Inf"}`, 0, 100],
+  certificate: [`skein_certificate_expiry_timestamp_seconds{${of("n1")},host="a.test"}`, 8 * day],
+} as const;
+
+type Change = { readonly [Name in keyof typeof well]?: readonly [first: number, gain?: number] };
+
+/** What differs for over an hour, and the one alert that then fires, if any. */
+const cases: readonly (readonly [Change, string?])[] = [
+  [{}],
+  [{ quorum: [0], otherQuorum: [0] }, "SkeinNoQuorum"],
+  [{ quorum: [0] }, "SkeinMachineCutOff"],
+  [{ up: [0] }, "SkeinMachineDown"],
+  [{ votersAlive: [2] }, "SkeinVoterMissing"],
+  [{ engine: [0] }, "SkeinEngineDown"],
+  [{ proxy: [0] }, "SkeinProxyDown"],
+  [{ memory: [91] }, "SkeinMachineMemoryLow"],
+  [{ disk: [91] }, "SkeinDiskFull"],
+  [{ membership: [13 * day] }, "SkeinMembershipEnding"],
+  [{ running: [0] }, "SkeinServiceDown"],
+  [{ running: [0], desired: [0] }],
+  [{ running: [1] }, "SkeinServiceDegraded"],
+  [{ failed: [1] }, "SkeinUpdateFailed"],
+  [{ restarts: [0, 1] }, "SkeinTaskRestarting"],
+  [{ used: [91] }, "SkeinTaskNearMemoryLimit"],
+  [{ throttled: [0, 18] }, "SkeinTaskThrottled"],
+  [{ errors: [0, 60] }, "SkeinRequestsFailing"],
+  [{ broken: [0, 24] }, "SkeinRequestsFailing"],
+  [{ good: [0, 1], errors: [0, 1] }],
+  [{ quick: [0, 90] }, "SkeinRequestsSlow"],
+  [{ certificate: [6 * day] }, "SkeinCertificateEnding"],
+];
+
+function testOf([change, alert]: (typeof cases)[number]) {
+  const firing = (time: string, name: string | undefined) => ({
+    expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+    eval_time: time,
+    exp_samples: name === undefined ? [] : [{ labels: `{alertname="${name}"}`, value: 1 }],
+  });
+  return {
+    name: JSON.stringify(change),
+    interval: "1m",
+    input_series: Object.entries(well).map(([name, [series, ...usual]]) => {
+      const [first, gain = 0] = change[name as keyof Change] ?? usual;
+      return { series, values: `${first}+${gain}x65` };
+    }),
+    // Only what is a fact of the log may fire at its first sight.
+    promql_expr_test: [firing("0m", change.failed && alert), firing("65m", alert)],
+  };
+}
+
+t.test("each alert fires for its fault alone, and none while all is well", { skip }, async (t) => {
+  const tests = join(t.testdir(), "tests.json");
+  const all = { rule_files: [file], evaluation_interval: "5m", tests: cases.map(testOf) };
+  writeFileSync(tests, JSON.stringify(all));
+  for (const args of [
+    ["check", "rules", file],
+    ["test", "rules", tests],
+  ]) {
+    const { status, stdout, stderr } = spawnSync("promtool", args, { encoding: "utf8" });
+    t.equal(status, 0, `promtool ${args[0]}`, { said: stdout + stderr });
+  }
+  const tried = new Set(cases.flatMap(([, alert]) => alert ?? []));
+  t.strictSame(tried, new Set(rules.map(({ alert }) => alert)));
+});
+
+t.test("alerts name only metrics that a daemon has", async (t) => {
+  const known = [...families.map(({ name }) => name), `${durations.name}_bucket`];
+  const named = rules.flatMap(({ expr }) => expr.match(/\bskein_\w+/g) ?? []);
+  t.strictSame(
+    named.filter((name) => !known.includes(name)),
+    [],
+  );
+});

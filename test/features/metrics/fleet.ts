@@ -1,0 +1,162 @@
+import type { Test } from "tap";
+import { figureHandlers } from "../../../src/features/metrics/io/figure-handlers.ts";
+import { Gatherer } from "../../../src/features/metrics/io/gatherer.ts";
+import { Recorder } from "../../../src/features/metrics/io/recorder.ts";
+import { answer } from "../../../src/features/metrics/io/shares.ts";
+import { TrafficLedger } from "../../../src/features/metrics/io/traffic-ledger.ts";
+import {
+  Cell,
+  type Clock,
+  type NodeId,
+  nodeId,
+  serviceKey,
+  silentLogger,
+  type TaskId,
+  taskId,
+} from "../../../src/lib/index.ts";
+import { Tally, TaskMeter } from "../../../src/lib/stats/index.ts";
+import type { Observations } from "../../../src/model/state/index.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { applyAll, clusterOf, serviceSpec, task } from "../../builders.ts";
+import { reportOf, taskStatus } from "../../model/state/reports.ts";
+
+const web = serviceKey("shop", "web");
+
+type Running = { readonly id: TaskId; readonly cpuMillis: number; readonly sinceMs: number };
+
+/** The real recorder of one machine, whose kernel and proxy are played. */
+class Machine {
+  readonly tally = new Tally();
+  readonly recorder: Recorder;
+  readonly traffic: TrafficLedger;
+  running: Running[] = [];
+  /** How its daemon takes questions. */
+  answers: "well" | "never" | "not known" = "well";
+  isCounting = true;
+  asked = 0;
+
+  constructor(clock: Clock, state: Fleet["state"]) {
+    const containers = () =>
+      this.running.map(({ id, sinceMs }) => ({
+        ...{ id, taskId: id, pid: 1 },
+        state: { kind: "running", startedAtMs: clock.now() - clock.monotonic() + sinceMs },
+      }));
+    const consumption = (id: string) => {
+      const { cpuMillis = 0, sinceMs = 0 } = this.running.find((each) => each.id === id) ?? {};
+      const cpuMs = ((clock.monotonic() - sinceMs) * cpuMillis) / 1_000;
+      return { cpuMs, memoryBytes: 100, throttledMs: 0 };
+    };
+    const tasks = new TaskMeter(containers, {
+      groupOf: ({ id }) => ({
+        consumption: () => consumption(id),
+        oomKills: () => 0,
+        throttledMs: () => 0,
+      }),
+      familyOf: () => ({ consumption: () => undefined }),
+      transferredBy: () => undefined,
+    });
+    let takenAtMs = 0;
+    const takeTraffic = async () => {
+      if (!this.isCounting) throw new Error("The proxy does not understand this request.");
+      const [spanMs, row] = [clock.monotonic() - takenAtMs, this.tally.take()];
+      takenAtMs += spanMs;
+      return { spanMs, routes: row ? [{ service: web, name: "shop.test/", row }] : [] };
+    };
+    this.traffic = new TrafficLedger({ proxy: { takeTraffic }, exists: () => true, clock });
+    this.recorder = new Recorder({
+      ...{ state, tasks, clock, logger: silentLogger },
+      traffic: this.traffic,
+      transferred: () => undefined,
+    });
+  }
+}
+
+/** Machines in virtual time, with `shop/web` at `shop.test`. The first one is asked. */
+export class Fleet {
+  readonly clock = new VirtualClock();
+  readonly state;
+  readonly #observations = new Cell<Observations>({ members: new Map(), reports: new Map() });
+  readonly #machines = new Map<NodeId, Machine>();
+  readonly #handlers;
+  readonly #signal: AbortSignal;
+
+  /** By name, how far the clock of each is ahead. */
+  constructor(t: Test, aheadMs: Readonly<Record<string, number>>) {
+    const { clock } = this;
+    const over = new AbortController();
+    const { signal } = over;
+    t.teardown(() => over.abort());
+    this.#signal = signal;
+    const spec = serviceSpec({ ingress: [{ host: "shop.test", path: "/", port: 80 }] });
+    const specs = [spec, serviceSpec({ namespace: "blog" })];
+    const names = Object.keys(aheadMs);
+    this.state = new Cell(
+      applyAll([{ kind: "put_services", specs, nowMs: 0 }], clusterOf(...names)),
+    );
+    for (const [name, ms] of Object.entries(aheadMs)) {
+      const own: Clock = {
+        now: () => clock.now() + ms,
+        monotonic: () => clock.monotonic(),
+        sleep: (wait, options) => clock.sleep(wait, options),
+      };
+      const machine = new Machine(own, this.state);
+      machine.recorder.run({ signal }).catch(() => undefined);
+      this.#machines.set(nodeId(name), machine);
+    }
+    const ask = async (node: NodeId, question: Uint8Array, wanted: { signal: AbortSignal }) => {
+      const machine = this.machine(node);
+      machine.asked += 1;
+      if (machine.answers === "not known") throw new Error("not_served");
+      if (machine.answers === "never") await clock.sleep(Number.MAX_SAFE_INTEGER, wanted);
+      return answer(question, { recorder: machine.recorder, monotonicMs: clock.monotonic() });
+    };
+    this.#handlers = figureHandlers({
+      self: nodeId(names[0] ?? ""),
+      state: this.state,
+      observations: this.#observations,
+      gatherer: new Gatherer({ ask, clock, signal }),
+    });
+    this.#report();
+  }
+
+  machine(name: string): Machine {
+    const machine = this.#machines.get(nodeId(name));
+    if (machine === undefined) throw new Error(`there is no ${name}`);
+    return machine;
+  }
+
+  /** A task of `shop/web` takes that place from now on, and the one that had it is forgotten. */
+  run(id: string, on: string, { slot = 1, cpuMillis = 100 } = {}): void {
+    const state = this.state.get();
+    const tasks = new Map(state.tasks.entries().filter(([, each]) => each.slot !== slot));
+    tasks.set(taskId(id), task({ id: taskId(id), nodeId: nodeId(on), slot }));
+    this.state.set({ ...state, tasks });
+    this.machine(on).running.push({ id: taskId(id), cpuMillis, sinceMs: this.clock.monotonic() });
+    for (const each of this.#machines.values())
+      each.running = each.running.filter((running) => tasks.has(running.id));
+    this.#report();
+  }
+
+  async list(query: { of: string; namespace?: string; node?: string }, signal = this.#signal) {
+    return await this.#handlers.listFigures({ query, signal, ...asking });
+  }
+
+  async history(object: string, namespace?: string) {
+    const query = { object, namespace };
+    return await this.#handlers.figureHistory({ query, signal: this.#signal, ...asking });
+  }
+
+  #report(): void {
+    const all = [...this.#machines];
+    this.#observations.set({
+      members: new Map(all.map(([node]) => [node, { status: "alive", sinceMs: 0 }])),
+      reports: new Map(
+        all.map(([node, { running }]) =>
+          reportOf(node, { tasks: running.map(({ id }) => taskStatus({ taskId: id })) }),
+        ),
+      ),
+    });
+  }
+}
+
+const asking = { params: {}, body: undefined, author: "local" };

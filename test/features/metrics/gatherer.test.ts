@@ -1,0 +1,15 @@
+import t from "tap";
+import { Gatherer } from "../../../src/features/metrics/io/gatherer.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+
+t.test("an answer is shared, but not once the machines have measured anew", async (t) => {
+  const clock = new VirtualClock(9_500);
+  const { signal } = new AbortController();
+  const gatherer = new Gatherer({ ask: async () => new Uint8Array(), clock, signal });
+  const times: number[] = [];
+  for (let asked = 0; asked < 5; asked += 1) {
+    times.push((await gatherer.present([], { signal })).atMs);
+    await clock.advance(500);
+  }
+  t.strictSame(times, [9_500, 9_500, 9_500, 11_000, 11_000]);
+});

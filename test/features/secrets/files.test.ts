@@ -1,0 +1,56 @@
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import t from "tap";
+import { filesOf, withNamedFiles } from "../../../src/features/secrets/index.ts";
+import { isInMemory, MemoryFiles } from "../../../src/features/secrets/io/memory-files.ts";
+import { taskId } from "../../../src/lib/index.ts";
+import { templateFacts } from "../../../src/model/spec/index.ts";
+import { serviceSpec, template } from "../../builders.ts";
+
+function filled(kind: "config" | "secret", text: string | Uint8Array): string {
+  const uses = [
+    { kind, name: "a", target: "/a", bytes: Buffer.from(text), isTemplate: true },
+    { kind: "config", name: "b", target: "/b", bytes: Buffer.from("{{b}}"), isTemplate: false },
+  ] as const;
+  const [file] = filesOf(uses, template(), templateFacts(serviceSpec(), { slot: 2 }));
+  return new TextDecoder().decode(file?.bytes);
+}
+
+t.test("A template takes in what its container has, and its errors tell no secret", async (t) => {
+  t.equal(filled("config", '{{config "b"}}{{env "constructor"}} {{.Task.Slot}}'), "{{b}} 2");
+  t.throws(() => filled("config", '{{secret "b"}}'), /names none of this container's targets/);
+  t.throws(() => filled("config", Uint8Array.of(0xff)), /no text in UTF-8/);
+  t.throws(() => filled("config", "\n{{hunter2}}"), /line 2.*hunter2/);
+  t.throws(() => filled("secret", "\n{{hunter2}}"), /filled in: there is a mistake in line 2\.$/);
+});
+
+t.test("A plain process is told the real path, or does not start", async (t) => {
+  const paths = new Map([["/db", "/memory/db"]]);
+  const named = template({ environment: { FILE: "/db" }, command: ["--key=/db", "/db2"] });
+  const { environment, command } = withNamedFiles(named, paths);
+  t.strictSame([environment, command], [{ FILE: "/memory/db" }, ["--key=/memory/db", "/db2"]]);
+  t.throws(() => withNamedFiles(template(), paths), /cannot put a file at \/db/);
+});
+
+const skip = !isInMemory("/dev/shm") && "needs /dev/shm";
+
+t.test(
+  "Files lie in private memory only, and the next daemon clears them up",
+  { skip },
+  async (t) => {
+    const root = mkdtempSync("/dev/shm/skein-test-");
+    t.teardown(() => rmSync(root, { recursive: true, force: true }));
+    const file = { target: "/db", bytes: Buffer.from("x"), mode: 0o444, uid: 0, gid: 0 };
+    const write = (task: string, into = root) =>
+      new MemoryFiles(into).write(taskId(task), "", [file]).get("/db") ?? "";
+    t.throws(() => write("a", `${root}/absent/below`), /mount a tmpfs/);
+    chmodSync(root, 0o755);
+    t.throws(() => write("a"), /is open to others/);
+    chmodSync(root, 0o700);
+    const [a, b] = [write("a"), write("b")];
+    t.equal(write("a"), a);
+    new MemoryFiles(root).keep((task) => task === "b");
+    t.strictSame([existsSync(a), readFileSync(b, "utf8")], [false, "x"]);
+    new MemoryFiles(root).keep(() => false);
+    t.notOk(existsSync(root));
+  },
+);

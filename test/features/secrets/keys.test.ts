@@ -1,0 +1,93 @@
+import { generateKeyPairSync } from "node:crypto";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { closeEnvelope, openEnvelope } from "../../../src/features/secrets/io/envelope.ts";
+import { GrantedKeys } from "../../../src/features/secrets/io/granted-keys.ts";
+import { KeyDesk } from "../../../src/features/secrets/io/key-desk.ts";
+import { Cell, nodeId, silentLogger, taskId } from "../../../src/lib/index.ts";
+import type { ClusterState, Task } from "../../../src/model/state/index.ts";
+import { createMemoryNetwork } from "../../../src/transport/index.ts";
+import { template } from "../../builders.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+import { put, stateAfter, web } from "../../model/state/states.ts";
+
+const db = { kind: "secret", name: "db" } as const;
+const plain = Buffer.from("hunter2");
+const wanted = { signal: new AbortController().signal };
+
+function keyPair() {
+  const { d = "", x = "" } = generateKeyPairSync("ed25519").privateKey.export({ format: "jwk" });
+  return { seed: Buffer.from(d, "base64url"), publicKey: Buffer.from(x, "base64url") };
+}
+const cluster = keyPair();
+const keys = { n1: keyPair(), n2: keyPair(), n3: keyPair() };
+const envelope = closeEnvelope(db, plain, cluster.publicKey);
+
+/** With one task that uses the secret, on n2. */
+function agreed(desired: Task["desired"]): ClusterState {
+  const state = stateAfter(
+    { kind: "put_value", value: db, version: 1, body: { kind: "sealed", ...envelope }, nowMs: 1 },
+    put({ template: template({ values: [{ ...db, version: 1, target: "/db" }] }) }),
+  );
+  const place = { service: web, slot: 1, revision: 1, nodeId: nodeId("n2") };
+  const task = { id: taskId("t"), ...place, desired, reason: "", createdAtMs: 1 };
+  return { ...state, tasks: new Map([[task.id, task]]) };
+}
+
+/** Of a cluster in which n1 votes, and another one that is gone. */
+function members(t: Test, directory = shortDirectory(t)) {
+  const hub = createMemoryNetwork();
+  return (name: keyof typeof keys) => {
+    const state = new Cell(agreed("running"));
+    const grants = new GrantedKeys(join(directory, name), silentLogger);
+    const desk = new KeyDesk({
+      network: hub.join(nodeId(name)),
+      state,
+      voters: () => ["gone", "n1"].map(nodeId),
+      grants,
+      ownSeed: keys[name].seed,
+      publicKeyOf: (node) => keys[node as string as typeof name].publicKey,
+      clusterPublicKey: cluster.publicKey,
+      clusterSeed: () => (name === "n1" ? cluster.seed : undefined),
+    });
+    return { state, grants, desk, open: () => desk.open(db, envelope, wanted) };
+  };
+}
+
+t.test("An envelope gives back any bytes, to its key and under its name only", async (t) => {
+  const close = (bytes: Uint8Array) => closeEnvelope(db, bytes, cluster.publicKey);
+  for (const length of [0, 1, 127, 128, 129]) {
+    const bytes = Buffer.alloc(length, Uint8Array.of(0x80, 0));
+    t.same(openEnvelope(db, close(bytes), cluster.seed), bytes);
+  }
+  t.throws(() => openEnvelope(db, envelope, keys.n2.seed));
+  t.throws(() => openEnvelope({ ...db, name: "other" }, envelope, cluster.seed));
+  t.throws(() => openEnvelope(db, { ...envelope, box: close(plain).box }, cluster.seed));
+  t.equal(close(Buffer.alloc(100)).box.length, envelope.box.length, "and hides their length");
+});
+
+t.test("A voter passes a key on to the machine that runs a user, and to no other", async (t) => {
+  const start = members(t);
+  const [voter, user, other] = [start("n1"), start("n2"), start("n3")];
+  await t.rejects(other.open(), { message: /No task of n3 uses it/ });
+  t.throws(() => other.desk.sealFor(keys.n3.publicKey, db, envelope), { code: "forbidden" });
+  t.ok(await other.desk.holds(db, { envelope, plain }, wanted));
+  t.notOk(await other.desk.holds(db, { envelope, plain: Buffer.from("hunter3") }, wanted));
+  voter.state.set(agreed("stopped"));
+  await t.rejects(user.open(), { message: /No task of n2/ }, "by what the voter knows");
+  voter.state.set(agreed("running"));
+  t.same(await user.open(), plain);
+});
+
+t.test("A machine keeps a key over a restart, until its task is stopped", async (t) => {
+  const directory = shortDirectory(t);
+  const start = members(t, directory);
+  start("n1");
+  await start("n2").open();
+  const alone = () => members(t, directory)("n2");
+  for (const state of [stateAfter(), agreed("running")])
+    alone().grants.keepNeeded(state, nodeId("n2"));
+  t.same(await alone().open(), plain);
+  alone().grants.keepNeeded(agreed("stopped"), nodeId("n2"));
+  await t.rejects(alone().open(), { code: "no_quorum" });
+});

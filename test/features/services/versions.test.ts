@@ -1,0 +1,111 @@
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { get } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import { endpointOf, type RouteName } from "../../../src/api/contract/endpoints.ts";
+import type { Handlers } from "../../../src/api/contract/index.ts";
+import { startApiServer } from "../../../src/api/server/io/server.ts";
+import { fittedToDaemon } from "../../../src/cli/session/first-daemons.ts";
+import { fittedToRules } from "../../../src/features/services/half-upgraded.ts";
+import { silentLogger } from "../../../src/lib/index.ts";
+import { noObservations } from "../../../src/model/state/index.ts";
+import { clusterOf } from "../../builders.ts";
+import { quietSession, serviceView, statusWith } from "../../cli/views.ts";
+import { valid, web, webFile } from "../../compose/parse.ts";
+import { reportOf } from "../../model/state/reports.ts";
+
+function servicesOf(lines: string) {
+  const networks = "networks: {proxy: {external: true}, back: {internal: true}}";
+  return valid(`${webFile(lines)}  db: {image: db}\n${networks}`).services;
+}
+
+const named = servicesOf("container_name: front\nnetworks: [default, proxy]");
+const beyondNames = [
+  "networks: [proxy]",
+  "networks: [default, back]",
+  "x-network: {allow: []}",
+  "network_mode: none",
+  "network_mode: host",
+  "ports: ['53:53/udp']",
+  "post_start: [{command: ready}]",
+].map(servicesOf);
+
+t.test(
+  "a cluster that is half upgraded does without names, and without nothing else",
+  async (t) => {
+    const reports = new Map([
+      reportOf("n1", { rules: 3 }),
+      reportOf("n2", { skeinVersion: "0.1.0" }),
+    ]);
+    const under = (rules: number) => ({
+      state: { ...clusterOf("n1", "n2"), rules },
+      observations: { ...noObservations, reports },
+    });
+    const message = /Upgrade first: n2 \(0\.1\.0\)\.$/;
+    const { specs, notices } = fittedToRules(named, under(1));
+    t.strictSame(specs, servicesOf(""));
+    t.match(notices[0], message);
+    t.strictSame(fittedToRules(specs, under(1)).notices, []);
+    for (const each of beyondNames) {
+      t.throws(() => fittedToRules(each, under(2)), { code: "conflict", message });
+      t.strictSame(fittedToRules(each, under(3)), { specs: each, notices: [] });
+    }
+  },
+);
+
+t.test("so does a daemon of version 0.1", async (t) => {
+  const notes: string[] = [];
+  const sessionWith = (version: string) => {
+    const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version });
+    const send = async () => ({ status: 200, lines: Readable.from([answer]) });
+    return quietSession(new ApiClient({ send }), { note: (line) => notes.push(line) });
+  };
+  t.strictSame(await fittedToDaemon(sessionWith("0.10.0"), named), named);
+  t.strictSame(await fittedToDaemon(sessionWith("0.1.0"), named), servicesOf(""));
+  t.match(
+    notes.join(""),
+    /^warning: .* runs Skein 0\.1\.0, so networks and names are left out.*\n$/,
+  );
+  for (const each of beyondNames) {
+    await t.rejects(fittedToDaemon(sessionWith("0.1.0"), each), {
+      message: /Upgrade all machines/,
+    });
+  }
+});
+
+t.test("a client of version 0.1 is shown no field that it would refuse", async (t) => {
+  const spec = web("network_mode: host\ncontainer_name: a\nx-healthcheck: {http: ':80/', host: b}");
+  const view = serviceView({ spec });
+  const services = [web("x-healthcheck: {http: ':80/'}")];
+  const handlers = {
+    listServices: async () => [view],
+    backup: async () => ({ services }),
+    getService: async () => view,
+    watchServices: () => Readable.from([[view]]),
+  } as unknown as Handlers;
+  const directory = mkdtempSync(join(tmpdir(), "skein-versions-"));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  const socketPath = join(directory, "api.sock");
+  await using _server = await startApiServer({ handlers, socketPath, logger: silentLogger });
+  const known = web("x-healthcheck: {http: ':80/'}\ndeploy: {update_config: {order: stop-first}}");
+  const ask = async (route: RouteName) => {
+    const path = endpointOf(route).path.replaceAll(":", "");
+    const [response] = await once(get({ socketPath, path }), "response");
+    return JSON.parse(await text(response));
+  };
+  for (const route of ["listServices", "getService", "watchServices"] as const) {
+    t.strictSame([await ask(route)].flat()[0].spec, known, route);
+  }
+  t.strictSame(await ask("backup"), { services });
+  services.push(spec);
+  t.match(await ask("backup"), { detail: /default\/web .* Upgrade this client/ });
+  const client = new ApiClient(socketTransport(socketPath));
+  const [whole] = await client.call("listServices", { signal: new AbortController().signal });
+  t.strictSame(whole?.spec, spec);
+});

@@ -1,0 +1,57 @@
+import t from "tap";
+import type { Question, Standing } from "../../../src/api/contract/questions.ts";
+import { upgrade } from "../../../src/cli/commands/cluster/upgrade.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { nodeDetail, quietSession, statusWith } from "../../cli/views.ts";
+
+const back = { rollback: true, watch: "0s" };
+const installed = (name: string) => ({ name, rules: 3, isInstalled: true });
+
+/** `a` was upgraded from 0.2.0 to 0.3.0; on `b`, a version was installed. */
+function cluster(onB: string, overrides: Partial<Session> = {}) {
+  const usual = { staged: [], node: "26", arch: "x64" };
+  const current = { name: "0.3.0+1a2b3c4d", rules: 3 };
+  const standings = new Map<string, Standing>([
+    ["a", { ...usual, current, previous: installed("0.2.0"), round: 1 }],
+    ["b", { ...usual, current: installed(onB), round: 0 }],
+  ]);
+  const asked = new Set<string>();
+  const call = async (route: string, request: { params: { node: string }; body: Question }) => {
+    if (route === "status") return statusWith({ hasQuorum: true });
+    if (route === "listNodes") {
+      return [...standings].map(([name, { current }]) =>
+        nodeDetail({ name, version: current.name, status: "ready", role: "leader" }),
+      );
+    }
+    asked.add(request.body.kind);
+    if (request.body.kind === "back")
+      standings.set("a", { ...usual, current: installed("0.2.0"), round: 1 });
+    return standings.get(request.params.node);
+  };
+  const notes: string[] = [];
+  const client = { call } as unknown as Session["client"];
+  const session = quietSession(client, { note: (text) => notes.push(text), ...overrides });
+  return { session, asked, notes };
+}
+
+t.test("it names the cluster and its machines, and changes nothing after a no", async (t) => {
+  const { session, asked, notes } = cluster("0.2.0", { ask: async () => "n" });
+  await t.rejects(upgrade(session, undefined, back), { code: "interrupted" });
+  t.match(notes.join(""), /^In cluster .*\nNAME.*\na +0\.3\.0\S+ +0\.2\.0/);
+  t.strictSame([...asked], ["look"]);
+  await upgrade(session, undefined, { ...back, yes: true });
+  t.ok(asked.has("back"));
+});
+
+t.test("a script is told the cluster, and not asked", async (t) => {
+  const { session, asked, notes } = cluster("0.2.0");
+  await upgrade(session, undefined, back);
+  t.match(notes[0], /^In cluster /);
+  t.ok(asked.has("back"));
+});
+
+t.test("a machine that cannot be taken back is no success", async (t) => {
+  const { session, asked } = cluster("0.3.0", { ask: async () => "y" });
+  await t.rejects(upgrade(session, undefined, back), /no way back for b \(0\.3\.0\)/);
+  t.ok(asked.has("back"), "the others are taken back");
+});

@@ -1,0 +1,217 @@
+import { execFileSync, spawnSync } from "node:child_process";
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { gzipSync } from "node:zlib";
+import t, { type Test } from "tap";
+import { pack } from "tar-stream";
+import { root } from "../../../scripts/run.ts";
+import { Desk } from "../../../src/features/upgrade/io/desk.ts";
+import { chooseVersion } from "../../../src/features/upgrade/io/launch.ts";
+import { Versions } from "../../../src/features/upgrade/io/versions.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+
+const manifest = (version: string) =>
+  JSON.stringify({ name: "skein", version, skein: { rules: 3 } });
+const saysWell = `echo '{"kind":"well","rulesInForce":3}' >&3; exec sleep 600`;
+
+async function tarball(files: Readonly<Record<string, string>>): Promise<Buffer> {
+  const archive = pack();
+  for (const [path, text] of Object.entries(files))
+    archive.entry({ name: `package/${path}` }, text);
+  archive.finalize();
+  return gzipSync(await buffer(archive));
+}
+
+/** Version 1 is installed. Those that come bring their own "Node", which is a few lines of shell. */
+function machine(t: Test) {
+  const home = shortDirectory(t);
+  const [installed, data] = [join(home, "1"), join(home, ".local/share/skein")];
+  cpSync(join(root, "bin"), join(installed, "bin"), { recursive: true });
+  writeFileSync(join(installed, "package.json"), manifest("1"));
+  const versions = new Versions(data, installed);
+  let tarballs: Record<string, Buffer> = {};
+  const desk = new Desk({
+    versions,
+    read: ({ digest }) => [tarballs[digest] ?? Buffer.of()],
+    restart: async () => undefined,
+  });
+  const clock = new VirtualClock();
+  const launch = () => chooseVersion(versions, { args: ["daemon"], clock, note: () => undefined });
+  const offer = async (name: string, daemon: string, files = {}, watchMs = 0) => {
+    const program = '#!/bin/sh\nexec "$(dirname "$0")"/../node_modules/*/bin/node "$@"';
+    tarballs = {
+      skein: await tarball({ "package.json": manifest(name), "bin/skein": program, ...files }),
+      node: await tarball({
+        "bin/node": `#!/bin/sh\n[ "$1" = daemon ] || exec echo ${name}\n${daemon}`,
+      }),
+    };
+    await desk.answer({
+      kind: "stage",
+      parcel: { name, package: { digest: "skein", size: 0 }, node: { digest: "node", size: 0 } },
+    });
+    await desk.answer({ kind: "switch", name, round: 1, watchMs });
+  };
+  return { home, data, installed, versions, desk, clock, launch, offer };
+}
+
+t.test(
+  "a version that is well is chosen, until it is taken back or another is installed",
+  async (t) => {
+    const { installed, versions, desk, launch, offer } = machine(t);
+    const names = ["2", "3", "4", "5"].map((name) => `${name}+1a2b3c4d`);
+    for (const name of names) {
+      await offer(name, saysWell);
+      t.equal(await launch(), join(versions.directory, name));
+    }
+    t.strictSame(versions.staged(), names.slice(1));
+    await desk.answer({ kind: "back", watchMs: 0 });
+    t.equal(await launch(), join(versions.directory, "4+1a2b3c4d"));
+    await t.rejects(desk.answer({ kind: "back", watchMs: 0 }), /No upgrade is left/);
+    writeFileSync(join(installed, "package.json"), manifest("9"));
+    t.equal(await launch(), installed);
+  },
+);
+
+t.test("a crash, a hang and a power loss each leave the version that ran", async (t) => {
+  const { installed, versions, desk, clock, launch, offer } = machine(t);
+  await offer("2", "exit 3");
+  t.equal(await launch(), installed);
+  t.equal(desk.standing().failure, "it ended with status 3");
+
+  await offer("3", "trap '' TERM; exec sleep 600");
+  const launching = launch();
+  const midway = versions.read();
+  await clock.advance(40_000);
+  t.equal(await launching, installed);
+  t.match(desk.standing().failure, /not back in the cluster after 30 s/);
+
+  versions.write(midway);
+  t.equal(await launch(), installed);
+  t.match(desk.standing().failure, /went down during the trial/);
+});
+
+t.test("a hang after the start is given up in 20 s, however long the watch", async (t) => {
+  const { home, installed, desk, clock, launch, offer } = machine(t);
+  const words = `printf '{"kind":"started"}\\n{"kind":"alive"}\\n' >&3`;
+  await offer("2", `${words}; touch ${home}/said; exec sleep 600`, {}, 3_600_000);
+  const launching = launch();
+  while (!existsSync(join(home, "said"))) await sleep(5);
+  // Two turns of the event loop read what is in the pipe.
+  await sleep(1).then(() => sleep(1));
+  await clock.advance(27_000);
+  t.equal(await launching, installed);
+  t.equal(desk.standing().failure, "it stopped answering");
+});
+
+t.test("clearing up spares what no upgrade has made", async (t) => {
+  const { versions, offer } = machine(t);
+  const others = ["0.3.0", "1+1a2b3c4d", "draft-letter", "photos"];
+  for (const name of [...others, "skein-draft-a1B2c3"])
+    mkdirSync(join(versions.directory, name), { recursive: true, mode: 0o700 });
+  writeFileSync(join(versions.directory, "0.3.0/package.json"), manifest("0.3.0"));
+  await offer("2", saysWell);
+  t.strictSame(readdirSync(versions.directory).sort(), [...others, "2", "state.json"].sort());
+});
+
+const asRoot = { skip: process.getuid?.() !== 0 && "needs root" };
+
+t.test(
+  "a directory that others can change is refused before anything",
+  { ...asRoot },
+  async (t) => {
+    const { home, data, versions, desk, offer } = machine(t);
+    mkdirSync(data, { recursive: true, mode: 0o700 });
+    chownSync(data, 4711, 4711);
+    await t.rejects(offer("2", saysWell), /skein belongs to user 4711/);
+    t.strictSame(readdirSync(data), []);
+    chownSync(data, 0, 0);
+    await offer("2", saysWell);
+    const inside = ["", "state.json", "2"].map((name) => join(versions.directory, name));
+    for (const path of [home, data, ...inside]) {
+      const { mode } = statSync(path);
+      for (const bit of [0o020, 0o002]) {
+        chmodSync(path, mode | bit);
+        await t.rejects(desk.answer({ kind: "switch", name: "2", round: 1, watchMs: 0 }), {
+          message: new RegExp(`others may write to ${RegExp.escape(path)},`),
+        });
+      }
+      chmodSync(path, mode);
+    }
+  },
+);
+
+t.test("nor is a daemon launched from one, until it is closed", async (t) => {
+  const { data, installed, versions, launch, offer } = machine(t);
+  await offer("2", `[ -z "$SKEIN_TRIAL_1" ] && exec echo brought\n${saysWell}`);
+  await launch();
+  const module = JSON.stringify(join(root, "src/features/upgrade/io/launch-daemon.ts"));
+  const code = `await (await import(${module})).launchDaemon(process.argv[1], ["daemon"])`;
+  const env = { ...process.env, SKEIN_DATA_DIR: data };
+  const start = () =>
+    spawnSync(process.execPath, ["-e", code, installed], { env, encoding: "utf8" });
+  chmodSync(versions.directory, 0o777);
+  t.match(start(), { status: 1, stdout: /^$/, stderr: /others may write/ }, "systemd tries again");
+  chmodSync(versions.directory, 0o700);
+  chmodSync(data, 0o775);
+  t.match(start(), { status: 0, stdout: "brought" }, "the data directory it closes by itself");
+});
+
+t.test("a package that cannot be used leaves nothing", async (t) => {
+  const { versions, offer } = machine(t);
+  await t.rejects(
+    offer("2", "", { "bin/skein": "#!/bin/sh\necho boom >&2; exit 1" }),
+    /fails when asked for its version \(boom\)/,
+  );
+  await t.rejects(offer("2", "", { "../beside": "" }), /leads out of it/);
+  await t.rejects(offer("2", "", { "package.json": "{}" }), /not that of Skein/);
+  t.strictSame(readdirSync(versions.directory), []);
+});
+
+t.test("a claim keeps others out until it is released, or old", async (t) => {
+  const { versions, desk } = machine(t);
+  const claim = (run: string) => desk.answer({ kind: "claim", run, by: run });
+  await claim("ann");
+  await desk.answer({ kind: "release", run: "bob" });
+  await t.rejects(claim("bob"), /under way, by ann/);
+  await desk.answer({ kind: "release", run: "ann" });
+  await claim("bob");
+  utimesSync(join(versions.directory, "claim"), 0, 0);
+  await t.resolves(claim("ann"));
+});
+
+t.test(
+  "the command follows, but not into a directory that another user can change",
+  { ...asRoot },
+  async (t) => {
+    const { home, data, installed, versions, launch, offer } = machine(t);
+    await offer("2", saysWell);
+    await launch();
+    versions.tidy();
+    let env: NodeJS.ProcessEnv = { ...process.env, HOME: home };
+    const ask = () =>
+      execFileSync(join(installed, "bin/skein"), ["-V"], { env, stdio: "pipe" }).toString();
+    t.equal(ask(), "2\n");
+    env = { ...process.env, HOME: installed, SKEIN_DATA_DIR: data };
+    t.equal(ask(), "2\n", "also into a data directory of one's choice");
+    for (const path of [data, versions.directory, join(versions.directory, "2")]) {
+      chmodSync(path, 0o770);
+      t.throws(ask, /installed without being built/);
+      chmodSync(path, 0o700);
+    }
+    chownSync(data, 4711, 4711);
+    t.throws(ask, /installed without being built/);
+  },
+);

@@ -1,0 +1,27 @@
+import t from "tap";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { whenWell } from "../../../src/cli/upgrade/turns.ts";
+import { nodeDetail, quietSession } from "../../cli/views.ts";
+import { matchWhole } from "../../match-whole.ts";
+
+/** `b` is away for the first two looks. */
+function cluster(ofB: { isUpgrading?: boolean }) {
+  let looks = 0;
+  const call = async () => [
+    nodeDetail({ name: "a", status: "ready", role: "leader" }),
+    nodeDetail({ name: "b", status: ++looks > 2 ? "ready" : "failed", role: "voter", ...ofB }),
+  ];
+  const notes: string[] = [];
+  const client = { call } as unknown as Session["client"];
+  return { session: quietSession(client, { note: (text) => notes.push(text) }), notes };
+}
+
+t.test("a daemon that an earlier run has restarted is waited for", async (t) => {
+  const { session, notes } = cluster({ isUpgrading: true });
+  matchWhole(t, await whenWell(session, 0), [{ status: "ready" }, { status: "ready" }]);
+  t.strictSame(notes, ["b: waiting for its daemon, which an upgrade has restarted\n"]);
+});
+
+t.test("one that is away for another reason is not", async (t) => {
+  await t.rejects(whenWell(cluster({}).session, 0), /while b is not ready \(failed\)/);
+});

@@ -1,0 +1,69 @@
+import { buffer } from "node:stream/consumers";
+import type { Test } from "tap";
+import { pack } from "tar-stream";
+import { runVolumes } from "../../../src/features/volumes/io/start-volumes.ts";
+import { Cell, type Clock, silentLogger, whenCell } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import type { MountSpec, ServiceSpec } from "../../../src/model/spec/index.ts";
+import { memoryVolumes } from "../../agent/runtime/memory-volumes.ts";
+import { template } from "../../builders.ts";
+import { World } from "../../scheduler/world.ts";
+import { threeMembers } from "../../transport/blobs/members.ts";
+
+export function archiveOf(text: string): Promise<Buffer> {
+  const archive = pack();
+  archive.entry({ name: "./file" }, text);
+  archive.finalize();
+  return buffer(archive);
+}
+
+/** Three members under the real scheduler. `shop/web` runs on `a`, with the volume `data`; `a` leads. */
+export async function volumeRig(
+  t: Test,
+  spec: Partial<ServiceSpec> = {},
+  clock: Clock = systemClock,
+  madeAtMs?: number,
+) {
+  const { hub, signal, ...members } = await threeMembers(t);
+  const world = new World(["a", "b", "c"]);
+  world.now = madeAtMs ?? world.now;
+  const mounts: MountSpec[] = [
+    { kind: "volume", source: "data", target: "/data", readOnly: false },
+  ];
+  world.put({ mode: { kind: "replicated", replicas: 1 }, template: template({ mounts }), ...spec });
+  const [state, observations] = [new Cell(world.state), new Cell(world.observations)];
+  const events = new Cell<readonly string[]>([]);
+  const settle = () => {
+    world.run(3_000);
+    state.set(world.state);
+    observations.set({ ...world.observations });
+  };
+  settle();
+
+  function start({ id, network, content, directory }: typeof members.a) {
+    const engine = memoryVolumes();
+    const filled: string[] = [];
+    const running = runVolumes({
+      ...{ self: id, network, content, state, observations, clock, logger: silentLogger },
+      isLeader: new Cell(id === "a"),
+      isSettled: new Cell(true),
+      runtime: { volumes: engine.store, remove: async () => undefined },
+      catchUp: async () => undefined,
+      submit: async (command) => {
+        world.submit(command);
+        settle();
+        return { kind: "accepted", index: world.state.index };
+      },
+      tell: (reason, _volume, message) => events.set([...events.get(), `${reason}: ${message}`]),
+      beforeFilling: async (volume) => void filled.push(volume),
+      dataDirectory: directory,
+    });
+    t.teardown(() => running[Symbol.asyncDispose]());
+    return { id, filled, ...engine, ...running };
+  }
+  const [a, b, c] = [start(members.a), start(members.b), start(members.c)];
+  await a.store.create({ name: "data" }, { signal });
+  a.files.set("data", await archiveOf("original"));
+  const told = (count: number) => whenCell(events, (all) => all.length >= count, { signal });
+  return { a, b, c, members, hub, world, settle, told, signal };
+}

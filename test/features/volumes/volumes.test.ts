@@ -1,0 +1,329 @@
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { gunzipSync } from "node:zlib";
+import t, { type Test } from "tap";
+import { writeArchiveFile } from "../../../src/features/volumes/io/archive-file.ts";
+import { Cell, type Clock, whenCell } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import type { MountSpec } from "../../../src/model/spec/index.ts";
+import { task, template } from "../../builders.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { web } from "../../scheduler/world.ts";
+import { writeFiles } from "../file-sync/files.ts";
+import { archiveOf, volumeRig } from "./volume-rig.ts";
+
+type Rig = Awaited<ReturnType<typeof volumeRig>>;
+
+const about = { params: { volume: "data" }, query: {}, author: "test" };
+const copy = ({ c, signal }: Rig, more = {}) =>
+  Array.fromAsync(c.handlers.copyVolume({ ...about, body: { to: "b", ...more }, signal }));
+
+async function importText({ c, members, signal }: Rig, archive: Buffer) {
+  const pieces = [await members.c.content.put([archive], { signal })];
+  await Array.fromAsync(
+    c.handlers.importVolume({ ...about, body: { pieces, replace: true }, signal }),
+  );
+}
+
+function start({ a, world, signal }: Rig, more: Partial<MountSpec> = {}) {
+  const mounts: MountSpec[] = [
+    { kind: "volume", source: "data", target: "/a", readOnly: false, ...more },
+  ];
+  const [{ id } = task()] = world.running();
+  return a.prepare(
+    { taskId: id, name: "web", labels: {}, template: template({ mounts }) },
+    { signal },
+  );
+}
+
+t.test(
+  "a copy is made while the task stands still, which then runs where the copy is",
+  async (t) => {
+    const rig = await volumeRig(t);
+    const { a, b, world, members } = rig;
+    b.hooks.onWrite = async (archive) => {
+      t.strictSame(world.perNode(), {});
+      return archive;
+    };
+    await copy(rig);
+    t.strictSame(world.perNode(), { b: 1 });
+    for (const { files } of [a, b]) t.match(String(files.get("data")), "original");
+    t.strictSame(
+      [...members.a.store.digests(), ...members.b.store.digests()],
+      [],
+      "no piece stays",
+    );
+    await t.rejects(copy(rig, { to: "a" }), /a has .*export data .* --node a\n.*--replace/);
+  },
+);
+
+t.test("a copy that fails leaves the task where it was, and an event", async (t) => {
+  const faults: Record<string, (rig: Rig, asker: AbortController) => void> = {
+    "cannot be reached": ({ hub, b, c }) => hub.cut(b.id, c.id),
+    "The command was ended": (_, asker) => asker.abort(),
+    "b does not answer": ({ world, settle }) => {
+      world.setMember("b", "failed");
+      settle();
+    },
+  };
+  for (const [words, fault] of Object.entries(faults)) {
+    const rig = await volumeRig(t);
+    const asker = new AbortController();
+    const removed = new Promise((resolve) => {
+      rig.b.store.remove = async (name) => resolve(name);
+    });
+    rig.b.hooks.onWrite = async (_, signal) => {
+      await Promise.all([once(signal, "abort"), fault(rig, asker)]);
+      throw signal.reason;
+    };
+    await t.rejects(copy({ ...rig, signal: asker.signal }), new RegExp(words));
+    t.strictSame(rig.world.perNode(), { a: 1 });
+    matchWhole(t, await rig.told(1), [/^VolumeWorkFailed: .*tasks start again on a/]);
+    t.equal(await removed, "data", "the half copy goes");
+  }
+});
+
+t.test("what was left behind comes back by export and import, not by a copy", async (t) => {
+  const rig = await volumeRig(t);
+  await copy(rig);
+  await t.rejects(
+    copy(rig, { from: "a", to: "b", replace: true }),
+    /volume export data data-a\.tgz --node a\nThen: skein volume import data data-a\.tgz --node b --replace$/,
+  );
+});
+
+t.test("without its service, the copy that was left is still told from the other", async (t) => {
+  const rig = await volumeRig(t);
+  await copy(rig);
+  rig.world.submit({ kind: "remove_services", services: [web] });
+  rig.settle();
+  const { volumes } = await rig.c.handlers.listVolumes({
+    body: undefined,
+    ...about,
+    params: {},
+    signal: rig.signal,
+  });
+  t.strictSame(
+    volumes.map(({ node, status, wasLeft }) => [node, status, wasLeft]),
+    [
+      ["a", "unused", true],
+      ["b", "unused", undefined],
+    ],
+  );
+});
+
+t.test("a copy that differs is not used", async (t) => {
+  const rig = await volumeRig(t);
+  rig.b.hooks.onWrite = () => archiveOf("origami!");
+  await t.rejects(copy(rig), /differs from the original/);
+  t.strictSame(rig.world.perNode(), { a: 1 });
+});
+
+t.test("a lock that a daemon finds of its former self is released", async (t) => {
+  const { world, settle, told, a, c } = await volumeRig(t);
+  const lock = { id: "old", holder: c.id, volumes: ["data"], nodes: [a.id], purpose: "exported" };
+  world.submit({ kind: "lock_volumes", lock });
+  settle();
+  t.strictSame(world.perNode(), {});
+  matchWhole(t, await told(1), ["c went away while data was being exported"]);
+  t.strictSame(world.perNode(), { a: 1 });
+});
+
+t.test(
+  "an import deletes nothing for a bad archive, and no task starts on half of one",
+  async (t) => {
+    const rig = await volumeRig(t);
+    const archive = await archiveOf("imported");
+    await t.rejects(importText(rig, archive.subarray(0, 1_024)), /breaks off/);
+    t.match(String(rig.a.files.get("data")), "original");
+    await t.resolves(start(rig));
+    rig.a.hooks.onWrite = () => Promise.reject(new Error("no space left"));
+    await t.rejects(importText(rig, archive), /no space left/);
+    await t.rejects(start(rig), /is incomplete/);
+    rig.a.hooks.onWrite = async (bytes) => bytes;
+    await importText(rig, archive);
+    await t.resolves(start(rig));
+  },
+);
+
+t.test("an incomplete volume that the engine has lost is listed, and can be removed", async (t) => {
+  const rig = await volumeRig(t);
+  const { a, signal } = rig;
+  a.hooks.onWrite = () => Promise.reject(new Error("no space left"));
+  await t.rejects(importText(rig, await archiveOf("imported")), /no space left/);
+  await a.store.remove("data", rig);
+  await t.rejects(start(rig), /skein volume rm data --node a/);
+  const request = { ...about, body: undefined, signal };
+  matchWhole(t, (await a.handlers.listVolumes({ ...request, params: {} })).volumes, [
+    { status: "incomplete" },
+  ]);
+  await a.handlers.removeVolume({ ...request, query: { node: "a" } });
+  await t.resolves(start(rig));
+});
+
+t.test("the volume of a replica that was scaled away is kept, until it is removed", async (t) => {
+  const rig = await volumeRig(t, { mode: { kind: "replicated", replicas: 3 } });
+  const { a, b, c, world, settle, signal } = rig;
+  for (const { store } of [b, c]) await store.create({ name: "data" }, { signal });
+  const request = { ...about, body: undefined, signal };
+  const listed = async () => (await a.handlers.listVolumes({ ...request, params: {} })).volumes;
+  const remove = (node: string) => a.handlers.removeVolume({ ...request, query: { node } });
+  await t.rejects(remove("c"), /is used by shop\/web/);
+
+  world.scale(2);
+  settle();
+  const kept = (await listed()).filter(({ status }) => status !== "used");
+  matchWhole(t, kept, [{ status: "kept" }]);
+  const node = kept[0]?.node ?? "";
+  const [busy = ""] = Object.keys(world.perNode());
+  await t.rejects(copy(rig, { from: busy, to: node, replace: true }), /with data of its own/);
+  await t.rejects(remove(busy), /is used by shop\/web/);
+  await remove(node);
+  matchWhole(t, await listed(), [{ status: "used" }, { status: "used" }]);
+
+  world.scale(0);
+  settle();
+  const statuses = (await listed()).map(({ status }) => status);
+  t.strictSame(statuses.toSorted(), ["kept", "used"], "a stopped service holds its first");
+});
+
+t.test("nothing is replaced while a machine that is silent may be the one meant", async (t) => {
+  const rig = await volumeRig(t, { template: template() });
+  const archive = await archiveOf("imported");
+  rig.hub.cut(rig.b.id, rig.c.id);
+  await t.rejects(importText(rig, archive), /b may have one too.*--node/);
+  t.match(String(rig.a.files.get("data")), "original");
+  rig.hub.heal(rig.b.id, rig.c.id);
+  await importText(rig, archive);
+  t.strictSame(rig.a.filled, ["data"]);
+});
+
+t.test("a volume with other options is never used in silence", async (t) => {
+  const rig = await volumeRig(t);
+  const driver = (word: string) => ({
+    name: "local",
+    options: { type: "cifs", o: `password=${word}` },
+  });
+  await t.rejects(
+    start(rig, { driver: driver("a") }),
+    /is local \(no options\).*password=\(hidden\)/,
+  );
+  await start(rig, { source: "far", driver: driver("a") });
+  await t.rejects(start(rig, { source: "far", driver: driver("b") }), /another password/);
+  await start(rig, { source: "far" });
+  matchWhole(t, await rig.told(1), [/^VolumeUnexpected: .*as somebody has made it/]);
+});
+
+t.test("a missing directory is made, unless another machine may have it", async (t) => {
+  const rig = await volumeRig(t, { requiredPaths: ["/no/never"] });
+  const bind = (source: string, more = {}) => start(rig, { kind: "bind", source, ...more });
+  rig.b.paths.add("/no/theirs");
+  await t.rejects(bind("/no/theirs"), /b has it/);
+  const offered = await whenCell(rig.b.sought, (all) => all.length > 0, rig);
+  t.strictSame(offered, [{ name: "/no/theirs", isThere: true }], "which says so");
+  await bind("/no/new");
+  await bind("/no/never");
+  rig.hub.cut(rig.a.id, rig.c.id);
+  await t.rejects(bind("/no/unknown"), /c may have it/);
+  await bind("/no/asked", { createsSource: true });
+  t.strictSame([...rig.a.paths], ["/no/new", "/no/asked"]);
+});
+
+const named = (day: number) => `data@a.2030010${day}T000000Z.tar.gz`;
+
+/** With daily exports, of which that of the second day is the last. */
+async function exporting(t: Test, madeOnDay?: number) {
+  const directory = writeFiles(shortDirectory(t), { [named(1)]: "", [named(2)]: "", notes: "" });
+  const time = { day: madeOnDay ?? 2 };
+  const looks = new Cell(0);
+  const clock: Clock = {
+    now: () => Date.UTC(2030, 0, 1) + (time.day - 1) * 86_400_000,
+    monotonic: () => clock.now(),
+    sleep: async (_ms, { signal }) => {
+      await systemClock.sleep(5, { signal });
+      looks.set(looks.get() + 1);
+    },
+  };
+  const how = { cron: "@daily", timezone: "UTC", keep: 2, directory, stops: true } as const;
+  return {
+    directory,
+    time,
+    looks,
+    ...(await volumeRig(
+      t,
+      { volumes: { data: { export: how } } },
+      clock,
+      madeOnDay && clock.now(),
+    )),
+  };
+}
+
+t.test("exports make up for a missed time, keep their number, and tell of failures", async (t) => {
+  const { a, world, told, directory, time } = await exporting(t);
+  time.day = 5;
+  matchWhole(t, await told(1), [/^VolumeExported/]);
+  t.match(String(gunzipSync(readFileSync(join(directory, named(5))))), "original");
+  a.files.set("data", (await archiveOf("cut")).subarray(0, 600));
+  time.day = 6;
+  t.match((await told(2))[1], /^VolumeExportFailed: .*breaks off/);
+  t.strictSame(readdirSync(directory), [named(2), named(5), "notes"]);
+  t.strictSame(world.perNode(), { a: 1 });
+  matchWhole(t, a.warnings(), [/last export of the volume data has failed.*breaks off/]);
+
+  a.files.set("data", await archiveOf("mended"));
+  rmSync(directory, { recursive: true });
+  time.day = 7;
+  await told(3);
+  matchWhole(t, a.warnings(), [/There is no directory/]);
+  mkdirSync(directory);
+  time.day = 8;
+  t.match((await told(4))[3], /^VolumeExported/);
+  t.strictSame(a.warnings(), [], "it goes when it is over");
+});
+
+t.test("no export makes up for times before the service was made", async (t) => {
+  const { told, time, looks, signal } = await exporting(t, 5);
+  await whenCell(looks, (count) => count > 100, { signal });
+  time.day = 6;
+  t.match((await told(1))[0], named(6));
+});
+
+t.test("an export that hangs is given up, and its tasks start again", async (t) => {
+  const { a, world, told, time } = await exporting(t);
+  a.store.read = async function* () {
+    time.day += 0.5;
+    yield await new Promise<never>(() => undefined);
+  };
+  time.day = 3;
+  matchWhole(t, await told(1), [/^VolumeExportFailed: .*Nothing moved/]);
+  t.strictSame(world.perNode(), { a: 1 });
+});
+
+t.test("no export stops the tasks of a volume in memory, which would empty it", async (t) => {
+  const rig = await exporting(t);
+  await rig.a.store.remove("data", rig);
+  await rig.a.store.create({ name: "data", options: { type: "tmpfs" } }, rig);
+  rig.time.day = 3;
+  matchWhole(t, await rig.told(1), [/^VolumeExportFailed: .*in memory/]);
+});
+
+t.test("an archive leaves the log its room, and may fill any other disk", async (t) => {
+  const other = shortDirectory(t);
+  const small = writeFiles(join(other, "small"), {});
+  if (spawnSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", small]).status !== 0) {
+    return void t.pass("a small disk", { skip: "needs the right to mount" });
+  }
+  using _mounted = { [Symbol.dispose]: () => void spawnSync("umount", [small]) };
+  const write = (name: string, dataDirectory: string) =>
+    writeArchiveFile(join(small, name), () => Readable.from([Buffer.from("x")]), {
+      dataDirectory,
+      clock: systemClock,
+      signal: new AbortController().signal,
+    });
+  await t.rejects(write("a", small), /has 1 MiB free/);
+  await t.resolves(write("b", other));
+});

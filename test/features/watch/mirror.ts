@@ -1,0 +1,35 @@
+import type { WatchDocument } from "../../../src/api/contract/index.ts";
+
+const listed = ["attention", "services", "tasks", "nodes", "intents", "events"] as const;
+type Listed = (typeof listed)[number];
+type Row<Topic extends Listed> = NonNullable<WatchDocument[Topic]>["put"][number];
+
+/** What a client knows that has read some documents of the watch. */
+export class Mirror {
+  index: string | undefined;
+  #cluster: WatchDocument["cluster"];
+  readonly #rows = new Map<Listed, Map<string, { readonly id: string }>>();
+
+  take(document: WatchDocument): this {
+    if (document.kind === "snapshot") this.#rows.clear();
+    this.index = document.index;
+    this.#cluster = document.cluster ?? this.#cluster;
+    for (const topic of listed) {
+      const rows = this.#rows.getOrInsert(topic, new Map());
+      for (const id of document[topic]?.gone ?? []) rows.delete(id);
+      for (const row of document[topic]?.put ?? []) rows.set(row.id, row);
+    }
+    return this;
+  }
+
+  /** By id. */
+  rows<Topic extends Listed>(topic: Topic): readonly Row<Topic>[] {
+    const rows = [...(this.#rows.get(topic)?.values() ?? [])];
+    return rows.sort((a, b) => (a.id < b.id ? -1 : 1)) as Row<Topic>[];
+  }
+
+  get all(): object {
+    const topics = listed.map((topic) => [topic, this.rows(topic)]);
+    return { cluster: this.#cluster, ...Object.fromEntries(topics) };
+  }
+}

@@ -1,0 +1,87 @@
+import { readFileSync } from "node:fs";
+import t from "tap";
+import { LimitWatch } from "../../../src/agent/limits/limit-watch.ts";
+import { containerOfInspection } from "../../../src/agent/runtime/io/docker/containers/docker-container.ts";
+import { readEvent } from "../../../src/agent/runtime/io/docker/docker-events.ts";
+import { assert } from "../../../src/lib/index.ts";
+import { controlGroupOf } from "../../../src/lib/stats/control-group.ts";
+import { health } from "../../agent/containers.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { template } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+
+/**
+ * Replays what Debian 13's kernel and Docker said in QEMU. cgroup-v2/record.sh made the recordings,
+ * guest.sh has what the containers did, and the first line of each has the versions and mounts.
+ */
+
+type Files = Readonly<Record<string, string>>;
+type Line = { readonly name: string; readonly atMs: number } & (
+  | { readonly event: unknown }
+  | { readonly inspection: unknown; readonly files: Files }
+);
+
+async function replay(lines: readonly Line[]) {
+  const clock = new VirtualClock();
+  const told: string[] = [];
+  const seen = { files: {} as Files, percent: 0, isOomKilled: false };
+  using limits = new LimitWatch({
+    counters: {
+      oomKills: () => 0,
+      groupOf: (of) => controlGroupOf(of, (path) => seen.files[path]),
+    },
+    templateOf: () => template({ limits: { memoryBytes: 16 * 2 ** 20, cpuMillis: 250 } }),
+    ...{ notes: new Map(), clock, onChange: () => undefined },
+    onIncident: ({ message }) => told.push(message),
+  });
+  for (const [index, line] of lines.entries()) {
+    // The files were read at the looks only. An event is of a change that the next one shows.
+    seen.files = lines.slice(index).find((each) => "files" in each)?.files ?? {};
+    if ("event" in line) {
+      const { alarm } = readEvent(JSON.stringify(line.event));
+      if (alarm !== undefined) limits.alarm(alarm);
+    } else {
+      const { container, enginePid: pid } = containerOfInspection(line.inspection) ?? {};
+      assert(container, "it has the label of a task");
+      const state = limits.watch([{ ...container, ...(pid && { pid }) }])[0]?.state;
+      // A failed check has the throttling measured at once.
+      limits.explain(container.id, health("unhealthy", { message: "Late." }));
+      if (state?.kind === "exited") seen.isOomKilled = state.isOomKilled;
+      else seen.percent = limits.throttledPercentOf(container.id);
+    }
+    await clock.advance((lines[index + 1]?.atMs ?? line.atMs + 20_000) - line.atMs);
+  }
+  return { ...seen, told };
+}
+
+for (const driver of ["systemd", "cgroupfs"]) {
+  const text = readFileSync(new URL(`cgroup-v2/${driver}.jsonl`, import.meta.url), "utf8");
+  const lines: Line[] = text
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+  const of = (name: string) =>
+    lines.filter((each) => each.name === name).sort((a, b) => a.atMs - b.atMs);
+
+  t.test(`${driver}: a container that is killed for memory is one event`, async (t) => {
+    const { told, isOomKilled } = await replay(of("hog"));
+    matchWhole(t, told, [/was killed .*exit code 137.* 16 MiB/]);
+    t.ok(isOomKilled);
+  });
+
+  t.test(`${driver}: three killed workers are three, and a later kill -9 is none`, async (t) => {
+    const { told, isOomKilled } = await replay(of("parent"));
+    matchWhole(
+      t,
+      told,
+      [1, 2, 3].map((number) => new RegExp(`lost a process .*kill ${number} `)),
+    );
+    t.notOk(isOomKilled);
+  });
+
+  t.test(`${driver}: a busy loop with a quarter of a CPU is throttled for the rest`, async (t) => {
+    const { told, percent } = await replay(of("busy"));
+    t.ok(Math.abs(percent - 75) <= 7.5, `${percent} %`);
+    t.strictSame(told, []);
+  });
+}

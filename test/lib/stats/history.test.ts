@@ -1,0 +1,100 @@
+import t from "tap";
+import { seededRandom, serviceKey } from "../../../src/lib/index.ts";
+import {
+  History,
+  historySteps,
+  latencyBoundsMs,
+  type Sample,
+  stepMs,
+  sumOfTraffic,
+  Tally,
+  tickAt,
+  trafficFigures,
+  usageFigures,
+  usageOf,
+} from "../../../src/lib/stats/index.ts";
+import { matchWhole } from "../../match-whole.ts";
+
+const web = serviceKey("shop", "web");
+const all = () => true;
+
+function sample(tasks: number, routes: number, name = "web"): Sample {
+  const some = <Row>(length: number, row: Row) =>
+    Array.from({ length }, (_, at) => ({ service: web, name: `${name}.${at + 1}`, row }));
+  return {
+    machine: usageOf({ cpuMillis: 900 }),
+    tasks: some(tasks, usageOf({ cpuMillis: 10, throttledPercent: 5 })),
+    routes: some(routes, [0, 2]),
+  };
+}
+
+t.test("percentiles of merged histograms are within a bucket of the true ones", async (t) => {
+  const random = seededRandom(7);
+  for (let round = 0; round < 30; round += 1) {
+    const tallies = [new Tally(), new Tally(), new Tally()];
+    const scaleMs = 10 ** (4 * random.next() - 1);
+    const times = Array.from(
+      { length: 300 },
+      () => Math.ceil(scaleMs * 8 * 30 ** random.next()) / 8,
+    );
+    for (const [at, ms] of times.entries()) tallies[at % 3]?.time(200, tickAt(ms));
+    const figures = trafficFigures(sumOfTraffic(tallies.map((each) => each.take() ?? [])));
+    times.sort((a, b) => a - b);
+    const bucketOf = (ms: number | null = 0) => latencyBoundsMs.findIndex((to) => (ms ?? 0) <= to);
+    t.strictSame(
+      [figures.p50Ms, figures.p95Ms, figures.p99Ms].map(bucketOf),
+      [times[149], times[284], times[296]].map(bucketOf),
+    );
+  }
+});
+
+t.test("no requests have no latency, and those beyond the last bucket have its end", async (t) => {
+  t.match(trafficFigures([]), { requestsPerSecond: 0, p50Ms: null });
+  const tally = new Tally();
+  tally.time(999, tickAt(3_600_000));
+  t.match(trafficFigures(tally.take()), { failuresPerSecond: 1, p50Ms: 60_000 });
+});
+
+t.test("a step sums what is selected, and one that was missed is not known", async (t) => {
+  const history = new History();
+  history.add(sample(3, 2), stepMs);
+  history.add({ ...sample(0, 0), routes: undefined }, 2 * stepMs + 400);
+  history.add(sample(1, 0), 4 * stepMs - 400);
+  const points = history.select({ task: all, route: all });
+  matchWhole(
+    t,
+    points.map(({ usage, traffic }) => ({ ...usageFigures(usage), ...trafficFigures(traffic) })),
+    [
+      { cpuMillis: 30, throttledPercent: 5, memoryBytes: null, requestsPerSecond: 4 },
+      { cpuMillis: null, requestsPerSecond: null },
+      { cpuMillis: null, requestsPerSecond: null },
+      { cpuMillis: 10, requestsPerSecond: 0 },
+    ],
+  );
+  t.equal(usageFigures(history.select({ isMachine: true })[0]?.usage).cpuMillis, 900);
+});
+
+t.test("200 tasks and 100 busy routes are kept for an hour, and then take no more", async (t) => {
+  const history = new History();
+  const busy = sample(200, 100);
+  const bytes = [1, 2].map((hour) => {
+    for (let step = 0; step < historySteps; step += 1)
+      history.add(busy, (hour * historySteps + step) * stepMs);
+    return history.bytes;
+  });
+  t.equal(history.select({}).length, historySteps);
+  t.equal(bytes[0], bytes[1]);
+});
+
+t.test("where names come and go without end, the hour gets shorter", async (t) => {
+  const maxBytes = 100_000;
+  const history = new History(maxBytes);
+  let most = 0;
+  for (let step = 1; step <= 2 * historySteps; step += 1) {
+    history.add(sample(10, 10, `job${step}`), step * stepMs);
+    most = Math.max(most, history.bytes);
+  }
+  t.ok(most <= maxBytes && most > maxBytes / 2, `${most} bytes`);
+  const points = history.select({ task: ({ name }) => name === `job${2 * historySteps}.1` });
+  t.ok(points.length < 30 && points.at(-1)?.usage, "the newest stay");
+});

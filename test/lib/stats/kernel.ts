@@ -1,0 +1,23 @@
+import type { Container } from "../../../src/agent/runtime/index.ts";
+import { controlGroupOf } from "../../../src/lib/stats/control-group.ts";
+import { TaskMeter } from "../../../src/lib/stats/index.ts";
+import { familyOf, transferredBy } from "../../../src/lib/stats/processes.ts";
+
+export type Files = Readonly<Record<string, string>>;
+
+/** A meter of these containers, on a machine whose kernel has these files. */
+export function meterOf(containers: readonly Container[], files: () => Files): TaskMeter {
+  const read = (path: string) => files()[path];
+  const list = (folder: string) => [
+    ...new Set(
+      Object.keys(files())
+        .filter((path) => path.startsWith(`${folder}/`))
+        .map((path) => path.slice(folder.length + 1).replace(/\/.*/, "")),
+    ),
+  ];
+  return new TaskMeter(() => containers, {
+    groupOf: (container) => controlGroupOf(container, read),
+    familyOf: (pid) => familyOf(pid, { read, list }),
+    transferredBy: (pid) => transferredBy(pid, read),
+  });
+}

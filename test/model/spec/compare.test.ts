@@ -1,0 +1,218 @@
+import t from "tap";
+import {
+  describeDifference,
+  sameTemplate,
+  specRevisionFingerprint,
+} from "../../../src/model/spec/index.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { valid, web } from "../../compose/parse.ts";
+
+const cases: readonly {
+  readonly name: string;
+  readonly before: string;
+  readonly after: string;
+  readonly lines: readonly string[];
+  readonly isSame: boolean;
+}[] = [
+  {
+    name: "nothing",
+    before: "labels: {a: 1, b: 2}\nexpose: [1, 2]\ncap_add: [NET_ADMIN, ALL]",
+    after: "cap_add: [ALL, CAP_NET_ADMIN]\nexpose: [2, 1]\nlabels: [b=2, a=1]",
+    lines: [],
+    isSame: true,
+  },
+  {
+    name: "the number of replicas and the labels of the service",
+    before: "deploy: {replicas: 3, labels: {a: 1}}",
+    after: "deploy: {replicas: 5, labels: {a: 2}}",
+    lines: ["replicas 3 -> 5", "service label a changed"],
+    isSame: true,
+  },
+  {
+    name: "a check and a strategy, in the words of the file",
+    before: "expose: [80]",
+    after: "expose: [80]\nhealthcheck: {test: 'true'}\nx-update: {strategy: canary, canary: 20%}",
+    lines: [
+      "health check test added",
+      "health check interval added: 30s",
+      "health check timeout added: 30s",
+      "health check retries added: 3",
+      "health check start period added: 0s",
+      "health check start interval added: 5s",
+      "update strategy added: canary",
+      "update canary added: 20%",
+    ],
+    isSame: false,
+  },
+  {
+    name: "the mode",
+    before: "deploy: {replicas: 3}",
+    after: "deploy: {mode: global}",
+    lines: ["mode replicated -> global", "replicas removed (was 3)"],
+    isSame: true,
+  },
+  {
+    name: "a published port, a route, the update and the placement",
+    before: "expose: [80, 81]\nports: ['8080:80']",
+    after:
+      "expose: [80, 81]\nports: ['9090:80']\nx-ingress: ['a.example.com:81']\ndeploy: {update_config: {delay: 10s}, placement: {constraints: [node.id == a]}}",
+    lines: [
+      "port 8080:80/tcp removed (was ingress auto)",
+      "update delay 0s -> 10s",
+      "port 9090:80/tcp added: ingress auto",
+      "ingress a.example.com/ added: 81",
+      "constraint node.id == a added",
+    ],
+    isSame: true,
+  },
+  {
+    name: "what a container is made of",
+    before: "command: a\nenvironment: {A: 1, B: 2, DB_PASSWORD: x}\nmem_limit: 64m",
+    after:
+      "command: a b\nenvironment: {A: 2, C: 3, DB_PASSWORD: y}\nmem_limit: 128m\nvolumes: [/a:/b:ro]\ntmpfs: /run",
+    lines: [
+      "environment A changed",
+      "environment B removed",
+      "environment DB_PASSWORD changed",
+      "command changed",
+      "limits memory 64M -> 128M",
+      "environment C added",
+      "mount /b added: bind /a (read-only)",
+      "mount /run added: tmpfs",
+    ],
+    isSame: false,
+  },
+  {
+    name: "what the engine is told, and options of mounts",
+    before: "tty: true\nlogging: {options: {splunk-token: a}}\ntmpfs: ['/a:size=1m']",
+    after: "shm_size: 8m\nlogging: {options: {splunk-token: b}}\ntmpfs: ['/a:size=2m,mode=700']",
+    lines: [
+      "mount /a tmpfs size=1048576 -> tmpfs size=2097152 mode=700",
+      "engine tty removed (was true)",
+      "engine logging options splunk-token changed",
+      "engine shm added: 8M",
+    ],
+    isSame: false,
+  },
+  {
+    name: "keys of its own, which restart nothing",
+    before: "x-a: {b: 1}\nx-password: a",
+    after: "x-a: {b: 2}\nx-password: b\nx-c: d",
+    lines: ["extension x-a changed", "extension x-password changed", "extension x-c added"],
+    isSame: true,
+  },
+  {
+    name: "the order of the words of a command",
+    before: "command: [a, b]",
+    after: "command: [b, a]",
+    lines: ["command changed"],
+    isSame: false,
+  },
+];
+
+t.test("Comparing services", async (t) => {
+  for (const { name, before, after, lines, isSame } of cases) {
+    t.test(name, async (t) => {
+      const [left, right] = [web(before), web(after)];
+      t.strictSame(describeDifference(left, right), lines);
+      t.equal(sameTemplate(left.template, right.template), isSame);
+      const prints = [left, right].map(({ template }) => specRevisionFingerprint(template));
+      t.equal(prints[0] === prints[1], isSame);
+    });
+  }
+
+  t.test("the image", async (t) => {
+    const before = web("user: a");
+    const after = { ...before, template: { ...before.template, image: "web:2" } };
+    t.strictSame(describeDifference(before, after), ["image web:1 -> web:2"]);
+    t.notOk(sameTemplate(before.template, after.template));
+  });
+
+  t.test("long values show where they differ", async (t) => {
+    const change = (left: string, right: string) => {
+      const [before, after] = [left, right].map((text) => web(`environment: [${text}]`));
+      return describeDifference(before, after, { hasValues: true });
+    };
+    const long = "abcdefghij".repeat(10);
+    const around = "…abcdefghijabcdefghij";
+    const cases = [
+      [`${long}1`, `${long}2`, `${around}1 -> ${around}2`],
+      [long, `${long}2`, `${around} -> ${around}2`],
+      [`${long}1${long}`, long, `${around}1${long.slice(0, 37)}… -> ${around}`],
+      [`1${long}`, `2${long}`, `1${long.slice(0, 58)}… -> 2${long.slice(0, 58)}…`],
+      [`1${long}`, "2", `1${long.slice(0, 58)}… -> 2`],
+    ] as const;
+    for (const [left, right, line] of cases) {
+      t.strictSame(change(`A=${left}`, `A=${right}`), [`environment A ${line}`]);
+    }
+    t.strictSame(change("'A=a b'", "'A=a  b'"), ['environment A "a b" -> "a  b"']);
+  });
+
+  t.test("an absent field and an undefined one are the same", async (t) => {
+    const { template } = web("init: true");
+    t.ok(sameTemplate(template, { ...template, user: undefined }));
+  });
+
+  t.test("services that come and go", async (t) => {
+    t.strictSame(describeDifference(undefined, web("user: a")), ["new service web"]);
+    t.strictSame(describeDifference(web("user: a"), undefined), ["remove service web"]);
+    t.strictSame(describeDifference(undefined, undefined), []);
+  });
+});
+
+t.test("No value of what may be secret is told, whatever it is called", async (t) => {
+  const lines = (word: string) =>
+    [
+      `environment: {DATABASE_URL: "a://b:${word}@c", MYSQL_PWD: ${word}, A: ${word}}`,
+      `command: [redis-server, --requirepass, ${word}]`,
+      `entrypoint: [run, ${word}]`,
+      `labels: {traefik.auth: ${word}}`,
+      `healthcheck: {test: [CMD, check, ${word}]}`,
+      `logging: {options: {splunk-token: ${word}}}`,
+      `storage_opt: {key: ${word}}`,
+      `deploy: {labels: {a: ${word}}}`,
+      `x-own: {a: ${word}}`,
+    ].join("\n");
+  const [before, after, without] = [web(lines("hunter1")), web(lines("hunter2")), web("user: a")];
+  const differences = [
+    ...describeDifference(before, after),
+    ...describeDifference(without, after),
+    ...describeDifference(before, without),
+  ];
+  t.notMatch(differences.join("\n"), /hunter/);
+  for (const fact of [
+    "environment DATABASE_URL",
+    "command",
+    "label traefik.auth",
+    "service label a",
+  ]) {
+    t.ok(differences.includes(`${fact} changed`), fact);
+    t.ok(differences.includes(`${fact} added`), fact);
+    t.ok(differences.includes(`${fact} removed`), fact);
+  }
+  const asked = describeDifference(before, after, { hasValues: true });
+  t.ok(asked.includes("environment MYSQL_PWD hunter1 -> hunter2"));
+  t.equal(asked.filter((line) => line.includes("hunter2")).length, asked.length);
+});
+
+t.test("The containers of a pod are compared one by one, without what is secret", async (t) => {
+  const pod = (image: string, password: string) =>
+    valid(`
+services:
+  web: {image: "web:1", depends_on: [db]}
+  tool: {image: "${image}", network_mode: "service:web", environment: {PASSWORD: "${password}"}}
+  db: {image: "db:1"}`).services.find(({ name }) => name === "web");
+  t.strictSame(describeDifference(pod("tool:1", "a"), pod("tool:2", "b")), [
+    "container tool image tool:1 -> tool:2",
+    "container tool environment PASSWORD changed",
+  ]);
+});
+
+t.test("Digests of images are shortened, as long as that tells them apart", async (t) => {
+  const of = (digits: string) =>
+    serviceSpec({ template: template({ image: `web:1@content:${digits.padStart(64, "a")}` }) });
+  t.strictSame(describeDifference(of(""), of("b".repeat(64))), [
+    "image web:1@content:aaaaaaaaaaaa -> web:1@content:bbbbbbbbbbbb",
+  ]);
+  t.match(describeDifference(of("1"), of("2"))[0], /a1 -> .*a2$/);
+});

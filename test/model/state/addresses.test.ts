@@ -1,0 +1,177 @@
+import t from "tap";
+import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import {
+  addressNumber,
+  apply,
+  type ClusterState,
+  type Command,
+  emptyClusterState,
+  isInRange,
+  rangeOf,
+  rangeProblem,
+  serviceAddress,
+  taskAddress,
+} from "../../../src/model/state/index.ts";
+import { applyAll, clusterNode, task, updateTasks } from "../../builders.ts";
+import { put, putImage, stateAfter, verdict, web } from "./states.ts";
+
+const raise: Command = { kind: "raise_rules", rules: 3 };
+const small: Command = { ...raise, addressRange: "10.9.0.0/22" };
+const db = serviceKey("shop", "db");
+const replicas = (count: number, name = "web") =>
+  put({ name, mode: { kind: "replicated", replicas: count } });
+const scale = (count: number): Command => ({
+  kind: "scale_service",
+  service: web,
+  replicas: count,
+  nowMs: 9,
+});
+const remove: Command = { kind: "remove_services", services: [web] };
+const ofSlot = (state: ClusterState, slot: number) => taskAddress(state, task({ slot }));
+const all = (state: ClusterState) => [
+  serviceAddress(state, web),
+  ...[1, 2, 3].map((slot) => ofSlot(state, slot)),
+];
+const first = ["198.18.1.0", "198.18.1.1", "198.18.1.2", "198.18.1.3"];
+
+t.test(
+  "a service and its slots keep their addresses through updates and a scale to none [F9]",
+  async (t) => {
+    const state = stateAfter(raise, put());
+    t.strictSame(all(state), first);
+    const later = applyAll([putImage("web:2"), scale(0), replicas(1, "db"), scale(4)], state);
+    t.strictSame(all(later), first);
+    t.equal(serviceAddress(later, db), "198.18.1.4");
+    t.equal(ofSlot(later, 4), "198.18.1.6");
+    t.strictSame(decodeState(encodeState(later)).state, later);
+  },
+);
+
+t.test(
+  "services of an older cluster get theirs when its rules are raised, and nothing else changes",
+  async (t) => {
+    const old = stateAfter({ ...raise, rules: 2 }, put(), updateTasks({ create: [task()] }));
+    t.notOk("addresses" in old);
+    const raised = applyAll([raise], old);
+    t.strictSame(all(raised), first);
+    t.equal(raised.services, old.services);
+    t.equal(raised.tasks, old.tasks);
+  },
+);
+
+t.test("a new cluster has the range that it was founded with", async (t) => {
+  const found: Command = {
+    kind: "bootstrap",
+    clusterId: "c",
+    node: clusterNode("n1"),
+    rules: 3,
+    addressRange: "10.9.0.0/22",
+  };
+  t.equal(serviceAddress(applyAll([found, put()], emptyClusterState), web), "10.9.1.0");
+});
+
+t.test(
+  "a removed service holds addresses and networks until its last task is forgotten",
+  async (t) => {
+    const network = { attachments: [{ key: "back" }] };
+    const state = stateAfter(
+      raise,
+      put({ network }),
+      updateTasks({ create: [task()] }),
+      remove,
+      replicas(0, "db"),
+    );
+    t.strictSame(all(state), first);
+    t.strictSame(state.addresses?.services.get(web)?.left, network);
+    const back = applyAll([put()], state);
+    t.strictSame([all(back), back.addresses?.services.get(web)?.left], [first, undefined]);
+    const gone = applyAll([updateTasks({ forget: [taskId("t1")] })], state);
+    t.equal(serviceAddress(gone, web), undefined);
+    t.equal(
+      serviceAddress(applyAll([put()], gone), web),
+      "198.18.1.5",
+      "what was freed is taken last",
+    );
+  },
+);
+
+t.test("a global service has an address for each node, as long as that is a member", async (t) => {
+  const tasks = [task(), task({ id: taskId("t2"), nodeId: nodeId("n2") })];
+  const addresses = (state: ClusterState) => tasks.map((each) => taskAddress(state, each));
+  const state = stateAfter(
+    raise,
+    put({ mode: { kind: "global" } }),
+    updateTasks({ create: tasks }),
+    updateTasks({ forget: tasks.map(({ id }) => id) }),
+  );
+  t.strictSame(addresses(state), first.slice(1, 3));
+  const removal = { kind: "remove_node", nodeId: nodeId("n2") } as Command;
+  t.strictSame(addresses(applyAll([removal], state)), [first[1], undefined]);
+});
+
+t.test("of a job only the slots under way have one", async (t) => {
+  const mode = { kind: "replicated-job", completions: 5_000, parallelism: 1, retries: 0 } as const;
+  const state = stateAfter(
+    small,
+    put({ mode }),
+    updateTasks({ create: [task({ run: 1 })] }),
+    replicas(0, "db"),
+  );
+  t.strictSame(all(state), ["10.9.1.0", "10.9.1.1", undefined, undefined]);
+  const result = { outcome: "succeeded", message: "", atMs: 1 } as const;
+  t.equal(
+    ofSlot(applyAll([updateTasks({ results: [{ id: taskId("t1"), result }] })], state), 1),
+    undefined,
+  );
+});
+
+t.test(
+  "a range that is used up refuses what is asked, and goes round once there is room",
+  async (t) => {
+    const full = stateAfter(small, replicas(0, "db"), replicas(766));
+    t.equal(ofSlot(full, 766), "10.9.3.255");
+    t.match(
+      verdict(full, scale(767)),
+      /^quota_exceeded: The range 10.9.0.0\/22 has too few addresses left for shop\/web/,
+    );
+    t.match(verdict(full, replicas(0, "more")), /left for shop\/more/);
+    t.strictSame(apply(full, 99, scale(767)).state, { ...full, index: 99 });
+    t.equal(
+      serviceAddress(applyAll([remove, put()], full), web),
+      "10.9.1.1",
+      "past the one that is held",
+    );
+  },
+);
+
+t.test("an upgrade of more than fits is not refused, and holds up no other service", async (t) => {
+  const state = stateAfter(replicas(1, "db"), replicas(800), small);
+  t.strictSame([ofSlot(state, 765), ofSlot(state, 766)], ["10.9.3.255", undefined]);
+  t.equal(verdict(state, replicas(0, "db")), "accepted");
+});
+
+t.test("a range is refused with what to write instead", async (t) => {
+  for (const good of ["198.18.0.0/15", "10.0.0.0/8", "223.0.4.0/22"])
+    t.equal(rangeProblem(good), undefined);
+  for (const bad of [
+    "",
+    "10.0.0.0",
+    "10.0.0.0/7",
+    "10.0.0.0/23",
+    "10.256.0.0/16",
+    "010.0.0.0/16",
+    "fd00::/16",
+  ]) {
+    t.match(rangeProblem(bad), /is no range of addresses.*from \/8 to \/22/, bad);
+  }
+  for (const bad of ["0.1.0.0/16", "127.1.0.0/16", "224.0.0.0/16"])
+    t.match(rangeProblem(bad), /cannot call/);
+  t.match(rangeProblem("198.19.3.0/15"), /Write 198.18.0.0\/15$/);
+  t.equal(addressNumber("255.0.1.2"), 0xff_00_01_02);
+  const edges = ["10.8.255.255", "10.9.0.0", "10.9.3.255", "10.9.4.0", "db"];
+  t.strictSame(
+    edges.map((each) => isInRange(rangeOf("10.9.0.0/22"), each)),
+    [false, true, true, false, false],
+  );
+});

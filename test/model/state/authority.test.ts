@@ -1,0 +1,63 @@
+import t from "tap";
+import {
+  authorOf,
+  ClusterStore,
+  encodeCommand,
+  endOfAccess,
+  refusalOf,
+  tokenIdOf,
+} from "../../../src/model/state/index.ts";
+import { stateAfter } from "./states.ts";
+
+const token = { id: "a1", role: "admin", secretHash: "0".repeat(64), createdAtMs: 0 } as const;
+
+/** A log in which a change follows that was asked for with the token; what came of it. */
+function votersAfter(before: Parameters<typeof encodeCommand>[0][], nowMs = 5): number | undefined {
+  const store = new ClusterStore();
+  const put = { kind: "put_token", token: { ...token, expiresAtMs: 10 } } as const;
+  const entries = [put, ...before].map((command) => encodeCommand(command));
+  const authority = { tokenId: token.id, nowMs };
+  entries.push(encodeCommand({ kind: "set_max_voters", maxVoters: 7 }, 1, authority));
+  entries.forEach((data, at) => {
+    store.apply({ index: at + 1, data });
+  });
+  return store.state.get().maxVoters;
+}
+
+t.test("a change counts only where its token is good when the log comes to it", async (t) => {
+  const rules = { kind: "raise_rules", rules: 2 } as const;
+  const revocation = { kind: "revoke_token", tokenId: token.id } as const;
+  t.equal(votersAfter([rules]), 7);
+  t.equal(votersAfter([rules, revocation]), undefined, "revoked");
+  t.equal(votersAfter([rules], 10), undefined, "expired");
+  t.equal(votersAfter([revocation]), 7, "by the first rules, as older members make it");
+});
+
+t.test("a token is good for its own role only, until the moment at which it expires", async (t) => {
+  const admin = { ...token, expiresAtMs: 10 };
+  const node = { ...admin, role: "node" } as const;
+  const first = { isRepeated: false };
+  t.strictSame([endOfAccess(admin, 9), refusalOf(node, 9, first)], [undefined, undefined]);
+  t.match(endOfAccess(admin, 10), /has expired/);
+  t.match(refusalOf(node, 10, first), /has expired/);
+  t.match(endOfAccess(node, 9), /only lets machines join/);
+  t.match(refusalOf(admin, 9, first), /for clients/);
+});
+
+t.test("a token is remembered for a week after it has expired", async (t) => {
+  const knownAt = (createdAtMs: number) =>
+    stateAfter(
+      { kind: "put_token", token: { ...token, expiresAtMs: 0 } },
+      {
+        kind: "put_token",
+        token: { ...token, id: "a2", createdAtMs, expiresAtMs: createdAtMs + 1 },
+      },
+    ).tokens.has(token.id);
+  const weekMs = 7 * 86_400_000;
+  t.strictSame([knownAt(weekMs - 1), knownAt(weekMs)], [true, false]);
+});
+
+t.test("an author is named by the token, and the token is found again", async (t) => {
+  t.strictSame(["a1", undefined].map(authorOf), ["token a1", "local"]);
+  t.strictSame(["token a1", "local"].map(tokenIdOf), ["a1", undefined]);
+});

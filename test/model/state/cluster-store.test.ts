@@ -1,0 +1,78 @@
+import { pack } from "msgpackr";
+import t from "tap";
+import { nodeId } from "../../../src/lib/index.ts";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import {
+  ClusterStore,
+  type Command,
+  emptyClusterState,
+  encodeCommand,
+  knownRules,
+} from "../../../src/model/state/index.ts";
+import { put, stateAfter } from "./states.ts";
+
+const refused: Command = { kind: "revoke_token", tokenId: "none" };
+
+t.test("a witness is told of what is accepted, and of snapshots", async (t) => {
+  const store = new ClusterStore();
+  const told: unknown[] = [];
+  store.tell({
+    applied: ({ before, after, command, atMs }) =>
+      told.push([command.kind, before.index, after.index, atMs]),
+    restored: (before, after) => told.push(["restored", before.index, after.index]),
+    snapshotTaken: (index) => told.push(["snapshot", index]),
+  });
+  store.apply({ index: 1, data: encodeCommand(refused) });
+  store.apply({ index: 2, data: Uint8Array.of(1) });
+  store.apply({ index: 3, data: encodeCommand(put(), 70) });
+  store.restore(store.snapshot(), 9);
+  t.strictSame(told, [
+    ["put_services", 2, 3, 70],
+    ["snapshot", 3],
+    ["restored", 3, 9],
+  ]);
+});
+
+t.test("no entry is applied twice", async (t) => {
+  const store = new ClusterStore();
+  const entry = { index: 1, data: encodeCommand(refused) };
+  store.apply(entry);
+  t.throws(() => store.apply(entry), { message: /entry 1 comes after the applied 1/ });
+});
+
+t.test("the time of the last entry is told, and none of a snapshot", async (t) => {
+  const store = new ClusterStore();
+  const seen = [50, 40, undefined, 60].map((atMs, i) => {
+    store.apply({ index: i + 1, data: encodeCommand(refused, atMs) });
+    return store.proposedAtMs;
+  });
+  store.restore(encodeState(stateAfter(put())), 9);
+  t.strictSame([...seen, store.proposedAtMs], [50, 40, undefined, 60, undefined]);
+});
+
+t.test("a snapshot is checked without being taken over", async (t) => {
+  const store = new ClusterStore();
+  store.check(encodeState(stateAfter(put())));
+  t.equal(store.state.get(), emptyClusterState);
+  t.throws(() => store.check(encodeState({ ...emptyClusterState, rules: knownRules + 1 })), {
+    message: /Upgrade it/,
+  });
+});
+
+t.test("removed nodes and homes of volumes are in a snapshot; an early one has none", async (t) => {
+  const state = {
+    ...stateAfter({ kind: "remove_node", nodeId: nodeId("n2") }),
+    volumeHomes: new Map([["data#1", nodeId("n1")]]),
+  };
+  t.strictSame(decodeState(encodeState(state)).state, state);
+  const early = {
+    formatVersion: 1,
+    index: 0,
+    clusterId: "",
+    nodes: [],
+    services: [],
+    tasks: [],
+    tokens: [],
+  };
+  t.strictSame(decodeState(pack(early)).state, emptyClusterState);
+});

@@ -1,0 +1,56 @@
+import t from "tap";
+import { nodeId } from "../../../src/lib/index.ts";
+import { type Command, imagesAhead, imagesAheadOn } from "../../../src/model/state/index.ts";
+import { serviceSpec, task, template, updateTasks } from "../../builders.ts";
+import { taskStatus } from "./reports.ts";
+import { put, stateAfter, web } from "./states.ts";
+
+const update = { ...serviceSpec().update, order: "stop-first" } as const;
+const next = template({ image: "web:2" });
+const stopsFirst = put({ update, template: next });
+
+function ahead(...commands: readonly Command[]): readonly string[] {
+  return imagesAhead(stateAfter(put(), ...commands), task(), undefined);
+}
+
+t.test("an image is fetched ahead where the old task has to end first", async (t) => {
+  const port = { target: 80, protocol: "tcp", mode: "host", appProtocol: "auto" } as const;
+  t.strictSame(ahead(stopsFirst), ["web:2"]);
+  t.strictSame(ahead(put({ template: { ...next, hostPorts: [{ ...port, published: 80 }] } })), [
+    "web:2",
+  ]);
+  t.strictSame(ahead(put({ template: { ...next, hostPorts: [port] } })), [], "any port will do");
+});
+
+t.test("of a pod, the images are fetched that the task does not run already", async (t) => {
+  const others = [{ ...template({ image: "log:1" }), name: "log", role: "companion" as const }];
+  t.strictSame(ahead(put({ update, template: template({ pod: { main: "web", others } }) })), [
+    "log:1",
+  ]);
+});
+
+t.test("nothing is fetched for a task that gets no successor now", async (t) => {
+  const mode = { kind: "global-job", retries: 0 } as const;
+  t.strictSame(ahead(put({ update, template: next, mode })), [], "a job");
+  t.strictSame(
+    ahead(stopsFirst, updateTasks({ rollouts: [{ service: web, state: "paused" }] })),
+    [],
+    "paused",
+  );
+  t.strictSame(ahead({ kind: "remove_services", services: [web] }), [], "removed");
+  for (const other of [{ desired: "stopped" }, { revision: 2 }, { revision: 9 }] as const) {
+    t.strictSame(
+      imagesAhead(stateAfter(put(), stopsFirst), task(other), undefined),
+      [],
+      JSON.stringify(other),
+    );
+  }
+});
+
+t.test("a node fetches for its own tasks, also for one that holds unnamed volumes", async (t) => {
+  const state = stateAfter(put(), updateTasks({ create: [task()] }), put({ template: next }));
+  const holding = [taskStatus({ holdsVolumes: true })];
+  t.strictSame([...imagesAheadOn(state, nodeId("n1"), holding)], ["web:2"]);
+  t.strictSame([...imagesAheadOn(state, nodeId("n1"), [taskStatus()])], []);
+  t.strictSame([...imagesAheadOn(state, nodeId("n2"), holding)], []);
+});

@@ -1,0 +1,195 @@
+import t from "tap";
+import type { ScheduleSpec } from "../../../src/model/spec/index.ts";
+import {
+  type Command,
+  countResults,
+  type JobRun,
+  type RunChange,
+} from "../../../src/model/state/index.ts";
+import { withRunChange } from "../../../src/model/state/job-run.ts";
+import { template, updateTasks } from "../../builders.ts";
+import { put, stateAfter, verdict, web, webAfter } from "./states.ts";
+
+const mode = { kind: "replicated-job", completions: 2, parallelism: 1, retries: 0 } as const;
+const job = put({ mode });
+const trigger: Command = { kind: "trigger_job", service: web, nowMs: 9 };
+
+function scheduled(other: Partial<ScheduleSpec> = {}, nowMs = 5, completions = 2): Command {
+  const usual = {
+    cron: "* * * * *",
+    timezone: "UTC",
+    overlap: "forbid",
+    isSuspended: false,
+  } as const;
+  return put({ mode: { ...mode, completions }, schedule: { ...usual, ...other } }, nowMs);
+}
+
+function run(number: number, other: Partial<JobRun> = {}): JobRun {
+  return {
+    number,
+    trigger: "manual",
+    revision: 1,
+    startedAtMs: 9,
+    state: "active",
+    message: "",
+    ...other,
+  };
+}
+
+const start = (number: number, other: Partial<JobRun> = {}): RunChange => ({
+  kind: "start",
+  run: run(number, other),
+});
+const end = (number: number) =>
+  ({ kind: "end", number, state: "failed", atMs: 20, message: "" }) as const;
+const plan = (...changes: readonly RunChange[]) =>
+  updateTasks({ runs: changes.map((change) => ({ service: web, change })) });
+const suspend = (isSuspended: boolean, nowMs: number): Command => ({
+  kind: "suspend_schedule",
+  service: web,
+  isSuspended,
+  nowMs,
+});
+
+t.test("a job that is triggered gets a run with the next number", async (t) => {
+  t.strictSame(webAfter(job, trigger), { ...webAfter(job), runs: [run(1)] });
+  t.strictSame(webAfter(job, plan(start(7), end(7)), trigger).runs?.at(-1), run(8));
+});
+
+t.test(
+  "a job goes back to no revision whose run has failed, once all members know that",
+  async (t) => {
+    const of = (image: string) => put({ mode, template: template({ image }) });
+    const back: Command = { kind: "roll_back_service", service: web, nowMs: 30 };
+    const imageAfter = (rules: number, ...runs: readonly RunChange[]) =>
+      webAfter({ kind: "raise_rules", rules }, of("v1"), of("v2"), plan(...runs), of("v3"), back)
+        .spec.template.image;
+    const second = start(1, { revision: 2 });
+    t.equal(imageAfter(5, second, end(1)), "v1");
+    t.equal(imageAfter(5, second, { ...end(1), state: "succeeded" }), "v2");
+    t.equal(imageAfter(4, second, end(1)), "v2");
+  },
+);
+
+t.test("a run is triggered beside another only where the schedule allows it", async (t) => {
+  const refusal = "conflict: Run 1 of shop/web is still going on. See: skein ps";
+  t.equal(verdict(stateAfter(job, trigger), trigger), refusal);
+  t.equal(verdict(stateAfter(scheduled({ overlap: "replace" }), trigger), trigger), refusal);
+  t.strictSame(webAfter(scheduled({ overlap: "allow" }), trigger, trigger).runs, [run(1), run(2)]);
+});
+
+t.test("only a job is triggered, and only a schedule is suspended", async (t) => {
+  for (const command of [trigger, suspend(true, 9)]) {
+    t.equal(verdict(stateAfter(), command), "not_found: No service shop/web.");
+  }
+  t.match(verdict(stateAfter(put()), trigger), /^invalid: .* is not a job/);
+  t.match(verdict(stateAfter(job), suspend(true, 9)), /^invalid: .* has no schedule/);
+});
+
+t.test("what was due while a schedule was suspended is not made up for", async (t) => {
+  const before = webAfter(scheduled());
+  t.strictSame(webAfter(scheduled(), suspend(false, 9)), before, "it was not suspended");
+  t.strictSame(webAfter(scheduled(), suspend(true, 9), suspend(false, 90)), {
+    ...before,
+    version: 4,
+    updatedAtMs: 90,
+    dueAfterMs: 90,
+  });
+});
+
+t.test("due times count from the last change of when a job runs", async (t) => {
+  for (const [change, dueAfterMs] of [
+    [{ overlap: "allow" }, 5],
+    [{ cron: "0 * * * *" }, 50],
+    [{ timezone: "Asia/Tokyo" }, 50],
+    [{ isSuspended: true }, 50],
+  ] as const) {
+    t.equal(
+      webAfter(scheduled(), scheduled(change, 50)).dueAfterMs,
+      dueAfterMs,
+      JSON.stringify(change),
+    );
+  }
+  t.equal(webAfter(job, scheduled({}, 50)).dueAfterMs, 50, "a first schedule");
+});
+
+t.test("a clock that is behind makes nothing due again", async (t) => {
+  const ran = [scheduled(), plan(start(1, { dueAtMs: 60 }), start(2))];
+  t.equal(webAfter(...ran).dueAfterMs, 60);
+  t.equal(webAfter(...ran, suspend(true, 50)).dueAfterMs, 60);
+  t.equal(webAfter(...ran, scheduled({ cron: "0 * * * *" }, 50)).dueAfterMs, 60);
+});
+
+t.test("a number and a due time each start one run, whoever plans", async (t) => {
+  const stale = "stale: A run of a job was started already.";
+  const state = stateAfter(scheduled(), plan(start(1), start(3)));
+  t.strictSame(
+    [start(2), start(3), start(4), start(4, { dueAtMs: 5 }), start(4, { dueAtMs: 6 })].map(
+      (change) => verdict(state, plan(change)),
+    ),
+    [stale, stale, "accepted", stale, "accepted"],
+  );
+  const runs = [run(1, { dueAtMs: 60 })];
+  t.equal(withRunChange(runs, start(2, { dueAtMs: 60 })), undefined);
+  t.equal(withRunChange(runs, start(2, { dueAtMs: 61 }))?.length, 2);
+});
+
+t.test("a run of a job that is gone is passed over", async (t) => {
+  t.equal(verdict(stateAfter(), plan(start(1))), "accepted");
+});
+
+t.test("a run ends once, and keeps its message unless it gets another", async (t) => {
+  const started = plan(start(1, { message: "late" }), start(2, { message: "late" }), start(3));
+  const told = { message: "exit code 1", counts: { succeeded: 1, failed: 2 } };
+  const ended = plan(end(1), { ...end(2), ...told }, { ...end(1), state: "succeeded" });
+  t.strictSame(webAfter(job, started, ended).runs, [
+    run(1, { state: "failed", endedAtMs: 20, message: "late" }),
+    run(2, { state: "failed", endedAtMs: 20, ...told }),
+    run(3),
+  ]);
+});
+
+t.test("the last twenty runs that ended are remembered, and all that go on", async (t) => {
+  const numbers = Array.from({ length: 25 }, (_, i) => i + 1);
+  const changes = numbers.map((n) =>
+    start(n, { state: n === 1 || n === 10 ? "active" : "skipped" }),
+  );
+  t.strictSame(
+    webAfter(job, plan(...changes)).runs?.map(({ number }) => number),
+    [1, ...numbers.slice(4)],
+  );
+});
+
+t.test(
+  "another number of completions is a new revision only of a job that has ended",
+  async (t) => {
+    const more = put({ mode: { ...mode, completions: 3 } });
+    const ended = plan(start(1), end(1));
+    t.equal(webAfter(job, ended, more).revision, 2);
+    for (const [name, commands] of Object.entries({
+      "it never ran": [job, more],
+      "a run goes on": [job, ended, trigger, more],
+      "the same number": [job, ended, put({ mode: { ...mode, retries: 1 } })],
+      "it has a schedule": [job, ended, scheduled({}, 5, 3)],
+      "it is no job any more": [job, ended, put()],
+      "it ran on every node": [put({ mode: { kind: "global-job", retries: 0 } }), ended, more],
+    })) {
+      t.equal(webAfter(...commands).revision, 1, name);
+    }
+  },
+);
+
+t.test("the template of a run is kept until the run ends", async (t) => {
+  const updates = [..."abcdefg"].map((image) => put({ mode, template: template({ image }) }));
+  t.equal(webAfter(job, trigger, ...updates, plan()).templates.has(1), true);
+  t.equal(webAfter(job, trigger, ...updates, plan(end(1))).templates.has(1), false);
+});
+
+t.test("the results of a run are those of its own tasks that have ended", async (t) => {
+  const good = { run: 1, result: { outcome: "succeeded", message: "", atMs: 0 } } as const;
+  const bad = { run: 1, result: { ...good.result, outcome: "failed" } } as const;
+  t.strictSame(countResults(run(1), [good, bad, good, { run: 1 }, { ...good, run: 2 }]), {
+    succeeded: 2,
+    failed: 1,
+  });
+});

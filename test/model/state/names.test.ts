@@ -1,0 +1,74 @@
+import t from "tap";
+import {
+  apply,
+  ClusterStore,
+  type Command,
+  encodeCommand,
+} from "../../../src/model/state/index.ts";
+import { namespaceProblem, serviceNameProblem } from "../../../src/model/state/names.ts";
+import { clusterOf, serviceSpec } from "../../builders.ts";
+
+const { signal } = new AbortController();
+
+/** A store with a log that agrees to everything at once. */
+function storeWithLog() {
+  const store = new ClusterStore();
+  const proposed: Uint8Array[] = [];
+  const propose = async (data: Uint8Array) => {
+    const index = proposed.push(data);
+    store.apply({ index, data });
+    return index;
+  };
+  return { store, proposed, log: { propose } };
+}
+
+const put = (spec: Parameters<typeof serviceSpec>[0]): Command => ({
+  kind: "put_services",
+  specs: [serviceSpec(spec)],
+  nowMs: 1,
+});
+
+t.test("a name that no key can hold is refused before it is in the log", async (t) => {
+  const { store, proposed, log } = storeWithLog();
+  const cases: readonly (readonly [Command, RegExp])[] = [
+    [put({ namespace: "prod/eu" }), /"prod\/eu" cannot be a namespace/],
+    [put({ namespace: "" }), /"" cannot be a namespace/],
+    [put({ name: "web/2" }), /"web\/2" cannot be a service/],
+    [{ kind: "set_quota", namespace: "ST AG", quota: { tasks: 1 } }, /"ST AG" cannot be/],
+  ];
+  for (const [command, message] of cases) {
+    t.match(await store.submit(log, command, { signal }), { code: "invalid", message });
+  }
+  t.equal(proposed.length, 0);
+  t.match(await store.submit(log, put({}), { signal }), { kind: "accepted" });
+});
+
+t.test("what an earlier version let into a log is applied as it was, and can go", async (t) => {
+  const { store, log } = storeWithLog();
+  const agreed = encodeCommand(put({ namespace: "prod/eu" }));
+  await log.propose(agreed);
+  const { state } = apply(clusterOf(), 1, put({ namespace: "prod/eu" }));
+  t.strictSame(store.state.get().services, state.services);
+  const removal: Command = { kind: "remove_namespace", namespace: "prod/eu" };
+  t.match(await store.submit(log, removal, { signal }), { kind: "accepted" });
+  t.equal(store.state.get().services.size, 0);
+});
+
+t.test("a name has up to 63 characters, and of a wrong one 80 are shown", async (t) => {
+  for (const problemOf of [namespaceProblem, serviceNameProblem]) {
+    const good = ["a", "0_a-b", "a".repeat(63)];
+    t.strictSame(
+      [...good, "-a", "a!", "a".repeat(64)].filter((name) => problemOf(name) === undefined),
+      good,
+    );
+    t.match(problemOf("a".repeat(81)), /^"a{80}" cannot be/);
+  }
+});
+
+t.test("a wrong name is found behind a right one", async (t) => {
+  const { store, log } = storeWithLog();
+  const specs = [serviceSpec(), serviceSpec({ name: "a/b" })];
+  t.match(await store.submit(log, { kind: "put_services", specs, nowMs: 1 }, { signal }), {
+    code: "invalid",
+  });
+});

@@ -1,0 +1,205 @@
+import t from "tap";
+import { serviceKey, taskId } from "../../../src/lib/index.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import {
+  apply,
+  type Command,
+  type Quota,
+  servicesIn,
+  usageOf,
+} from "../../../src/model/state/index.ts";
+import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
+import { verdict } from "./states.ts";
+
+const nowMs = 1_000;
+const GiB = 2 ** 30;
+
+function put(...specs: readonly Partial<ServiceSpec>[]): Command {
+  return { kind: "put_services", specs: specs.map((each) => serviceSpec(each)), nowMs };
+}
+
+function quota(amounts: Quota, namespace = "shop"): Command {
+  return { kind: "set_quota", namespace, quota: amounts };
+}
+
+function scale(replicas: number): Command {
+  return { kind: "scale_service", service: serviceKey("shop", "web"), replicas, nowMs };
+}
+
+function reserving(cpuMillis: number, memoryBytes = GiB): Partial<ServiceSpec> {
+  return { template: template({ reservations: { cpuMillis, memoryBytes } }) };
+}
+
+const three = clusterOf("n1", "n2", "n3");
+/** Three tasks of one CPU and 1 GiB each. */
+const web = reserving(1_000);
+
+for (const [what, before, command, result] of [
+  ["as much as allowed", [quota({ cpuMillis: 3_000 })], put(web), "accepted"],
+  [
+    "more CPUs",
+    [quota({ cpuMillis: 2_500 })],
+    put(web),
+    /^quota_exceeded: The quota of namespace shop is 2\.5 CPUs; it has 0 CPUs, and would have 3 CPUs/,
+  ],
+  ["more memory", [quota({ memoryBytes: GiB })], put(web), /quota_exceeded: .*1024 MiB.*3072 MiB/],
+  ["more tasks", [quota({ tasks: 3 }), put(web)], scale(4), /is 3 tasks; it has 3.*have 4 tasks/],
+  [
+    "more services",
+    [quota({ services: 1 }), put(web)],
+    put({ name: "db" }),
+    /is 1 service; it has 1.*have 2/,
+  ],
+  [
+    "fewer than before, though still too many",
+    [put(web), quota({ tasks: 1 })],
+    scale(2),
+    "accepted",
+  ],
+  ["as many as before, though too many", [put(web), quota({ tasks: 1 })], scale(3), "accepted"],
+  ["more in another namespace", [quota({ tasks: 0 })], put({ namespace: "other" }), "accepted"],
+  [
+    "one on every node",
+    [quota({ tasks: 2 })],
+    put({ mode: { kind: "global" } }),
+    /would have 3 tasks/,
+  ],
+  [
+    "something that does not say how much it needs",
+    [quota({ memoryBytes: GiB })],
+    put({}),
+    /^quota_exceeded: .*shop\/web has to say how much it needs: add `deploy\.resources\.reservations\.memory`/,
+  ],
+  [
+    "what has only a limit, which counts then",
+    [quota({ memoryBytes: 3 * GiB })],
+    put({ template: template({ limits: { memoryBytes: GiB } }) }),
+    "accepted",
+  ],
+  [
+    "going back to what took more",
+    [put(web), put(reserving(500)), quota({ cpuMillis: 2_000 })],
+    { kind: "roll_back_service", service: serviceKey("shop", "web"), nowMs },
+    /quota_exceeded: .*is 2 CPUs; it has 1\.5 CPUs, and would have 3 CPUs/,
+  ],
+  ["more without a quota any more", [quota({ tasks: 0 }), quota({})], put(web), "accepted"],
+] as const satisfies readonly (readonly [string, readonly Command[], Command, string | RegExp])[]) {
+  t.test(`[L3] under a quota: ${what}`, async (t) => {
+    t.match(verdict(applyAll(before, three), command), result);
+  });
+}
+
+t.test("[L2] a removed namespace takes all that is in it along, and no other", async (t) => {
+  const state = applyAll(
+    [
+      put({}, { name: "db" }, { namespace: "shop2" }),
+      quota({ tasks: 50 }),
+      {
+        kind: "update_tasks",
+        basedOn: {},
+        create: [task(), task({ id: taskId("t2"), service: serviceKey("shop2", "web") })],
+        stop: [],
+        forget: [],
+        rollouts: [],
+      },
+      { kind: "remove_namespace", namespace: "shop" },
+    ],
+    three,
+  );
+  t.strictSame([...state.services.keys()], ["shop2/web"]);
+  t.equal(state.quotas.size, 0);
+  t.match(state.tasks.get(taskId("t1")), { desired: "stopped" });
+  t.match(state.tasks.get(taskId("t2")), { desired: "running" });
+  const again: Command = { kind: "remove_namespace", namespace: "shop" };
+  t.match(verdict(state, again), /^not_found/);
+});
+
+t.test("a namespace with a service that nobody had seen is not removed", async (t) => {
+  const state = applyAll([put({}), put({ name: "db" })], three);
+  const version = state.services.get(serviceKey("shop", "web"))?.version ?? 0;
+  const seen: Command = {
+    kind: "remove_namespace",
+    namespace: "shop",
+    expected: { "shop/web": [version] },
+  };
+  t.match(verdict(state, seen), /^conflict: shop\/db was changed since/);
+});
+
+t.test("quotas are in the snapshot; one from before there were any has none", async (t) => {
+  const state = applyAll([quota({ cpuMillis: 500 })], three);
+  t.strictSame(decodeState(encodeState(state)).state.quotas, state.quotas);
+  t.equal(decodeState(encodeState(three)).state.quotas.size, 0);
+});
+
+t.test(
+  "a namespace without services is removed for its quota, or as it was expected",
+  async (t) => {
+    const remove: Command = { kind: "remove_namespace", namespace: "shop" };
+    t.equal(verdict(applyAll([quota({ tasks: 1 })], three), remove), "accepted");
+    t.equal(verdict(three, { ...remove, expected: {} }), "accepted");
+  },
+);
+
+t.test("usage counts replicas, a job's tasks at a time, and members", async (t) => {
+  const mode = { kind: "replicated-job", completions: 50, parallelism: 2, retries: 0 } as const;
+  const job = {
+    name: "job",
+    mode,
+    template: template({
+      reservations: { cpuMillis: 10 },
+      limits: { cpuMillis: 99, memoryBytes: 7 },
+    }),
+  };
+  const { services } = applyAll([
+    put(web, job, { name: "agent", mode: { kind: "global" } }, { ...web, namespace: "other" }),
+  ]);
+  t.strictSame(usageOf(services, "shop", 4), {
+    services: 3,
+    tasks: 9,
+    cpuMillis: 3_020,
+    memoryBytes: 3 * GiB + 14,
+  });
+  t.strictSame(servicesIn({ ...three, services }, "other"), ["other/web"]);
+});
+
+t.test("only what is new or changed under a quota has to say how much it needs", async (t) => {
+  const state = applyAll([put({ name: "old" }), quota({ cpuMillis: 3_000 })], three);
+  t.equal(verdict(state, put(web, { name: "old" }, { namespace: "other" })), "accepted");
+  t.match(verdict(state, put({})), /a quota of 3 CPUs, so shop\/web .*reservations\.cpus`/);
+});
+
+t.test("what is over its quota may be updated, but not grow", async (t) => {
+  const state = applyAll([put({}), quota({ tasks: 1 }), quota({ tasks: 9 }, "other")], three);
+  t.equal(verdict(state, put(web)), "accepted");
+  t.match(
+    verdict(state, put({ namespace: "other" }, { name: "db" })),
+    /^quota_exceeded: .* shop is 1 task;/,
+  );
+});
+
+t.test("ten thousand namespaces may have a quota", async (t) => {
+  const quotas = new Map(Array.from({ length: 9_999 }, (_, i) => [`n${i}`, { tasks: 1 }]));
+  const full = applyAll([quota({ tasks: 1 })], { ...three, quotas });
+  t.equal(full.quotas.size, 10_000);
+  t.equal(verdict(full, quota({ tasks: 2 })), "accepted");
+  t.match(verdict(full, quota({ tasks: 1 }, "more")), /^invalid: 10000 namespaces/);
+  t.equal(applyAll([quota({})], full).quotas.size, 9_999);
+});
+
+t.test("what was there before a quota may shrink without saying how much it needs", async (t) => {
+  const before = [put({}), quota({ cpuMillis: 1_000 })];
+  const rules: Command = { kind: "raise_rules", rules: 2 };
+  const last = (command: Command, ...first: Command[]) => {
+    const state = applyAll([...before, ...first], three);
+    return apply(state, state.index + 1, command).outcome.kind;
+  };
+  const other = put({
+    template: template({ image: "other:1" }),
+    mode: { kind: "replicated", replicas: 1 },
+  });
+  t.equal(last(scale(2), rules), "accepted");
+  t.equal(last(scale(4), rules), "rejected");
+  t.equal(last(other, rules), "rejected", "a new version has to say it");
+  t.equal(last(scale(2)), "rejected", "as older members decide");
+});

@@ -1,0 +1,54 @@
+import t from "tap";
+import { attributeOf, describeUnmet, unmetConstraint } from "../../../src/model/state/index.ts";
+import { clusterNode, serviceSpec } from "../../builders.ts";
+import { reportOf } from "./reports.ts";
+
+t.test("Constraints are compared without regard to letter case, as in Swarm", async (t) => {
+  const node = clusterNode("N1", { labels: { disk: "SSD" } });
+  const isMet = (key: string, operator: "==" | "!=" | "in", value: string) => {
+    const spec = serviceSpec({ placement: { constraints: [{ key, operator, value }] } });
+    return unmetConstraint(spec, { node, report: undefined }) === undefined;
+  };
+  t.ok(isMet("node.labels.disk", "==", "ssd"));
+  t.notOk(isMet("node.labels.disk", "!=", "ssd"), "so that nothing runs where it must not");
+  t.ok(isMet("node.hostname", "in", "n0,n1"));
+  t.notOk(isMet("node.labels.disk", "==", "hdd"));
+  t.notOk(isMet("node.labels.Disk", "==", "ssd"), "a label's own name counts by its letters");
+  t.notOk(isMet("node.labels.none", "==", "undefined"));
+  t.notOk(isMet("node.labels.constructor", "==", "x"), "what every object has is no label");
+});
+
+const known = {
+  node: clusterNode("n1", { name: "alpha", labels: { disk: "hdd" } }),
+  report: reportOf("n1")[1],
+};
+const unheard = { ...known, report: undefined };
+
+t.test("a node is known by its id, name and labels, and by the platform it reports", async (t) => {
+  const keys = ["id", "hostname", "labels.disk", "platform.os", "platform.arch", "role"];
+  t.strictSame(
+    keys.map((key) => attributeOf(known, `node.${key}`)),
+    ["n1", "alpha", "hdd", "linux", "amd64", undefined],
+  );
+  t.strictSame(
+    keys.map((key) => attributeOf(unheard, `node.${key}`)),
+    ["n1", "alpha", "hdd", undefined, undefined, undefined],
+  );
+});
+
+t.test("the first unmet constraint is named; a platform not yet reported is none", async (t) => {
+  const met = { key: "node.labels.zone", operator: "!=", value: "a" } as const;
+  const os = { key: "node.platform.os", operator: "==", value: "windows" } as const;
+  const zone = { key: "node.labels.zone", operator: "in", value: "a,b" } as const;
+  const spec = serviceSpec({ placement: { constraints: [met, os, zone] } });
+  t.equal(unmetConstraint(spec, known), os);
+  t.equal(unmetConstraint(spec, unheard), zone);
+  t.equal(
+    describeUnmet(os, known),
+    "constraint node.platform.os == windows is not met (it is linux)",
+  );
+  t.equal(
+    describeUnmet(zone, known),
+    "constraint node.labels.zone in a,b is not met (it has none)",
+  );
+});

@@ -1,0 +1,55 @@
+import t from "tap";
+import { type Command, holdersOf } from "../../../src/model/state/index.ts";
+import { serviceSpec } from "../../builders.ts";
+import { web } from "../../compose/parse.ts";
+import { stateAfter, verdict } from "./states.ts";
+
+function up(services: Readonly<Record<string, string>>): Command {
+  const specs = Object.entries(services).map(([name, port]) =>
+    serviceSpec({ name, ports: web(`ports: ["${port}"]`).ports }),
+  );
+  return { kind: "put_services", specs, nowMs: 1 };
+}
+
+function portsAfter(...commands: readonly Command[]) {
+  const { services } = stateAfter(...commands);
+  return Object.fromEntries(
+    services.values().map(({ spec }) => [spec.name, spec.ports[0]?.published]),
+  );
+}
+
+const any = "81-83:80";
+
+t.test(
+  "a free port is the lowest that nobody names, and stays when a lower one gets free",
+  async (t) => {
+    const first = up({ a: any, b: "81:80" });
+    t.strictSame(portsAfter(first), { a: 82, b: 81 });
+    t.strictSame(portsAfter(first, up({ a: any, b: "90:80" })), { a: 82, b: 90 });
+    t.strictSame(portsAfter(first, up({ c: any, a: any })), { a: 82, b: 81, c: 83 });
+    t.strictSame(portsAfter(first, up({ a: "85-86:80" })), { a: 85, b: 81 });
+    t.strictSame(stateAfter(first, first).services, stateAfter(first).services);
+    t.match(
+      verdict(stateAfter(first), up({ c: any, d: any })),
+      "shop/d finds no free port for 81-83",
+    );
+    t.match(verdict(stateAfter(first), up({ c: "82:80" })), "service shop/a has it");
+  },
+);
+
+t.test("two services have one port on two addresses, and none has it on all", async (t) => {
+  const state = stateAfter(up({ a: "127.0.0.1:81:80" }));
+  t.equal(verdict(state, up({ b: "10.0.0.1:81:80" })), "accepted");
+  for (const port of ["81:80", "127.0.0.1:81:80", "1-2000:1-2000"]) {
+    t.match(verdict(state, up({ b: port })), "service shop/a has it");
+  }
+});
+
+t.test("the same holds for the tasks of a node", async (t) => {
+  const held = new Map(
+    Object.entries({ "[::1]:81/tcp": "a", "10.0.0.1:81/tcp": "b", "1/tcp": "c" }),
+  );
+  t.strictSame(holdersOf(held, "81/tcp"), ["a", "b"]);
+  t.strictSame(holdersOf(held, "[::1]:1/tcp"), ["c"]);
+  t.strictSame(holdersOf(held, "10.0.0.2:81/tcp"), []);
+});

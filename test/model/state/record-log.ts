@@ -1,0 +1,140 @@
+import { createHash } from "node:crypto";
+import { gzipSync } from "node:zlib";
+import { nodeId, randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
+import { encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import {
+  apply,
+  ClusterStore,
+  type Command,
+  emptyClusterState,
+  knownRules,
+} from "../../../src/model/state/index.ts";
+import { clusterNode, serviceSpec, template } from "../../builders.ts";
+import { World } from "../../scheduler/world.ts";
+
+/**
+ * Writes a log that has every kind of command, and what the code that runs makes of it, to standard
+ * output: `node test/model/state/record-log.ts > test/cluster/logs/VERSION.gz`, with each release.
+ */
+
+const web = serviceKey("shop", "web");
+const job = serviceKey("shop", "job");
+const nodes = ["n1", "n2", "n3"];
+const commands: Command[] = [];
+
+/** Notes all that is proposed, by users and by the scheduler, also what is refused. */
+class RecordedWorld extends World {
+  override submit(command: Command): void {
+    commands.push(command);
+    this.state = apply(this.state, this.state.index + 1, command).state;
+  }
+}
+
+const world = new RecordedWorld(nodes, {
+  behaviourOf: (image, { run }) =>
+    run !== undefined ? "completes" : image === "web:bad" ? "fails" : "serves",
+});
+world.state = emptyClusterState;
+const token = (id: string, usesLeft?: number) => ({
+  ...{ id, role: "node", secretHash: id.padEnd(64, "0"), expiresAtMs: 2_000_000, createdAtMs: 0 },
+  ...(usesLeft === undefined ? {} : { usesLeft }),
+});
+const submit = (...more: readonly object[]) => {
+  for (const command of more) world.submit({ nowMs: world.now, ...command } as Command);
+};
+const update = { ...serviceSpec().update, monitorMs: 2_000, failureAction: "rollback" } as const;
+const put = (image: string, more: Partial<ServiceSpec> = {}) =>
+  submit({
+    kind: "put_services",
+    specs: [serviceSpec({ update, template: template({ image }), ...more })],
+  });
+
+submit({
+  kind: "bootstrap",
+  clusterId: "c1",
+  node: clusterNode("n1"),
+  maxVoters: 3,
+  rules: knownRules,
+});
+submit({ kind: "put_token", token: token("t1", 2) }, { kind: "put_token", token: token("t2") });
+for (const name of ["n2", "n3", "n4"]) {
+  submit({ kind: "admit_node", node: clusterNode(name), tokenId: "t1" });
+}
+submit({ kind: "admit_node", node: clusterNode("n4"), tokenId: "t2" });
+submit({ kind: "revoke_token", tokenId: "t2" }, { kind: "revoke_token", tokenId: "t3" });
+submit({ kind: "set_max_voters", maxVoters: 5 });
+submit({ kind: "label_node", nodeId: nodeId("n2"), labels: { disk: "ssd", zone: null } });
+submit({ kind: "set_quota", namespace: "shop", quota: { tasks: 20 } });
+const port = { target: 80, published: 8080, protocol: "tcp", appProtocol: "auto" } as const;
+put("web:1", { ports: [{ ...port, mode: "ingress" }] });
+world.run(4_000);
+submit({ kind: "scale_service", service: web, replicas: 21 });
+submit({ kind: "scale_service", service: web, replicas: 5, expected: { [web]: [1] } });
+submit({ kind: "scale_service", service: web, replicas: 5 });
+world.run(3_000);
+for (const [image, action] of [
+  ["web:2", "pause"],
+  ["web:bad", "resume"],
+  ["web:3", "restart"],
+] as const) {
+  put(image);
+  world.run(3_000);
+  const kind = action === "restart" ? "steer_service" : "steer_rollout";
+  submit({ kind, service: web, action });
+  world.run(15_000);
+}
+submit({ kind: "roll_back_service", service: web });
+submit({ kind: "steer_service", service: web, action: "stop" });
+world.run(3_000);
+submit({ kind: "steer_service", service: web, action: "start" });
+
+const once = template({ restart: { condition: "none", delayMs: 0, windowMs: 0 } });
+const mode = { kind: "replicated-job", completions: 2, parallelism: 1, retries: 1 } as const;
+const schedule = { cron: "* * * * *", timezone: "UTC", overlap: "forbid", isSuspended: false };
+put("", { name: "job", mode, template: once, schedule } as Partial<ServiceSpec>);
+submit({ kind: "trigger_job", service: job });
+world.run(70_000);
+submit({ kind: "suspend_schedule", service: job, isSuspended: true });
+
+const keepMs = 5_000;
+for (const [name, strategy] of [
+  ["blue", { kind: "blue-green", keepMs }],
+  ["canary", { kind: "canary", share: { kind: "count", count: 1 }, bakeMs: 0, pauses: true }],
+] as const) {
+  const spec = { name, update: { ...update, strategy }, mode: { kind: "replicated", replicas: 2 } };
+  put("web:1", spec as Partial<ServiceSpec>);
+  world.run(4_000);
+  put("web:2", spec as Partial<ServiceSpec>);
+  world.run(12_000);
+}
+const reservations = { cpuMillis: 100 };
+const mounts = [{ kind: "volume", source: "data", target: "/data", readOnly: false }] as never;
+put("", { namespace: "old", name: "db", template: template({ mounts, reservations }) });
+world.run(3_000);
+submit({ kind: "set_eligibility", nodeId: nodeId("n2"), eligibility: "drain" });
+world.run(5_000);
+submit({ kind: "remove_node", nodeId: nodeId("n1"), onlyIfUnused: true });
+submit({ kind: "remove_node", nodeId: nodeId("n2") });
+submit(
+  { kind: "remove_namespace", namespace: "old" },
+  { kind: "remove_services", services: [job] },
+);
+submit({ kind: "recover", lost: [nodeId("n3"), nodeId("n4")] });
+world.run(5_000);
+
+const store = new ClusterStore();
+const random = seededRandom(1);
+const entries = commands.map((command, i) => {
+  // The second says when it was proposed; the last are damaged, and no commands at all.
+  const data = encodeCommand(command, i % 2 === 0 ? undefined : i);
+  if (i >= commands.length - 3) data[randomBelow(random, 4)] = 0xc1;
+  store.apply({ index: i + 1, data });
+  const digest = createHash("sha256").update(encodeState(store.state.get())).digest("hex");
+  return `${digest.slice(0, 16)} ${Buffer.from(data).toString("base64")}\n`;
+});
+process.stdout.write(gzipSync(entries.join(""), { level: 9 }));
+process.stderr.write(
+  `${entries.length} entries, ${new Set(commands.map(({ kind }) => kind)).size} kinds\n`,
+);

@@ -1,0 +1,35 @@
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import t from "tap";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import { ClusterStore } from "../../../src/model/state/index.ts";
+
+/**
+ * Logs that earlier releases wrote, with what they made of each entry: while machines are upgraded
+ * one by one, all have to come to the same state, to the byte. `record-log.ts` has written them.
+ */
+const directory = join(import.meta.dirname, "logs");
+
+for (const file of readdirSync(directory)) {
+  t.test(`the log of version ${file.replace(".gz", "")} gives what it gave then`, (t) => {
+    const store = new ClusterStore();
+    const lines = gunzipSync(readFileSync(join(directory, file)))
+      .toString()
+      .trim()
+      .split("\n");
+    t.ok(lines.length > 50);
+    const others = lines.flatMap((line, i) => {
+      const [digest, data = ""] = line.split(" ");
+      store.apply({ index: i + 1, data: Buffer.from(data, "base64") });
+      const bytes = encodeState(store.state.get());
+      const own = createHash("sha256").update(bytes).digest("hex").slice(0, digest?.length);
+      return own === digest ? [] : [i + 1];
+    });
+    t.equal(others[0], undefined, "the first entry after which the state is another one");
+    const snapshot = Buffer.from(encodeState(store.state.get()));
+    t.ok(snapshot.equals(encodeState(decodeState(snapshot).state)), "and its snapshot opens whole");
+    t.end();
+  });
+}

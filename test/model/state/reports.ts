@@ -1,0 +1,38 @@
+import { type NodeId, nodeId, taskId } from "../../../src/lib/index.ts";
+import type { NodeReport, TaskStatus } from "../../../src/model/state/index.ts";
+
+/** What a node says of itself, as an entry of `Observations.reports`. */
+export function reportOf(name: string, said: Partial<NodeReport> = {}): [NodeId, NodeReport] {
+  const id = nodeId(name);
+  return [
+    id,
+    {
+      nodeId: id,
+      skeinVersion: "0.2.0",
+      runtime: "memory",
+      runtimeVersion: "1",
+      platform: { os: "linux", arch: "amd64" },
+      capacity: { cpuMillis: 4_000, memoryBytes: 2 ** 33 },
+      httpPort: 80,
+      routesIndex: 0,
+      appliedIndex: 0,
+      tasks: [],
+      ...said,
+    },
+  ];
+}
+
+/** Of the task t1, which runs and has no health check. */
+export function taskStatus(said: Partial<TaskStatus> = {}): TaskStatus {
+  return {
+    taskId: taskId("t1"),
+    phase: "running",
+    health: "none",
+    restarts: 0,
+    endpoints: [],
+    hostPorts: [],
+    message: "",
+    sinceMs: 0,
+    ...said,
+  };
+}

@@ -1,0 +1,163 @@
+import t from "tap";
+import { taskId } from "../../../src/lib/index.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import {
+  type Command,
+  getsTraffic,
+  hadTraffic,
+  hasMoved,
+  isAlike,
+  type RolloutChange,
+  rolloutOf,
+} from "../../../src/model/state/index.ts";
+import { applyAll, serviceSpec, task, updateTasks } from "../../builders.ts";
+import { put, putImage, stateAfter, verdict, web, webAfter } from "./states.ts";
+
+const canary = {
+  kind: "canary",
+  share: { kind: "count", count: 1 },
+  bakeMs: 0,
+  pauses: true,
+} as const;
+const blueGreen = { kind: "blue-green", keepMs: 0 } as const;
+const pause: Command = { kind: "steer_rollout", service: web, action: "pause", nowMs: 9 };
+const resume: Command = { ...pause, action: "resume" };
+const restart: Command = { kind: "steer_service", service: web, action: "restart", nowMs: 9 };
+const back: Command = { kind: "roll_back_service", service: web, nowMs: 9 };
+
+const decide = (change: Omit<RolloutChange, "service">) =>
+  updateTasks({ rollouts: [{ service: web, ...change }] });
+const move = (revision: number) => updateTasks({ traffic: [{ service: web, revision, atMs: 8 }] });
+const blue = (image: string) => putImage(image, { strategy: blueGreen });
+
+/** Up to index 4: a task of revision 1 beside one of revision 2. */
+function halfway(update: Partial<ServiceSpec["update"]> = {}): readonly Command[] {
+  const create = [task(), task({ id: taskId("t2"), revision: 2 })];
+  return [put(), putImage("web:2", update), updateTasks({ create })];
+}
+
+t.test("a person pauses a roll-out, and lets it go on", async (t) => {
+  const before = { ...webAfter(...halfway()), updatedAtMs: 9 };
+  t.strictSame(webAfter(...halfway(), pause), {
+    ...before,
+    version: 5,
+    rollout: "paused",
+    pauseCause: "asked",
+  });
+  for (const halt of [pause, decide({ state: "paused" })]) {
+    t.strictSame(webAfter(...halfway(), halt, resume), {
+      ...before,
+      version: 6,
+      resumedAtIndex: 6,
+    });
+  }
+});
+
+t.test("a roll-out is neither paused twice nor resumed without a pause", async (t) => {
+  t.equal(verdict(stateAfter(), pause), "not_found: No service shop/web.");
+  t.match(verdict(stateAfter(...halfway(), pause), pause), /^conflict: .* is paused already/);
+  t.match(verdict(stateAfter(...halfway()), resume), /^conflict: .* is not paused/);
+  t.match(verdict(stateAfter(...halfway({ strategy: blueGreen })), resume), /is not paused/);
+});
+
+t.test("resuming promotes a canary, unless something else had halted it", async (t) => {
+  const tried = halfway({ strategy: canary });
+  const promoted = (...more: readonly Command[]) =>
+    webAfter(...tried, ...more, resume).promotedRevision;
+  t.equal(promoted(), 2);
+  t.equal(promoted(decide({ state: "paused", cause: "canary" })), 2);
+  t.equal(promoted(pause), undefined);
+  t.equal(promoted(decide({ state: "paused" })), undefined);
+  t.match(verdict(stateAfter(...tried, resume), resume), /is not paused/, "and only once");
+});
+
+t.test("what a plan has promoted and forgiven outlasts the next plan", async (t) => {
+  const forgivenRestarts = { t1: 2 };
+  const goOn = decide({ state: "normal" });
+  const before = webAfter(put());
+  t.strictSame(webAfter(put(), decide({ state: "paused", cause: "canary" }), goOn), before);
+  t.strictSame(webAfter(put(), decide({ state: "normal", promoted: 1, forgivenRestarts }), goOn), {
+    ...before,
+    promotedRevision: 1,
+    forgivenRestarts,
+  });
+});
+
+t.test("the history says which revision failed, and when the cluster went back", async (t) => {
+  t.strictSame(webAfter(...halfway(), decide({ state: "rolled_back", atMs: 8 })).revisions, [
+    { revision: 1, index: 2, atMs: 5, cause: "submitted" },
+    { revision: 2, index: 3, atMs: 5, cause: "submitted", hasFailed: true },
+    { revision: 3, index: 5, atMs: 8, cause: "failed", source: 1 },
+  ]);
+  t.strictSame(webAfter(...halfway(), decide({ state: "rolled_back" })).revisions?.at(-1), {
+    revision: 3,
+    index: 5,
+    cause: "failed",
+    source: 1,
+  });
+});
+
+t.test("a service from before there was a history can go back as well", async (t) => {
+  const { revisions: _none, ...old } = webAfter(...halfway({ failureAction: "rollback" }));
+  const state = applyAll([decide({ state: "rolled_back" })], {
+    ...stateAfter(),
+    services: new Map([[web, old]]),
+  });
+  t.strictSame(state.services.get(web)?.revisions, [
+    { revision: 3, index: 2, cause: "failed", source: 1 },
+  ]);
+  t.equal(rolloutOf(old).failureAction, "rollback");
+  t.equal(rolloutOf({ ...old, rollout: "rolled_back" }).failureAction, "pause");
+});
+
+t.test("the way back has its own settings, no canary, and blue-green's one step", async (t) => {
+  const { update } = serviceSpec();
+  const rollback = { ...update, parallelism: 7 };
+  const updated = [putImage("web:0"), put({ rollback })];
+  t.strictSame(rolloutOf(webAfter(...updated)), update);
+  t.strictSame(rolloutOf(webAfter(...updated, restart)), update);
+  t.strictSame(rolloutOf(webAfter(...updated, back)), rollback);
+  t.strictSame(rolloutOf(webAfter(...halfway({ strategy: canary }), back)), update);
+  t.strictSame(rolloutOf(webAfter(blue("a"), blue("b"), back)), { ...update, strategy: blueGreen });
+});
+
+t.test(
+  "revisions are alike where the template is the same and no restart lies between",
+  async (t) => {
+    const service = webAfter(putImage("a"), putImage("b"), putImage("a"), restart);
+    const revisions = [1, 2, 3, 4, 8, 9];
+    t.strictSame(
+      revisions.map((left) => revisions.filter((right) => isAlike(service, left, right))),
+      [[1, 3], [2], [1, 3], [4], [8], [9]],
+    );
+  },
+);
+
+t.test("blue-green traffic stays where it is until a plan moves it", async (t) => {
+  const two = [blue("a"), blue("b")];
+  for (const [name, commands, gets, had, isThere] of [
+    ["a first revision", [blue("a")], [1, 2, 3], [], true],
+    ["only the strategy is new", [putImage("a"), blue("a")], [1, 2, 3], [], true],
+    ["an update", two, [1], [], false],
+    ["two updates", [...two, blue("c")], [1], [], false],
+    ["after mixed revisions", [putImage("a"), putImage("b"), blue("c")], [1, 2], [], false],
+    ["moved", [...two, move(2)], [2], [1], true],
+    ["moved to no revision", [...two, move(3)], [1], [], false],
+    ["on the way back", [...two, move(2), back], [2], [1, 3], false],
+    ["without the strategy again", [...two, putImage("b")], [1, 2, 3], [], true],
+  ] as const) {
+    const service = webAfter(...commands);
+    const those = (has: typeof getsTraffic) => [1, 2, 3].filter((each) => has(service, each));
+    t.strictSame(
+      [those(getsTraffic), those(hadTraffic), hasMoved(service)],
+      [gets, had, isThere],
+      name,
+    );
+  }
+  t.strictSame(webAfter(...two).traffic, { revisions: [1], before: [], sinceMs: 5 });
+  t.strictSame(webAfter(blue("a"), move(1)).traffic, { revisions: [1], before: [], sinceMs: 8 });
+});
+
+t.test("decisions about a service that is gone change nothing", async (t) => {
+  t.strictSame(stateAfter(decide({ state: "paused" }), move(1)), { ...stateAfter(), index: 3 });
+});

@@ -1,0 +1,143 @@
+import { unpack } from "msgpackr";
+import t from "tap";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import {
+  apply,
+  type ClusterState,
+  ClusterStore,
+  type Command,
+  emptyClusterState,
+  encodeCommand,
+  knownRules,
+  noObservations,
+  type Observations,
+  rulesOf,
+  upgradeNeeded,
+} from "../../../src/model/state/index.ts";
+import { applyAll, clusterNode, clusterOf, serviceSpec, template } from "../../builders.ts";
+import { reportOf } from "./reports.ts";
+
+const bootstrap: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
+
+t.test("a cluster goes by the first rules until others are agreed, and never back", (t) => {
+  const first = applyAll([bootstrap]);
+  t.equal(rulesOf(first), 1, "as every log of version 0.1 begins");
+  const raised = applyAll([{ kind: "raise_rules", rules: 2 }], first);
+  t.equal(rulesOf(raised), 2);
+  for (const rules of [1, 2]) {
+    const { state, outcome } = apply(raised, raised.index + 1, { kind: "raise_rules", rules });
+    t.match(outcome, { kind: "rejected", code: "conflict" });
+    t.equal(rulesOf(state), 2);
+  }
+  t.equal(rulesOf(applyAll([{ ...bootstrap, rules: 2 }])), 2, "a new cluster begins with them");
+  t.end();
+});
+
+t.test("a snapshot keeps the rules, and who does not know them refuses it", (t) => {
+  const state: ClusterState = { ...emptyClusterState, index: 7, clusterId: "c1" };
+  t.same(decodeState(encodeState(state)).state, state, "the first ones, as version 0.1 wrote it");
+  const raised = { ...state, rules: knownRules };
+  t.same(decodeState(encodeState(raised)).state, raised);
+  const newer = encodeState({ ...state, rules: knownRules + 1 });
+  t.throws(() => decodeState(newer), {
+    message: /format 7, this daemon reads up to 6\. Upgrade it/,
+  });
+  t.end();
+});
+
+t.test("a daemon stops at rules that it does not know, before it applies anything by them", (t) => {
+  const store = new ClusterStore();
+  store.apply({ index: 1, data: encodeCommand({ ...bootstrap, rules: knownRules }) });
+  const data = encodeCommand({ kind: "raise_rules", rules: knownRules + 1 });
+  t.throws(() => store.apply({ index: 2, data }), { message: /a newer version.*Upgrade it/ });
+  t.equal(store.state.get().index, 1);
+  t.end();
+});
+
+t.test("what only newer rules know waits for all machines, and names those it waits for", (t) => {
+  const state = clusterOf("n1", "n2", "n3");
+  const reports = new Map([
+    reportOf("n1", { rules: 2, skeinVersion: "0.2.0" }),
+    reportOf("n2", { skeinVersion: "0.1.0" }),
+  ]);
+  const observations: Observations = { ...noObservations, reports };
+  const put = (host?: string): Command => {
+    const test = { kind: "http", port: 80, path: "/", ...(host === undefined ? {} : { host }) };
+    const times = { intervalMs: 1, timeoutMs: 1, retries: 1, startPeriodMs: 0, startIntervalMs: 1 };
+    const checked = template({
+      healthCheck: { test: test as { kind: "http" } & typeof test, ...times },
+    });
+    return { kind: "put_services", specs: [serviceSpec({ template: checked })], nowMs: 1 };
+  };
+  t.equal(upgradeNeeded(put(), { state, observations }), undefined, "what all of them know");
+  t.equal(
+    upgradeNeeded(put("shop.example.com"), { state, observations }),
+    "The host name that a health check asks for has to be known to every machine of the cluster. Upgrade first: n2 (0.1.0), n3 (not heard from).",
+  );
+  t.equal(
+    upgradeNeeded(put("shop.example.com"), { state: { ...state, rules: 2 }, observations }),
+    undefined,
+    "once the rules are agreed it is no matter who is heard of",
+  );
+  t.end();
+});
+
+t.test("a token with a key waits for the rules, also when all have been upgraded", async (t) => {
+  const reports = new Map([reportOf("n1", { rules: 2 })]);
+  const facts = { state: clusterOf("n1"), observations: { ...noObservations, reports } };
+  const token = { id: "k", role: "node", secretHash: "", createdAtMs: 0, expiresAtMs: 1 } as const;
+  t.equal(upgradeNeeded({ kind: "put_token", token }, facts), undefined);
+  t.match(
+    upgradeNeeded({ kind: "put_token", token: { ...token, publicKey: "k" } }, facts),
+    /^A token whose secret is a key .* All have just been upgraded: try again\.$/,
+  );
+});
+
+t.test("what is new is found in any container of a pod", async (t) => {
+  const test = { kind: "http", port: 80, path: "/", host: "a.example" } as const;
+  const times = { intervalMs: 1, timeoutMs: 1, retries: 1, startPeriodMs: 0, startIntervalMs: 1 };
+  const others = [
+    { ...template({ healthCheck: { test, ...times } }), name: "side", role: "companion" as const },
+  ];
+  const specs = [serviceSpec({ template: template({ pod: { main: "web", others } }) })];
+  const facts = { state: clusterOf("n1"), observations: noObservations };
+  t.match(upgradeNeeded({ kind: "put_services", specs, nowMs: 1 }, facts), /^The host name/);
+});
+
+t.test(
+  "a snapshot has no key for what was never set: older members digest these bytes",
+  async (t) => {
+    t.strictSame(Object.keys(unpack(encodeState(applyAll([bootstrap])))), [
+      "formatVersion",
+      "index",
+      "clusterId",
+      "nodes",
+      "services",
+      "tasks",
+      "tokens",
+      "removedNodes",
+      "volumeHomes",
+    ]);
+  },
+);
+
+t.test("a token that an older daemon would take for more than it is waits for all", async (t) => {
+  const reports = new Map([reportOf("n1", { rules: knownRules }), reportOf("n2", { rules: 3 })]);
+  const state = { ...clusterOf("n1", "n2"), rules: 3 };
+  const observations = { ...noObservations, reports };
+  const token = { id: "k", role: "admin", secretHash: "", createdAtMs: 0, expiresAtMs: 1 } as const;
+  const commands: readonly Command[] = [
+    { kind: "put_token", token: { ...token, role: "viewer" } },
+    { kind: "put_token", token: { ...token, role: "deploy" } },
+    { kind: "put_token", token: { ...token, namespaces: ["shop"] } },
+    { kind: "put_token", token: { ...token, name: "ci" } },
+    { kind: "name_cluster", name: "prod" },
+  ];
+  for (const command of commands) {
+    t.match(upgradeNeeded(command, { state, observations }), /Upgrade first: n2 \(0\.2\.0\)\.$/);
+    t.equal(upgradeNeeded(command, { state: { ...state, rules: 4 }, observations }), undefined);
+  }
+  t.equal(upgradeNeeded({ kind: "put_token", token }, { state, observations }), undefined);
+  const named = { ...state, rules: 4, name: "prod" };
+  t.equal(decodeState(encodeState(named)).state.name, "prod", "a snapshot keeps the name");
+});

@@ -1,0 +1,34 @@
+import t from "tap";
+import { sameValue } from "../../../src/model/state/index.ts";
+
+t.test("a value is the same as its copy, and as no other", async (t) => {
+  const values = [
+    undefined,
+    null,
+    0,
+    1,
+    Number.NaN,
+    "",
+    "a",
+    [],
+    ["a"],
+    ["a", "b"],
+    ["a", "c"],
+    {},
+    { 0: "a" },
+    { 0: "a", length: 1 },
+    { a: [{ b: 1 }] },
+    { a: [{ b: 2 }] },
+  ];
+  for (const value of values) {
+    const copy = structuredClone(value);
+    t.strictSame(
+      values.filter((other) => sameValue(copy, other)),
+      [value],
+    );
+  }
+});
+
+t.test("neither the order of keys counts, nor a key that is undefined", async (t) => {
+  t.equal(sameValue({ a: 1, b: 2, c: undefined }, { d: undefined, b: 2, a: 1 }), true);
+});

@@ -1,0 +1,123 @@
+import t from "tap";
+import { encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
+import { DigestTrail } from "../../../src/model/state/fsm/state-digest.ts";
+import { ClusterStore, type Command } from "../../../src/model/state/index.ts";
+import { clusterNode, serviceSpec, task } from "../../builders.ts";
+
+const first: readonly Command[] = [
+  { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") },
+  { kind: "put_services", specs: [serviceSpec()], nowMs: 5 },
+  {
+    kind: "update_tasks",
+    basedOn: { "shop/web": 2 },
+    create: [task()],
+    stop: [],
+    forget: [],
+    rollouts: [],
+  },
+];
+
+/** A command that makes the state grow, and one entry of about 150 bytes. */
+function tokenCommand(number: number, secretHash = "x".repeat(64)): Command {
+  const token = {
+    id: `token${number}`,
+    role: "node" as const,
+    secretHash,
+    expiresAtMs: 1_700_000_000_000 + number,
+    // Absent in some, so that optional fields are digested either way.
+    ...(number % 3 === 0 ? { usesLeft: number } : {}),
+    createdAtMs: 1_600_000_000_000 + number,
+  };
+  return { kind: "put_token", token };
+}
+
+const log = [...first, ...Array.from({ length: 200 }, (_, number) => tokenCommand(number))].map(
+  (command, position) => ({ index: position + 1, data: encodeCommand(command) }),
+);
+
+/** Every digest that a store takes on its way through these entries. */
+function digestsOf(store: ClusterStore, entries: typeof log) {
+  const digests: ClusterStore["digest"][] = [];
+  for (const entry of entries) {
+    store.apply(entry);
+    if (store.digest !== undefined && store.digest !== digests.at(-1)) digests.push(store.digest);
+  }
+  return digests;
+}
+
+t.test("the same log gives the same digests, also behind a snapshot", async (t) => {
+  const all = digestsOf(new ClusterStore(), log);
+  t.ok(all.length >= 3, `${all.length} digests`);
+  t.ok(all.length < 12, "and far fewer than entries");
+  t.strictSame(digestsOf(new ClusterStore(), log), all);
+  for (const cut of [10, 77, 130]) {
+    const before = new ClusterStore();
+    const early = digestsOf(before, log.slice(0, cut));
+    const after = new ClusterStore();
+    after.restore(before.snapshot(), cut);
+    t.strictSame(after.digest, before.digest);
+    const late = digestsOf(after, log.slice(cut)).filter((digest) => digest !== early.at(-1));
+    const seen = [...early, ...late.filter((digest) => digest?.index !== early.at(-1)?.index)];
+    t.strictSame(seen, all, `restored at ${cut}`);
+  }
+});
+
+t.test("one different byte in one entry shows in every later digest", async (t) => {
+  const all = digestsOf(new ClusterStore(), log);
+  const changed = log.map((entry) =>
+    entry.index === 40
+      ? { ...entry, data: encodeCommand(tokenCommand(36, `${"x".repeat(63)}y`)) }
+      : entry,
+  );
+  const other = digestsOf(new ClusterStore(), changed);
+  t.equal(other.length > 0, true);
+  for (const digest of all) {
+    const same = other.find(
+      (each) => each?.index === digest?.index && each?.value === digest?.value,
+    );
+    t.equal(same !== undefined, (digest?.index ?? 0) < 40, `at ${digest?.index}`);
+  }
+});
+
+t.test("a digest is remembered for others to be compared with, but not for ever", async (t) => {
+  const store = new ClusterStore();
+  const digests = digestsOf(store, log);
+  for (const digest of digests) t.equal(store.digestAt(digest?.index ?? 0), digest?.value);
+  t.equal(store.digestAt(2), undefined);
+});
+
+/** A trail after entries of these sizes, from index 1 on, over a state that stays the same. */
+function trailAfter(sizes: readonly number[], state = Buffer.from("skein")): DigestTrail {
+  const trail = new DigestTrail();
+  for (const [i, bytes] of sizes.entries()) trail.applied({ index: i + 1, bytes }, () => state);
+  return trail;
+}
+
+t.test("a digest is due after 4 KiB of entries, or as much as a larger state has", async (t) => {
+  const trail = trailAfter([4_095, 1, 4_999, 1, 7], Buffer.alloc(5_000));
+  t.strictSame(
+    [1, 2, 3, 4, 5].filter((index) => trail.at(index) !== undefined),
+    [2, 4],
+  );
+});
+
+t.test(
+  "the values of digests stay as they are, for other releases compare with them",
+  async (t) => {
+    const trail = trailAfter([4_096, 4_096]);
+    t.strictSame([trail.at(1), trail.at(2)], [2_339_059_537_017_239, 8_016_421_461_927_770]);
+  },
+);
+
+t.test("the last 64 digests are remembered", async (t) => {
+  const trail = trailAfter(Array.from({ length: 65 }, () => 4_096));
+  t.equal(trail.at(1), undefined);
+  t.type(trail.at(2), "number");
+});
+
+t.test("a snapshot from before there were digests begins a new trail", async (t) => {
+  const trail = trailAfter([4_096, 7]);
+  trail.restore(undefined);
+  t.strictSame(trail.store(), { bytesSince: 0, stateBytes: 0, last: undefined });
+  t.equal(trail.at(1), undefined);
+});

@@ -1,0 +1,160 @@
+import t from "tap";
+import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import {
+  type Command,
+  compareText,
+  fullTaskName,
+  heldOf,
+  type Task,
+  taskName,
+  tasksOf,
+} from "../../../src/model/state/index.ts";
+import { applyAll, clusterNode, task, template, updateTasks } from "../../builders.ts";
+import { put, putImage, stateAfter, verdict, web, webAfter } from "./states.ts";
+
+const [t1, t2, n2] = [taskId("t1"), taskId("t2"), nodeId("n2")];
+const create = (...tasks: readonly Partial<Task>[]) => updateTasks({ create: tasks.map(task) });
+const stop = updateTasks({ stop: [{ id: t1, reason: "test" }] });
+const result = (outcome: "succeeded" | "failed") =>
+  updateTasks({ results: [{ id: t1, result: { outcome, message: "", atMs: 9 } }] });
+const taken = "stale: Slot 1 of shop/web has a task already.";
+
+t.test("a task is created once, of a service, a revision and a node that exist", async (t) => {
+  const state = stateAfter(put(), create({}));
+  t.strictSame([...state.tasks.values()], [task({ createdAtIndex: 3 })]);
+  for (const [wrong, message] of [
+    [{ id: t1 }, "Task t1 exists already."],
+    [{ service: serviceKey("shop", "db") }, "Service shop/db does not exist."],
+    [{ nodeId: nodeId("n9") }, "Node n9 does not exist."],
+    [{ revision: 2 }, "Revision 2 does not exist."],
+  ] as const) {
+    t.equal(verdict(state, create({ id: t2, slot: 2, ...wrong })), `stale: ${message}`);
+  }
+});
+
+t.test("a slot takes a second task only where the first is on its way out", async (t) => {
+  const drain: Command = { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" };
+  const completed = "stale: Slot 1 of shop/web has been completed already.";
+  for (const [name, since, second, expected] of [
+    ["it runs", [], {}, taken],
+    ["another slot", [], { slot: 2 }, "accepted"],
+    ["another run", [], { run: 2 }, "accepted"],
+    ["it is replaced", [], { replaces: t1 }, "accepted"],
+    ["it was stopped", [stop], {}, "accepted"],
+    ["its node drains", [drain], {}, "accepted"],
+    ["it has failed", [result("failed")], {}, "accepted"],
+    ["it has succeeded", [result("succeeded")], { replaces: t1 }, completed],
+    ["its first result stands", [result("succeeded"), result("failed")], {}, completed],
+    ["it succeeded and was stopped", [result("succeeded"), stop], {}, "accepted"],
+  ] as const) {
+    const state = stateAfter(put(), create({}), ...since);
+    t.equal(verdict(state, create({ id: t2, nodeId: n2, ...second })), expected, name);
+  }
+  t.equal(verdict(stateAfter(put()), create({}, { id: t2 })), taken, "both in one plan");
+});
+
+t.test("in a global service the place of a task is its node", async (t) => {
+  const state = stateAfter(put({ mode: { kind: "global" } }), create({}));
+  t.equal(verdict(state, create({ id: t2 })), taken);
+  t.equal(verdict(state, create({ id: t2, nodeId: n2 })), "accepted");
+});
+
+t.test("a task that was forgotten does not come back by a stop or a result", async (t) => {
+  const state = stateAfter(
+    put(),
+    create({}),
+    updateTasks({ forget: [t1] }),
+    stop,
+    result("failed"),
+  );
+  t.equal(state.tasks.size, 0);
+});
+
+t.test("a plan that saw no service is good only while there is none", async (t) => {
+  const plan = updateTasks({ basedOn: { [web]: 0 } });
+  t.equal(verdict(stateAfter(), plan), "accepted");
+  t.match(verdict(stateAfter(put()), plan), /^stale/);
+});
+
+t.test("a plan leaves a service that it does not touch the very same", async (t) => {
+  const state = stateAfter(put());
+  t.equal(applyAll([create({})], state).services.get(web), state.services.get(web));
+});
+
+t.test("a template is kept while a task is made of it", async (t) => {
+  const updates = [..."abcdefghi"].map((image) => putImage(image));
+  const { templates } = webAfter(...updates, create({}, { id: t2, revision: 2 }));
+  t.strictSame([...templates.keys()], [1, 2, 4, 5, 6, 7, 8, 9]);
+});
+
+t.test("a node is in use by its own tasks that should run and have not ended", async (t) => {
+  const remove: Command = { kind: "remove_node", nodeId: nodeId("n1"), onlyIfUnused: true };
+  const both = [put(), create({}, { id: t2, slot: 2, nodeId: n2 })];
+  t.match(verdict(stateAfter(...both), remove), /^conflict/);
+  for (const end of [stop, result("succeeded")]) {
+    t.strictSame([...stateAfter(...both, end, remove).tasks.keys()], [t2]);
+  }
+});
+
+t.test("from the second rules on, a task of a removed service says what it holds", async (t) => {
+  const port = { target: 53, protocol: "udp", mode: "host", appProtocol: "auto" } as const;
+  const large = put({
+    template: template({
+      reservations: { cpuMillis: 500 },
+      hostPorts: [port, { ...port, published: 53 }],
+    }),
+  });
+  const rules: Command = { kind: "raise_rules", rules: 2 };
+  const remove: Command = { kind: "remove_services", services: [web] };
+  const heldAfter = (...commands: readonly Command[]) => {
+    const state = stateAfter(...commands);
+    return [...state.tasks.values()].map((each) => heldOf(state, each));
+  };
+  const held = { cpuMillis: 500, hostPorts: ["53/udp"] };
+  t.strictSame(heldAfter(large, create({})), [held]);
+  t.strictSame(heldAfter(large, create({}), remove), [{}], "not by the first rules");
+  t.strictSame(
+    heldAfter(rules, large, create({}), remove, put()),
+    [held],
+    "whatever has its name now",
+  );
+  t.strictSame(
+    heldAfter(rules, put(), create({}), remove, large),
+    [{}],
+    "also where that is nothing",
+  );
+});
+
+t.test("the tasks of a service are ordered by slot, then by id", async (t) => {
+  const tasks = ["a3", "c1", "d2", "b1", "B1"].map((id) =>
+    task({ id: taskId(id), slot: Number(id[1]) }),
+  );
+  tasks.push(task({ service: serviceKey("shop", "db") }));
+  const state = { ...stateAfter(), tasks: new Map(tasks.map((each) => [each.id, each])) };
+  t.strictSame(
+    tasksOf(state, web).map(({ id }) => id),
+    ["B1", "b1", "c1", "d2", "a3"],
+  );
+  t.strictSame(
+    ["B", "a", "b"].map((text) => compareText(text, "a")),
+    [-1, 0, 1],
+  );
+});
+
+t.test("a task is named by its slot, in a global service by its node", async (t) => {
+  const third = task({ slot: 3 });
+  t.equal(fullTaskName(stateAfter(put()), third), "shop/web.3");
+  t.equal(taskName(stateAfter(), third), "web.3", "also when its service is gone");
+  const renamed: Command = {
+    kind: "admit_node",
+    node: clusterNode("n1", { name: "alpha" }),
+    nowMs: 5,
+  };
+  const state = stateAfter(put({ mode: { kind: "global" } }), renamed);
+  t.equal(taskName(state, task()), "web.alpha");
+  t.equal(
+    taskName(state, task({ nodeId: nodeId("n9") })),
+    "web.n9",
+    "a node that is gone by its id",
+  );
+});

@@ -1,0 +1,133 @@
+import t from "tap";
+import { promotedSpec } from "../../../src/api/views/promotion.ts";
+import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import { valueUsesOf } from "../../../src/model/spec/index.ts";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import {
+  apply,
+  type ClusterState,
+  type Command,
+  decodeCommand,
+  encodeCommand,
+  findValue,
+  findVersion,
+  lastVersion,
+  noObservations,
+  supposedValues,
+  upgradeNeeded,
+} from "../../../src/model/state/index.ts";
+import { applyAll, serviceSpec, template } from "../../builders.ts";
+import { put, stateAfter, verdict, web, webAfter } from "./states.ts";
+
+const db = { kind: "secret", name: "shop_db" } as const;
+const declared = { isStaged: true, goesWithUsers: true } as const;
+const remove: Command = { kind: "remove_value", value: db };
+const down: Command = { kind: "remove_services", services: [web] };
+const back: Command = { kind: "roll_back_service", service: web, nowMs: 9 };
+/** Any decision of the scheduler lets old revisions go. */
+const tidy: Command = {
+  kind: "update_tasks",
+  basedOn: {},
+  create: [],
+  stop: [],
+  forget: [],
+  rollouts: [],
+};
+
+function set(version: number, more: object = {}): Command {
+  const body = { kind: "sealed", key: `key ${version}`, box: "box" } as const;
+  return { kind: "put_value", value: db, version, body, nowMs: 7, ...more };
+}
+const userOf = (version: number, name = "web") =>
+  serviceSpec({ name, template: template({ values: [{ ...db, version, target: "/db" }] }) });
+const use = (version: number, name?: string) => put(userOf(version, name));
+const used = ({ services }: ClusterState) =>
+  [...services.values()].map(({ spec }) => spec.template.values?.[0]?.version);
+const kept = (state: ClusterState) =>
+  findValue(state, db)?.versions.flatMap(({ version, body }) => (body ? version : []));
+
+t.test("One entry gives every user of a value a new revision, and nobody else", async (t) => {
+  const state = stateAfter(set(1), use(1), use(1, "api"), put({ name: "other" }), set(2));
+  t.strictSame(used(state), [2, 2, undefined]);
+  t.strictSame(
+    [...state.services.values()].map(({ revision }) => revision),
+    [2, 2, 1],
+  );
+  t.match(verdict(state, set(2)), /^conflict/, "of two at once the second is told");
+  t.match(verdict(state, set(1, { body: undefined })), /^conflict/);
+});
+
+t.test("A staged version changes nothing until a service names it", async (t) => {
+  const staged = stateAfter(set(1), use(1), use(1, "api"), set(2, declared));
+  t.strictSame([used(staged), findValue(staged, db)?.current], [[1, 1], 1]);
+  t.strictSame(used(applyAll([use(2)], staged)), [2, 2]);
+});
+
+t.test("No service comes to name what is not there", async (t) => {
+  const { state, outcome } = apply(stateAfter(set(1)), 9, use(2));
+  t.match(outcome, { code: "not_found", message: "Version 2 of secret shop_db" });
+  t.strictSame([state.services.size, state.index], [0, 9]);
+  t.match(verdict(stateAfter(set(1), use(1)), remove), "is used by shop/web");
+  t.match(verdict(stateAfter(set(1), use(1), put(), remove), back), /^not_found/);
+  const specs = [userOf(1), userOf(3, "api")];
+  const supposed = stateAfter(...supposedValues(stateAfter(), specs));
+  t.equal(
+    verdict(supposed, { kind: "put_services", specs, nowMs: 1 }),
+    "accepted",
+    "but in a dry run",
+  );
+});
+
+t.test("What a manifest brought goes with its last user, what a person set stays", async (t) => {
+  t.equal(stateAfter(set(1, declared), use(1), down).values, undefined);
+  t.strictSame(kept(stateAfter(set(1, declared), use(1), use(1, "api"), down)), [1]);
+  t.strictSame(kept(stateAfter(set(1, declared), use(1), set(2), down)), [2]);
+  t.strictSame(kept(stateAfter(set(1), use(1), set(2, declared), down)), [1, 2]);
+});
+
+t.test("Whatever happens, just the versions are kept that something may need", async (t) => {
+  const random = seededRandom(20);
+  let state = stateAfter(set(1));
+  const wrong: number[] = [];
+  for (let step = 0; step < 1_000; step += 1) {
+    const last = lastVersion(findValue(state, db));
+    const choices = [
+      set(last + 1),
+      set(last + 1, declared),
+      use(last),
+      use(last, "api"),
+      back,
+      down,
+    ];
+    ({ state } = apply(state, state.index + 1, choices[randomBelow(random, 8)] ?? tidy));
+    const templates = [...state.services.values()].flatMap((each) => [...each.templates.values()]);
+    const needed = new Set(templates.flatMap(valueUsesOf).map(({ version }) => version));
+    needed.add(findVersion(state, db)?.version).add(lastVersion(findValue(state, db)));
+    if (needed.symmetricDifference(new Set(kept(state))).size > 0) wrong.push(step);
+  }
+  t.strictSame(wrong, []);
+  t.ok((findValue(state, db)?.versions.length ?? 0) < 40);
+  t.strictSame(decodeState(encodeState(state)).state.values, state.values);
+});
+
+t.test("Sealed values have a limit together", async (t) => {
+  const body = { kind: "sealed", key: "", box: "x".repeat(9 * 2 ** 20) };
+  const other = set(1, { body, value: { ...db, name: "other" } });
+  t.match(verdict(stateAfter(set(1, { body })), other), "more than 16 MiB");
+});
+
+t.test("The commands are read as written, and wait for an upgraded cluster", async (t) => {
+  const facts = { state: { ...stateAfter(), rules: 2 }, observations: noObservations };
+  for (const command of [set(1, { ...declared, isTemplate: true, labels: { a: "b" } }), remove]) {
+    t.strictSame(decodeCommand(encodeCommand(command)), command);
+    t.match(upgradeNeeded(command, facts), "Upgrade first");
+  }
+});
+
+t.test("A promoted service gets the secrets of its new namespace", async (t) => {
+  const spec = promotedSpec(webAfter(set(1), use(1)), undefined, {
+    namespace: "prod",
+    isWhole: true,
+  });
+  t.strictSame(spec.template.values, [{ kind: "secret", name: "prod_db", target: "/db" }]);
+});

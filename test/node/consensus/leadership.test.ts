@@ -1,0 +1,44 @@
+import t from "tap";
+import { Cell, nodeId } from "../../../src/lib/index.ts";
+import { followLeader } from "../../../src/node/consensus/leadership.ts";
+import type { RaftStatus } from "../../../src/raft/index.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+
+const self = nodeId("n1");
+const other = nodeId("n2");
+
+t.test("a leader counts as one when it has applied what was agreed before it", async (t) => {
+  const statusOf = (leader: typeof self, term: number) => ({ leader, term }) as RaftStatus;
+  const status = new Cell(statusOf(other, 1));
+  const barriers: PromiseWithResolvers<number>[] = [];
+  const barrier = () => {
+    const next = Promise.withResolvers<number>();
+    barriers.push(next);
+    return next.promise;
+  };
+  const stopping = new AbortController();
+  const clock = new VirtualClock();
+  const isLeader = followLeader({ status, barrier }, { self, clock, signal: stopping.signal });
+  t.equal(barriers.length, 0, "another one leads");
+
+  status.set(statusOf(self, 2));
+  t.equal(isLeader.get(), false);
+  barriers[0]?.reject(new Error("no quorum"));
+  await clock.advance(1_000);
+  t.equal(barriers.length, 2, "it asks again");
+  barriers[1]?.resolve(7);
+  await clock.advance(0);
+  t.equal(isLeader.get(), true);
+
+  status.set(statusOf(other, 3));
+  t.equal(isLeader.get(), false, "at once");
+  status.set(statusOf(self, 4));
+  status.set(statusOf(other, 5));
+  barriers[2]?.resolve(8);
+  await clock.advance(0);
+  t.equal(isLeader.get(), false, "an answer of an earlier term counts for nothing");
+
+  stopping.abort();
+  status.set(statusOf(self, 6));
+  t.equal(barriers.length, 3, "nobody follows any more");
+});

@@ -1,0 +1,26 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t from "tap";
+import { Cell } from "../../../src/lib/index.ts";
+import { noteLogHeld, refuseLostLog } from "../../../src/node/consensus/log-presence.ts";
+import { MemoryLogStorage } from "../../../src/raft/index.ts";
+
+t.test("a node whose log is gone does not go on under its old name", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "skein-log-presence-"));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  const lost = new MemoryLogStorage();
+  refuseLostLog(directory, lost);
+  const status = new Cell({ commitIndex: 0 });
+  t.teardown(noteLogHeld(directory, status));
+  refuseLostLog(directory, lost);
+  status.set({ commitIndex: 3 });
+  t.throws(() => refuseLostLog(directory, lost), {
+    code: "corrupt_log",
+    message: /is gone.*--name/,
+  });
+
+  const held = new MemoryLogStorage();
+  await held.save({ hardState: { term: 1, vote: undefined, commitIndex: 0 }, entries: [] });
+  refuseLostLog(directory, held);
+});

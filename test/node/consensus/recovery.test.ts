@@ -1,0 +1,111 @@
+import t from "tap";
+import { recover } from "../../../src/cli/commands/cluster/recover.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { Cell, type NodeId, nodeId } from "../../../src/lib/index.ts";
+import { type ClusterState, emptyClusterState } from "../../../src/model/state/index.ts";
+import { Recovery } from "../../../src/node/consensus/recovery.ts";
+import type { EntryId, RaftStatus } from "../../../src/raft/index.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { applyAll, serviceSpec, template } from "../../builders.ts";
+import { quietSession } from "../../cli/views.ts";
+
+type Case = {
+  readonly voters: string;
+  readonly votersOutgoing?: string;
+  readonly self: string;
+  /** The index that each node's log reaches, where it answers. */
+  readonly answers: Readonly<Record<string, number>>;
+  readonly own?: number;
+  readonly leader?: string;
+  readonly agreed?: Partial<ClusterState>;
+};
+
+const idsOf = (names: string): readonly NodeId[] => [...names].map(nodeId);
+
+function recoveryOf(given: Case) {
+  const { voters, votersOutgoing = "", self, answers, own = 9, leader, agreed } = given;
+  const status: RaftStatus = {
+    ...{ leader: leader === undefined ? undefined : nodeId(leader), term: 3, commitIndex: 5 },
+    ...{ appliedIndex: 5, voters: idsOf(voters), votersOutgoing: idsOf(votersOutgoing) },
+    ...{ learners: [], hasQuorum: false, feeder: undefined, isSettled: true },
+    slowWriteMs: undefined,
+  };
+  const nodes: ClusterState["nodes"] = new Map(
+    idsOf("abcde").map((id) => [
+      id,
+      { id, name: `m-${id}`, address: "", labels: {}, eligibility: "active", admittedAtMs: 0 },
+    ]),
+  );
+  const positions = new Map<NodeId, EntryId>(
+    Object.entries(answers).map(([node, index]) => [nodeId(node), { index, term: 3 }]),
+  );
+  const recovered: (readonly NodeId[])[] = [];
+  const recovery = new Recovery({
+    self: nodeId(self),
+    raft: {
+      status: new Cell(status),
+      position: () => ({ index: own, term: 3 }),
+      positions: async () => positions,
+      recover: async ({ learners }) => {
+        recovered.push(learners);
+        return 10;
+      },
+    },
+    state: new Cell({ ...emptyClusterState, clusterId: "shop", nodes, ...agreed }),
+    clock: new VirtualClock(),
+  });
+  const signal = AbortSignal.timeout(5_000);
+  const refusal = async () => (await recovery.view({ signal })).refusal;
+  return { recovery, recovered, refusal, signal };
+}
+
+t.test("a recovery is refused while a majority of the voters answers", async (t) => {
+  const there: Case = { voters: "abc", self: "a", answers: { b: 9 } };
+  t.match(await recoveryOf(there).refusal(), /^2 of 3 voters answer, so they elect a leader/);
+  t.equal(await recoveryOf({ ...there, answers: { d: 9 } }).refusal(), null);
+  t.match(await recoveryOf({ ...there, leader: "b" }).refusal(), /works: m-b leads/);
+});
+
+t.test("voters lost amid a change of voters are no reason to wait for ever", async (t) => {
+  // c failed and d was to take its seat: now b is gone too, and of a, b, c only a is left.
+  const change: Case = { voters: "abd", votersOutgoing: "abc", self: "a", answers: { d: 9 } };
+  t.equal(await recoveryOf(change).refusal(), null, "the new voters alone cannot decide");
+  const both = { ...change, answers: { b: 9, d: 9 } };
+  t.match(await recoveryOf(both).refusal(), /voters answer, so they elect a leader/);
+});
+
+t.test("a recovery happens where most of the log is", async (t) => {
+  const ahead: Case = { voters: "abcde", self: "a", answers: { b: 12 } };
+  t.match(await recoveryOf(ahead).refusal(), /^m-b holds more of the log than this node/);
+  const { recovery, recovered, signal } = recoveryOf({ ...ahead, own: 13 });
+  const lost = ["c", "d", "e"];
+  await t.rejects(recovery.recover(["c", "d"], { signal }), { code: "conflict" });
+  t.strictSame(await recovery.recover(lost, { signal }), { index: 10 });
+  t.strictSame(recovered, [["b"]], "who answers gets the log from it");
+});
+
+t.test("a recovery names the volumes whose data goes with the lost machines", async (t) => {
+  const specs = ["db", "files"].map((name) => {
+    const data = { kind: "volume", target: "/data", readOnly: false } as const;
+    const mounts = [{ ...data, source: `shop_${name}` }];
+    return serviceSpec({ name, template: template({ mounts }) });
+  });
+  const { services } = applyAll([{ kind: "put_services", specs, nowMs: 0 }]);
+  const volumeHomes = new Map([
+    ["shop_db#1", nodeId("b")],
+    ["shop_files#1", nodeId("a")],
+  ]);
+  const there: Case = { voters: "abc", self: "a", answers: {}, agreed: { services, volumeHomes } };
+  const { recovery, signal } = recoveryOf(there);
+  const view = await recovery.view({ signal });
+  t.strictSame(view.volumes, [{ volume: "shop_db", services: ["shop/db"] }]);
+
+  let text = "";
+  const print = (more: string) => {
+    text += more;
+  };
+  const client = { call: async (route: string) => (route === "recovery" ? view : { index: 10 }) };
+  await recover(quietSession(client as unknown as Session["client"], { print }), { yes: true });
+  t.match(text, /data +of volume shop_db goes with them: shop\/db will start without it/);
+  t.notMatch(text, /shop_files/);
+});

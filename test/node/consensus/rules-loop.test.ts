@@ -1,0 +1,53 @@
+import t from "tap";
+import { Cell, silentLogger } from "../../../src/lib/index.ts";
+import {
+  apply,
+  type Command,
+  knownRules,
+  noObservations,
+  type Observations,
+  rulesOf,
+} from "../../../src/model/state/index.ts";
+import { startRulesLoop } from "../../../src/node/consensus/rules-loop.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { clusterOf } from "../../builders.ts";
+import { reportOf } from "../../model/state/reports.ts";
+
+t.test("the leader brings in new rules once every member knows them", async (t) => {
+  const clock = new VirtualClock();
+  const state = new Cell(clusterOf("n1", "n2", "n3"));
+  const isLeader = new Cell(true);
+  const observations = new Cell<Observations>(noObservations);
+  const asked: Command[] = [];
+  const loop = startRulesLoop({
+    isLeader,
+    state,
+    observations,
+    submit: async (command) => {
+      asked.push(command);
+      const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);
+      state.set(next);
+      return outcome;
+    },
+    clock,
+    logger: silentLogger,
+  });
+  t.teardown(() => loop[Symbol.asyncDispose]());
+  const known = { rules: knownRules };
+
+  const two = [reportOf("n1", known), reportOf("n2", known)];
+  observations.set({ ...noObservations, reports: new Map(two) });
+  await clock.advance(10_000);
+  t.same(asked, [], "nothing is known of the third");
+  observations.set({ ...noObservations, reports: new Map([...two, reportOf("n3")]) });
+  await clock.advance(10_000);
+  t.same(asked, [], "the third says nothing of them: it is older");
+  isLeader.set(false);
+  observations.set({ ...noObservations, reports: new Map([...two, reportOf("n3", known)]) });
+  await clock.advance(10_000);
+  t.same(asked, [], "that is the leader's to do");
+  isLeader.set(true);
+  await clock.advance(10_000);
+  t.same(asked, [{ kind: "raise_rules", rules: knownRules }], "once");
+  t.equal(rulesOf(state.get()), knownRules);
+});

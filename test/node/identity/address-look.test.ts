@@ -1,0 +1,110 @@
+import { spawnSync } from "node:child_process";
+import t from "tap";
+import { addressLook } from "../../../src/node/identity/address-look.ts";
+
+function machine() {
+  const kernel = {
+    addresses: ["10.0.0.1"],
+    sign: "a" as string | undefined,
+    links: "up" as string | undefined,
+    lists: 0,
+  };
+  let nowMs = 0;
+  const look = addressLook({
+    list: () => {
+      kernel.lists += 1;
+      return kernel.addresses;
+    },
+    sign: () => kernel.sign,
+    links: () => kernel.links,
+    clock: { monotonic: () => nowMs },
+  });
+  /** Looks every second, as a daemon does. */
+  const after = (seconds: number) =>
+    Array.from({ length: seconds }, () => {
+      nowMs += 1_000;
+      return look();
+    }).at(-1);
+  after(5);
+  kernel.lists = 0;
+  return { kernel, after };
+}
+
+t.test("addresses are listed every five minutes while the signs stay", async (t) => {
+  const { kernel, after } = machine();
+  t.strictSame(after(600), ["10.0.0.1"]);
+  t.equal(kernel.lists, 2);
+  kernel.addresses = [];
+  t.strictSame(after(300), [], "which finds what they have missed");
+});
+
+t.test("a cable is missed within 15 s, also where links cannot be seen", async (t) => {
+  const { kernel, after } = machine();
+  for (const [i, links] of ["down", undefined, undefined].entries()) {
+    Object.assign(kernel, { addresses: [`10.0.1.${i}`], links });
+    t.strictSame(after(15), kernel.addresses);
+  }
+});
+
+t.test("a change is seen at the next look, also one that comes after its sign", async (t) => {
+  const { kernel, after } = machine();
+  Object.assign(kernel, { addresses: ["10.0.0.2"], sign: "b" });
+  t.strictSame(after(1), ["10.0.0.2"]);
+  after(2);
+  kernel.addresses = ["10.0.0.3"];
+  t.strictSame(after(1), ["10.0.0.3"]);
+});
+
+t.test("without a sign they are listed each time", async (t) => {
+  const { kernel, after } = machine();
+  kernel.sign = undefined;
+  after(20);
+  t.equal(kernel.lists, 20);
+});
+
+const mayUnshare = spawnSync("unshare", ["--net", "ip", "link"]).status === 0;
+const source = new URL("../../../src/node/identity/address-look.ts", import.meta.url);
+const skip = !mayUnshare && "needs root and ip, for a network of its own";
+
+t.test(
+  "the states of links change with a carrier, and not with containers",
+  { skip },
+  async (t) => {
+    const script = `
+    import { execSync } from "node:child_process";
+    import { linkStates } from "${source}";
+    const steps = ["mount -t sysfs none /sys; ip link add eth0 up type veth peer name veth0", "ip link add veth1 type veth peer name veth2", "ip link set veth0 up"];
+    console.log(JSON.stringify(steps.map((step) => (execSync(step), linkStates().match(/\\d+/g).join()))));`;
+    const argv = ["--net", "--mount", process.execPath, "--input-type=module", "-e", script];
+    const [pulled, crowded, plugged] = JSON.parse(`${spawnSync("unshare", argv).stdout}`);
+    t.equal(crowded, pulled);
+    t.not(plugged, pulled);
+  },
+);
+
+t.test(
+  "the kernel's tables change with each address, and are no sign where routes are many",
+  { skip },
+  async (t) => {
+    const script = `
+      import { execSync } from "node:child_process";
+      import { addressTables } from "${source}";
+      const after = (input) => (execSync("ip -batch -", { input }), addressTables() ?? null);
+      const routes = Array.from({ length: 2000 }, (_, i) => "route add 10.9." + (i >> 8) + "." + (i & 255) + " dev lo\\n");
+      const steps = ["link set lo up", "", "addr add 10.0.0.1/24 dev lo", "addr add 10.0.0.2/24 dev lo", "addr del 10.0.0.2/24 dev lo", "addr add fd00::1/64 dev lo", "addr del fd00::1/64 dev lo\\naddr add fd00::2/64 dev lo"];
+      console.log(JSON.stringify([...steps.map((step) => step + "\\n"), routes.join("")].map(after)));`;
+    const argv = ["--net", process.execPath, "--input-type=module", "-e", script];
+    const { stdout, stderr } = spawnSync("unshare", argv, { encoding: "utf8" });
+    t.equal(stderr, "");
+    const [none, same, one, two, oneAgain, six, otherSix, many] = JSON.parse(stdout) as (
+      | string
+      | null
+    )[];
+    t.type(none, "string");
+    t.equal(same, none);
+    t.equal(new Set([none, one, two]).size, 3);
+    t.not(oneAgain, two);
+    t.equal(new Set([oneAgain, six, otherSix]).size, 3);
+    t.equal(many, null);
+  },
+);

@@ -1,0 +1,46 @@
+import t from "tap";
+import { machineAddresses, ownAddress } from "../../../src/node/identity/own-address.ts";
+import { readSettings } from "../../../src/node/settings.ts";
+
+const settingsOf = (flags: Readonly<Record<string, string>> = {}) =>
+  readSettings({ name: "n1", dataDir: "/d", ...flags }, {});
+
+function card(
+  address: string,
+  rest: { readonly internal?: boolean; readonly scopeid?: number } = {},
+) {
+  const family = address.includes(":") ? ("IPv6" as const) : ("IPv4" as const);
+  const { internal = false, scopeid = 0 } = rest;
+  const common = { address, netmask: "", mac: "", internal, cidr: null };
+  return family === "IPv6" ? { ...common, family, scopeid } : { ...common, family };
+}
+
+t.test("addresses that lead to no other machine are none of this machine's", async (t) => {
+  const found = machineAddresses({
+    lo: [card("127.0.0.1", { internal: true })],
+    docker0: [card("172.17.0.1")],
+    eth0: [card("fe80::1", { scopeid: 2 }), card("2001:db8::1"), card("10.0.0.1")],
+    wlan0: [card("192.168.1.7")],
+  });
+  t.strictSame(found, ["10.0.0.1", "192.168.1.7", "2001:db8::1"]);
+});
+
+t.test("the address that others know stays for as long as the machine has it", async (t) => {
+  const present = ["10.0.0.1", "192.168.1.7"];
+  const others: readonly string[] = [];
+  const of = (known: string | undefined, flags = {}) =>
+    ownAddress(settingsOf(flags), { known, others, present });
+  t.equal(await of("192.168.1.7:7946"), "192.168.1.7:7946", "of several");
+  t.equal(await of("192.168.1.7:7946", { listen: "0.0.0.0:8000" }), "192.168.1.7:8000");
+  t.equal(await of("192.168.1.6:7946"), "10.0.0.1:7946", "it is gone");
+  t.equal(await of(undefined), "10.0.0.1:7946");
+  t.equal(await of("10.0.0.1:7946", { advertise: "example.com:1" }), "example.com:1");
+  t.equal(await of("10.0.0.1:7946", { listen: "10.9.9.9:1" }), "10.9.9.9:1");
+});
+
+t.test("else it is the one from which the machine speaks to the others", async (t) => {
+  const others = ["no-address.example:7946", "127.0.0.1:7946"];
+  const present = ["10.0.0.1"];
+  t.equal(await ownAddress(settingsOf(), { others, present }), "127.0.0.1:7946");
+  t.equal(await ownAddress(settingsOf(), { others: [], present: [] }), "127.0.0.1:7946");
+});

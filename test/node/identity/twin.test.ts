@@ -1,0 +1,50 @@
+import { rmSync } from "node:fs";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import t from "tap";
+import { Cell } from "../../../src/lib/index.ts";
+import { emptyClusterState } from "../../../src/model/state/index.ts";
+import { TwinWatch } from "../../../src/node/identity/twin-watch.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { clusterNode } from "../../builders.ts";
+
+t.test("a copy that was started is told of until nobody starts it any more", async (t) => {
+  const clock = new VirtualClock();
+  const watch = new TwinWatch(clock, new Cell(emptyClusterState));
+  t.strictSame(watch.warnings(), []);
+  watch.met("/copy on n2");
+  await clock.advance(300_000);
+  watch.met("/copy on n2");
+  await clock.advance(500_000);
+  t.match(watch.warnings()[0], /copy of this node's data.*\/copy on n2/);
+  t.equal(watch.warnings().length, 1);
+  await clock.advance(200_000);
+  t.strictSame(watch.warnings(), []);
+});
+
+t.test("one on this machine is told of until it is deleted", async (t) => {
+  const copy = join(t.testdir({ "put on hold": {} }), "put on hold");
+  const watch = new TwinWatch(new VirtualClock(), new Cell(emptyClusterState));
+  watch.met(`${copy} on ${hostname()}`);
+  t.equal(watch.warnings().length, 1);
+  rmSync(copy, { recursive: true });
+  t.strictSame(watch.warnings(), []);
+  watch.met(`${copy} on ${hostname()}`);
+  t.equal(watch.warnings().length, 1, "what was never here is on a machine of the same name");
+});
+
+t.test("one on another machine, until that joins as itself", async (t) => {
+  const state = new Cell(emptyClusterState);
+  const admit = (name: string) => {
+    const node = clusterNode(name);
+    state.set({ ...state.get(), nodes: new Map(state.get().nodes).set(node.id, node) });
+  };
+  const watch = new TwinWatch(new VirtualClock(), state);
+  watch.met("/var/lib/skein on Spare.example");
+  admit("n2");
+  t.equal(watch.warnings().length, 1);
+  admit("spare");
+  t.strictSame(watch.warnings(), []);
+  watch.met("/copy on spare");
+  t.equal(watch.warnings().length, 1, "a member can start one, too");
+});

@@ -1,0 +1,54 @@
+import t from "tap";
+import { prove } from "../../../src/api/client/io/token-proof.ts";
+import { type NodeId, nodeId } from "../../../src/lib/index.ts";
+import { emptyClusterState, type Token } from "../../../src/model/state/index.ts";
+import { apiRefusal, hashSecret, newSecret } from "../../../src/node/pki/tokens.ts";
+
+const admin: Token = {
+  id: "a1",
+  role: "admin",
+  secretHash: hashSecret("secret"),
+  expiresAtMs: 1_000,
+  createdAtMs: 0,
+};
+const tokens = new Map([
+  ["a1", admin],
+  ["n1", { ...admin, id: "n1", role: "node" as const }],
+]);
+
+t.test("a client is told what is wrong with its token", async (t) => {
+  const refusal = (bearer: string | undefined, nowMs = 0) =>
+    apiRefusal({ ...emptyClusterState, tokens }, bearer, { self: nodeId("n1"), nowMs });
+  t.equal(refusal("a1.secret"), undefined);
+  t.match(refusal("a1.secret", 1_000), /has expired/);
+  t.match(refusal("n1.secret"), /only lets machines join.*skein token create --role ROLE/);
+  t.match(refusal(undefined), /takes a token/);
+  for (const guess of ["n1.guess", "n1", "n1.", "b2.secret", ""]) {
+    t.match(refusal(guess), /not known/, `"${guess}" learns nothing of a token`);
+  }
+});
+
+t.test(
+  "who has a secret proves it to one machine, and no other can make use of that",
+  async (t) => {
+    const { secret, known } = newSecret({ isKey: true });
+    const token: Token = { ...admin, ...known };
+    const state = { ...emptyClusterState, tokens: new Map([[known.id, token]]) };
+    const [n1, n2] = [nodeId("n1"), nodeId("n2")];
+    const at = (self: NodeId, proof: string) =>
+      apiRefusal(state, `${known.id}.${proof}`, { self, nowMs: 0 });
+    const proof = prove(secret, { tokenId: known.id, nodeId: n1 });
+    t.notOk(proof.includes(secret));
+    t.equal(at(n1, proof), undefined);
+    t.match(at(n2, proof), /not known/, "a machine that hands it on is refused");
+    t.match(at(n1, prove(secret, { tokenId: "a2", nodeId: n1 })), /not known/);
+    t.match(
+      at(n1, prove(newSecret({ isKey: true }).secret, { tokenId: known.id, nodeId: n1 })),
+      /not/,
+    );
+    t.match(at(n1, known.publicKey ?? ""), /not known/);
+    t.equal(at(n2, secret), undefined, "older clients tell it");
+    const older = newSecret({ isKey: false });
+    t.equal(older.known.publicKey, undefined);
+  },
+);

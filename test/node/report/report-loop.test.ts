@@ -1,0 +1,218 @@
+import t from "tap";
+import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
+import {
+  decodeReport,
+  emptyClusterState,
+  type MachineUsage,
+  type PortProblem,
+  type TaskStatus,
+} from "../../../src/model/state/index.ts";
+import { startReportLoop } from "../../../src/node/report/report-loop.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { task } from "../../builders.ts";
+import { scaledTo } from "../../features/autoscale/services.ts";
+import { matchWhole } from "../../match-whole.ts";
+
+const status: TaskStatus = {
+  taskId: taskId("t1"),
+  phase: "running",
+  health: "none",
+  restarts: 0,
+  endpoints: [],
+  hostPorts: [],
+  message: "",
+  sinceMs: 0,
+};
+
+/** A daemon that has not seen its containers yet, and what it has published. */
+function startDaemon(usage = new Cell<MachineUsage | undefined>(undefined)) {
+  const clock = new VirtualClock();
+  const state = new Cell({ ...emptyClusterState, index: 7 });
+  const statuses = new Cell<readonly TaskStatus[]>([]);
+  const hasLooked = new Cell(false);
+  const isEngineSilent = new Cell(false);
+  const portProblems = new Cell<readonly PortProblem[]>([]);
+  const warnings: string[] = [];
+  const published: Uint8Array[] = [];
+  const loop = startReportLoop({
+    self: nodeId("n1"),
+    fixed: {
+      skeinVersion: "0.1.0",
+      runtime: "memory",
+      runtimeVersion: "",
+      platform: { os: "linux", arch: "amd64" },
+      capacity: { cpuMillis: 1, memoryBytes: 1 },
+      httpPort: 80,
+    },
+    state,
+    statuses,
+    hasLooked,
+    isEngineSilent,
+    routesIndex: new Cell(0),
+    awaited: new Cell([]),
+    log: new Cell({ appliedIndex: 7 }),
+    usage,
+    images: new Cell([]),
+    isDialOutOnly: new Cell(false),
+    portProblems,
+    portAddresses: new Cell(undefined),
+    warnings: () => warnings,
+    digest: () => undefined,
+    eventsHead: new Cell(0),
+    pending: new Cell(new Map()),
+    publish: (body) => published.push(body),
+    clock,
+  });
+  const last = () => decodeReport(published.at(-1) ?? new Uint8Array(), "n1");
+  const alarms = { portProblems, warnings };
+  return { clock, state, statuses, hasLooked, isEngineSilent, alarms, published, last, loop };
+}
+
+t.test("a daemon says nothing of its tasks before it has seen its containers", async (t) => {
+  const { clock, state, statuses, hasLooked, isEngineSilent, published, last, loop } =
+    startDaemon();
+  t.teardown(() => loop[Symbol.dispose]());
+  await clock.advance(20_000);
+  state.set({ ...state.get(), index: 8 });
+  await clock.advance(100);
+  t.equal(published.length, 0, "who hears of no tasks takes them for ended");
+  statuses.set([status]);
+  hasLooked.set(true);
+  await clock.advance(100);
+  t.equal(published.length, 1);
+  matchWhole(t, last(), { appliedIndex: 8, tasks: [{ taskId: "t1", phase: "running" }] });
+  isEngineSilent.set(true);
+  await clock.advance(100);
+  t.match(last(), { isEngineSilent: true }, "at once, as nothing may be placed here then");
+});
+
+t.test("one whose engine is dead from the start says so, though it has seen nothing", async (t) => {
+  const { clock, isEngineSilent, last, loop } = startDaemon();
+  t.teardown(() => loop[Symbol.dispose]());
+  isEngineSilent.set(true);
+  await clock.advance(100);
+  matchWhole(t, last(), { isEngineSilent: true, tasks: [] });
+});
+
+t.test("how far a start is can wait, that a task runs cannot", async (t) => {
+  const { clock, statuses, hasLooked, published, last, loop } = startDaemon();
+  t.teardown(() => loop[Symbol.dispose]());
+  hasLooked.set(true);
+  await clock.advance(100);
+  const before = published.length;
+  statuses.set([{ ...status, phase: "preparing" }]);
+  await clock.advance(100);
+  statuses.set([{ ...status, phase: "starting" }]);
+  await clock.advance(100);
+  t.equal(published.length, before);
+  statuses.set([status]);
+  await clock.advance(100);
+  t.equal(published.length, before + 1, "one report of a start that is quick");
+  matchWhole(t, last(), { tasks: [{ phase: "running" }] });
+  await clock.advance(1_000);
+  t.equal(published.length, before + 1, "and nothing after it");
+  statuses.set([{ ...status, phase: "preparing" }]);
+  await clock.advance(100);
+  matchWhole(t, last(), { tasks: [{ phase: "preparing" }] }, "it gets no traffic any more");
+  statuses.set([{ ...status, phase: "starting" }]);
+  await clock.advance(1_000);
+  matchWhole(t, last(), { tasks: [{ phase: "starting" }] }, "a person sees how far a slow one is");
+  statuses.set([]);
+  await clock.advance(100);
+  t.strictSame(last()?.tasks, [], "who removes it waits for that");
+});
+
+t.test("what a person has to look at goes to everybody, and goes when it is over", async (t) => {
+  const { clock, hasLooked, alarms, last, loop } = startDaemon();
+  t.teardown(() => loop[Symbol.dispose]());
+  hasLooked.set(true);
+  await clock.advance(100);
+  const taken = { port: 8080, message: "Port 8080 is taken." };
+  alarms.portProblems.set([taken]);
+  await clock.advance(100);
+  t.strictSame(last()?.portProblems, [taken], "at once: somebody may be publishing it");
+  alarms.warnings.push("x".repeat(3_000));
+  await clock.advance(6_000);
+  t.strictSame(last()?.warnings, ["x".repeat(500)]);
+  alarms.warnings.pop();
+  alarms.portProblems.set([]);
+  await clock.advance(6_000);
+  t.equal(last()?.portProblems, undefined);
+  t.equal(last()?.warnings, undefined);
+});
+
+t.test("a replica for which requests are held is told of without a pause", async (t) => {
+  for (const [replicas, expected] of [
+    [1, 1],
+    [2, 0],
+  ] as const) {
+    const { clock, state, statuses, hasLooked, published, loop } = startDaemon();
+    t.teardown(() => loop[Symbol.dispose]());
+    const only = task({ id: status.taskId });
+    state.set({ ...scaledTo(replicas), tasks: new Map([[only.id, only]]) });
+    hasLooked.set(true);
+    await clock.advance(100);
+    published.length = 0;
+    statuses.set([status]);
+    t.equal(published.length, expected, `of ${replicas}`);
+    await clock.advance(100);
+    t.equal(published.length, 1, "and once only");
+  }
+});
+
+for (const [tasks, reports] of [
+  [10, 24],
+  [120, 4],
+  [1_000, 2],
+] as const) {
+  t.test(
+    `beside ${tasks} tasks, changing use alone is told ${reports} times in 2 minutes`,
+    async (t) => {
+      const usage = new Cell<MachineUsage | undefined>(undefined);
+      const { clock, statuses, hasLooked, alarms, published, last, loop } = startDaemon(usage);
+      using _ = loop;
+      const use = async (cpuMillis: number) => {
+        usage.set({ cpuMillis, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 2 });
+        await clock.advance(5_000);
+      };
+      statuses.set(
+        Array.from({ length: tasks }, (_, i) => ({ ...status, taskId: taskId(`t${i}`) })),
+      );
+      hasLooked.set(true);
+      await clock.advance(100);
+      await use(99);
+      t.equal(last()?.usage?.cpuMillis, 99, "the first figure does not wait");
+      published.length = 0;
+      for (let round = 0; round < 24; round += 1) await use(round);
+      t.equal(published.length, reports);
+      alarms.warnings.push("The disk is full.");
+      await use(77);
+      t.match(
+        last(),
+        { warnings: alarms.warnings, usage: { cpuMillis: 77 } },
+        "nor does other news",
+      );
+    },
+  );
+}
+
+t.test("what a person is told of a machine reaches the others within a second", async (t) => {
+  const disk = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 100 };
+  const usage = new Cell<MachineUsage | undefined>(disk);
+  const { clock, hasLooked, alarms, published, last, loop } = startDaemon(usage);
+  using _ = loop;
+  hasLooked.set(true);
+  await clock.advance(100);
+  for (const warnings of [["it does not reach n2"], ["it does not reach n3"], []]) {
+    alarms.warnings.splice(0, 1, ...warnings);
+    await clock.advance(1_000);
+    t.strictSame(last()?.warnings ?? [], warnings);
+  }
+  for (const diskBytes of [90, 95, 89]) {
+    usage.set({ ...disk, diskBytes });
+    await clock.advance(1_000);
+    t.equal(last()?.usage?.diskBytes, diskBytes);
+  }
+  await clock.advance(60_000);
+  t.equal(published.length, 7, "and nothing is sent twice");
+});

@@ -1,0 +1,68 @@
+import t from "tap";
+import { Cell, nodeId, silentLogger, taskId } from "../../../src/lib/index.ts";
+import type { Observations, TaskNetwork } from "../../../src/model/state/index.ts";
+import { startDrainWatch } from "../../../src/proxy/controller/drain-watch.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { clusterOf, task } from "../../builders.ts";
+import { reportOf, taskStatus } from "../../model/state/reports.ts";
+
+const unseen: TaskNetwork = { address: "172.17.0.2", tcp: [80], udp: [] };
+const ofProgram: TaskNetwork = {
+  pid: 7,
+  tcp: [80],
+  udp: [],
+  sockets: [{ protocol: "tcp", target: 80, address: "127.0.0.1", port: 20_080 }],
+};
+const closedAtMs = 3_000;
+
+/** When a task may stop whose one connection, and all that the proxy counts, end after 3 s. */
+async function drainedAtMs({
+  network = { ...unseen, pid: 7 } as TaskNetwork,
+  peer = "198.18.1.1",
+  port = 80,
+  proxied = 0,
+  isAlone = false,
+}): Promise<number> {
+  const clock = new VirtualClock();
+  const self = nodeId("n1");
+  const [old, next] = [task({ desired: "stopped" }), task({ id: taskId("t2") })];
+  const tasks = [
+    taskStatus({ taskId: old.id, network }),
+    taskStatus({ taskId: next.id, phase: isAlone ? "starting" : "running" }),
+  ];
+  const isOpen = () => clock.monotonic() < closedAtMs;
+  await using watch = startDrainWatch({
+    self,
+    state: new Cell({
+      ...clusterOf("n1"),
+      tasks: new Map([old, next].map((each) => [each.id, each])),
+      addresses: { range: "198.18.0.0/15", next: 256, services: new Map() },
+    }),
+    observations: new Cell<Observations>({
+      members: new Map([[self, { status: "alive", sinceMs: 0 }]]),
+      reports: new Map([reportOf("n1", { tasks })]),
+    }),
+    inUse: async () => new Map([[old.id, isOpen() ? proxied : 0]]),
+    readCallers: async () => (isOpen() ? [{ peer, port }] : []),
+    clock,
+    logger: silentLogger,
+  });
+  await clock.advance(0);
+  while (!watch.drained.get().has(old.id) && clock.monotonic() < 10_000) await clock.advance(100);
+  return clock.monotonic();
+}
+
+t.test("calls that pass no proxy are waited for", async (t) => {
+  t.equal(await drainedAtMs({}), closedAtMs);
+  t.equal(await drainedAtMs({ peer: "172.17.0.1" }), 0, "not what the proxy keeps open for later");
+  t.equal(await drainedAtMs({ network: ofProgram }), 0, "nor those of another program");
+  t.equal(await drainedAtMs({ network: unseen }), 1_000, "a moment, where they cannot be seen");
+});
+
+t.test("where nobody else serves, calls get a second, and requests their time", async (t) => {
+  t.equal(await drainedAtMs({ isAlone: true }), 1_000);
+  t.equal(await drainedAtMs({ isAlone: true, proxied: 1 }), closedAtMs);
+  const program = { isAlone: true, network: ofProgram, port: 20_080 };
+  t.equal(await drainedAtMs({ ...program, proxied: 1 }), 1_000);
+  t.equal(await drainedAtMs({ ...program, proxied: 2 }), closedAtMs);
+});

@@ -1,0 +1,265 @@
+import t from "tap";
+import { seededRandom, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { rangeOf } from "../../../src/model/state/index.ts";
+import {
+  Directory,
+  expectationOf,
+  nameTableSchema,
+  takers,
+  withoutTasks,
+} from "../../../src/proxy/discovery/index.ts";
+import {
+  bridgesOf,
+  clashWith,
+  readRoutes,
+  subnetsOf,
+} from "../../../src/proxy/discovery/machine-routes.ts";
+import {
+  keepsApart,
+  mayTakeShortcut,
+  planDoors,
+  planWiring,
+} from "../../../src/proxy/discovery/plan-wiring.ts";
+import { Turns } from "../../../src/proxy/discovery/turns.ts";
+import { known, on, Town } from "./town.ts";
+
+const resolver = "198.18.0.1";
+const ids = (tasks: Iterable<{ readonly id: string }>) => [...tasks].map(({ id }) => id).join(" ");
+const takersOf = (town: Town, name: string, port = 80) =>
+  ids(takers(town.entry(name), "tcp", port));
+const internal = { network: { attachments: [{ key: "default", isInternal: true as const }] } };
+
+function wiringOf(town: Town) {
+  const doors = planDoors(town.directory(), resolver).map((door) => ({ ...door, listener: 1 }));
+  return planWiring(town.directory(), { resolver, bridges: [], subnets: [], doors });
+}
+
+t.test("calls go to the best tasks that there are", async (t) => {
+  const town = new Town().add("web", ["n1", "n2", "n3", "n1", "n1", "n1"]).see("n1", "failed");
+  town
+    .say("web4", { health: "starting" })
+    .say("web5", { health: "unhealthy" })
+    .say("web6", { phase: "starting" });
+  t.equal(takersOf(town, "web"), "web1 web2 web3");
+  t.equal(takersOf(town.see("n2", "left").see("n3", "suspect"), "web"), "web1");
+  t.equal(takersOf(town.stop("web1"), "web"), "web2", "only its daemon has ended");
+  t.equal(takersOf(town.see("n2", "failed"), "web"), "web3");
+  t.equal(takersOf(town.see("n3", "failed"), "web"), "web4 web6", "their own check may call them");
+  t.equal(takersOf(town.stop("web4").say("web6", { phase: "stopping" }), "web"), "");
+  t.equal(takersOf(town, "web.5"), "web5", "who names the place gets it");
+});
+
+t.test("a revision that stands by ranks behind", async (t) => {
+  const town = new Town().add("web");
+  const key = serviceKey("shop", "web");
+  const service = {
+    ...known(town.state.services.get(key)),
+    traffic: { revisions: [2], before: [], sinceMs: 0 },
+  };
+  town.state = { ...town.state, services: new Map([[key, service]]) };
+  t.equal(town.entry("web").tasks[0]?.rank, 4);
+});
+
+t.test(
+  "a table passes the control protocol whole, and tells only of its own node where tasks are",
+  async (t) => {
+    const port = {
+      target: 53,
+      published: 5353,
+      protocol: "udp",
+      mode: "ingress",
+      appProtocol: "auto",
+    } as const;
+    const ports = [
+      port,
+      { ...port, protocol: "tcp", published: 1 },
+      { ...port, mode: "host", published: 2 },
+    ] as const;
+    const table = new Town()
+      .add("web", ["n1", "n3", "n2"], { ports: [...ports] })
+      .listen("web1", { pid: 7 })
+      .table();
+    t.strictSame(nameTableSchema.parse(table), table);
+    t.strictSame(
+      table.services[0]?.tasks.map(({ here }) => here),
+      [{ address: "172.17.0.2", pid: 7 }, undefined, undefined],
+    );
+    t.strictSame(table.services[0]?.published, [{ port: 5353, target: 53 }]);
+    t.strictSame(
+      table.nodes,
+      ["n2", "n3"].map((nodeId) => ({ nodeId, host: nodeId, port: 7946 })),
+    );
+  },
+);
+
+t.test("a daemon that has heard of nobody yet goes by what its proxy knew", async (t) => {
+  const town = new Town().add("web", ["n1", "n2", "n2"]);
+  const found = town.table();
+  town.stop("web3").unheard.add("n1").add("n2");
+  const directory = new Directory(town.table("n1", found));
+  t.equal(ids(takers(known(directory.entries.get("198.18.1.0")), "tcp", 80)), "web1 web2");
+  t.strictSame([...directory.containers.keys()], ["172.17.0.2"]);
+  t.equal(takersOf(town, "web"), "");
+});
+
+t.test("only ports on which somebody listens have a door", async (t) => {
+  const town = new Town()
+    .add("web", ["n1", "n2", "n2"])
+    .listen("web2", { tcp: [80, 81], udp: [] })
+    .stop("web3");
+  t.strictSame(
+    wiringOf(town).doors.map(
+      ({ address, port, protocol }) => `${town.nameOf(address)}:${port}/${protocol}`,
+    ),
+    [
+      `${resolver}:53/tcp`,
+      `${resolver}:53/udp`,
+      "web:80/tcp",
+      "web:81/tcp",
+      "web:53/udp",
+      "web.1:80/tcp",
+      "web.1:53/udp",
+      "web.2:80/tcp",
+      "web.2:81/tcp",
+    ],
+  );
+  t.equal(takersOf(town, "web", 81), "web2");
+  t.strictSame(wiringOf(town).shortcuts, [
+    { address: "198.18.1.0", port: 80, targets: ["172.17.0.2"], of: 2 },
+    { address: "198.18.1.1", port: 80, targets: ["172.17.0.2"], of: 1 },
+  ]);
+  t.strictSame(wiringOf(town).soleTargets, [{ address: "198.18.1.1", target: "172.17.0.2" }]);
+  const caller = known(town.directory().tasks.get(taskId("web1")));
+  t.strictSame(
+    ["web", "web.1", "web.2"].map((name) => mayTakeShortcut(caller, town.entry(name).address)),
+    [false, false, true],
+  );
+});
+
+t.test("a one-off is let in where the service that it was made of is", async (t) => {
+  const madeOf = (name: string) => ({ labels: { "skein.one-off-of": name } });
+  const town = new Town()
+    .add("web")
+    .add("db", ["n1"], { network: { allow: ["web"] } })
+    .add("a", ["n1"], madeOf("web"))
+    .add("b", ["n1"], madeOf("db"))
+    .add("c", ["n1"], madeOf("other"));
+  t.strictSame(town.entry("db").service.allow, ["shop/web", "shop/b", "shop/a"]);
+});
+
+t.test("containers that may call the same share their rules [F14]", async (t) => {
+  const town = new Town()
+    .add("a")
+    .add("b")
+    .add("c")
+    .add("db", ["n1"], { network: { allow: ["c"] } })
+    .add("far", ["n1"], on("x"));
+  const last = (addresses: readonly string[]) => addresses.map((each) => each.at(-1)).join("");
+  t.strictSame(
+    wiringOf(town).circles.map(({ members, addresses, neighbours }) => [
+      last(members),
+      addresses.map((each) => town.nameOf(each)).join(" "),
+      last(neighbours),
+    ]),
+    [
+      ["23", "a a.1 b b.1 c c.1", "234"],
+      ["4", "a a.1 b b.1 c c.1 db db.1", "2345"],
+      ["5", "a a.1 b b.1 c c.1 db db.1", "2345"],
+      ["6", "far far.1", "6"],
+    ],
+  );
+});
+
+t.test(
+  "rules expect a container, and outlast the proxy, only where they keep anything from it",
+  async (t) => {
+    const verdicts = (town: Town) => [
+      expectationOf(town.table(), new Set([taskId("web1")])),
+      keepsApart(town.directory()),
+    ];
+    t.strictSame(verdicts(new Town().add("web").add("db").add("blog/db", ["n2"], internal)), [
+      undefined,
+      false,
+    ]);
+    t.strictSame(verdicts(new Town().add("web", ["n1", "n2"]).add("blog/db", ["n1", "n2"])), [
+      "apart",
+      true,
+    ]);
+    t.strictSame(verdicts(new Town().add("web", ["n1"], internal).add("db")), ["internal", true]);
+    const guarded = new Town().add("web", ["n1"], { network: { allow: ["api"] } }).add("db");
+    t.strictSame(verdicts(guarded), ["apart", true], "also where it may call all, but not all it");
+  },
+);
+
+t.test("a task that is gone is neither caller nor called", async (t) => {
+  const table = new Town().add("web", ["n1", "n1"]).add("db", ["n2"]).table();
+  t.equal(
+    withoutTasks(table, () => false),
+    table,
+  );
+  const directory = new Directory(withoutTasks(table, ({ id }) => id === "web1"));
+  t.strictSame([...directory.containers.keys()], ["172.17.0.3"]);
+  t.equal(ids(takers(known(directory.entries.get("198.18.1.0")), "tcp", 80)), "web2");
+});
+
+t.test("tasks take turns, and those that the kernel has served only stand in", async (t) => {
+  const town = new Town()
+    .add("web", ["n1", "n2", "n2", "n3", "n2", "n2"])
+    .see("n3", "left")
+    .say("web5", { health: "starting" })
+    .listen("web6", { tcp: [] });
+  const turns = new Turns(seededRandom(1));
+  const orders = (name: string, isPastShortcut: boolean, port = 80) => {
+    const entry = town.entry(name);
+    return Array.from({ length: 6 }, () =>
+      [...turns.order(entry, { protocol: "tcp", port, isPastShortcut })]
+        .map(({ id }) => id.at(-1))
+        .join(""),
+    );
+  };
+  t.equal(
+    orders("web", false)
+      .map((each) => each[0])
+      .sort()
+      .join(""),
+    "112233",
+  );
+  t.strictSame(orders("web", true).sort(), ["2314", "2314", "2314", "3214", "3214", "3214"]);
+  t.equal(orders("web.1", true)[0], "1");
+  t.equal(orders("web", false, 81)[0], "");
+});
+
+t.test("the machine's routes tell its bridges, and a range that is in use", async (t) => {
+  const line = (device: string, to: string, via: string, mask: string) =>
+    [device, to, via, 1, 0, 0, 0, mask, 0].join("\t");
+  const none = "00000000";
+  const routes = readRoutes(
+    `${[
+      "Iface\tDestination",
+      line("eth0", none, "010200C0", none),
+      line("eth0", "000200C0", none, "00FFFFFF"),
+      line("tun0", "00000080", none, "00000080"),
+      line("docker0", "000011AC", none, "0000FFFF"),
+      line("br-0123456789ab", "000012AC", none, "0000FFFF"),
+      line("br-lan", "0004090A", none, "00FCFFFF"),
+      line("mine", "0000070A", none, "00FFFFFF"),
+    ].join("\n")}\n`,
+  );
+  t.strictSame(
+    bridgesOf(routes, ["10.7.0.2", "192.0.2.9"]).map(({ device }) => device),
+    ["docker0", "br-0123456789ab", "mine"],
+  );
+  const bridges = bridgesOf(routes, []);
+  t.strictSame(subnetsOf(bridges, ["172.17.0.2"]), ["172.17.0.0/16"], "others' are not held up");
+  t.strictSame(subnetsOf(bridges, []), ["172.17.0.0/16"], "nor by the first container");
+  const chosen = { hasChosenNetwork: true };
+  t.strictSame(subnetsOf(bridges, [], chosen), ["172.18.0.0/16"]);
+  t.strictSame(
+    subnetsOf(bridges, ["172.17.0.2"], chosen),
+    ["172.17.0.0/16", "172.18.0.0/16"],
+    "those from before the choice do not tell where the next will be",
+  );
+  for (const free of ["198.18.0.0/15", "10.9.0.0/22", "10.9.8.0/22"])
+    t.equal(clashWith(routes, rangeOf(free)), undefined);
+  t.equal(clashWith(routes, rangeOf("10.9.0.0/16")), "10.9.4.0/22 on br-lan");
+});

@@ -1,0 +1,119 @@
+import { nodeId, taskId } from "../../../src/lib/index.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import {
+  type Command,
+  keyOf,
+  type Member,
+  type TaskNetwork,
+  type TaskStatus,
+} from "../../../src/model/state/index.ts";
+import { Directory, type NameTable, planNames } from "../../../src/proxy/discovery/index.ts";
+import { applyAll, clusterOf, serviceSpec, task, updateTasks } from "../../builders.ts";
+import { reportOf, taskStatus } from "../../model/state/reports.ts";
+
+const nodes = ["n1", "n2", "n3"];
+
+export function known<T>(value: T | undefined): T {
+  if (value === undefined) throw new Error("The test names something that is not there.");
+  return value;
+}
+
+export const on = (...keys: readonly string[]) => ({
+  network: { attachments: keys.map((key) => ({ key })) },
+});
+
+/** Services on three nodes. The task of `web.2` has the id `web2`; of `blog/web.2`, `blogweb2`. */
+export class Town {
+  state = applyAll([{ kind: "raise_rules", rules: 3 }], clusterOf(...nodes));
+  readonly statuses = new Map<string, TaskStatus>();
+  readonly members = new Map(
+    nodes.map((node) => [nodeId(node), { status: "alive", sinceMs: 0 } as Member]),
+  );
+  readonly unheard = new Set<string>();
+
+  /** With a task on each of `where`, which listens on 80/tcp and 53/udp at 172.17.0.2, .3, … */
+  add(path: string, where: readonly string[] = ["n1"], more: Partial<ServiceSpec> = {}): this {
+    const [name = "", namespace = "shop"] = path.split("/").reverse();
+    const spec = serviceSpec({
+      namespace,
+      name,
+      mode: { kind: "replicated", replicas: where.length },
+      ...more,
+    });
+    const create = where.map((node, i) =>
+      task({
+        id: taskId(`${path.replace("/", "")}${i + 1}`),
+        service: keyOf(spec),
+        slot: i + 1,
+        nodeId: nodeId(node),
+      }),
+    );
+    for (const { id } of create) {
+      const n = this.statuses.size + 2;
+      const network = { address: `172.17.${n >> 8}.${n & 255}`, tcp: [80], udp: [53] };
+      this.statuses.set(id, taskStatus({ taskId: id, network }));
+    }
+    return this.do({ kind: "put_services", specs: [spec], nowMs: 1 }, updateTasks({ create }));
+  }
+
+  do(...commands: readonly Command[]): this {
+    this.state = applyAll(commands, this.state);
+    return this;
+  }
+
+  say(id: string, said: Partial<TaskStatus>): this {
+    this.statuses.set(id, { ...known(this.statuses.get(id)), ...said });
+    return this;
+  }
+
+  listen(id: string, said: Partial<TaskNetwork>): this {
+    return this.say(id, { network: { ...known(this.statuses.get(id)?.network), ...said } });
+  }
+
+  stop(id: string): this {
+    return this.do(updateTasks({ stop: [{ id: taskId(id), reason: "test" }] }));
+  }
+
+  see(node: string, status: Member["status"]): this {
+    this.members.set(nodeId(node), { status, sinceMs: 0 });
+    return this;
+  }
+
+  get observations() {
+    const heard = nodes.filter((node) => !this.unheard.has(node));
+    const tasksOn = (node: string) =>
+      [...this.statuses.values()].filter(
+        (each) => this.state.tasks.get(each.taskId)?.nodeId === node,
+      );
+    return {
+      members: this.members,
+      reports: new Map(heard.map((node) => reportOf(node, { tasks: tasksOn(node) }))),
+    };
+  }
+
+  table(self = "n1", found?: NameTable): NameTable {
+    return known(
+      planNames({ state: this.state, observations: this.observations, self: nodeId(self), found }),
+    );
+  }
+
+  directory(self = "n1"): Directory {
+    return new Directory(this.table(self));
+  }
+
+  /** `web`, `web.2`, `blog/web`. */
+  nameOf(address: string): string {
+    const entry = this.directory().entries.get(address);
+    return entry === undefined
+      ? address
+      : [entry.service.key.replace("shop/", ""), entry.place ?? []].flat().join(".");
+  }
+
+  entry(name: string, self = "n1") {
+    return known(
+      this.directory(self)
+        .entries.values()
+        .find(({ address }) => this.nameOf(address) === name),
+    );
+  }
+}

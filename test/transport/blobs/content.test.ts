@@ -1,0 +1,133 @@
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { buffer } from "node:stream/consumers";
+import t from "tap";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import { unusedForMs } from "../../../src/transport/blobs/content.ts";
+import { openFileStore } from "../../../src/transport/blobs/io/file-store.ts";
+import { NetworkError } from "../../../src/transport/index.ts";
+import { pieceOf, threeMembers } from "./members.ts";
+
+const large = Buffer.alloc(12 * 2 ** 20, "no power of two");
+const small = Buffer.from("hello");
+
+await t.test("a piece comes from whoever has it, once for all who wait", async (t) => {
+  const { a, c, signal } = await threeMembers(t);
+  for (const bytes of [large, Buffer.alloc(0)]) {
+    const piece = await c.content.put([bytes], { signal });
+    t.same(piece, pieceOf(bytes));
+    await Promise.all([1, 2, 3].map(() => a.content.fetch(piece, { signal })));
+    t.ok(bytes.equals(await buffer(a.content.read(piece.digest))));
+    t.ok((await openFileStore(a.directory)).has(piece.digest), "also after a restart");
+  }
+  t.same(c.served, [0, 0]);
+  await t.rejects(a.content.fetch(pieceOf(small), { signal }), { code: "not_found" });
+});
+
+await t.test("after a cut only the rest comes", async (t) => {
+  const { a, b, hub, signal } = await threeMembers(t);
+  const piece = await b.content.put([large], { signal });
+  const onProgress = (bytes: number) => {
+    if (bytes < 2 ** 20 || b.served.length > 1) return;
+    hub.cut(a.id, b.id);
+    hub.heal(a.id, b.id);
+  };
+  await a.content.fetch(piece, { onProgress, signal });
+  t.equal(b.served.length, 2);
+  t.ok(Number(b.served[1]) >= 2 ** 20);
+  t.ok(large.equals(readFileSync(a.fileOf(piece))));
+});
+
+await t.test("who gives up takes nothing from another who waits", async (t) => {
+  const { a, b, signal } = await threeMembers(t);
+  const piece = await b.content.put([large], { signal });
+  const first = new AbortController();
+  const onProgress = (bytes: number) => bytes > 0 && first.abort(new Error("enough"));
+  await Promise.all([
+    t.rejects(a.content.fetch(piece, { onProgress, signal: first.signal }), /enough/),
+    a.content.fetch(piece, { signal }),
+  ]);
+  t.ok(a.content.has(piece.digest));
+});
+
+await t.test("a holder that stays away is given up, and named", async (t) => {
+  let nowMs = 0;
+  const clock = { ...systemClock, monotonic: () => (nowMs += 40_000) };
+  const { a, b, hub, signal } = await threeMembers(t, clock);
+  hub.cut(a.id, b.id);
+  await t.rejects(a.content.fetch(pieceOf(small), { from: [b.id], signal }), {
+    code: "unreachable",
+    message: /0 of 5 bytes.* b: /,
+  });
+});
+
+await t.test("what is damaged is never taken for the piece", async (t) => {
+  const { a, b, c, signal } = await threeMembers(t);
+  const piece = await b.content.put([small], { signal });
+  writeFileSync(b.fileOf(piece), "hallo");
+  await t.rejects(a.content.fetch(piece, { signal }), /b: .*damaged/);
+  t.notOk(b.content.has(piece.digest), "its holder finds out, and so takes it anew");
+  writeFileSync(b.fileOf(await b.content.put([small], { signal })), "he");
+  await t.rejects(a.content.fetch(piece, { signal }), { code: "not_found" });
+  t.notOk(b.content.has(piece.digest), "also of one that is too short");
+  writeFileSync(b.fileOf(await b.content.put([small], { signal })), "hallo");
+  await t.rejects(buffer(b.content.read(piece.digest)), { code: "invalid" });
+  t.notOk(b.content.has(piece.digest));
+  await c.content.put([small], { signal });
+  writeFileSync(`${a.fileOf(piece)}.part`, "xx");
+  await a.content.fetch(piece, { from: [c.id], signal });
+  t.equal(readFileSync(a.fileOf(piece), "utf8"), "hello", "nor a damaged beginning");
+});
+
+await t.test("spreading needs a majority, and no more", async (t) => {
+  const { a, b, c, hub, signal } = await threeMembers(t);
+  const piece = await a.content.put([small], { signal });
+  hub.cut(a.id, b.id);
+  hub.cut(a.id, c.id);
+  await t.rejects(a.content.spread([piece], { signal }), { code: "no_quorum" });
+  hub.heal(a.id, c.id);
+  await a.content.spread([piece], { signal });
+  t.ok(c.store.has(piece.digest));
+});
+
+await t.test("spreading goes on when a request runs out of time, but not for ever", async (t) => {
+  const { a, b, c, hub, signal } = await threeMembers(t);
+  const piece = await a.content.put([small], { signal });
+  hub.cut(a.id, c.id);
+  const request = a.network.request.bind(a.network);
+  let slow = Number.POSITIVE_INFINITY;
+  a.network.request = async (to, ...rest) => {
+    if (to === b.id && slow-- > 0) throw new NetworkError("timed_out", "No answer in time.");
+    return await request(to, ...rest);
+  };
+  await t.rejects(a.content.spread([piece], { signal }), /b: No answer in time/);
+  slow = 1;
+  await a.content.spread([piece], { signal });
+  t.ok(b.store.has(piece.digest));
+});
+
+await t.test("only what is neither kept, held nor used goes", async (t) => {
+  let nowMs = 0;
+  const { a, signal } = await threeMembers(t, { ...systemClock, monotonic: () => nowMs });
+  const put = (text: string) => a.content.put([Buffer.from(text)], { signal });
+  const left = () =>
+    readdirSync(a.directory)
+      .map((name) => readFileSync(`${a.directory}/${name}`, "utf8"))
+      .sort();
+  const [kept, held, used] = await Promise.all([put("kept"), put("held"), put("used"), put("old")]);
+  a.content.keep(() => [kept]);
+  const hold = a.content.hold([held.digest]);
+  const sweep = () => a.content.sweep((digest) => digest === kept.digest);
+  nowMs = unusedForMs - 1;
+  a.content.has(used.digest);
+  await sweep();
+  t.same(left(), ["held", "kept", "old", "used"]);
+  nowMs += 1;
+  await sweep();
+  t.same(left(), ["held", "kept", "used"]);
+  for (const { digest } of [kept, held, used]) await a.content.drop(digest);
+  t.same(left(), ["held", "kept"]);
+  hold[Symbol.dispose]();
+  nowMs += unusedForMs;
+  await sweep();
+  t.same(left(), ["kept"]);
+});

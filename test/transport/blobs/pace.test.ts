@@ -1,0 +1,35 @@
+import t from "tap";
+import { Pace } from "../../../src/transport/blobs/pace.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+
+const { signal } = new AbortController();
+
+for (const [megabits, roundTripMs, transfers] of [
+  [12, 1, 1],
+  [12, 30, 8],
+  [100, 100, 1],
+  [1_000, 1, 8],
+] as const) {
+  const name = `${transfers} at a time fill ${megabits} Mbit/s (${roundTripMs} ms), and hold nothing up`;
+  await t.test(name, async (t) => {
+    const clock = new VirtualClock();
+    const pace = new Pace(clock);
+    const line = { freeAtMs: 0, busyMs: 0, longestWaitMs: 0 };
+    const forMs = 100 * roundTripMs + 500;
+    async function transfer() {
+      for (;;) {
+        const { bytes, settle } = await pace.take(2 ** 19, { signal });
+        const takesMs = bytes / (megabits * 125);
+        line.busyMs += takesMs;
+        line.freeAtMs = Math.max(line.freeAtMs, clock.monotonic()) + takesMs;
+        const waitMs = line.freeAtMs - clock.monotonic();
+        line.longestWaitMs = Math.max(line.longestWaitMs, waitMs);
+        void clock.sleep(waitMs + roundTripMs, { signal }).then(() => settle("arrived"));
+      }
+    }
+    Array.from({ length: transfers }, transfer);
+    await clock.advance(forMs);
+    t.ok(line.busyMs > 0.8 * forMs, `busy for ${line.busyMs} of ${forMs} ms`);
+    t.ok(line.longestWaitMs < 150 + roundTripMs, `a heartbeat waits ${line.longestWaitMs} ms`);
+  });
+}

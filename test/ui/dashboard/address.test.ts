@@ -1,0 +1,40 @@
+import t from "tap";
+import { addressOf, placeOf } from "../../../src/ui/dashboard/address.ts";
+import type { Place } from "../../../src/ui/model/index.ts";
+
+t.test("every place has an address that leads back to it", async (t) => {
+  const odd = "a b+c?d#e%f&g=<h>ü";
+  const places: readonly Place[] = [
+    { kind: "overview" },
+    { kind: "services" },
+    { kind: "tasks", namespace: "shop" },
+    { kind: "service", service: "shop/web.v2" },
+    { kind: "task", service: "shop/web", name: "web.2", id: "t1" },
+    { kind: "machine", name: odd },
+    { kind: "events", object: "node/n1" },
+    { kind: "logs", objects: [] },
+    { kind: "logs", objects: [], namespace: "shop" },
+    { kind: "logs", objects: ["shop/web/2", "shop/db"], container: odd },
+    { kind: "why", service: "shop/web", task: "web.1", at: "2030-01-01T00:00:00+01:00" },
+  ];
+  for (const place of places) {
+    // As a browser hands it back.
+    const { hash } = new URL(addressOf(place), "http://127.0.0.1/");
+    t.strictSame(placeOf(hash), place, hash);
+  }
+  t.equal(addressOf({ kind: "service", service: "shop/web" }), "#/service/shop/web");
+});
+
+t.test("an address that is mistyped or cut off leads somewhere", async (t) => {
+  const lost = [
+    "",
+    "#",
+    "#/nowhere",
+    "#/constructor",
+    "#/service",
+    "#/task/shop/web",
+    "#/machine/",
+  ];
+  for (const address of lost) t.strictSame(placeOf(address), { kind: "overview" }, address);
+  t.strictSame(placeOf("#/machine/50%?kind=logs&service=x"), { kind: "machine", name: "50%" });
+});

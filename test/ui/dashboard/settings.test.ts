@@ -1,0 +1,32 @@
+import t from "tap";
+import { settingsOf } from "../../../src/ui/dashboard/settings.ts";
+
+const spec = {
+  image: "web:1",
+  limits: { memoryBytes: 2 ** 29, cpuMillis: 1_500 },
+  stopGracePeriodMs: 2_500,
+  readOnly: false,
+  mounts: [],
+  environment: { timeoutMs: "first" },
+  pod: { others: [{ name: "log", command: ["tail", "second"] }] },
+  healthCheck: { test: { argv: ["third"] } },
+};
+
+t.test("settings are told in words and units, and what is not set is left out", async (t) => {
+  t.strictSame(settingsOf(spec, true), [
+    ["image", "web:1"],
+    ["limits memory", "512M"],
+    ["limits cpu", "1.5"],
+    ["stop grace period", "2.5s"],
+    ["environment timeoutMs", "first"],
+    ["pod others 1 name", "log"],
+    ["pod others 1 command", '["tail","second"]'],
+    ["health check test argv", '["third"]'],
+  ]);
+});
+
+t.test("what people write freely is hidden until it is asked for, however deep", async (t) => {
+  const hidden = JSON.stringify(settingsOf(spec, false));
+  t.notMatch(hidden, /first|second|third/);
+  t.match(hidden, "environment timeoutMs");
+});

@@ -1,0 +1,65 @@
+import t from "tap";
+import type { Attention } from "../../../src/api/contract/index.ts";
+import { scale } from "../../../src/features/alerts/actions.ts";
+import { asRemedied, mergedFindings, needsOf, shownState } from "../../../src/ui/model/index.ts";
+import { attention, mirrorOf, put, task } from "./rows.ts";
+
+t.test(
+  "what needs a person about a service includes why its tasks are not heard from",
+  async (t) => {
+    const tasks = put(
+      task("web.1"),
+      task("web.2", { node: "n2", status: "unknown" }),
+      task("web.3", { node: "n3", status: "unknown" }),
+      task("web.4", { node: "n4", status: "unknown", desired: "stopped" }),
+    );
+    const told = (...all: Attention[]) =>
+      needsOf("shop/web", mirrorOf({ tasks, attention: put(...all) })).map(({ object }) => object);
+    const objects = ["node/n1", "node/n2", "node/n4", "service/shop/web"];
+    t.strictSame(told(...objects.map((each) => attention(each))), ["service/shop/web", "node/n2"]);
+    t.strictSame(told(attention("cluster", { reason: "no_quorum" })), ["cluster"]);
+    t.strictSame(told(attention("cluster", { reason: "issuer_differs" })), []);
+  },
+);
+
+t.test("a port that a machine cannot open is told with its service", async (t) => {
+  const closed = (node: string, service: string) =>
+    attention(node, { reason: "port_closed", id: `${node}:port_closed:port:80/tcp:${service}` });
+  const all = [closed("node/n1", "shop/web"), closed("node/n2", "workshop/web")];
+  t.strictSame(needsOf("shop/web", mirrorOf({ attention: put(...all) })), all.slice(0, 1));
+});
+
+t.test("findings that differ only by their machine are told once", async (t) => {
+  const findings = [
+    ...["n1", "n2", "n10"].map((name) => `Names are off on ${name}.`),
+    "The disk of n1 takes 80 ms.",
+    "The disk of n2 takes 90 ms.",
+    "n1 cannot reach n2.",
+    "n10 cannot reach n2.",
+  ].map((message) => ({ severity: "warning", message, remedy: "" }) as const);
+  const merged = mergedFindings(findings, ["n1", "n2", "n10"]);
+  t.strictSame(merged[0], { ...findings[0], alsoOn: ["n2", "n10"] });
+  t.strictSame(
+    merged.slice(1),
+    findings.slice(3).map((each) => ({ ...each, alsoOn: [] })),
+  );
+});
+
+t.test("a task that waits for its port starts, until that needs a person", async (t) => {
+  const waiting = task("web.1", { health: "starting", message: "Nothing listens on port 80." });
+  const all = [waiting, task("web.2"), { ...waiting, service: "db" }];
+  const marksWith = (...needs: Attention[]) =>
+    all.map((each) => shownState(each, mirrorOf({ attention: put(...needs) })).mark);
+  t.strictSame(marksWith(), ["starts", "runs", "starts"]);
+  const told = attention("service/shop/web", { reason: "not_listening" });
+  t.strictSame(marksWith(told), ["fails", "runs", "starts"]);
+});
+
+t.test("a scale proposes the number that a remedy of that service names", async (t) => {
+  const change = { kind: "scale", service: "shop/web", replicas: 4 } as const;
+  const proposed = (...actions: Attention["actions"]) =>
+    asRemedied(change, mirrorOf({ attention: put(attention("service/shop/web", { actions })) }));
+  const action = (service: string) => scale(service as Parameters<typeof scale>[0], 3);
+  t.match(proposed(action("shop/web")), { replicas: 3 });
+  t.strictSame([proposed(), proposed(action("shop/db"))], [change, change]);
+});

@@ -1,0 +1,163 @@
+import t, { type Test } from "tap";
+import {
+  ApiError,
+  type FiguresView,
+  type LogEntry,
+  type WatchDocument,
+} from "../../../src/api/contract/index.ts";
+import {
+  followLogs,
+  Live,
+  LogLines,
+  type LogsPort,
+  linkText,
+  pollFigures,
+  titleOf,
+} from "../../../src/ui/model/index.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { ago, attention, cluster, document, logged, now, Pipe, put, service } from "./rows.ts";
+
+function lasting(t: Test, startMs = Date.parse(now)) {
+  const over = new AbortController();
+  t.teardown(() => over.abort());
+  return { clock: new VirtualClock(startMs), signal: over.signal };
+}
+
+function watching(t: Test, startMs?: number) {
+  const { clock, signal } = lasting(t, startMs);
+  const opened: { after: string | undefined; atMs: number; signal: AbortSignal }[] = [];
+  const pipe = new Pipe<WatchDocument>();
+  const live = new Live((asked) => {
+    opened.push({ ...asked, atMs: clock.monotonic() });
+    return pipe.read(asked.signal);
+  }, clock);
+  void live.follow(signal);
+  const send = async (...items: (WatchDocument | Error)[]) => {
+    pipe.write(...items);
+    await clock.advance(0);
+  };
+  return { live, clock, opened, send };
+}
+
+const textsOf = ({ all }: LogLines) => all.map(({ text }) => text);
+
+t.test("the title is the answer, and never an old one", async (t) => {
+  const { live, send } = watching(t);
+  const said = () => `${live.condition}: ${titleOf(live).text}`;
+  t.equal(said(), "connecting: Connecting");
+  await send(document("snapshot"));
+  t.equal(said(), "empty: Nothing runs yet");
+  await send(document("changes", { services: put(service("web")) }));
+  t.equal(said(), "live: All is well");
+  await send(document("changes", { attention: put(attention("node/a"), attention("node/b")) }));
+  t.equal(said(), "live: 2 things need you");
+  const quorum = { ...cluster.quorum, hasQuorum: false };
+  await send(document("changes", { cluster: { ...cluster, quorum } }));
+  t.equal(live.condition, "no_quorum");
+  t.equal(linkText(live).text, "changes wait; what runs goes on");
+  await send(new Error("reset"));
+  t.equal(said(), "cut_off: Cut off");
+  t.equal(live.mirror.services.all.length, 1, "what was known is still shown");
+});
+
+t.test("a broken watch goes on from its index, after pauses that double", async (t) => {
+  const { live, clock, opened, send } = watching(t);
+  await send(document("snapshot", { index: "41" }), ...Array<Error>(7).fill(new Error("refused")));
+  await clock.advance(24_000);
+  const pauses = opened.slice(1).map(({ atMs }, index) => atMs - (opened[index]?.atMs ?? 0));
+  t.strictSame(pauses, [250, 500, 1_000, 2_000, 4_000, 8_000, 8_000]);
+  t.strictSame([...new Set(opened.map(({ after }) => after))], [undefined, "41"]);
+  await send(document("alive"));
+  t.equal(live.link.kind, "live");
+});
+
+t.test("a line on which nothing comes is given up, one with signs of life is not", async (t) => {
+  const { live, clock, opened, send } = watching(t);
+  await send(document("snapshot"));
+  for (let sign = 0; sign < 6; sign += 1) {
+    await clock.advance(10_000);
+    await send(document("alive"));
+  }
+  await clock.advance(24_999);
+  t.equal(live.link.kind, "live");
+  await clock.advance(1);
+  t.match(live.link, { kind: "cut_off", reason: "No sign of life for 25 seconds." });
+  t.ok(opened[0]?.signal.aborted);
+});
+
+t.test("ages go by the cluster's clock", async (t) => {
+  const { live, send } = watching(t, Date.parse(ago(3_600)));
+  await send(document("snapshot"));
+  t.equal(live.now(), Date.parse(now));
+});
+
+t.test("figures that cannot be had are unknown, not the last ones", async (t) => {
+  const { clock, signal } = lasting(t);
+  const view: unknown = { time: now, rows: [{ object: "node/n1", cpuMillis: 5 }], unreachable: [] };
+  const told: unknown[] = [];
+  void pollFigures(
+    async () => (told.length === 1 ? Promise.reject(new Error("no")) : (view as FiguresView)),
+    (figures) => told.push(figures.of("node/n1")?.cpuMillis),
+    { clock, signal },
+  );
+  await clock.advance(11_000);
+  t.strictSame(told, [5, undefined, 5]);
+});
+
+t.test("figures are asked for a second after the cluster has measured them", async (t) => {
+  const { clock, signal } = lasting(t);
+  const asked: string[] = [];
+  const ask = async () => {
+    const time = new Date(clock.now() + 63_500).toISOString();
+    asked.push(time.slice(17, 21));
+    return { time, rows: [], unreachable: [] };
+  };
+  void pollFigures(ask, () => undefined, { clock, signal });
+  await clock.advance(30_000);
+  t.strictSame(asked, ["03.5", "11.0", "21.0", "31.0"], "by its clock, not by that of the reader");
+});
+
+t.test("logs go on after a break, with no line twice", async (t) => {
+  const { clock, signal } = lasting(t);
+  const [pipe, lines, asked] = [new Pipe<LogEntry>(), new LogLines(), [] as unknown[]];
+  const open: LogsPort = ({ since }) => {
+    asked.push(since);
+    return pipe.read(signal);
+  };
+  void followLogs(open, lines, () => undefined, { clock, signal });
+  pipe.write(logged("a", 1), logged("b", 2), new Error("reset"));
+  pipe.write(logged("b", 2), logged("other", 2, { task: "web.2" }), logged("c", 3));
+  await clock.advance(250);
+  t.strictSame(asked, [undefined, ago(-2)]);
+  t.strictSame(textsOf(lines), ["a", "b", "other", "c"]);
+});
+
+t.test("logs that are refused are not asked for again", async (t) => {
+  const { clock, signal } = lasting(t);
+  const [pipe, told] = [new Pipe<LogEntry>(), [] as unknown[]];
+  void followLogs(
+    () => pipe.read(signal),
+    new LogLines(),
+    (it) => told.push(it),
+    { clock, signal },
+  );
+  pipe.write(new Error("reset"), new ApiError("forbidden", "Not yours."), new Error("unheard"));
+  await clock.advance(60_000);
+  t.strictSame(told, [
+    { reason: "reset", isRefused: false },
+    { reason: "Not yours.", isRefused: true },
+  ]);
+});
+
+t.test("log lines are in the order of time, without colours, and bounded", async (t) => {
+  const lines = new LogLines(100);
+  lines.add(logged("\x1b[1;31mlate\x1b[0m\x1b]0;title\x07\r", 2));
+  lines.add(logged("x".repeat(5_000), 1));
+  t.strictSame(textsOf(lines), [`${"x".repeat(4_096)} [904 more characters]`, "late"]);
+  for (let second = 3; second <= 1_000; second += 1) lines.add(logged(String(second), second));
+  t.ok(lines.all.length <= 100 && lines.all.length >= 90);
+  t.equal(lines.all.length + lines.dropped, 1_000);
+  t.equal(lines.all.at(-1)?.text, "1000");
+  lines.add(logged("", 1_001, { stream: "missing" }));
+  t.strictSame([...lines.missing], ["n1"]);
+});

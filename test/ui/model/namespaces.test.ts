@@ -1,0 +1,27 @@
+import t from "tap";
+import { namespaceRows } from "../../../src/ui/model/index.ts";
+import { attention, mirrorOf, put, service } from "./rows.ts";
+
+t.test("a namespace counts its own services, tasks and needs", async (t) => {
+  const mirror = mirrorOf({
+    services: put(
+      service("web", { running: 3 }),
+      service("db", { running: 1 }),
+      service("backup", { namespace: "ops" }),
+    ),
+    attention: put(attention("service/shop/db"), attention("node/n1", { namespace: null })),
+  });
+  t.strictSame(
+    namespaceRows(mirror).map(({ id, services, running, desired, needs }) => [
+      id,
+      services.length,
+      `${running} of ${desired}`,
+      needs.map(({ object }) => object),
+    ]),
+    [
+      ["ops", 1, "2 of 2", []],
+      ["shop", 2, "3 of 4", ["service/shop/db"]],
+    ],
+    "a spare task of web does not hide the missing one of db",
+  );
+});

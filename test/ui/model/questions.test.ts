@@ -1,0 +1,142 @@
+import t from "tap";
+import { ApiError } from "../../../src/api/contract/index.ts";
+import { type Change, questionOf } from "../../../src/ui/model/index.ts";
+import {
+  mirrorOf,
+  node,
+  nothingWouldChange,
+  now,
+  put,
+  ScriptedDaemon,
+  service,
+  task,
+} from "./rows.ts";
+
+const { signal } = new AbortController();
+const mirror = mirrorOf({
+  services: put(service("web", { revision: 4 })),
+  tasks: put(task("web.1")),
+  nodes: put(node("n1")),
+});
+
+function asking(answers: Readonly<Record<string, unknown>>) {
+  const daemon = new ScriptedDaemon();
+  Object.assign(daemon.answers, answers);
+  return {
+    daemon,
+    ask: (change: Change) => questionOf(change, { client: daemon.client, mirror, signal }),
+  };
+}
+
+const history = [
+  { revision: 4, status: "current", hasFailed: false },
+  { revision: 3, status: "kept", hasFailed: true, changesBack: ["image web:4 -> web:3"] },
+  { revision: 2, status: "kept", hasFailed: false },
+  { revision: 1, status: "kept", hasFailed: false, changesBack: ["image web:4 -> web:1"] },
+];
+
+t.test("a question changes nothing, and its yes names the version that was seen", async (t) => {
+  const web = { service: "shop/web" };
+  const cases: readonly [Change, string, string][] = [
+    [{ kind: "scale", ...web, replicas: 5 }, "scaleService", "skein scale shop/web=5"],
+    [{ kind: "rollback", ...web }, "rollBackService", "skein rollback shop/web --to 1"],
+    [{ kind: "restart", ...web }, "steerService", "skein restart shop/web"],
+    [{ kind: "stop", ...web }, "steerService", "skein stop shop/web"],
+    [{ kind: "resume_rollout", ...web }, "steerRollout", "skein rollout resume shop/web"],
+    [{ kind: "remove", ...web }, "removeService", "skein rm shop/web"],
+  ];
+  for (const [change, route, command] of cases) {
+    const { daemon, ask } = asking({
+      whatIf: nothingWouldChange,
+      serviceHistory: history,
+      [route]: {},
+    });
+    const question = await ask(change);
+    t.equal(question.command, command);
+    t.equal(question.nameToType, change.kind === "remove" ? "web" : undefined);
+    t.strictSame(daemon.requests(route), []);
+    await question.perform(signal);
+    const [sent] = daemon.requests(route);
+    t.match({ ...sent?.query, ...sent?.body }, { version: 7 }, command);
+  }
+});
+
+t.test("the effect tells where tasks go, and of others' troubles nothing", async (t) => {
+  const homeless = (of: string) => ({ service: of, cause: "unplaceable", wouldHelp: "a machine" });
+  const moves = ["n2", "n3", null].map((to) => ({ from: "n1", to }));
+  const pending = [homeless("shop/web"), homeless("blog/db")];
+  const { ask } = asking({
+    whatIf: { services: [{ service: "shop/web", moves }], pending, isComplete: true },
+  });
+  const { effect } = await ask({ kind: "drain", node: "n1" });
+  t.strictSame(
+    effect.map(({ text }) => text),
+    [
+      "shop/web: 1 task would have no place. Would be placed by: a machine.",
+      "shop/web: 1 task stops on n1.",
+      "shop/web: 2 tasks move to n2, n3.",
+      "n1 gets no work until it is resumed.",
+    ],
+  );
+});
+
+t.test("the effect leaves out what happens without the change, too", async (t) => {
+  const move = (slot: number, from: string | null, to: string | null) => ({ slot, from, to });
+  const planWith = (web: readonly object[], updatedOn: string, jobs: readonly object[]) => ({
+    ...nothingWouldChange,
+    services: [
+      { service: "shop/api", moves: [move(1, "n1", updatedOn)] },
+      { service: "shop/jobs", moves: jobs },
+      { service: "shop/web", moves: [move(1, "n5", "n2"), ...web] },
+    ],
+  });
+  const anyway = planWith([move(3, "n5", "n3")], "n1", []);
+  const changed = planWith([move(3, "n5", null)], "n2", [move(1, null, "n3")]);
+  const call = async (_: string, { body }: { body: { scale: object[] } }) =>
+    body.scale.length > 0 ? changed : anyway;
+  const client = { call } as Parameters<typeof questionOf>[1]["client"];
+  const change = { kind: "scale", service: "shop/web", replicas: 2 } as const;
+  const { effect } = await questionOf(change, { client, mirror, signal });
+  t.strictSame(
+    effect.map(({ text }) => text),
+    ["shop/jobs: 1 task starts on n3.", "shop/web: 1 task stops on n5."],
+    "what gets the freed room is told; an update and a lost machine are not",
+  );
+});
+
+t.test("a question warns of a change of the same service that waits", async (t) => {
+  const waiting = (number: number, of: string) => ({
+    ...{ id: String(number), number, node: "n1", change: `scale ${of}=8`, services: [of] },
+    ...{ author: "local", takenAt: now, state: "waiting" as const, message: "" },
+  });
+  const { client } = asking({ whatIf: nothingWouldChange }).daemon;
+  const intents = put(waiting(1, "shop/api"), waiting(2, "shop/web"));
+  const { effect } = await questionOf(
+    { kind: "scale", service: "shop/web", replicas: 2 },
+    { client, mirror: mirrorOf({ services: put(service("web")), intents }), signal },
+  );
+  t.strictSame(
+    effect.filter(({ tone }) => tone === "warning").map(({ text }) => text),
+    ['"scale shop/web=8" waits already, and is not counted in here.'],
+  );
+});
+
+t.test("what cannot be done is refused before it is asked", async (t) => {
+  const { ask } = asking({ serviceHistory: history });
+  await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 2 }), /runs already/);
+  await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 9 }), /no revision 9/);
+  await t.rejects(ask({ kind: "scale", service: "shop/web", replicas: 10_001 }), /0 to 10000/);
+  await t.rejects(ask({ kind: "stop", service: "shop/gone" }), /no service shop\/gone any more/);
+});
+
+t.test("a change that is kept for a quorum is no failure; a conflict is one", async (t) => {
+  const performed = async (error: ApiError) => {
+    const question = await asking({ steerService: error }).ask({
+      kind: "stop",
+      service: "shop/web",
+    });
+    return await question.perform(signal);
+  };
+  t.equal(await performed(new ApiError("queued", "It is kept.")), "It is kept.");
+  await t.rejects(performed(new ApiError("conflict", "It was changed since.")), /changed since/);
+});

@@ -1,0 +1,205 @@
+import t from "tap";
+import type { LiveService, LiveTask } from "../../../src/api/contract/index.ts";
+import {
+  bindings,
+  cpuText,
+  cpuUseText,
+  destinations,
+  filterOf,
+  imageText,
+  machineState,
+  marksOf,
+  namesText,
+  placeOfObject,
+  rateText,
+  serviceState,
+  sizeText,
+  taskAt,
+  taskState,
+  tasksText,
+  totalsOf,
+  troubleFirst,
+  verbOf,
+} from "../../../src/ui/model/index.ts";
+import { attention, mirrorOf, node, put, service, task } from "./rows.ts";
+
+t.test("figures are short, and what is not known is a dash", async (t) => {
+  const sizes = [null, 0, 999, 1_000, 1_536, 96 * 2 ** 20, 1_023 * 2 ** 20, 2 ** 42];
+  t.equal(sizes.map(sizeText).join(" "), "- 0B 999B 1K 1.5K 96M 1G 4T");
+  t.equal([undefined, 0, 20, 1_500, 12_000].map(cpuText).join(" "), "- 0.00 0.02 1.50 12.0");
+  t.equal([null, 0, 4, 20].map(cpuUseText).join(" "), "- <0.01 <0.01 0.02");
+  t.equal(namesText(["n10", "n3", "n2"]), "n2, n3, n10");
+  t.equal([0, 0.01, 0.44, 182.4, 1_234].map(rateText).join(" "), "0 <0.1 0.4 182 1.2k");
+  const digest = `@sha256:${"a".repeat(64)}`;
+  t.equal(imageText(`host:5000/web:2${digest}`), "host:5000/web:2");
+  t.equal(imageText(`host:5000/web${digest}`), "host:5000/web@sha256:aaaaaaaaaaaa");
+});
+
+t.test("a task has a mark and a word", async (t) => {
+  const updating = service("web", { revision: 2, updated: 1 });
+  const cases: readonly [Partial<LiveTask>, string][] = [
+    [{ revision: 2 }, "runs running"],
+    [{ revision: 1 }, "older running"],
+    [{ health: "starting" }, "starts starting"],
+    [{ status: "preparing" }, "starts preparing"],
+    [{ health: "unhealthy" }, "fails unhealthy"],
+    [{ status: "starting", restarts: 3 }, "fails restarting"],
+    [{ status: "unknown" }, "fails unknown"],
+    [{ health: "starting", isPaused: true }, "fails paused"],
+    [{ desired: "stopped" }, "rests draining"],
+    [{ desired: "stopped", status: "unknown" }, "rests given up"],
+    [{ status: "completed", run: 4 }, "rests succeeded"],
+  ];
+  for (const [more, expected] of cases) {
+    const { mark, text } = taskState(task("web.1", more), updating);
+    t.equal(`${mark} ${text}`, expected);
+  }
+  const rolledBack = service("web", { revision: 3 });
+  t.equal(taskState(task("web.1"), rolledBack).mark, "runs", "a roll-back makes it current again");
+  const tasks = [task("web.1"), task("web.2", { desired: "stopped" })];
+  t.strictSame(marksOf(service("web", { unplaced: 2 }), mirrorOf({ tasks: put(...tasks) })), [
+    "runs",
+    "unplaced",
+    "unplaced",
+  ]);
+});
+
+t.test("a service's state is a count and a note", async (t) => {
+  const cases: readonly [Partial<LiveService>, string][] = [
+    [{}, "2|"],
+    [{ desired: 3, running: 1, updated: 1, unplaced: 2 }, "1 of 3|2 have no place"],
+    [{ updated: 0, rollout: "paused", pauseCause: "failed" }, "2|update paused"],
+    [{ running: 0, updated: 0 }, "0 of 2|2 not running"],
+    [{ updated: 1 }, "2|updating, 1 of 2 new"],
+    [{ desired: 0, isStopped: true }, "|stopped"],
+    [{ desired: 0, isAsleep: true }, "|asleep"],
+  ];
+  for (const [more, expected] of cases) {
+    const { count, note } = serviceState(service("web", more), mirrorOf({}), 0);
+    t.equal(`${count.text}|${note.text}`, expected);
+  }
+});
+
+t.test("of a task on a silent machine it is not said that it does not run", async (t) => {
+  const said = (...statuses: LiveTask["status"][]) => {
+    const tasks = statuses.map((status, at) => task(`web.${at + 1}`, { status }));
+    const running = statuses.filter((status) => status === "running").length;
+    const web = service("web", { running, updated: running });
+    const { count, note } = serviceState(web, mirrorOf({ tasks: put(...tasks) }), 0);
+    return `${count.tone}: ${note.text}`;
+  };
+  t.equal(said("running", "unknown"), "warning: 1 not heard from");
+  t.equal(said("unknown", "unknown"), "broken: 2 not heard from");
+  t.equal(said("unknown", "preparing"), "broken: 1 not heard from, 1 not running");
+  t.equal(said("failed", "failed"), "broken: 2 not running");
+  t.equal(said("preparing", "preparing"), "warning: 2 not running");
+});
+
+t.test("a service that is broken does not look well while its tasks run", async (t) => {
+  const web = service("web");
+  const broken = (reason: "crash_loop" | "certificate") =>
+    mirrorOf({
+      attention: put(attention("service/shop/web", { reason })),
+      services: put(web),
+      tasks: put(task("web.1", { restarts: 1 }), task("web.2", { restarts: 6 })),
+    });
+  const looping = broken("crash_loop");
+  t.strictSame(marksOf(web, looping), ["runs", "fails"]);
+  t.strictSame(serviceState(web, looping, 0), {
+    count: { text: "1 of 2", tone: "broken" },
+    note: { text: "keeps ending", tone: "broken" },
+  });
+  t.strictSame(totalsOf(looping)[0], { figure: "1 of 2", what: "tasks run" });
+  t.match(serviceState(web, broken("certificate"), 0), {
+    count: { text: /^2$/ },
+    note: { text: "needs you", tone: "broken" },
+  });
+  t.equal(totalsOf(mirrorOf({}))[0]?.what, "machines answer", "no tasks, no total of them");
+});
+
+t.test(
+  "tasks that are not meant to run come last, and those given up are counted apart",
+  async (t) => {
+    const mirror = mirrorOf({
+      tasks: put(
+        task("api.1", { id: "lost", desired: "stopped", status: "unknown" }),
+        task("api.1"),
+        task("web.1", { desired: "stopped" }),
+        task("web.2"),
+        task("web.3", { status: "unknown" }),
+      ),
+    });
+    const ids = (tasks: readonly LiveTask[]) => tasks.map(({ id }) => id).join(" ");
+    t.equal(ids(mirror.tasks.all), "id-api.1 id-web.2 id-web.3 id-web.1 lost");
+    t.equal(tasksText(mirror.tasks.all, 2), "4 tasks, 1 given up, 2 without a place");
+    t.equal(tasksText(mirror.tasksOf("shop/web"), 0), "3 tasks");
+    t.equal(taskAt({ name: "api.1" }, mirror.tasksOf("shop/api"))?.id, "id-api.1");
+    t.equal(ids(mirror.tasksOf("shop/web").toSorted(troubleFirst)), "id-web.3 id-web.2 id-web.1");
+  },
+);
+
+t.test("a filter wants every word, in any case, and none with a !", async (t) => {
+  const rows = ["shop/web n1", "shop/api n2", "blog/web (n2)"];
+  const kept = (typed: string) => rows.filter(filterOf(typed)).join(", ");
+  t.equal(kept("WEB n2"), "blog/web (n2)");
+  t.equal(kept("!web"), "shop/api n2");
+  t.equal(kept("api|blog"), "shop/api n2, blog/web (n2)");
+  t.equal(kept("(n"), "blog/web (n2)");
+  t.equal(kept("! |"), rows.join(", "));
+});
+
+t.test("go to takes the words of k9s, and names", async (t) => {
+  const mirror = mirrorOf({
+    services: put(service("web"), service("webhooks"), service("postgres")),
+    tasks: put(task("web.2")),
+    nodes: put(node("n1")),
+  });
+  const cases = {
+    po: { kind: "tasks" },
+    svc: { kind: "services" },
+    no: { kind: "machines" },
+    ns: { kind: "namespaces" },
+    "pods shop": { kind: "tasks", namespace: "shop" },
+    WEB: { kind: "service", service: "shop/web" },
+    hook: { kind: "service", service: "shop/webhooks" },
+    "web.2": { kind: "task", service: "shop/web", name: "web.2", id: "id-web.2" },
+    n1: { kind: "machine", name: "n1" },
+    "why post": { kind: "why", service: "shop/postgres" },
+    "logs web": { kind: "logs", objects: ["shop/web"] },
+    nothing: undefined,
+  };
+  for (const [typed, place] of Object.entries(cases)) {
+    t.strictSame(destinations(typed, mirror)[0]?.place, place, typed);
+  }
+  t.strictSame(placeOfObject("task/shop/a.b.2"), {
+    kind: "task",
+    service: "shop/a.b",
+    name: "a.b.2",
+  });
+});
+
+t.test("no key has two meanings, but for w in logs", async (t) => {
+  const keys = Object.values(bindings).flatMap((binding) => binding.keys);
+  t.strictSame(
+    keys.filter((key, index) => keys.indexOf(key) !== index),
+    ["w"],
+  );
+  t.equal(verbOf("w", { kind: "tasks" }), "why");
+  t.equal(verbOf("w", { kind: "logs", objects: [] }), "wrap");
+});
+
+t.test("what needs a person shows in the rows of its machine and its service", async (t) => {
+  const [web, db] = [service("web"), service("db")];
+  const mirror = mirrorOf({
+    services: put(web, db),
+    attention: put(
+      attention("node/n3", { id: "node/n3:port_closed:80:shop/web", reason: "port_closed" }),
+      attention("service/shop/db", { reason: "out_of_memory" }),
+    ),
+  });
+  const closed = { text: "port closed", tone: "broken" };
+  t.strictSame(machineState(node("n3"), mirror), closed);
+  t.strictSame(machineState(node("n1"), mirror), { text: "ready", tone: "plain" });
+  t.strictSame(serviceState(web, mirror, 0).note, closed);
+  t.equal(serviceState(db, mirror, 0).note.text, "out of memory");
+});

@@ -1,0 +1,227 @@
+import { hash } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import http, { type IncomingMessage, type RequestOptions } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
+import t, { type Test } from "tap";
+import { WebSocket } from "ws";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import { decodeConsoleFrame, encodeConsoleFrame } from "../../../src/api/contract/console.ts";
+import type { Handlers } from "../../../src/api/contract/index.ts";
+import { startApiServer } from "../../../src/api/server/io/server.ts";
+import type { Surroundings } from "../../../src/api/server/rbac/guard.ts";
+import { silentLogger, taskId } from "../../../src/lib/index.ts";
+import { systemClock as clock } from "../../../src/lib/io/system.ts";
+import { BrowserDoor } from "../../../src/ui/server/io/browser-door.ts";
+import { startRelay } from "../../../src/ui/server/io/relay.ts";
+
+type Headers = Readonly<Record<string, string>>;
+
+/** An API whose consoles echo, and which knows one token until that is revoked. */
+async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
+  const directory = mkdtempSync(join(tmpdir(), "skein-web-"));
+  const socketPath = join(directory, "api.sock");
+  const good = new Set(["a1.proof"]);
+  const refusalOf = (bearer = "") => (good.has(bearer) ? undefined : "The token is not known.");
+  const handlers = {
+    listTokens: async ({ author }: { readonly author: string }) => [author],
+    async *watchEvents({ signal }: { readonly signal: AbortSignal }) {
+      yield {};
+      await once(signal, "abort");
+    },
+  } as unknown as Handlers;
+  const server = await startApiServer({
+    ...{ handlers, socketPath, logger: silentLogger },
+    // A role alone is judged without them.
+    surroundings: {} as Surroundings,
+    ...(hasDoor && {
+      access: { refusalOf, grantOf: () => ({ role: "admin" }), watch: () => () => undefined },
+      front: new BrowserDoor({ door: { takes: "token", nodeId: "n1" }, refusalOf }),
+    }),
+    consoles: {
+      clock,
+      open: async (_, client, { signal }) => {
+        const frame = await client.next();
+        if (frame?.kind !== "input") return;
+        await client.send({ kind: "output", stream: "stdout", bytes: frame.bytes }, { signal });
+      },
+    },
+  });
+  t.teardown(async () => {
+    await server[Symbol.asyncDispose]();
+    rmSync(directory, { recursive: true });
+  });
+  return { socketPath, good };
+}
+
+/** What a browser does at one door. */
+function visitor(place: RequestOptions, origin: string, consoleUrl: string) {
+  const { host } = new URL(origin);
+  const open = async (method: string, path: string, headers: Headers = {}) => {
+    const request = http.request({ ...place, method, path, headers: { host, ...headers } });
+    return ((await once(request.end(), "response")) as [IncomingMessage])[0];
+  };
+  const ask = async (...asked: Parameters<typeof open>) => {
+    const response = await open(...asked);
+    const bytes = await buffer(response);
+    return { status: response.statusCode, headers: response.headers, bytes, text: `${bytes}` };
+  };
+  return {
+    origin,
+    open,
+    ask,
+    signIn: async (bearer: string) => {
+      const answer = await ask("POST", "/session", { origin, authorization: `Bearer ${bearer}` });
+      const [setCookie = ""] = answer.headers["set-cookie"] ?? [];
+      const key = String(JSON.parse(answer.text).key);
+      return { setCookie, session: { cookie: setCookie.split(";")[0] ?? "", "skein-key": key } };
+    },
+    /** What comes back of a word that is typed. */
+    echo: async ({ "skein-key": key, ...headers }: Headers) => {
+      const protocols = ["skein-console.1", `skein-key.${key}`];
+      const socket = new WebSocket(consoleUrl, protocols, { headers: { host, ...headers } });
+      await once(socket, "open");
+      const request = { kind: "attach", taskId: taskId("t1"), stdin: true } as const;
+      socket.send(encodeConsoleFrame({ kind: "request", request }));
+      socket.send(encodeConsoleFrame({ kind: "input", bytes: Buffer.from("hello") }));
+      const [[message]] = await Promise.all([once(socket, "message"), once(socket, "close")]);
+      const frame = decodeConsoleFrame(message);
+      return frame.kind === "output" ? Buffer.from(frame.bytes).toString() : frame.kind;
+    },
+  };
+}
+
+async function atDaemon(t: Test) {
+  const { socketPath, good } = await startApi(t, { hasDoor: true });
+  const url = `ws+unix:${socketPath}:/v1/console`;
+  return { ...visitor({ socketPath }, "https://n1.test:7946", url), good, pass: () => "a1.proof" };
+}
+
+async function atRelay(t: Test, { isReadOnly = false, isRefused = false } = {}) {
+  // The relay has no token for an API that wants one.
+  const { socketPath } = await startApi(t, { hasDoor: isRefused });
+  let refusals = 0;
+  const onRefused = () => {
+    refusals += 1;
+  };
+  const addresses: URL[] = [];
+  const onAddress = (address: string) => addresses.push(new URL(address));
+  const transport = socketTransport(socketPath);
+  const relay = await startRelay({ transport, port: 0, isReadOnly, onAddress, onRefused });
+  t.teardown(() => relay[Symbol.asyncDispose]());
+  const [{ origin, port, host }] = addresses as [URL];
+  const pass = () => addresses.at(-1)?.hash.slice("#ticket=".length) ?? "";
+  const browser = visitor({ host: "127.0.0.1", port }, origin, `ws://${host}/v1/console`);
+  return { ...browser, pass, refusals: () => refusals };
+}
+
+for (const [name, start] of Object.entries({ "a daemon": atDaemon, "the relay": atRelay })) {
+  t.test(`${name} takes cookie and key together, and from its own page only`, async (t) => {
+    const { ask, signIn, echo, origin, pass } = await start(t);
+    const elsewhere = { origin: origin.replace(/\d+$/, "81") };
+    const authorization = `Bearer ${pass()}`;
+    t.equal((await ask("POST", "/session", { authorization, ...elsewhere })).status, 403);
+    t.equal((await ask("POST", "/session", { authorization })).status, 403);
+    t.equal((await ask("POST", "/session", { authorization: "Bearer a1.x", origin })).status, 401);
+    const { session, setCookie } = await signIn(pass());
+    t.match(setCookie, /; HttpOnly; SameSite=Strict/);
+    const status = async (headers: Headers) => (await ask("GET", "/v1/tokens", headers)).status;
+    t.equal(await status(session), 200);
+    t.equal(await status({ cookie: session.cookie }), 401, "what another port is sent");
+    t.equal(await status({ "skein-key": session["skein-key"] }), 401, "what a script can read");
+    t.equal(await status({ ...session, ...elsewhere }), 401);
+    t.equal(await echo({ ...session, origin }), "hello");
+    await t.rejects(echo({ ...session, ...elsewhere }), /401/);
+    await t.rejects(echo({ ...session, origin, "skein-key": "other" }), /401/);
+  });
+
+  t.test(`signing out of ${name} ends the session, and what it has open`, async (t) => {
+    const { ask, open, signIn, pass } = await start(t);
+    const [{ session }, { session: other }] = [await signIn(pass()), await signIn(pass())];
+    const ended = t.rejects(buffer(await open("GET", "/v1/watch/events", session)), /aborted/);
+    t.match((await ask("DELETE", "/session", session)).headers["set-cookie"]?.[0], /Max-Age=0/);
+    await ended;
+    t.equal((await ask("GET", "/v1/tokens", session)).status, 401);
+    t.equal((await ask("GET", "/v1/tokens", other)).status, 200);
+  });
+}
+
+t.test("a session at a daemon is its token's, and good for as long as that", async (t) => {
+  const { ask, signIn, good } = await atDaemon(t);
+  const { session, setCookie } = await signIn("a1.proof");
+  t.match(setCookie, /^__Host-skein-7946=[\w-]{43}; Path=\/;.*; Secure$/);
+  t.match((await ask("GET", "/v1/tokens", session)).text, /a1/);
+  good.clear();
+  t.match(await ask("GET", "/v1/tokens", session), { status: 401, text: /not known/ });
+});
+
+t.test("the seventeenth session of a token ends its first", async (t) => {
+  const { ask, signIn } = await atDaemon(t);
+  const sessions = [];
+  for (let count = 0; count < 17; count += 1) sessions.push((await signIn("a1.proof")).session);
+  const answers = await Promise.all(sessions.map((each) => ask("GET", "/v1/tokens", each)));
+  t.strictSame(
+    answers.map(({ status }) => status),
+    [401, ...Array(16).fill(200)],
+  );
+});
+
+t.test("the relay takes a ticket once, and answers to no name but loopback's", async (t) => {
+  const { ask, signIn, origin, pass } = await atRelay(t);
+  const ticket = pass();
+  const { session } = await signIn(ticket);
+  const again = await ask("POST", "/session", { origin, authorization: `Bearer ${ticket}` });
+  t.match(again, { status: 401, text: /used already/ });
+  for (const path of ["/", "/v1/tokens"]) {
+    const host = origin.replace("http://127.0.0.1", "other.test");
+    t.equal((await ask("GET", path, { ...session, host })).status, 403, path);
+  }
+});
+
+t.test("the relay tells its command when the cluster refuses that one's token", async (t) => {
+  const { ask, signIn, pass, refusals } = await atRelay(t, { isRefused: true });
+  await ask("GET", "/v1/tokens");
+  t.equal(refusals(), 0, "not for a browser without a session");
+  t.equal((await ask("GET", "/v1/tokens", (await signIn(pass())).session)).status, 401);
+  t.equal(refusals(), 1);
+});
+
+t.test(
+  "a relay that only reads asks as a viewer, and passes on no change and no console",
+  async (t) => {
+    const { ask, signIn, echo, origin, pass } = await atRelay(t, { isReadOnly: true });
+    const { session } = await signIn(pass());
+    for (const path of ["/v1/tokens", "/v1/backup"]) {
+      t.match(await ask("GET", path, session), { status: 403, text: /is viewer/ });
+    }
+    t.match(await ask("DELETE", "/v1/tokens/a1", session), { status: 403, text: /--read-only/ });
+    await t.rejects(echo({ ...session, origin }), /403/);
+  },
+);
+
+t.test("the page's files need no token, are compressed, and can be kept", async (t) => {
+  const { ask } = await atDaemon(t);
+  const page = await ask("GET", "/");
+  t.match(page.headers, {
+    "cache-control": "no-cache",
+    "content-security-policy": /^default-src 'none';.*require-trusted-types-for 'script'/,
+  });
+  for (const tag of ["script", "style"]) {
+    const text = page.text.split(`<${tag}>`)[1]?.split(`</${tag}>`)[0] ?? "";
+    const allowed = `${page.headers["content-security-policy"]}`.split("; ");
+    const digest = `'sha256-${hash("sha256", text, "base64")}'`;
+    const own = tag === "script" ? "'self' " : "";
+    t.ok(allowed.includes(`${tag}-src ${own}${digest}`), `its own ${tag} is allowed, and no other`);
+  }
+  t.equal((await ask("GET", "/", { "if-none-match": page.headers.etag ?? "" })).status, 304);
+  const script = /src="([^"]+)"/.exec(page.text)?.[1] ?? "";
+  const packed = await ask("GET", script, { "accept-encoding": "gzip, br" });
+  t.match(packed.headers, { "cache-control": /immutable/, "content-encoding": "gzip" });
+  t.equal(`${gunzipSync(packed.bytes)}`, (await ask("GET", script)).text);
+  t.notMatch(`${gunzipSync(packed.bytes)}`, /zod/i);
+  t.equal((await ask("GET", "/assets/../v1/tokens")).status, 404);
+  t.equal((await ask("GET", "/v1/tokens")).status, 401);
+});

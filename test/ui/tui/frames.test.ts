@@ -1,0 +1,321 @@
+import t, { type Test } from "tap";
+import { ApiError } from "../../../src/api/contract/index.ts";
+import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import type { AppOptions } from "../../../src/ui/tui/app.ts";
+import { lengthOf } from "../../../src/ui/tui/line.ts";
+import {
+  ago,
+  attention,
+  logged,
+  node,
+  nothingWouldChange,
+  put,
+  service,
+  task,
+} from "../model/rows.ts";
+import { Viewer } from "./viewer.ts";
+
+const esc = "\x1b";
+const why = {
+  kind: "why",
+  label: "Why",
+  command: "skein why shop/search",
+  target: "shop/search",
+} as const;
+const shop = {
+  attention: put(
+    attention("service/shop/search", {
+      cause:
+        "2 of 3 tasks have no place: each reserves 4 CPUs, and the most that is free is 1 CPU on n2.",
+      remedy: "Reserve less, or add a machine.",
+      actions: [
+        why,
+        {
+          ...why,
+          kind: "scale",
+          label: "Scale to 1",
+          command: "skein scale shop/search=1",
+          replicas: 1,
+        },
+        { ...why, kind: "command", label: "Add one", command: "skein token create" },
+      ],
+    }),
+  ),
+  services: put(
+    service("search", { desired: 3, running: 1, updated: 1, unplaced: 2 }),
+    service("web", { revision: 2, endpoints: [":8080"] }),
+  ),
+  tasks: put(
+    task("search.1"),
+    task("web.1", { revision: 2 }),
+    task("web.2", {
+      revision: 2,
+      node: "n2",
+      health: "unhealthy",
+      restarts: 2,
+      message: "GET /health answered 500, three times in a row",
+    }),
+  ),
+  nodes: put(node("n1", { role: "leader" }), node("n2", { tasks: 1 })),
+};
+
+const figures = [
+  { object: "service/shop/web", cpuMillis: 420, memoryBytes: 3e8, requestsPerSecond: 182 },
+  { object: "task/shop/web.2", taskId: "id-web.2", cpuMillis: 400, memoryBytes: 2e8 },
+  { object: "node/n1", cpuMillis: 1_300, memoryBytes: 2 ** 32 },
+];
+
+async function before(t: Test, options: Partial<AppOptions> = {}): Promise<Viewer> {
+  const viewer = new Viewer(t, options);
+  Object.assign(viewer.daemon.answers, {
+    listFigures: { rows: figures, unreachable: [] },
+    whatIf: nothingWouldChange,
+  });
+  await viewer.tell("snapshot", shop);
+  return viewer;
+}
+
+const changes = ({ daemon }: Viewer) =>
+  daemon.asked
+    .map(({ route }) => route)
+    .filter((route) => /^(?:scale|steer|roll|remove|set)/.test(route));
+
+t.test("the overview begins with what needs you", async (t) => {
+  const viewer = await before(t);
+  t.equal(
+    await viewer.look(),
+    `prod  1 thing needs you   3 of 5 tasks run                          live from n1
+overview           1 overview  2 services  3 tasks  4 machines  5 events  6 logs
+
+✗ shop/search  for 5m   w why   = scale to 1…
+  2 of 3 tasks have no place: each reserves 4 CPUs, and the most that is free is
+  1 CPU on n2.
+  Reserve less, or add a machine.
+  Add one: skein token create
+
+  SERVICE      TASKS       STATE            IMAGE     REQ/S   CPU  MEMORY
+✗ shop/search  ■◌◌ 1 of 3  2 have no place  search:1            -       -
+  shop/web     ■✗ 2                         web:1       182  0.42    286M
+
+  MACHINE   STATE  TASKS  CPU USED     RESERVED  MEMORY USED   RESERVED  ROLE
+  n1 leads  ready      2  ██▒▒▒· 1.30    3 of 4  ███···   4G   1G of 8G  leader
+  n2        ready      1  ▒▒▒▒▒·    -    3 of 4  ▒·····    -   1G of 8G  voter
+
+w why  = scale to 1…  enter open  l logs  s shell  h history  r restart…  ? keys`,
+  );
+});
+
+t.test(
+  "a narrow terminal drops figures first and WHY last; what is cut is told below",
+  async (t) => {
+    const viewer = await before(t);
+    t.equal(
+      await viewer.type(":po\rG"),
+      `prod  1 thing needs you   3 of 5 tasks run                          live from n1
+tasks              1 overview  2 services  3 tasks  4 machines  5 events  6 logs
+
+  TASK             STATE      MACHINE  AGE  RESTARTS   CPU  WHY
+◌ shop/search (2)  no place                                 2 of 3 tasks have n…
+■ shop/search.1    running    n1       10m               -
+■ shop/web.1       running    n1       10m               -
+✗ shop/web.2       unhealthy  n2       10m         2  0.40  GET /health answere…
+
+${"─".repeat(80)}
+GET /health answered 500, three times in a row
+enter open  w why  l logs  s shell  e events  d details  h history        ? keys`,
+    );
+    viewer.size = { columns: 50, rows: 24 };
+    t.match(await viewer.look(), /^ {2}TASK +STATE +WHY$/m);
+  },
+);
+
+t.test("a service shows its past as sparklines, with the moment of its change", async (t) => {
+  const viewer = await before(t);
+  const series = {
+    requestsPerSecond: [null, 10, 20, 40, 80, 70],
+    failuresPerSecond: [null, 0, 0, 0, 4, 0],
+    throttledPercent: [0, 0],
+  };
+  viewer.daemon.answers["figureHistory"] = { from: ago(7_240), stepMs: 10_000, series };
+  t.match(
+    await viewer.type(":web\r"),
+    `The last 50s
+  requests/s     182  ▂▃▅██  max 80
+  failures/s       -  ▁▁▁█▁  max 4
+                         ↑ changed
+`,
+  );
+});
+
+t.test("all is not well while requests fail, and only trouble keeps that service", async (t) => {
+  const viewer = new Viewer(t);
+  const rows = Object.entries({ api: 0.5, web: 9 }).map(([name, failuresPerSecond]) => ({
+    ...{ object: `service/shop/${name}`, requestsPerSecond: 100, failuresPerSecond },
+  }));
+  viewer.daemon.answers["listFigures"] = { rows, unreachable: [] };
+  const frame = await viewer.tell("snapshot", { services: put(service("api"), service("web")) });
+  t.match(frame, /^prod {2}Requests fail {3}shop\/web: 9% of requests fail/);
+  const troubled = await viewer.type("\x1a");
+  t.match(troubled, /shop\/web .* 9% of requests fail/);
+  t.notMatch(troubled, "shop/api");
+});
+
+t.test("logs that cannot be reached are not called empty", async (t) => {
+  const viewer = await before(t);
+  t.match(await viewer.type("6"), "No line so far.");
+  viewer.daemon.send("logs", logged("", 1, { stream: "missing", node: "n2" }));
+  t.match(await viewer.look(), "is missing: n2");
+  t.notMatch(await viewer.look(), "No line");
+});
+
+t.test("before an answer, without one, and cut off, the view says so", async (t) => {
+  const viewer = new Viewer(t);
+  t.match(await viewer.look(), /^skein {2}Connecting/);
+  viewer.daemon.send("watch", new Error("No daemon answers."));
+  t.match(await viewer.look(), /^skein {2}No answer +trying again\n.*\n\nNo daemon answers\./);
+  await viewer.clock.advance(250);
+  t.match(await viewer.tell("snapshot", {}), "In a folder with a Compose file: skein up");
+  await viewer.tell("snapshot", shop);
+  viewer.daemon.send("watch", new Error("The connection was reset."));
+  t.match(
+    await viewer.look(),
+    /^prod {2}Cut off .*as of 12:00:00, trying again\n.*shop\/web.*was reset/s,
+  );
+});
+
+t.test("the selection stays with its row while others come and go", async (t) => {
+  const viewer = await before(t);
+  await viewer.type("3jj");
+  t.match(viewer.selected, /^■ shop\/web\.1/);
+  await viewer.tell("changes", { tasks: put(task("api.1"), task("api.2")) });
+  t.match(viewer.selected, /^■ shop\/web\.1/);
+  await viewer.tell("changes", { tasks: { put: [], gone: ["id-web.1"] } });
+  t.match(viewer.selected, /^✗ shop\/web\.2/);
+});
+
+t.test(
+  "a long list scrolls below its headings, and is filtered, sorted and narrowed",
+  async (t) => {
+    const viewer = await before(t);
+    await viewer.tell("changes", {
+      tasks: put(...Array.from({ length: 5_000 }, (_, i) => task(`api.${i + 1}`))),
+    });
+    t.match(await viewer.type(`3${"j".repeat(30)}`), /\n\n {2}TASK .*\n■ shop\/api\.12 /);
+    t.match(viewer.selected, /^■ shop\/api\.30 /);
+    await viewer.type("\x06");
+    t.match(viewer.selected, /^■ shop\/api\.49 /);
+    await viewer.type("k".repeat(19));
+    t.match(viewer.selected, /^■ shop\/api\.30 /);
+    t.match(await viewer.type("/api.499 !4990\r"), "tasks  10 of 5004  /api.499 !4990");
+    await viewer.type(`${esc}C`);
+    t.match(viewer.selected, /^✗ shop\/web\.2/);
+    t.match(await viewer.type("N\x1a"), "tasks  2 of 5004  only trouble");
+  },
+);
+
+t.test("no key changes anything: only a yes to a question that was on the screen", async (t) => {
+  const viewer = await before(t);
+  viewer.daemon.answers["steerService"] = {};
+  t.match(await viewer.type(":web\rxy"), "Stop shop/web?\n  It ends 2 running tasks.");
+  await viewer.type(`\r${esc}[200~y${esc}[201~`);
+  t.strictSame(changes(viewer), [], "not typed ahead, not by enter, not pasted");
+  t.match(await viewer.type("y"), "Stopping shop/web.");
+  t.strictSame(changes(viewer), ["steerService"]);
+});
+
+t.test("a removal wants the name, and on a task does not mean its service", async (t) => {
+  const viewer = await before(t);
+  viewer.daemon.answers["removeService"] = new ApiError("conflict", "shop/web was changed since.");
+  t.match(await viewer.type(":web\rj\x04"), "A task is not removed by itself.");
+  t.match(await viewer.type("g\x04"), "Type web to confirm:");
+  await viewer.type("y\r\x15we\r");
+  t.strictSame(changes(viewer), []);
+  t.match(await viewer.type("b\r"), "shop/web was changed since.");
+});
+
+t.test("a scale is made to the number whose effect was shown", async (t) => {
+  const viewer = await before(t);
+  viewer.daemon.answers["scaleService"] = {};
+  t.match(await viewer.type("="), "Scale shop/search from 3 to 1?");
+  t.match(await viewer.type("12\r"), "Scale shop/search from 3 to 12?");
+  await viewer.type("-");
+  await viewer.type("\r");
+  t.strictSame(
+    viewer.daemon.requests("scaleService").map(({ body }) => body),
+    [{ replicas: 11, version: 7 }],
+  );
+});
+
+t.test("what somebody may not do is not offered, and its key says why", async (t) => {
+  const readOnly = await before(t, { isReadOnly: true });
+  t.match(await readOnly.look(), "Scale to 1: skein scale shop/search=1");
+  t.notMatch(await readOnly.look(), /shell|restart|…/);
+  for (const key of "=rxs\x04") t.match(await readOnly.type(key), "This view is read-only.");
+  const viewer = await before(t);
+  viewer.app.role = "viewer";
+  for (const key of "=s") t.match(await viewer.type(key), "the role viewer may not");
+  t.strictSame([readOnly.shells, viewer.shells], [[], []]);
+  viewer.app.role = "deploy";
+  t.match(await viewer.type("4r"), "the role deploy may not");
+  await viewer.type("3GS");
+  t.strictSame(viewer.shells, [{ taskId: "id-web.2", title: "shop/web.2 on n2" }]);
+});
+
+t.test(
+  "logs of chosen tasks follow, hold still, wrap, and are searched on the machines",
+  async (t) => {
+    const viewer = await before(t);
+    const { daemon } = viewer;
+    viewer.size = { columns: 60, rows: 7 };
+    await viewer.type("3j j L");
+    t.match(daemon.requests("logs")[0]?.query, {
+      object: "shop/search/1,shop/web/2",
+      follow: "true",
+    });
+    daemon.send("logs", ...[1, 2, 3, 4, 5].map((second) => logged(`line ${second}`, second)));
+    t.match(await viewer.look(), /following\n12:00:02 web\.1 n1 {2}line 2\n.*line 5\n/s);
+    await viewer.type("k");
+    daemon.send("logs", logged(`${"long ".repeat(9)}end`, 6));
+    t.match(await viewer.look(), /held\n.*line 1\n.*line 4\n\/ search/s);
+    t.match(await viewer.type("G"), /line 5\n.*long l\n {19}ong end\n/);
+    t.match(await viewer.type("wt"), /\nweb\.1 n1 {2}(long ){9}end\n/);
+    t.match(await viewer.type("/LINE 3\r"), 'No line with "LINE 3" so far.');
+    const [first, second] = daemon.requests("logs");
+    t.ok(first?.signal.aborted);
+    t.match(second?.query, { match: "LINE 3" });
+    await viewer.type(`${esc}${esc}`);
+    t.ok(
+      daemon.requests("logs").every(({ signal }) => signal.aborted),
+      "nothing is read once left",
+    );
+  },
+);
+
+t.test(
+  "any keys at any size make a frame that fits, and change nothing without a yes",
+  async (t) => {
+    const viewer = await before(t);
+    const random = seededRandom(7);
+    const keys = [..."jjjkgG\r\r:/?wlsdeh CMN123456t=rucx\x04\x1a\x06\x02a注", esc, esc, esc];
+    const unfit: string[] = [];
+    viewer.daemon.answers["whatIf"] = new Error("No plan, so that enter confirms no scale.");
+    for (let step = 0; step < 600; step += 1) {
+      viewer.size = { columns: 1 + randomBelow(random, 200), rows: 1 + randomBelow(random, 50) };
+      const frame = await viewer.type(keys[randomBelow(random, keys.length)] ?? "");
+      const { columns, rows } = viewer.size;
+      const isUsual = columns >= 80 && rows >= 12;
+      const fits =
+        viewer.lines.length === rows && viewer.lines.every((line) => lengthOf(line) <= columns);
+      if (isUsual && !fits) unfit.push(`${columns}x${rows}\n${frame}`);
+    }
+    t.strictSame(unfit.slice(0, 1), []);
+    t.strictSame(changes(viewer), []);
+  },
+);
+
+t.test("a task's name that is too long is cut before its number", async (t) => {
+  const viewer = await before(t);
+  const name = "long-".repeat(12);
+  await viewer.tell("changes", { tasks: put(task(`${name}.1`), task(`${name}.12`)) });
+  t.match(await viewer.type("3"), /long\S+…\.1 +running.*\n.*long\S+…\.12 +running/);
+});

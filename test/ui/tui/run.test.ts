@@ -1,0 +1,66 @@
+import t from "tap";
+import { ApiError } from "../../../src/api/contract/index.ts";
+import { type Display, runView } from "../../../src/ui/tui/run.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { document, now, put, ScriptedDaemon, service } from "../model/rows.ts";
+
+function running(whoami: unknown) {
+  const [daemon, clock] = [new ScriptedDaemon(), new VirtualClock(Date.parse(now))];
+  daemon.answers["whoami"] = whoami;
+  const line = { frames: [] as string[], isFree: true };
+  let listener: Parameters<Display["listen"]>[0] | undefined;
+  const ended = runView({
+    ...{ client: daemon.client, clock, isReadOnly: false, namespace: undefined, start: "" },
+    display: {
+      abilities: { hasColour: false, hasUnicode: true },
+      size: () => ({ columns: 80, rows: 24 }),
+      isReady: () => line.isFree,
+      show: (frame) => void (frame !== "" && line.frames.push(frame)),
+      listen: (given) => {
+        listener = given;
+      },
+    },
+    typedHere: (text) => text,
+    report: async () => "",
+    shell: async () => undefined,
+    signal: new AbortController().signal,
+  });
+  const quit = async () => {
+    listener?.onInput({ kind: "key", key: "q" });
+    await ended;
+  };
+  return { daemon, clock, line, quit, receipt: () => listener?.onInput({ kind: "receipt" }) };
+}
+
+t.test("the first frame waits for no answer, and nothing is asked after the end", async (t) => {
+  const { daemon, line, quit } = running(new Promise(() => undefined));
+  t.match(line.frames[0], "Connecting");
+  await quit();
+  t.strictSame(
+    daemon.asked.map(({ route, signal }) => [route, signal.aborted]),
+    [["whoami", true]],
+  );
+});
+
+t.test("a slow line gets the newest frame, and none of those between", async (t) => {
+  const { daemon, clock, line, quit, receipt } = running({ role: "admin" });
+  await clock.advance(0);
+  line.isFree = false;
+  for (let count = 0; count < 50; count += 1) {
+    daemon.send("watch", document("snapshot", { services: put(service(`web${count}`)) }));
+    await clock.advance(200);
+  }
+  line.isFree = true;
+  receipt();
+  await clock.advance(0);
+  t.equal(line.frames.length, 2);
+  t.match(line.frames[1], "web49");
+  await quit();
+});
+
+t.test("a daemon of before the watch is told as such", async (t) => {
+  const { clock, line, quit } = running(new ApiError("not_found", "There is no such route."));
+  await clock.advance(100);
+  t.match(line.frames.join(""), "older than this view");
+  await quit();
+});

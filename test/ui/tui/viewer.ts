@@ -1,0 +1,74 @@
+import type { Test } from "tap";
+import type { WatchDocument } from "../../../src/api/contract/index.ts";
+import { Live } from "../../../src/ui/model/index.ts";
+import { App, type AppOptions } from "../../../src/ui/tui/app.ts";
+import { KeyReader } from "../../../src/ui/tui/key-reader.ts";
+import { type Line, textOf } from "../../../src/ui/tui/line.ts";
+import type { ShellTarget } from "../../../src/ui/tui/sheet.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { document, now, ScriptedDaemon } from "../model/rows.ts";
+
+// Times of day are those of the reader's zone.
+process.env["TZ"] = "UTC";
+
+/** Somebody before the view, with a daemon that says what the test gives it. */
+export class Viewer {
+  readonly daemon = new ScriptedDaemon();
+  readonly clock = new VirtualClock(Date.parse(now));
+  readonly shells: ShellTarget[] = [];
+  readonly app: App;
+  size = { columns: 80, rows: 24 };
+  lines: readonly Line[] = [];
+  hasQuit = false;
+
+  constructor(t: Test, options: Partial<AppOptions> = {}) {
+    const { client } = this.daemon;
+    const live = new Live(({ signal }) => client.stream("watch", { signal }), this.clock);
+    this.app = new App({
+      ...{ live, client, clock: this.clock, isReadOnly: false, namespace: undefined, start: "" },
+      typedHere: (text) => text,
+      report: async (report) => JSON.stringify(report),
+      onChange: () => undefined,
+      onShell: (target) => this.shells.push(target),
+      onQuit: () => {
+        this.hasQuit = true;
+      },
+      ...options,
+    });
+    const over = new AbortController();
+    void live.follow(over.signal);
+    t.teardown(() => {
+      over.abort();
+      this.app.stop();
+    });
+  }
+
+  async tell(kind: WatchDocument["kind"], more: Partial<WatchDocument>): Promise<string> {
+    this.daemon.send("watch", document(kind, more));
+    return await this.look();
+  }
+
+  /** As a terminal sends them, all at once; then a look. */
+  async type(keys: string): Promise<string> {
+    const reader = new KeyReader();
+    for (const input of [...reader.read(keys), ...reader.decide()]) this.app.press(input);
+    return await this.look();
+  }
+
+  /** The frame once all that it asks for is answered, without runs of empty lines. */
+  async look(): Promise<string> {
+    await this.clock.advance(0);
+    this.app.frame(this.size);
+    await this.clock.advance(0);
+    this.lines = this.app.frame(this.size);
+    const text = this.lines.map((line) => textOf(line).trimEnd()).join("\n");
+    return text.replace(/\n{3,}/g, "\n\n");
+  }
+
+  get selected(): string {
+    const line = this.lines.find(
+      (each) => each.length > 0 && each.every((part) => part.emphasis === "reverse"),
+    );
+    return textOf(line ?? []).trim();
+  }
+}
