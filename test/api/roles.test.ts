@@ -96,6 +96,36 @@ t.test("nothing that reaches out of a container is deployed, in whichever namesp
   }
 });
 
+t.test("a deploy token may use only known, literal volume driver options", async (t) => {
+  const { submit } = guardOf([]);
+  const label = (name: string) => `'{{index .Service.Labels "${name}"}}'`;
+  const deploy = (options: string) =>
+    submit(
+      specOf(
+        "shop",
+        "volumes: ['data:/d'], deploy: {labels: {o: bind, dir: /etc, type: none}}",
+        `volumes: {data: {driver_opts: {${options}}}}`,
+      ),
+    );
+  for (const options of [
+    `type: tmpfs, o: ${label("o")}, device: ${label("dir")}`,
+    `type: tmpfs, o: ${label("o")}, device: etc`,
+    `type: tmpfs, o: 'size=1m{{index .Service.Labels "o"}}', device: tmpfs`,
+    `type: ramfs, device: ${label("dir")}`,
+    `type: ${label("type")}, device: etc`,
+    "type: overlay, o: lowerdir=/etc, device: overlay",
+    "type: tmpfs, o: remount, device: tmpfs",
+  ]) {
+    t.match(await deploy(options), /^forbidden: Only an admin.*`driver`/, options);
+  }
+  for (const options of [
+    "type: tmpfs, device: tmpfs, o: 'size=100m,uid=1000,noexec'",
+    "size: 1G",
+  ]) {
+    t.equal(await deploy(options), "", options);
+  }
+});
+
 t.test("what ordinary and hardened files say is deployed", async (t) => {
   const { submit } = guardOf([put(specOf("blog", "x-ingress: ['blog.example:80']"))]);
   for (const service of [

@@ -1,6 +1,5 @@
 import { containersOf } from "./pod.ts";
 import type { EngineOptions, MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
-import { storageKind } from "./storage/volume-drivers.ts";
 
 /**
  * What reaches out of a container, to its machine or to other containers. `machine-powers.ts` warns
@@ -105,7 +104,7 @@ function reachOfContainer(container: TaskTemplate): readonly string[] {
 function reachOfMount({ kind, source, target, readOnly, delivery, driver }: MountSpec): string[] {
   if (driver !== undefined && (driver.options["device"] ?? "").startsWith("/"))
     return [`the machine's ${driver.options["device"]}`];
-  if (!["engine", "memory"].includes(storageKind(driver)))
+  if (driver !== undefined && !isConfinedDriver(driver))
     return [`the \`driver\` of the volume at ${target}`];
   if (kind === "volume") {
     const [start = "", ...templates] = source?.split("{{") ?? [];
@@ -115,4 +114,22 @@ function reachOfMount({ kind, source, target, readOnly, delivery, driver }: Moun
   if (delivery !== undefined) return readOnly ? [] : [`the shared copy at ${target}, to write`];
   if (kind !== "bind" || (readOnly && publicPaths.has(source ?? ""))) return [];
   return [`the machine's ${source}`];
+}
+
+const tmpfsOption =
+  /^(?:(?:size|nr_blocks|nr_inodes|mode|uid|gid)=\w+%?|defaults|r[ow]|(?:no)?(?:exec|suid|dev|atime|diratime|relatime|strictatime)|a?sync|noswap|inode(?:32|64)|huge=\w+|)$/;
+
+/**
+ * Whether a volume stays in the engine's own storage or in memory. Options are checked against an
+ * allow-list, because a template in them is filled in later and could turn into a bind mount.
+ */
+function isConfinedDriver({ name, options }: NonNullable<MountSpec["driver"]>): boolean {
+  const { type, device = "", o = "", size = "", ...unknown } = options;
+  return (
+    name === "local" &&
+    Object.keys(unknown).length === 0 &&
+    (type === undefined ? device === "" : type === "tmpfs" || type === "ramfs") &&
+    [device, size].every((value) => /^[\w .-]*$/.test(value)) &&
+    o.split(",").every((option) => tmpfsOption.test(option.trim()))
+  );
 }
