@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { promisify } from "node:util";
-import grpc from "grpc-js";
+import grpc from "@grpc/grpc-js";
 import t from "tap";
 import { authority, lend, local, remote, startRig } from "./fixtures/rig.ts";
 import { hostRoute, startSecureRig } from "./fixtures/secure-rig.ts";
