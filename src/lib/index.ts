@@ -1,7 +1,16 @@
 /**
- * The few things that every folder speaks: ids, errors, time, randomness, cells,
+ * The few things that every folder speaks: ids, errors, time, cancellation, randomness, cells,
  * the reconcile loop, the logger and counted nouns. The list is closed; see ARCHITECTURE.md.
  */
+export {
+  type Abortable,
+  backoffMs,
+  deadline,
+  isTimeout,
+  onAbort,
+  raceAbort,
+  withTimeout,
+} from "./async.ts";
 export { Cell, type ReadableCell, whenCell } from "./cell.ts";
 export type { Clock, SleepOptions } from "./clock.ts";
 export { counted } from "./counted.ts";

@@ -34,8 +34,12 @@ export const systemClock: Clock = {
   },
 };
 
-/** As `AbortSignal.timeout`, for any length of time. */
-export function timeoutSignal(ms: number): AbortSignal {
+/**
+ * A signal that aborts after `ms` of real time, however long, or with `parent`. It needs no disposal
+ * and does not keep the process alive. Frequent callers use `deadline`, which cancels its timer.
+ */
+export function timeoutSignal(ms: number, parent?: AbortSignal): AbortSignal {
+  if (parent !== undefined) return AbortSignal.any([parent, timeoutSignal(ms)]);
   if (ms <= longestTimerMs) return AbortSignal.timeout(ms);
   const over = new AbortController();
   const message = "The operation was aborted due to timeout";
