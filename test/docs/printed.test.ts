@@ -5,7 +5,7 @@ import { exceptions } from "../printed/exceptions.ts";
 import { findPrinted, inMessage, inPage, inSource } from "../printed/find.ts";
 import { plan } from "../printed/plan.ts";
 
-/** The account of all printed commands; test/e2e/printed.test.ts types them. */
+/** The account of all printed commands; test/e2e/cli/printed.test.ts types them. */
 
 const printed = findPrinted();
 const { trials, excepted, problems } = plan(printed);

@@ -27,7 +27,7 @@ import { randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.
 import { shareSocket } from "../../../src/node/operators.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 
-/** The parts that need no systemd; test/e2e/service.test.ts has the whole. */
+/** The parts that need no systemd; test/e2e/install/service.long.test.ts has the whole. */
 
 const shipped = readFileSync(new URL("../../../deploy/skein.service", import.meta.url), "utf8");
 const program = new Command();

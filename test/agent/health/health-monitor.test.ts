@@ -1,0 +1,175 @@
+import t from "tap";
+import type { ProbeResult } from "../../../src/agent/health/health.ts";
+import { HealthMonitor, type HealthTarget } from "../../../src/agent/health/health-monitor.ts";
+import { endpoint, health, healthCheck } from "../containers.ts";
+import { WatchedClock } from "../watched-clock.ts";
+
+const address = "127.0.0.1";
+
+/** A monitor of containers that answer as `told` says. */
+function monitorOf(...targets: readonly HealthTarget[]) {
+  const clock = new WatchedClock();
+  const told = { open: [30_080], takesMs: 0, output: "" };
+  const asked: unknown[] = [];
+  const askedAtMs: number[] = [];
+  const changedAtMs: number[] = [];
+  const probe = async (
+    where: { readonly port: number },
+    options: { readonly signal: AbortSignal },
+  ): Promise<ProbeResult> => {
+    asked.push(where);
+    askedAtMs.push(clock.monotonic());
+    await clock.sleep(told.takesMs, options);
+    return told.open.includes(where.port) ? { kind: "passed" } : { kind: "failed", message: "no" };
+  };
+  const monitor = new HealthMonitor({
+    clock,
+    probes: { http: probe, tcp: probe },
+    runtime: { exec: async () => ({ exitCode: 2, output: told.output }) },
+    onChange: () => changedAtMs.push(clock.monotonic()),
+  });
+  monitor.watch(targets);
+  return { clock, monitor, told, asked, askedAtMs, changedAtMs };
+}
+
+function checked(test = healthCheck.test, host = "a.example"): HealthTarget {
+  return {
+    containerId: "a",
+    spec: { ...healthCheck, test },
+    startedAtMs: 1_000_000,
+    endpoints: [endpoint(79), endpoint(80)],
+    host,
+  };
+}
+
+function listening(...ports: readonly number[]) {
+  return { containerId: "a", startedAtMs: 1_000_000, ports: ports.map(endpoint), hasUdp: false };
+}
+
+t.test("a check asks at its own port and pace, and only changes are told", async (t) => {
+  const { clock, told, asked, askedAtMs, changedAtMs } = monitorOf(checked());
+  await clock.advance(1_000);
+  told.open = [];
+  await clock.advance(3_000);
+  t.strictSame(asked[0], { address, port: 30_080 });
+  t.strictSame(askedAtMs, [0, 1_000, 2_000, 3_000, 4_000]);
+  t.strictSame(changedAtMs, [0, 3_000]);
+});
+
+t.test("a new host name is asked for from the next probe on", async (t) => {
+  const test = { kind: "http", port: 80, path: "/up" } as const;
+  const { clock, monitor, asked } = monitorOf(checked(test));
+  monitor.watch([checked(test, "b.example")]);
+  await clock.advance(1_000);
+  t.strictSame(
+    asked,
+    ["a.example", "b.example"].map((host) => ({ address, port: 30_080, path: "/up", host })),
+  );
+});
+
+t.test("a check of a port that is not exposed says so", async (t) => {
+  const { clock, monitor } = monitorOf(checked({ kind: "tcp", port: 81 }));
+  await clock.advance(0);
+  t.equal(monitor.of("a")?.message, "Port 81 is not exposed. Name it in the service's file.");
+});
+
+t.test("a command that fails is quoted, in at most 500 characters", async (t) => {
+  const { clock, monitor, told } = monitorOf(checked({ kind: "command", argv: ["check"] }));
+  const first = "The command ended with exit code 2.";
+  for (const [output, message] of [
+    ["", first],
+    ["\n sick\n\tand tired \n", `${first} sick and tired`],
+    ["x".repeat(600), `${first} `.padEnd(500, "x")],
+  ] as const) {
+    told.output = output;
+    await clock.advance(1_000);
+    t.equal(monitor.of("a")?.message, message);
+  }
+});
+
+t.test("a probe fails when its time is over", async (t) => {
+  const { clock, monitor, told } = monitorOf();
+  told.takesMs = 60_000;
+  monitor.watch([checked()]);
+  await clock.advance(499);
+  t.strictSame(monitor.of("a"), health("starting"));
+  await clock.advance(1);
+  t.equal(monitor.of("a")?.message, "It took longer than 0.5 s.");
+});
+
+t.test("a probe that is given up is no failure", async (t) => {
+  const { clock, monitor, told, changedAtMs } = monitorOf(checked());
+  told.takesMs = 60_000;
+  await clock.advance(2_600); // The second of two that may fail is under way.
+  monitor.watch([]);
+  await clock.advance(5_000);
+  t.strictSame(changedAtMs, [0]);
+});
+
+t.test("the check of an image is followed from one look to the next", async (t) => {
+  const target = { containerId: "a", imageHealth: { status: "healthy", message: "" } } as const;
+  const { clock, monitor } = monitorOf(target);
+  await clock.advance(5_000);
+  monitor.watch([target]);
+  t.strictSame(monitor.of("a"), health("healthy", { healthySinceMs: 1_000_000 }));
+});
+
+t.test("a closed port is tried after pauses that grow to a second, and told of once", async (t) => {
+  const { clock, monitor, askedAtMs, changedAtMs } = monitorOf(listening(81));
+  monitor.watch([listening(81)]);
+  await clock.advance(3_500);
+  t.strictSame(askedAtMs, [0, 100, 300, 700, 1_500, 2_500, 3_500]);
+  t.strictSame(changedAtMs, [0]);
+});
+
+t.test("other ports are waited for ten seconds from the first that listens", async (t) => {
+  const { clock, told, changedAtMs } = monitorOf(listening(81, 82, 83));
+  await clock.advance(1_000);
+  told.open = [30_081];
+  await clock.advance(1_000);
+  told.open = [30_082];
+  await clock.advance(11_000);
+  t.strictSame(changedAtMs, [0, 1_500, 2_500, 11_500]);
+});
+
+t.test("a port that does not answer within a second counts as closed", async (t) => {
+  const { clock, monitor, told, changedAtMs } = monitorOf();
+  told.takesMs = 60_000;
+  monitor.watch([listening(80)]);
+  await clock.advance(1_000);
+  t.strictSame([monitor.of("a")?.health, changedAtMs], ["starting", [1_000]]);
+});
+
+for (const [what, target] of [
+  ["a check", checked()],
+  ["a port", listening(81)],
+] as const) {
+  t.test(`nothing is left of ${what} that is watched no more`, async (t) => {
+    const [dropped, disposed] = [monitorOf(target), monitorOf(target)];
+    dropped.monitor.watch([]);
+    await disposed.monitor[Symbol.asyncDispose]();
+    for (const { clock, monitor, changedAtMs } of [dropped, disposed]) {
+      await clock.advance(0);
+      t.strictSame([monitor.of("a"), clock.sleepers, changedAtMs], [undefined, 0, []]);
+    }
+  });
+}
+
+t.test("disposing waits for a check that is under way", async (t) => {
+  const clock = new WatchedClock();
+  const probe = async (): Promise<ProbeResult> => {
+    await clock.sleep(70, new AbortController());
+    return { kind: "passed" };
+  };
+  const runtime = { exec: async () => ({ exitCode: 0, output: "" }) };
+  const monitor = new HealthMonitor({
+    clock,
+    runtime,
+    probes: { http: probe, tcp: probe },
+    onChange: () => undefined,
+  });
+  monitor.watch([checked()]);
+  const endedAtMs = monitor[Symbol.asyncDispose]().then(() => clock.monotonic());
+  await clock.advance(100);
+  t.equal(await endedAtMs, 70);
+});

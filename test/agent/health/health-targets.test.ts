@@ -1,0 +1,33 @@
+import t from "tap";
+import { healthTargetsOf } from "../../../src/agent/pod.ts";
+import type { Container } from "../../../src/agent/runtime/index.ts";
+import { taskId } from "../../../src/lib/index.ts";
+import type { HealthCheckSpec, IngressRule } from "../../../src/model/spec/index.ts";
+import { template } from "../../builders.ts";
+
+const container: Container = {
+  id: "c1",
+  taskId: taskId("t1"),
+  labels: {},
+  state: { kind: "running", startedAtMs: 1 },
+  endpoints: [],
+  hostPorts: [],
+};
+
+function hostAskedFor(ingress: IngressRule[], host?: string): unknown {
+  const test = { kind: "http", port: 80, path: "/", ...(host === undefined ? {} : { host }) };
+  const times = { intervalMs: 1, timeoutMs: 1, retries: 1, startPeriodMs: 0, startIntervalMs: 1 };
+  const healthCheck = { test, ...times } as HealthCheckSpec;
+  const [target] = healthTargetsOf(template({ healthCheck }), [container], { ports: [], ingress });
+  return target !== undefined && "host" in target ? target.host : undefined;
+}
+
+t.test("a check by http asks for a name under which visitors reach the service", async (t) => {
+  const rule = (host: string, port = 80): IngressRule => ({ host, path: "/", port });
+  t.equal(hostAskedFor([]), "localhost", "where it has none");
+  t.equal(hostAskedFor([rule("admin.example.com", 81), rule("a.com")]), "a.com", "of its port");
+  t.equal(hostAskedFor([rule("admin.example.com", 81)]), "admin.example.com");
+  t.equal(hostAskedFor([rule("*.example.com"), rule("example.com")]), "example.com");
+  t.equal(hostAskedFor([rule("*.example.com")]), "www.example.com", "one that the pattern covers");
+  t.equal(hostAskedFor([rule("a.com")], "internal:8080"), "internal:8080", "the one that is said");
+});

@@ -1,0 +1,55 @@
+import t from "tap";
+import {
+  type ContainerHealth,
+  healthOfImage,
+  nextHealth,
+  probePauseMs,
+} from "../../../src/agent/health/health.ts";
+import { health, healthCheck } from "../containers.ts";
+
+const spec = { ...healthCheck, startPeriodMs: 3_000 };
+const failedAt = (now: number, before: ContainerHealth) =>
+  nextHealth(spec, before, { kind: "failed", message: "no" }, { now, startedAtMs: 1_000 });
+const passedAt = (now: number, before: ContainerHealth) =>
+  nextHealth(spec, before, { kind: "passed" }, { now, startedAtMs: 1_000 });
+const well = health("healthy", { healthySinceMs: 2_000 });
+
+t.test("failures are excused until the start period is over", async (t) => {
+  t.equal(failedAt(3_999, health("starting")).excusedFailures, 1);
+  t.equal(failedAt(4_000, health("starting")).excusedFailures, 0);
+});
+
+t.test("health lasts from the first pass to the failure that ends it", async (t) => {
+  t.strictSame(passedAt(5_000, failedAt(4_000, well)), well);
+  const sick = failedAt(5_000, failedAt(4_000, well));
+  t.strictSame(sick, {
+    ...well,
+    health: "unhealthy",
+    message: "no",
+    failuresInARow: 2,
+    wasHealthyForMs: 3_000,
+  });
+  t.strictSame(failedAt(6_000, sick), { ...sick, failuresInARow: 3 });
+  t.strictSame(passedAt(7_000, sick), { ...well, healthySinceMs: 7_000 });
+});
+
+t.test("so it does by the check of an image", async (t) => {
+  t.strictSame(healthOfImage({ status: "healthy", message: "no" }, well, 5_000), well);
+  const sick = healthOfImage({ status: "unhealthy", message: "no" }, well, 5_000);
+  t.strictSame(sick, health("unhealthy", { message: "no", wasHealthyForMs: 3_000 }));
+  t.strictSame(healthOfImage({ status: "unhealthy", message: "still" }, sick, 6_000), {
+    ...sick,
+    message: "still",
+  });
+  t.strictSame(healthOfImage({ status: "healthy", message: "" }, sick, 2_000), well);
+});
+
+t.test("what starts is asked ever less often, up to the shorter of its intervals", async (t) => {
+  const pausesOf = (startIntervalMs: number) =>
+    [0, 1, 2, 50].map((failuresInARow) =>
+      probePauseMs({ ...spec, startIntervalMs }, health("starting", { failuresInARow })),
+    );
+  t.strictSame(pausesOf(5_000), [250, 500, 1_000, 1_000]);
+  t.strictSame(pausesOf(600), [250, 500, 600, 600]);
+  t.equal(probePauseMs(spec, well), 1_000);
+});

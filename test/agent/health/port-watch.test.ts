@@ -1,0 +1,105 @@
+import t from "tap";
+import type { ProbeResult } from "../../../src/agent/health/health.ts";
+import { PortWatch } from "../../../src/agent/health/port-watch.ts";
+import { task } from "../../builders.ts";
+import { only, Rig } from "../rig.ts";
+import { VirtualClock } from "../virtual-clock.ts";
+
+const refused: ProbeResult = { kind: "failed", message: "connect ECONNREFUSED" };
+
+/** A watch of one container, started `ageMs` ago, whose open ports the test decides on. */
+function watchOf(
+  targets: readonly number[],
+  { ageMs = 0, hasUdp = false, listening = [] as readonly number[] } = {},
+) {
+  const clock = new VirtualClock();
+  const open = new Set(listening);
+  let asked = 0;
+  const tcp = async ({ port }: { readonly port: number }): Promise<ProbeResult> => {
+    asked += 1;
+    return open.has(port) ? { kind: "passed" } : refused;
+  };
+  const watch = new PortWatch({ probes: { tcp }, clock, onChange: () => undefined });
+  const ports = targets.map((port) => ({ target: port, address: "127.0.0.1", port }));
+  watch.watch([{ containerId: "c1", startedAtMs: clock.now() - ageMs, ports, hasUdp }]);
+  return { clock, open, watch, asked: () => asked };
+}
+
+t.test("a container serves from the moment in which its port takes connections", async (t) => {
+  const { clock, open, watch, asked } = watchOf([80]);
+  t.match(watch.of("c1"), { health: "starting" });
+  await clock.advance(12_000);
+  t.match(watch.of("c1"), { health: "starting", message: /does not listen yet on port 80/ });
+  open.add(80);
+  await clock.advance(1_000);
+  const { health, healthySinceMs = 0 } = watch.of("c1") ?? {};
+  t.equal(health, "none");
+  t.ok(healthySinceMs > clock.now() - 1_000, "its time counts from then on");
+  const before = asked();
+  await clock.advance(60_000);
+  t.equal(asked(), before, "and it is not asked again");
+});
+
+t.test("ports that open on demand do not hold up one that listens for long", async (t) => {
+  const { clock, open, watch } = watchOf([21, 21_100]);
+  await clock.advance(30_000);
+  open.add(21);
+  await clock.advance(5_000);
+  t.match(watch.of("c1"), { health: "starting", message: /port 21100/ });
+  await clock.advance(7_000);
+  t.match(watch.of("c1"), { health: "none" });
+});
+
+t.test("what has UDP ports as well may serve by these alone", async (t) => {
+  const { clock, watch } = watchOf([53], { hasUdp: true });
+  await clock.advance(5_000);
+  t.match(watch.of("c1"), { health: "starting" });
+  await clock.advance(7_000);
+  t.match(watch.of("c1"), { health: "none" });
+});
+
+t.test(
+  "what ran before this daemon keeps its requests until it is seen not to listen",
+  async (t) => {
+    const { clock, watch } = watchOf([80], { ageMs: 60_000 });
+    t.equal(watch.of("c1"), undefined);
+    await clock.advance(100);
+    t.match(watch.of("c1"), { health: "starting" });
+  },
+);
+
+t.test("a port that was never open takes no requests away at a daemon's start", async (t) => {
+  for (const how of [{ listening: [80] }, { hasUdp: true }]) {
+    const { clock, watch } = watchOf([80, 443], { ageMs: 60_000, ...how });
+    await clock.advance(0);
+    t.match(watch.of("c1"), { health: "none" });
+  }
+});
+
+t.test("a task without a health check serves once its published port listens", async (t) => {
+  await using rig = new Rig({ ingress: [{ host: "a.example", path: "/", port: 80 }] });
+  rig.probeResult = refused;
+  const agent = await rig.start();
+  await rig.clock.advance(5_000);
+  t.match(only(agent.statuses.get()), {
+    phase: "running",
+    health: "starting",
+    message: /does not listen yet on port 80/,
+  });
+  rig.probeResult = { kind: "passed" };
+  await rig.clock.advance(1_000);
+  const status = only(agent.statuses.get());
+  t.match(status, { phase: "running", health: "none", message: "" });
+  t.ok(status.sinceMs >= rig.clock.now() - 1_000);
+});
+
+t.test("a task of a job, and one that nobody reaches, need no port", async (t) => {
+  const ingress = [{ host: "a.example", path: "/", port: 80 }];
+  for (const options of [{ ingress, tasks: [task({ run: 1 })] }, {}]) {
+    await using rig = new Rig(options);
+    rig.probeResult = refused;
+    const agent = await rig.start();
+    await rig.clock.advance(1_000);
+    t.match(only(agent.statuses.get()), { phase: "running", health: "none" });
+  }
+});

@@ -1,0 +1,118 @@
+import t from "tap";
+import { LimitWatch } from "../../../src/agent/limits/limit-watch.ts";
+import type { Container } from "../../../src/agent/runtime/index.ts";
+import { template } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { container, exited, health } from "../containers.ts";
+import { VirtualClock } from "../virtual-clock.ts";
+
+const running = container("c", { pid: 7 });
+const ended = (isOomKilled: boolean, restarts = 0) =>
+  container("c", { restarts, state: exited(137, { isOomKilled }) });
+const fatal = /was killed .*exit code 137.* 64 MiB/;
+const ofChild = /lost a process/;
+
+function watching(first: Container = running, notes = new Map<string, number>()) {
+  const clock = new VirtualClock();
+  const kernel = { kills: 0 as number | undefined, allKills: 7, share: 0 };
+  const told: string[] = [];
+  const limits = new LimitWatch({
+    counters: {
+      oomKills: () => kernel.allKills,
+      groupOf: () => ({
+        oomKills: () => kernel.kills,
+        consumption: () => undefined,
+        throttledMs: () => (clock.monotonic() - fromMs) * kernel.share,
+      }),
+    },
+    templateOf: () => template({ limits: { memoryBytes: 64 * 2 ** 20, cpuMillis: 500 } }),
+    notes,
+    clock,
+    onIncident: ({ message }) => told.push(message),
+    onChange: () => undefined,
+  });
+  const fromMs = clock.monotonic();
+  limits.watch([first]);
+  return { limits, clock, kernel, told, notes };
+}
+
+t.test("one kill is told once, whoever tells of it and in whatever order", async (t) => {
+  for (const order of [
+    "alarm alarm flag",
+    "count alarm gone alarm flag alarm",
+    "flag",
+    "end alarm alarm",
+    "gone alarm wait alarm flag",
+    "alarm flag renamed wait renamed",
+  ]) {
+    const { limits, clock, kernel, told } = watching();
+    const steps: Record<string, () => unknown> = {
+      alarm: () => limits.alarm(running),
+      count: () => Object.assign(kernel, { kills: 1 }),
+      gone: () => Object.assign(kernel, { kills: undefined }),
+      flag: () => limits.watch([ended(true)]),
+      end: () => limits.watch([ended(false)]),
+      renamed: () => limits.watch([ended(true, 1)]),
+      wait: () => clock.advance(3_000),
+    };
+    for (const step of order.split(" ")) await steps[step]?.();
+    await clock.advance(20_000);
+    matchWhole(t, told, [fatal], order);
+  }
+});
+
+t.test("a kill from outside is none for memory, though the engine keeps its flag", async (t) => {
+  const { limits, clock, kernel, told } = watching();
+  kernel.kills = 2;
+  await clock.advance(20_000);
+  t.match(limits.watch([ended(true)])[0]?.state, { isOomKilled: false });
+  matchWhole(t, told, [ofChild, ofChild]);
+  t.strictSame(watching(ended(false)).told, []);
+});
+
+t.test("a kill that came before the engine watched is told by the machine's count", async (t) => {
+  const atOnce = exited(137, { isKilledUnwatched: true });
+  for (const [state, more, expected] of [
+    [atOnce, 1, 1],
+    [atOnce, 0, 0],
+    [exited(137), 1, 0],
+  ] as const) {
+    const { limits, kernel, told } = watching(container("c", { state: { kind: "created" } }));
+    limits.beforeStart({ ...running, template: template({ limits: { memoryBytes: 2 ** 23 } }) });
+    kernel.allKills += more;
+    limits.watch([container("c", { state })]);
+    t.equal(told.length, expected);
+  }
+});
+
+t.test("an alarm is believed only where no control group can be read", async (t) => {
+  for (const [seen, count] of [
+    [running, 0],
+    [container("c"), 1],
+  ] as const) {
+    const { limits, clock, told } = watching(seen);
+    limits.alarm(seen);
+    limits.alarm(seen);
+    await clock.advance(20_000);
+    t.equal(told.length, count);
+  }
+});
+
+t.test("a daemon tells what happened while none ran, and nothing twice", async (t) => {
+  const first = watching(ended(true));
+  matchWhole(t, first.told, [fatal]);
+  t.strictSame(watching(ended(true), first.notes).told, []);
+});
+
+t.test("a check that fails is put down to throttling only where there is some", async (t) => {
+  for (const [share, message] of [
+    [0.6, /^Late\. It was throttled 60 % .* 0.5 CPUs/],
+    [0.02, /^Late\.$/],
+  ] as const) {
+    const { limits, clock, kernel } = watching();
+    kernel.share = share;
+    await clock.advance(2_000);
+    t.match(limits.explain("c", health("unhealthy", { message: "Late." })), { message });
+    t.equal(limits.explain("c", health("healthy"))?.message, "");
+  }
+});

@@ -1,0 +1,236 @@
+import t, { type Test } from "tap";
+import type { Listener, SocketLook } from "../../../src/agent/index.ts";
+import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
+import { maxListeningPorts } from "../../../src/model/state/index.ts";
+import { task } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { reportOf, taskStatus } from "../../model/state/reports.ts";
+import { healthCheck, podOf } from "../containers.ts";
+import { only, Rig } from "../rig.ts";
+
+const tcp = (port: number, address = "0.0.0.0"): Listener => ({ protocol: "tcp", address, port });
+const udp = (port: number): Listener => ({ ...tcp(port), protocol: "udp" });
+
+/** Every task has the same sockets, and their number is the sign. */
+class Kernel implements SocketLook {
+  open: readonly Listener[] | undefined = [];
+  connections = 0;
+  reads = 0;
+  signs = 0;
+
+  async sign() {
+    this.signs += 1;
+    return this.open && String(this.open.length + this.connections);
+  }
+
+  async listeners() {
+    this.reads += 1;
+    return this.open;
+  }
+}
+
+const before = task({ id: taskId("t0"), nodeId: nodeId("n2"), createdAtIndex: 1 });
+const successor = task({ createdAtIndex: 2 });
+
+async function start(
+  t: Test,
+  options: ConstructorParameters<typeof Rig>[0] = {},
+  kernel = new Kernel(),
+) {
+  const rig = new Rig(options);
+  t.teardown(() => rig[Symbol.asyncDispose]());
+  rig.hasProcesses = true;
+  rig.probeResult = { kind: "failed", message: "refused" };
+  const tasks = [taskStatus({ taskId: before.id, network: { tcp: [5432], udp: [] } })];
+  const observations = new Cell({
+    members: new Map(),
+    reports: new Map([reportOf("n2", { tasks })]),
+  });
+  const { statuses } = await rig.start({ lookAtSockets: () => kernel, observations });
+  const after = async (ms: number, open = kernel.open) => {
+    kernel.open = open;
+    await rig.clock.advance(ms);
+    return only(statuses.get());
+  };
+  return { rig, kernel, statuses, after };
+}
+
+t.test("a task has its network from its start to its end, also while it stops", async (t) => {
+  const { rig, after } = await start(t, {
+    template: { restart: { condition: "any", delayMs: 500, windowMs: 0 } },
+  });
+  t.strictSame((await after(0)).network, { address: "172.17.0.1", pid: 1, tcp: [], udp: [] });
+  t.strictSame((await after(100, [tcp(90), tcp(70), tcp(90)])).network?.tcp, [70, 90]);
+  rig.crash();
+  t.equal((await after(0)).network, undefined);
+  await after(5_000);
+  rig.setTasks(task({ desired: "stopped" }));
+  matchWhole(t, await after(0), { phase: "stopping", network: { tcp: [70, 90] } });
+});
+
+t.test("what runs before the others of a pod has an address and no ports", async (t) => {
+  const { rig, after } = await start(t, { template: podOf({ setup: { role: "init" } }) });
+  t.strictSame((await after(500, [tcp(80)])).network, {
+    address: "172.17.0.1",
+    pid: 1,
+    tcp: [],
+    udp: [],
+  });
+  rig.crash(0);
+  matchWhole(t, (await after(0)).network, { address: "172.17.0.2", tcp: [80] });
+});
+
+t.test("ports of localhost and of clients are left out, declared ones never", async (t) => {
+  const hostPorts = [
+    { target: 51_820, protocol: "udp", mode: "host", appProtocol: "auto" } as const,
+  ];
+  const { after } = await start(t, { template: { hostPorts, exposedPorts: [9000] } });
+  const many = Array.from({ length: 300 }, (_, i) => tcp(1000 + i));
+  const open = [tcp(1, "127.0.0.11"), ...many, tcp(9000), udp(32_767), udp(32_768), udp(51_820)];
+  const { tcp: ports = [], udp: datagrams } = (await after(100, open)).network ?? {};
+  t.strictSame(datagrams, [32_767, 51_820]);
+  t.strictSame([ports[0], ports.at(-1), ports.length], [1000, 9000, maxListeningPorts]);
+});
+
+t.test("where sockets cannot be read the declared ports count, and none is awaited", async (t) => {
+  const kernel = new Kernel();
+  kernel.open = undefined;
+  const { after } = await start(t, { tasks: [before, successor] }, kernel);
+  matchWhole(t, await after(0), { health: "none", network: { tcp: [80] } });
+});
+
+const checks = {
+  "its check": { template: { healthCheck: { ...healthCheck, retries: 100, intervalMs: 200 } } },
+  "its served port": { ingress: [{ host: "shop.test", port: 80, path: "/" }] },
+};
+for (const [name, options] of Object.entries(checks)) {
+  t.test(`a task that serves by ${name} is never reported without its port`, async (t) => {
+    const { rig, statuses, after } = await start(t, options);
+    await after(200, [tcp(80, "127.0.0.1")]);
+    const told: unknown[] = [];
+    statuses.subscribe(() => {
+      const { health, network } = only(statuses.get());
+      if (health !== "starting") told.push(network?.tcp);
+    });
+    rig.probeResult = { kind: "passed" };
+    await after(1_500, [tcp(80)]);
+    t.strictSame(told, [[80]]);
+  });
+}
+
+for (const [port, reads] of [
+  [80, 1],
+  [81, 2],
+] as const) {
+  t.test(
+    `a task that serves port 80 at once, seen with ${port}, is read ${reads} times`,
+    async (t) => {
+      const kernel = new Kernel();
+      kernel.open = [tcp(port)];
+      await using rig = new Rig(checks["its served port"]);
+      rig.hasProcesses = true;
+      const { statuses } = await rig.start({ lookAtSockets: () => kernel });
+      await rig.clock.advance(0);
+      t.strictSame([only(statuses.get()).health, kernel.reads], ["none", reads]);
+    },
+  );
+}
+
+t.test("a task that the check of its image finds healthy is reported with its port", async (t) => {
+  const { rig, kernel, after } = await start(t);
+  kernel.open = [tcp(80)];
+  rig.machine.setImageHealth("memory-000001", { status: "healthy", message: "" });
+  matchWhole(t, await after(0), { health: "healthy", network: { tcp: [80] } });
+});
+
+t.test("a port that opens late is found in 3 s; in the place of another, in 30 s", async (t) => {
+  const { after } = await start(t);
+  await after(300_000, [tcp(80)]);
+  t.strictSame((await after(3_000, [tcp(80), tcp(81)])).network?.tcp, [80, 81]);
+  t.strictSame((await after(30_000, [tcp(80), tcp(82)])).network?.tcp, [80, 82]);
+});
+
+async function startMany(t: Test, length: number) {
+  const tasks = Array.from({ length }, (_, i) => task({ id: taskId(`t${i}`), slot: i + 1 }));
+  const { rig, kernel, statuses } = await start(t, { tasks });
+  kernel.open = [tcp(80)];
+  await rig.clock.advance(60_000);
+  const seenAt = (port: number) =>
+    statuses.get().filter(({ network }) => network?.tcp.includes(port)).length;
+  return { clock: rig.clock, kernel, seenAt };
+}
+
+t.test("many busy tasks cost few reads, and each has its turn", async (t) => {
+  const { clock, kernel, seenAt } = await startMany(t, 40);
+  const readsOfRound = async () => {
+    kernel.reads = 0;
+    kernel.connections += 1;
+    await clock.advance(3_000);
+    return kernel.reads;
+  };
+  for (let round = 0; round < 4; round += 1) await readsOfRound();
+  kernel.open = [tcp(80), tcp(81)];
+  for (let round = 0; round < 4; round += 1) t.ok((await readsOfRound()) < 20);
+  t.equal(seenAt(81), 40);
+});
+
+for (const [count, mostRounds] of [
+  [40, 10],
+  [90, 5],
+  [130, 8],
+] as const) {
+  t.test(`${count} idle tasks are seldom looked at, and a new port is seen as soon`, async (t) => {
+    const { clock, kernel, seenAt } = await startMany(t, count);
+    let rounds = 0;
+    kernel.reads = 0;
+    for (let second = 0; second < 120; second += 1) {
+      kernel.signs = 0;
+      await clock.advance(1_000);
+      if (kernel.signs > 0) rounds += 1;
+    }
+    t.ok(rounds <= mostRounds, `${rounds} rounds in two minutes`);
+    t.ok(kernel.reads >= 3 && kernel.reads <= 5, `${kernel.reads} reads without a sign`);
+    kernel.open = [tcp(80), tcp(81)];
+    await clock.advance(3_000 * Math.ceil(count / 12));
+    t.equal(seenAt(81), count);
+  });
+}
+
+t.test("sockets that come and go are soon not reported any more", async (t) => {
+  const { kernel, statuses, after } = await start(t);
+  let reports = 0;
+  statuses.subscribe(() => {
+    reports += 1;
+  });
+  for (; kernel.connections < 600; kernel.connections += 1) {
+    await after(100, [tcp(80), udp(2000 + kernel.connections)]);
+  }
+  t.ok(reports <= 10, `${reports} reports`);
+  t.strictSame((await after(6_000)).network?.udp, [2599], "one that stays is");
+});
+
+t.test("a task starts until it listens where the one before it does", async (t) => {
+  const { rig, after } = await start(t, { tasks: [before, successor] });
+  t.match(await after(20_000), { health: "starting", message: /port 5432/ });
+  const listensAtMs = rig.clock.now();
+  const { health, sinceMs } = await after(1_000, [tcp(5432)]);
+  t.equal(health, "none");
+  t.ok(sinceMs >= listensAtMs);
+  t.equal((await after(5_000, [])).health, "none", "once is enough");
+});
+
+for (const [open, seconds] of [
+  [[], 60],
+  [[tcp(5433)], 10],
+] as const) {
+  t.test(`with ${open.length} other ports it is waited for ${seconds} s`, async (t) => {
+    const { after } = await start(t, { tasks: [before, successor] });
+    t.equal((await after(seconds * 1_000 - 1, open)).health, "starting");
+    t.equal((await after(2_500)).health, "none");
+  });
+}
+
+t.test("one more replica takes nobody's place", async (t) => {
+  const { after } = await start(t, { tasks: [before, { ...successor, slot: 2 }] });
+  t.equal((await after(0)).health, "none");
+});

@@ -1,0 +1,67 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { inspect } from "node:util";
+import t from "tap";
+import {
+  DockerEngine,
+  engineReasonOf,
+} from "../../../../src/agent/runtime/io/docker/docker-engine.ts";
+
+t.test("a call prints nothing of the other calls that are under way", async (t) => {
+  // The path of a socket must be short.
+  const directory = mkdtempSync(join(tmpdir(), "skein-"));
+  const socketPath = join(directory, "engine.sock");
+  const waiting = 8;
+  const { promise: allWait, resolve } = Promise.withResolvers<void>();
+  let asked = 0;
+  const server = createServer(() => {
+    asked += 1;
+    if (asked === waiting) resolve();
+  }).listen(socketPath);
+  const engine = await DockerEngine.open(socketPath);
+  t.teardown(() => {
+    server.closeAllConnections();
+    server.close();
+    rmSync(directory, { recursive: true });
+  });
+  const { signal } = new AbortController();
+  const calls = Array.from({ length: waiting }, () =>
+    engine.call("It cannot be asked", () => engine.docker.info(), { signal }),
+  );
+  await allWait;
+
+  // As the client does it for every request, whether anybody reads it or not.
+  const agent: unknown = Reflect.get(engine.docker.modem, "agent");
+  const printed = inspect(agent, { showHidden: true, depth: null });
+  t.equal(printed, "[Agent]");
+
+  engine[Symbol.dispose]();
+  for (const call of calls) await t.rejects(call, { code: "engine_unreachable" });
+});
+
+t.test(
+  "what an engine repeats of a command says which program is missing, and no more",
+  async (t) => {
+    const cases = [
+      [
+        'runc create failed: exec: "redis-server --requirepass \\"hunter2\\" -v": executable file not found in $PATH',
+        'runc create failed: exec: "redis-server …": executable file not found in $PATH',
+      ],
+      [
+        'exec: "/bin/a --key hunter2": stat /bin/a --key hunter2: no such file or directory: unknown',
+        'exec: "/bin/a …": stat /bin/a …: no such file or directory: unknown',
+      ],
+      [
+        "executable file `redis-server --requirepass hunter2` not found",
+        "executable file `redis-server …` not found",
+      ],
+      [
+        'exec: "nope": executable file not found in $PATH',
+        'exec: "nope": executable file not found in $PATH',
+      ],
+    ] as const;
+    for (const [said, shown] of cases) t.equal(engineReasonOf(new Error(said)), shown);
+  },
+);

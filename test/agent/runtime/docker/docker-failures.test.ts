@@ -1,0 +1,52 @@
+import t from "tap";
+import { explainRunFailure } from "../../../../src/agent/runtime/io/docker/docker-failures.ts";
+import { notFound } from "../../../../src/agent/runtime/io/docker/images/docker-images.ts";
+import { taskId } from "../../../../src/lib/index.ts";
+import { template } from "../../../builders.ts";
+
+const request = { taskId: taskId("t1"), name: "shop-web-1", template: template(), labels: {} };
+
+/** As the client of the engine throws it. */
+function answer(statusCode: number, reason: string): Error {
+  const text = `(HTTP code ${statusCode}) server error - ${reason} `;
+  return Object.assign(new Error(text), { statusCode });
+}
+
+t.test("what an engine says of itself is told from what it says of the request", async (t) => {
+  const cases: readonly (readonly [string, string])[] = [
+    [
+      'connection error: desc = "transport: Error while dialing dial unix /run/containerd/containerd.sock: connect: no such file or directory"',
+      "engine_unreachable",
+    ],
+    ["rpc error: code = Unavailable desc = transport is closing: unknown", "engine_unreachable"],
+    ['exec: "serve": executable file not found in $PATH: unknown', "invalid_request"],
+    ["mkdir /var/lib/docker/overlay2/a: no space left on device", "engine_failed"],
+  ];
+  for (const [reason, code] of cases) {
+    t.match(explainRunFailure(request, answer(500, reason)), { code }, reason);
+  }
+});
+
+t.test("the port that is taken is the machine's, in the words of each engine", async (t) => {
+  for (const words of [
+    "Bind for 0.0.0.0:8080 failed: port is already allocated",
+    "Bind for :::8080 failed: port is already allocated",
+    "Error starting userland proxy: listen tcp4 0.0.0.0:8080: bind: address already in use",
+    "failed to bind host port for 0.0.0.0:8080:172.17.0.2:80/tcp: address already in use",
+    "failed to bind host port for [::]:8080:[fd00::2]:80/tcp: address already in use",
+    "failed to bind host port 127.0.0.1:8080/udp: address already in use",
+  ]) {
+    const reason = `driver failed programming external connectivity on endpoint web-1 (0123): ${words}`;
+    t.match(
+      explainRunFailure(request, answer(500, reason)),
+      { code: "port_in_use", message: /^The port 8080 of/ },
+      words,
+    );
+  }
+});
+
+t.test("who needs an image of a private registry is told how it gets here", async (t) => {
+  const said = (reason: string) => notFound("r.test/a:1", reason, undefined).message;
+  t.match(said("no basic auth credentials"), /skein registry login r\.test$/);
+  t.notMatch(said("connection refused"), /login/);
+});

@@ -1,0 +1,92 @@
+import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t from "tap";
+import {
+  hasLeft,
+  placeOf,
+  settleIn,
+  showLife,
+} from "../../../../src/agent/runtime/io/data-home.ts";
+import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { type NodeId, nodeId, silentLogger } from "../../../../src/lib/index.ts";
+import { systemClock } from "../../../../src/lib/io/system.ts";
+import type { TaskTemplate } from "../../../../src/model/spec/index.ts";
+import { containerRequest, contractOwner, taskTemplate } from "../container-runtime.contract.ts";
+import { docker, testImage, whyNoDocker } from "../docker-fixture.ts";
+
+const skip = (await whyNoDocker()) ?? false;
+
+const root = await mkdtemp(join(tmpdir(), "skein-home-"));
+t.teardown(() => rm(root, { recursive: true }));
+let named = 0;
+const newNode = () => {
+  named += 1;
+  return nodeId(`${contractOwner.clusterId}-${named}`);
+};
+
+t.test("a node has left its place when that can be seen, and is another's or empty", async (t) => {
+  const directory = join(root, "with a space", "data");
+  const [before, next] = [newNode(), newNode()];
+  const place = (await settleIn(directory, before)) ?? "";
+  t.equal(await placeOf(directory), place);
+  t.equal(await hasLeft(before, place), false, "though no daemon runs: it may come back");
+  await rename(directory, `${directory}.away`);
+  t.equal(await hasLeft(before, place), true);
+  await settleIn(directory, next);
+  t.equal(await hasLeft(before, place), true);
+  t.equal(await hasLeft(next, place), false);
+  const sign = await showLife(before);
+  t.equal(await hasLeft(before, place), false, "it lives, wherever its data is now");
+  sign[Symbol.dispose]();
+  t.equal(await hasLeft(before, "/dev/elsewhere /data"), false, "nobody can tell");
+});
+
+t.test("containers of a former identity, in Docker", { skip, timeout: 90_000 }, async (t) => {
+  const signal = AbortSignal.timeout(80_000);
+  const volume = `skein-leftovers-${contractOwner.clusterId}`;
+  const mine = `label=skein.cluster=${contractOwner.clusterId}`;
+  t.teardown(async () => {
+    const ids = await docker("ps", "-aq", "--filter", mine);
+    if (ids !== "") await docker("rm", "-fv", ...ids.split("\n"));
+    await docker("volume", "rm", "-f", volume);
+  });
+  const open = (self: NodeId, dataDir: string) =>
+    openDockerRuntime({
+      ...{ clusterId: contractOwner.clusterId, nodeId: self, dataDir },
+      ...{ logger: silentLogger, clock: systemClock },
+    });
+  const mounts: TaskTemplate["mounts"] = [
+    { kind: "volume", source: volume, target: "/data", readOnly: false },
+  ];
+  const request = (service: string, more: Partial<TaskTemplate> = {}) => {
+    const template = taskTemplate({ image: testImage, entrypoint: ["sleep", "1000"], ...more });
+    const made = containerRequest({ ...template, stopSignal: "SIGKILL" });
+    return { ...made, labels: { ...made.labels, "skein.service": `contract/${service}` } };
+  };
+  const isRunning = async (id: string) =>
+    (await docker("inspect", "-f", "{{.State.Running}}", id)) === "true";
+
+  const lost = join(root, "lost");
+  const stopped = join(root, "stopped");
+  await mkdir(lost);
+  const former = await open(newNode(), lost);
+  const writer = await former.run(request("db", { mounts }), { signal });
+  const harmless = await former.run(request("other"), { signal });
+  await former[Symbol.asyncDispose]();
+  const neighbour = await open(newNode(), stopped);
+  const kept = await neighbour.run(request("db", { mounts }), { signal });
+  await neighbour[Symbol.asyncDispose](); // For its upgrade.
+
+  await rename(lost, `${lost}.away`);
+  const next = await open(newNode(), lost);
+  t.teardown(async () => await next[Symbol.asyncDispose]());
+  t.equal((await next.leftovers?.({ signal }))?.length, 2, "all are named");
+  await next.run(request("web"), { signal });
+  t.ok(await isRunning(writer), "nothing needs what it has");
+  await next.run(request("db", { mounts }), { signal });
+  t.notOk(await isRunning(writer), "two would write to one volume");
+  t.ok(await isRunning(harmless));
+  t.ok(await isRunning(kept), "that of a daemon that is only stopped goes on");
+  t.equal(await docker("volume", "ls", "-q", "--filter", `name=${volume}`), volume);
+});

@@ -1,0 +1,106 @@
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { inspect } from "node:util";
+import t, { type Test } from "tap";
+import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { silentLogger } from "../../../../src/lib/index.ts";
+import { systemClock as clock } from "../../../../src/lib/io/system.ts";
+import { valid } from "../../../compose/parse.ts";
+import { shortDirectory } from "../../../e2e/directory.ts";
+import { containerRequest, contractOwner, taskTemplate } from "../container-runtime.contract.ts";
+
+type Case = {
+  /** As in a manifest. */
+  readonly mount: unknown;
+  readonly volume: unknown;
+  /** What the engine was asked for. Without a `failure`, the container then read the mounted file. */
+  readonly sent: unknown;
+  readonly failure?: { readonly status: number; readonly message: string };
+};
+
+/**
+ * Recorded between this runtime and Debian's Docker 28 on Debian's kernel, in QEMU, with the
+ * kernel's NFS server and Samba. Only the version, the mounts and the failures are of the recording:
+ * the other answers below are made up, the least that a start needs.
+ */
+const recorded: { readonly version: object; readonly cases: Readonly<Record<string, Case>> } =
+  JSON.parse(readFileSync(new URL("docker-28-mounts.json", import.meta.url), "utf8"));
+/** As the engine of Debian 12 answers. */
+const oldVersion = { Version: "20.10.24+dfsg1", ApiVersion: "1.41" };
+
+async function replay(t: Test, name: string, version = recorded.version) {
+  const { mount, volume, failure } = recorded.cases[name] ?? {};
+  const sent: unknown[] = [];
+  const server = createServer(async (request, response) => {
+    const [path = ""] = (request.url ?? "").split("?");
+    const body = await text(request);
+    const answer = (status: number, value: unknown) =>
+      response.writeHead(status).end(JSON.stringify(value));
+    if (path === "/version") return answer(200, version);
+    if (path === "/containers/json") return answer(200, []);
+    if (path === "/containers/one/json")
+      return answer(200, { HostConfig: { LogConfig: { Type: "none" } } });
+    if (path === "/containers/one/start") return answer(failure?.status ?? 204, failure);
+    if (path !== "/containers/create") return answer(404, {});
+    sent.push(...JSON.parse(body).HostConfig.Mounts);
+    return answer(201, { Id: "one" });
+  });
+  const socketPath = join(shortDirectory(t), "engine.sock");
+  await once(server.listen(socketPath), "listening");
+  t.teardown(() => server.close());
+  await using runtime = await openDockerRuntime({
+    ...contractOwner,
+    socketPath,
+    logger: silentLogger,
+    clock,
+  });
+  const file = { services: { web: { image: "web", volumes: [mount] } }, volumes: { data: volume } };
+  const mounts = valid(JSON.stringify(file)).services.flatMap(({ template }) => template.mounts);
+  const outcome = await runtime
+    .run(containerRequest(taskTemplate({ image: "web", mounts })), {
+      signal: AbortSignal.timeout(20_000),
+    })
+    .catch((error: unknown) => inspect(error));
+  return { sent, outcome };
+}
+
+t.test("an engine is asked for just what was seen to work", async (t) => {
+  for (const name of ["NFS", "CIFS", "subpath", "image"]) {
+    t.strictSame(
+      await replay(t, name),
+      { sent: [recorded.cases[name]?.sent], outcome: "one" },
+      name,
+    );
+  }
+});
+
+t.test("a mount that fails is explained, without any part of a password", async (t) => {
+  for (const [name, words] of Object.entries({
+    "NFS without a server": "a file server does not answer",
+    "NFS without the export": "the `device` of a volume does not exist",
+    "CIFS with a wrong password": "a file server refuses this machine, or the login",
+    "subpath that is missing": "cannot access path /var/lib/docker/volumes/plain/_data/none",
+  })) {
+    const { outcome } = await replay(t, name);
+    t.match(outcome, words);
+    t.match(outcome, "invalid_request");
+    t.notMatch(outcome, /shut|sesame/);
+  }
+});
+
+t.test(
+  "an engine that is too old makes no container, and the needed version is named",
+  async (t) => {
+    for (const [name, needed] of Object.entries({
+      subpath: "26 (API 1.45)",
+      image: "28 (API 1.48)",
+    })) {
+      const { sent, outcome } = await replay(t, name, oldVersion);
+      t.match(outcome, `needs Docker ${needed}; this machine has 20.10.24`);
+      t.strictSame(sent, []);
+    }
+  },
+);

@@ -1,0 +1,87 @@
+import t from "tap";
+import { dnsSettingsOf } from "../../../../src/agent/runtime/io/docker/docker-names.ts";
+import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
+import { withProcess } from "../../../../src/agent/runtime/io/docker/streams/docker-process.ts";
+import { silentLogger } from "../../../../src/lib/index.ts";
+import { systemClock as clock } from "../../../../src/lib/io/system.ts";
+import type { EngineOptions } from "../../../../src/model/spec/index.ts";
+import { containerRequest, contractOwner, taskTemplate } from "../container-runtime.contract.ts";
+import { testImage, whyNoDocker } from "../docker-fixture.ts";
+import { names, networkRig } from "../network-rig.ts";
+
+const skip = (await whyNoDocker()) ?? false;
+const settings = "grep '^[a-z]' /etc/resolv.conf | grep -vx 'search .' | sort";
+const running = (script: string) => ({
+  image: testImage,
+  command: ["sh", "-c", `${script}; echo ready; exec sleep 1000`],
+});
+
+t.test("a search domain of the service comes after the names of the cluster", async (t) => {
+  const optionsOf = (engine: EngineOptions, network: string) =>
+    dnsSettingsOf({ ...containerRequest(taskTemplate({ engine })), names }, network)?.DnsOptions;
+  const dnsSearch = ["corp.test"];
+  t.strictSame(optionsOf({ dnsSearch }, "bridge"), ["ndots:0"]);
+  t.strictSame(optionsOf({ dnsSearch }, "own"), ["attempts:2"], "the engine sees to it there");
+  t.strictSame(optionsOf({ dnsSearch, dnsOptions: ["ndots:2"] }, "bridge"), ["ndots:2"]);
+  t.strictSame(optionsOf({ dnsOptions: ["ndots:0", "edns0"] }, "host"), ["edns0", "ndots:5"]);
+});
+
+t.test("the networks of containers", { skip, timeout: 90_000 }, async (t) => {
+  const runtime = await openDockerRuntime({ ...contractOwner, logger: silentLogger, clock });
+  const start = networkRig(t, runtime);
+
+  t.test("a pod asks the cluster alone, and has the ports on which it listens", async (t) => {
+    const main = await start({
+      ...running("httpd -p 81; httpd -p 0.0.0.0:80; httpd -p 127.0.0.1:82"),
+      exposedPorts: [83],
+      engine: { dnsServers: ["192.0.2.1"] },
+    });
+    const [address, hostname] = (await main.shell("hostname -i; hostname")).split("\n");
+    const { pid, ...network } = main.network ?? {};
+    t.strictSame(network, { address, hostname, hasNames: true, tcp: [80, 81], udp: [] });
+    t.type(pid, "number");
+    const companion = await start(running("true"), { networkOf: main.id });
+    t.equal(companion.network, undefined);
+    t.equal(
+      await companion.shell(`${settings}; echo $SKEIN_TASK_ADDRESS`),
+      "nameserver 198.18.0.1\noptions attempts:2\n198.18.1.7",
+    );
+  });
+
+  t.test("on the machine's network it says who asks, and has its own sockets only", async (t) => {
+    const port = 10_000 + (process.pid % 5_000);
+    const { network, shell } = await start({
+      ...running(`httpd -h /bin -p 127.0.0.1:${port}`),
+      exposedPorts: [port],
+      networkMode: "host",
+    });
+    t.equal(
+      await shell(settings),
+      `nameserver 198.18.0.1\noptions ndots:5\nsearch ${names.askerDomain}`,
+    );
+    t.strictSame(
+      [network?.address, network?.hostname, network?.tcp],
+      [undefined, undefined, [port]],
+    );
+    t.strictSame(network?.sockets?.[0], {
+      protocol: "tcp",
+      target: port,
+      address: "127.0.0.1",
+      port,
+    });
+  });
+
+  t.test("one without a network reports none", async (t) => {
+    const { network, shell } = await start({ ...running("true"), networkMode: "none" });
+    t.equal(network, undefined);
+    t.notMatch(await shell("ls /sys/class/net"), "eth0");
+  });
+
+  t.test("a process that only has the number of a container's is not taken for it", async (t) => {
+    const all = await runtime.list({ signal: AbortSignal.timeout(10_000) });
+    t.ok(all.length > 0);
+    for (const { pid: _pid, ...container } of all) {
+      t.equal((await withProcess({ container, enginePid: process.pid })).pid, undefined);
+    }
+  });
+});

@@ -1,0 +1,62 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import t from "tap";
+import { DockerEngine } from "../../../../src/agent/runtime/io/docker/docker-engine.ts";
+import {
+  digestAmong,
+  pinDockerImage,
+} from "../../../../src/agent/runtime/io/docker/images/docker-pins.ts";
+import { shortDirectory } from "../../../e2e/directory.ts";
+
+const one = `sha256:${"1".repeat(64)}`;
+const two = `sha256:${"2".repeat(64)}`;
+
+t.test("[J7] the digest of an image is that of its own repository", async (t) => {
+  const cases: readonly (readonly [
+    image: string,
+    digests: readonly string[],
+    expected: string | undefined,
+  ])[] = [
+    ["nginx:1.27", [`nginx@${one}`], `nginx:1.27@${one}`],
+    ["docker.io/library/nginx:1.27", [`nginx@${one}`], `docker.io/library/nginx:1.27@${one}`],
+    ["nginx", [`nginx@${one}`], `nginx@${one}`],
+    [
+      "registry.example.com:5000/web:1",
+      [`other/web@${two}`, `registry.example.com:5000/web@${one}`],
+      `registry.example.com:5000/web:1@${one}`,
+    ],
+    ["web:1", [`example/web@${one}`], undefined],
+    ["web:1", [], undefined],
+    ["web:1", ["web@sha256:short", "web"], undefined],
+  ];
+  for (const [image, digests, expected] of cases) {
+    t.equal(digestAmong(image, digests), expected, image);
+  }
+});
+
+t.test(
+  "[J7] only what a registry served is pinned to a digest, in containerd's store too",
+  async (t) => {
+    const answers: Record<string, object> = {
+      "/images/classic/json": { Id: two, RepoDigests: [`classic@${one}`] },
+      "/images/built/json": { Id: one, RepoDigests: [`built@${one}`] },
+      "/distribution/built/json": { Descriptor: { digest: two } },
+      "/images/pulled/json": { Id: one, RepoDigests: [`pulled@${one}`] },
+      [`/distribution/pulled@${one}/json`]: { Descriptor: { digest: one } },
+    };
+    const socket = join(shortDirectory(t), "engine.sock");
+    await using server = createServer(({ url = "" }, response) => {
+      const answer = answers[url.replace(/\?.*/, "")];
+      response.writeHead(answer ? 200 : 404).end(JSON.stringify(answer ?? {}));
+    }).listen(socket);
+    await once(server, "listening");
+    using engine = await DockerEngine.open(socket);
+    const pin = (image: string, isFresh = false) =>
+      pinDockerImage(engine, image, { isFresh, signal: engine.closedSignal });
+    t.equal(await pin("classic"), `classic@${one}`);
+    t.equal(await pin("pulled"), `pulled@${one}`);
+    t.equal(await pin("built"), undefined);
+    t.equal(await pin("built", true), `built@${two}`);
+  },
+);

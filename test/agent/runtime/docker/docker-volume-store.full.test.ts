@@ -1,0 +1,44 @@
+import { randomBytes } from "node:crypto";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import t from "tap";
+import {
+  DockerEngine,
+  engineSocketPath,
+} from "../../../../src/agent/runtime/io/docker/docker-engine.ts";
+import { DockerVolumeStore } from "../../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
+import { contractOwner } from "../container-runtime.contract.ts";
+import { docker, testImage, whyNoDocker } from "../docker-fixture.ts";
+
+const skip = (await whyNoDocker()) ?? false;
+
+const fill = `cd /a; mkdir d; echo one > d/f; ln d/f hard; ln -s ../../etc/passwd out; mkfifo pipe
+echo two > "$(printf 'caf\\351')"; echo three > ${"long".repeat(50)}; ln long* z
+chown 3000000:70 d/f .; chmod 4750 d/f; chmod 700 .; touch -d '2001-02-03 04:05:06' d/f d .`;
+const describe = "find . | sort | xargs stat -c '%N %F %u:%g %a %h %Y'; cat caf$(printf '\\351') z";
+
+t.test("the files of a volume go out of an engine and in again", { skip }, async (t) => {
+  const wanted = { signal: AbortSignal.timeout(60_000) };
+  using engine = await DockerEngine.open(engineSocketPath(process.env["DOCKER_HOST"]));
+  const store = new DockerVolumeStore(engine, contractOwner);
+  const a = `skein-test-${randomBytes(4).toString("hex")}`;
+  const b = `${a}-copy`;
+  t.teardown(() => docker("volume", "rm", "-f", a, b));
+  const inside = (volume: string, line: string) =>
+    docker("run", "--rm", "--network=none", "-v", `${volume}:/a`, testImage, "sh", "-ec", line);
+
+  await t.rejects(buffer(store.read(a, wanted)), { code: "not_found" }, "reading makes none");
+  const original = await inside(a, `${fill}; ${describe}`);
+  await store.create({ name: b }, wanted);
+  const archive = await buffer(store.read(a, wanted));
+  await store.write(b, Readable.from([archive]), wanted);
+  t.equal(await inside(b, `cd /a; ${describe}`), original, "with owners, modes, links and times");
+
+  await t.rejects(buffer(store.read(a, { path: "no", ...wanted })), { code: "not_found" });
+  await t.rejects(
+    store.write(b, Readable.from([archive.subarray(0, -1024)]), wanted),
+    /breaks off/,
+  );
+  await store.remove(b, wanted);
+  t.equal(await store.find(b, wanted), undefined, "no container is left that holds it");
+});

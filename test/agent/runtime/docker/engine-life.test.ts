@@ -1,0 +1,124 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { RuntimeError } from "../../../../src/agent/runtime/errors.ts";
+import type { Container } from "../../../../src/agent/runtime/index.ts";
+import { EngineLife } from "../../../../src/agent/runtime/io/docker/engine-life.ts";
+import { silentLogger, taskId } from "../../../../src/lib/index.ts";
+
+const { signal } = new AbortController();
+
+/** What of an engine is asked: it answers new connections, under the bridge that it has now. */
+async function startEngine(t: Test) {
+  // Not tap's folder: the path of a socket is short.
+  const folder = await mkdtemp(join(tmpdir(), "skein-"));
+  t.teardown(() => rm(folder, { recursive: true }));
+  const socketPath = join(folder, "engine.sock");
+  const engine = { bridge: "b1", hasLiveRestore: false };
+  const open = async () => {
+    const server = createServer(({ url }, response) => {
+      const networks = [{ Name: "bridge", Id: engine.bridge }];
+      const info = { LiveRestoreEnabled: engine.hasLiveRestore };
+      response.end(JSON.stringify(url?.startsWith("/info") ? info : networks));
+    });
+    await new Promise<void>((resolve) => server.listen(socketPath, resolve));
+    return server;
+  };
+  let server = await open();
+  const close = () => new Promise((resolve) => server.close(resolve));
+  t.teardown(() => close());
+  const file = join(folder, "notes", "engine.json");
+  return {
+    socketPath,
+    /** A daemon's view of it: what an earlier one noted is there. */
+    life: () => new EngineLife({ socketPath, file, logger: silentLogger }),
+    goDown: close,
+    comeUp: async ({ bridge = engine.bridge, hasLiveRestore = false } = {}) => {
+      Object.assign(engine, { bridge, hasLiveRestore });
+      server = await open();
+    },
+  };
+}
+
+function container(id: string, finishedAtMs?: number): Container {
+  const state: Container["state"] =
+    finishedAtMs === undefined
+      ? { kind: "running", startedAtMs: 1 }
+      : { kind: "exited", exitCode: 0, finishedAtMs, isOomKilled: false, error: "" };
+  return { id, taskId: taskId(id), labels: {}, state, endpoints: [], hostPorts: [] };
+}
+
+async function interrupted(life: EngineLife, containers: readonly Container[]) {
+  const judged = await life.judge(containers, { signal });
+  return judged.flatMap(({ id, state }) =>
+    state.kind === "exited" && state.isInterrupted === true ? id : [],
+  );
+}
+
+t.test("what the engine ended is told from what had ended by itself", async (t) => {
+  const engine = await startEngine(t);
+  const life = engine.life();
+  t.strictSame(await interrupted(life, [container("a", 5), container("b")]), []);
+  await engine.goDown();
+  life.doubt();
+  const dying = life.judge([container("a", 5), container("b", 9)], { signal });
+  await t.rejects(dying, { code: "engine_unreachable" }, "nothing is known while it goes down");
+  await engine.comeUp({ bridge: "b2" });
+  const ended = [container("a", 5), container("b", 9)];
+  t.strictSame(await interrupted(life, ended), ["b"]);
+  t.strictSame(await interrupted(engine.life(), ended), ["b"], "the next daemon knows it too");
+  const again = [container("a", 5), container("b", 20)];
+  t.strictSame(await interrupted(life, again), [], "one that ran again and ended by itself");
+});
+
+t.test("a list of the engine that went down hides no end from the next one", async (t) => {
+  const engine = await startEngine(t);
+  const life = engine.life();
+  await interrupted(life, [container("a"), container("b"), container("c")]);
+  await engine.goDown();
+  await engine.comeUp({ bridge: "b2" });
+  const halfway = [container("a", 5), container("b"), container("c")];
+  t.strictSame(await interrupted(life, halfway), ["a"]);
+  const ended = [container("a", 5), container("b", 6), container("c", Date.now() + 1_000)];
+  t.strictSame(await interrupted(life, ended), ["a", "b"], "c has run in the new one");
+});
+
+t.test("a daemon that was away finds what the engine ended meanwhile", async (t) => {
+  const engine = await startEngine(t);
+  t.strictSame(await interrupted(engine.life(), [container("a", 5), container("b")]), []);
+  await engine.goDown();
+  await engine.comeUp({ bridge: "b2" });
+  const ended = [container("a", 5), container("b", 9)];
+  t.strictSame(await interrupted(engine.life(), ended), ["b"]);
+});
+
+t.test("what ends while the engine is away ends by itself where containers go on", async (t) => {
+  const engine = await startEngine(t);
+  const life = engine.life();
+  t.strictSame(await interrupted(life, [container("a"), container("b")]), []);
+  await engine.goDown();
+  life.doubt();
+  await engine.comeUp({ hasLiveRestore: true });
+  t.strictSame(await interrupted(life, [container("a"), container("b", 9)]), []);
+  await engine.goDown();
+  life.doubt();
+  await engine.comeUp({ bridge: "b2", hasLiveRestore: true }); // As none was left running.
+  t.strictSame(await interrupted(life, [container("a", 12), container("b", 9)]), []);
+});
+
+t.test("what an engine says while it goes down is no fault of the request", async (t) => {
+  const engine = await startEngine(t);
+  const life = engine.life();
+  await life.judge([], { signal });
+  const refused = new RuntimeError("invalid_request", "no such file or directory");
+  t.equal(await life.explain(refused, { signal }), refused, "it works, and means it");
+  await engine.goDown();
+  t.match(await life.explain(refused, { signal }), { code: "engine_unreachable" });
+  await engine.comeUp({ bridge: "b2" });
+  t.match(await life.explain(refused, { signal }), { code: "engine_unreachable" }, "back already");
+  life.doubt();
+  await life.judge([], { signal });
+  t.equal(await life.explain(refused, { signal }), refused, "and the new one means it as well");
+});

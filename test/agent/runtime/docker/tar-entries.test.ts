@@ -1,0 +1,51 @@
+import { execFileSync } from "node:child_process";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import t from "tap";
+import {
+  fingerprintOf,
+  movedInto,
+  whole,
+} from "../../../../src/agent/runtime/io/docker/volumes/tar-entries.ts";
+import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
+
+const [folder, name] = ["d".repeat(90), "f".repeat(90)];
+const cwd = t.testdir({ [folder]: { [name]: "x".repeat(700) } });
+const tar = (...options: readonly string[]) =>
+  execFileSync("tar", ["-cb1", ...options, folder], { cwd });
+const random = seededRandom(7);
+
+async function* inParts(bytes: Buffer): AsyncGenerator<Uint8Array> {
+  for (let rest = bytes; rest.length > 0; ) {
+    const length = randomBelow(random, 700);
+    yield rest.subarray(0, length);
+    rest = rest.subarray(length);
+  }
+}
+
+t.test("what tar writes in any format, tar reads when it was moved into a folder", async (t) => {
+  for (const format of ["ustar", "gnu", "pax"]) {
+    const archive = tar(`--format=${format}`);
+    t.ok(archive.equals(await buffer(whole(inParts(archive)))));
+    const input = await buffer(movedInto("in", inParts(archive)));
+    t.equal(
+      execFileSync("tar", ["-xO", `in/${folder}/${name}`], { input }).toString(),
+      "x".repeat(700),
+    );
+  }
+});
+
+t.test("an archive is refused that is cut anywhere, damaged, or leads out", async (t) => {
+  const archive = tar();
+  for (let end = 0; end <= archive.length - 1_024; end += 256) {
+    await t.rejects(buffer(whole(inParts(archive.subarray(0, end)))), /breaks off/);
+  }
+  await t.rejects(buffer(whole(inParts(archive.fill(1, 520, 521)))), /damaged at byte 512/);
+  await t.rejects(buffer(movedInto("in", inParts(tar("-P", "--transform=s,^,../,")))), /leads out/);
+});
+
+t.test("the fingerprint tells of another owner, mode or name", async (t) => {
+  const archives = [tar(), tar("--owner=:7"), tar("--mode=1"), tar("--transform=s,f,g,")];
+  const prints = await Promise.all(archives.map((each) => fingerprintOf(Readable.from([each]))));
+  t.equal(new Set(prints).size, archives.length);
+});

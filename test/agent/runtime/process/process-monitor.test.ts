@@ -1,0 +1,36 @@
+import { writeFileSync } from "node:fs";
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t from "tap";
+import { ProcessMonitor } from "../../../../src/agent/runtime/io/process/process-monitor.ts";
+import type { ProcessRecord } from "../../../../src/agent/runtime/io/process/process-record.ts";
+import { silentLogger } from "../../../../src/lib/index.ts";
+import { systemClock } from "../../../../src/lib/io/system.ts";
+
+await t.test(
+  "who asks between two looks hears of an end only when the log is written",
+  async (t) => {
+    await using folder = await mkdtempDisposable(join(tmpdir(), "skein-monitor-"));
+    let isWritten = false;
+    const monitor = new ProcessMonitor({
+      record: { id: "one" } as ProcessRecord,
+      folder: folder.path,
+      bootId: "",
+      clock: systemClock,
+      logger: silentLogger,
+      signal: new AbortController().signal,
+      onChange: () => {
+        isWritten = true;
+      },
+    });
+    monitor.close();
+    const ask = async () => [(await monitor.check()).kind, isWritten];
+    const first = monitor.check();
+    const next = ask();
+    await first;
+    writeFileSync(join(folder.path, "stdout"), "last words\n");
+    writeFileSync(join(folder.path, "exit"), "7\n");
+    for (const heard of await Promise.all([next, ask()])) t.same(heard, ["exited", true]);
+  },
+);

@@ -1,0 +1,92 @@
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t from "tap";
+import { readCallers } from "../../../../src/agent/io/socket-tables.ts";
+import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/process-runtime.ts";
+import { silentLogger as logger } from "../../../../src/lib/index.ts";
+import { systemClock as clock } from "../../../../src/lib/io/system.ts";
+import { contractOwner } from "../container-runtime.contract.ts";
+import { names, networkRig } from "../network-rig.ts";
+
+const skip = process.platform === "linux" ? false : "the process runtime needs Linux";
+const mayMount =
+  spawnSync("unshare", [process.geteuid?.() === 0 ? "-m" : "-rm", "true"]).status === 0;
+
+const server = `
+const { PORT, SKEIN_PORT_9000 } = process.env;
+const tcp = (port, host) => new Promise((done) => {
+  const server = net.createServer().listen(port, host, () => done(server.address().port));
+});
+const udp = (port, peer) => new Promise((done) => {
+  const socket = dgram.createSocket("udp4");
+  socket.bind(port, () => (peer ? socket.connect(peer, "127.0.0.1", done) : done()));
+});
+Promise.all([tcp(0), tcp(PORT, "127.0.0.1"), tcp(0, "127.0.0.1"), udp(+PORT), udp(0), udp(+SKEIN_PORT_9000, +PORT)])
+  .then(([own, given]) => console.log(own + " " + given));
+`;
+
+t.test("the networks of programs", { skip }, async (t) => {
+  const dataDir = await mkdtemp(join(tmpdir(), "skein-process-"));
+  t.teardown(() => rm(dataDir, { recursive: true }));
+  const start = networkRig(
+    t,
+    await openProcessRuntime({ ...contractOwner, dataDir, logger, clock }),
+  );
+
+  t.test(
+    "what its children open for others is its own, by the numbers that callers know",
+    async (t) => {
+      const { network, printed } = await start({
+        image: "sh",
+        command: ["-c", '("$0" -e "$1" &); exec sleep 1000', process.execPath, server],
+        exposedPorts: [8080, 9000],
+      });
+      const [own, given] = printed.split(" ").map(Number);
+      t.strictSame(network?.sockets, [
+        { protocol: "tcp", target: 8080, address: "127.0.0.1", port: given },
+        { protocol: "tcp", target: own, address: "127.0.0.1", port: own },
+        { protocol: "udp", target: 8080, address: "127.0.0.1", port: given },
+      ]);
+    },
+  );
+
+  t.test(
+    "it and its commands ask the cluster",
+    { skip: !mayMount && "no mount namespaces here" },
+    async (t) => {
+      const ofMachine = await readFile("/etc/resolv.conf", "utf8");
+      const script = "echo $(cat /etc/resolv.conf) $SKEIN_TASK_ADDRESS $(id -u) $(pwd -P)";
+      const { network, printed, shell } = await start({
+        image: "sh",
+        command: ["-c", `${script}; exec sleep 1000`],
+        workingDirectory: "/usr",
+      });
+      const settings = `nameserver ${names.resolver} search ${names.askerDomain} options ndots:5`;
+      t.equal(printed, `${settings} ${names.address} ${process.geteuid?.()} /usr`);
+      t.equal(await shell(script), printed);
+      t.match(network, { hasNames: true });
+      t.strictSame(network?.sockets, [], "its neighbour's are not its own");
+      t.equal(await readFile("/etc/resolv.conf", "utf8"), ofMachine);
+    },
+  );
+
+  t.test("it cannot be without a network", async (t) => {
+    await t.rejects(start({ image: "sh", networkMode: "none" }), /network_mode: none/);
+  });
+});
+
+t.test("a connection has a caller at its listener's end only", { skip }, async (t) => {
+  await using listener = createServer((socket) => socket.resume()).listen(0);
+  await once(listener, "listening");
+  const { port } = listener.address() as AddressInfo;
+  const client = connect({ port, host: "127.0.0.1", localAddress: "127.0.0.77" });
+  await Promise.all([once(listener, "connection"), once(client, "connect")]);
+  const callers = await readCallers(process.pid);
+  const own = callers.filter((each) => each.port === port || each.port === client.localPort);
+  client.destroy();
+  t.strictSame(own, [{ peer: "127.0.0.77", port }]);
+});

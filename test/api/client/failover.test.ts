@@ -1,0 +1,77 @@
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer, type RequestListener } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { failoverTransport } from "../../../src/api/client/io/failover-transport.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+
+const { signal } = new AbortController();
+const scaling = { params: { namespace: "shop", name: "web" }, body: { replicas: 2 }, signal };
+
+const answers: RequestListener = ({ method }, response) =>
+  void response.end(method === "GET" ? "[]" : '{"index":1,"changes":[]}');
+const withoutDaemon: RequestListener = (_, response) => void response.writeHead(503).end();
+const hangsUp: RequestListener = ({ socket }) => void socket.destroy();
+
+/** Machines that do as they are told at the moment; one without a listener is off. */
+async function machines(t: Test, ways: (RequestListener | undefined)[], patienceMs = 60_000) {
+  const directory = mkdtempSync(join(tmpdir(), "skein-failover-"));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  const changes: number[] = [];
+  const hosts = ways.map((_, at) => join(directory, String(at)));
+  for (const [at, path] of hosts.entries()) {
+    if (ways[at] === undefined) continue;
+    const server = createServer((request, response) => {
+      if (request.method !== "GET") changes.push(at);
+      ways[at]?.(request, response);
+    });
+    await once(server.listen(path), "listening");
+    t.teardown(() => server.close().closeAllConnections());
+  }
+  const named = hosts.map((name) => ({ name, open: () => socketTransport(name) }));
+  return { client: new ApiClient(failoverTransport(named, { patienceMs })), changes };
+}
+
+t.test("a change goes to the first host that answers, and later ones stay with it", async (t) => {
+  const ways = [undefined, withoutDaemon, hangsUp, answers, answers];
+  const { client, changes } = await machines(t, ways);
+  await client.call("scaleService", scaling);
+  ways[1] = answers;
+  await client.call("scaleService", scaling);
+  t.strictSame(changes, [3, 3]);
+});
+
+t.test("a change whose answer is lost is not sent again", async (t) => {
+  const loses: RequestListener = (request, response) =>
+    (request.method === "GET" ? answers : hangsUp)(request, response);
+  const { client, changes } = await machines(t, [loses, answers]);
+  await t.rejects(client.call("scaleService", scaling), {
+    code: "unreachable",
+    message: /may have been taken/,
+  });
+  t.strictSame(changes, [0]);
+});
+
+t.test("once its host has gone, a question and a change go on to the next", async (t) => {
+  const ways = [answers, answers, answers];
+  const { client, changes } = await machines(t, ways);
+  await client.call("listServices", { signal });
+  ways[0] = withoutDaemon;
+  t.strictSame(await client.call("listServices", { signal }), []);
+  ways[1] = hangsUp;
+  await client.call("scaleService", scaling);
+  t.strictSame(changes, [2]);
+});
+
+t.test("where none answers, each is named with its reason", async (t) => {
+  const { client, changes } = await machines(t, [undefined, () => undefined], 50);
+  await t.rejects(client.call("scaleService", scaling), {
+    code: "unreachable",
+    message:
+      /^None of the hosts.*\n {2}No daemon answers at \S+\/0 .*\n {2}\S+\/1 did not answer in 0.05 s/,
+  });
+  t.strictSame(changes, []);
+});

@@ -1,0 +1,24 @@
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import { answerText } from "../../../src/proxy/io/http1/answers.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+
+async function askedOf(t: Test, answer: string) {
+  const path = join(shortDirectory(t), "api.sock");
+  const server = createServer((socket) => socket.once("data", () => socket.end(answer)));
+  await once(server.listen(path), "listening");
+  t.teardown(() => server.close());
+  const { signal } = new AbortController();
+  return await new ApiClient(socketTransport(path)).call("status", { signal });
+}
+
+t.test("a proxy that answers in its daemon's place is not taken for the daemon", async (t) => {
+  const message = "This node's daemon is not running at the moment.";
+  await t.rejects(askedOf(t, answerText(503, message)), { code: "unreachable", message });
+  await t.rejects(askedOf(t, answerText(503, "\x1b[2J")), { message: /answer: status 503\.$/ });
+  await t.rejects(askedOf(t, answerText(500, message)), { code: "internal", message: /500/ });
+});

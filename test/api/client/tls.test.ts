@@ -1,0 +1,57 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t from "tap";
+import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
+import { isProved } from "../../../src/api/client/io/token-proof.ts";
+import { newSecret } from "../../../src/node/pki/tokens.ts";
+import { credentialsOf, self, startEdge } from "../edge.ts";
+
+const { signal } = new AbortController();
+
+t.test(
+  "a client speaks to the cluster of its token only, whatever the environment says",
+  async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), "skein-tls-"));
+    t.teardown(() => rmSync(directory, { recursive: true }));
+    const socketPath = join(directory, "api.sock");
+    const heard: (string | undefined)[] = [];
+    const api = createServer(({ headers }, response) => {
+      heard.push(headers.authorization);
+      response.end("{}");
+    });
+    await new Promise<void>((resolve) => api.listen(socketPath, resolve));
+    t.teardown(() => api.close());
+    const own = await credentialsOf("c1");
+    const other = await credentialsOf("c1");
+    const edge = await startEdge(t, own, socketPath);
+    const request = { method: "GET", path: "/", body: undefined, signal, onSent: () => undefined };
+    const ask = async (to: typeof edge, secret = "x".repeat(32)) =>
+      (await tlsTransport({ ...to, tokenId: "a1", secret }).send(request)).status;
+    t.equal(await ask(edge), 200);
+    t.strictSame(heard, [`Bearer a1.${"x".repeat(32)}`], "a secret that is no key has to be told");
+
+    const { secret, known } = newSecret({ isKey: true });
+    t.equal(await ask(edge, secret), 200);
+    const proof = heard.pop()?.slice("Bearer a1.".length) ?? "";
+    t.ok(isProved(known.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof), "a key is not");
+
+    // Shows the CA that the token pins, and has no certificate of it.
+    const { tlsKeyPem, tlsCertificatePem } = other;
+    const thief = await startEdge(t, { ...own, tlsKeyPem, tlsCertificatePem }, socketPath);
+    const stranger = await startEdge(t, other, socketPath);
+    const before = process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
+    t.teardown(() => {
+      if (before === undefined) delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
+      else process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = before;
+    });
+    for (const value of ["1", "0"]) {
+      process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = value;
+      await t.rejects(ask(thief), { code: "unreachable" });
+      const { caFingerprint } = edge;
+      await t.rejects(ask({ ...stranger, caFingerprint }), { code: "not_trusted" });
+    }
+    t.equal(heard.length, 1, "and tells the token to nobody else");
+  },
+);

@@ -1,0 +1,109 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
+import { ConsoleLink } from "../../../src/api/contract/console.ts";
+import { ApiError, type Handlers } from "../../../src/api/contract/index.ts";
+import { startApiServer } from "../../../src/api/server/io/server.ts";
+import type { ApiAccess } from "../../../src/api/server/server.ts";
+import { silentLogger, taskId } from "../../../src/lib/index.ts";
+import { systemClock as clock } from "../../../src/lib/io/system.ts";
+import { credentialsOf, startEdge } from "../edge.ts";
+
+const { signal } = new AbortController();
+
+/** What goes on until it is told to end. */
+async function ended(life: AbortSignal): Promise<never> {
+  const { promise, reject } = Promise.withResolvers<never>();
+  life.addEventListener("abort", () => reject(new Error("broke somewhere")));
+  return await promise;
+}
+
+async function start(t: Test) {
+  const directory = mkdtempSync(join(tmpdir(), "skein-access-"));
+  const socketPath = join(directory, "api.sock");
+  const watching = new Map<(reason: string) => void, string>();
+  const access: ApiAccess = {
+    refusalOf: () => undefined,
+    grantOf: () => ({ role: "admin" }),
+    watch: (tokenId, onEnd) => {
+      watching.set(onEnd, tokenId);
+      return () => watching.delete(onEnd);
+    },
+  };
+  const ending = new AbortController();
+  const begun = Promise.withResolvers<void>();
+  const handlers = {
+    status: ({ signal: life }: { readonly signal: AbortSignal }) => {
+      begun.resolve();
+      return ended(life);
+    },
+    async *watchEvents({ signal: life }: { readonly signal: AbortSignal }) {
+      yield { events: [], unreachable: [], isCut: false };
+      await ended(life);
+    },
+  } as unknown as Handlers;
+  const server = await startApiServer({
+    ...{ handlers, socketPath, access, ending: ending.signal, logger: silentLogger },
+    consoles: {
+      clock,
+      open: async (_, client, { signal: life }) => {
+        await client.send({ kind: "ready" }, { signal });
+        await ended(life).catch(() => undefined);
+        const { code, message } = life.reason;
+        await client.send({ kind: "error", code, message }, { signal });
+        await client.close();
+      },
+    },
+  });
+  t.teardown(async () => {
+    await server[Symbol.asyncDispose]();
+    rmSync(directory, { recursive: true });
+  });
+  const edge = await startEdge(t, await credentialsOf("c1"), socketPath);
+  const client = new ApiClient(tlsTransport({ ...edge, tokenId: "a1", secret: "s" }));
+  return { client, watching, ending, begun: begun.promise, server };
+}
+
+type Started = Awaited<ReturnType<typeof start>>;
+
+const selection = { object: "", reason: "", limit: 1 };
+
+/** A question that takes long, a stream and a console, each with how it ends. */
+async function openAll({ client, begun }: Started) {
+  const question = client.call("status", { signal });
+  const stream = client.stream("watchEvents", { query: selection, signal })[Symbol.asyncIterator]();
+  const link = new ConsoleLink(await client.openConsole({ signal }), clock);
+  const target = { taskId: taskId("t1"), stdin: false };
+  await link.send({ kind: "request", request: { kind: "attach", ...target } }, { signal });
+  await Promise.all([begun, stream.next(), link.next()]);
+  return { question, stream: stream.next(), console: link.next(), close: () => link.close() };
+}
+
+t.test("what a token has opened ends with its access, and says why", async (t) => {
+  const started = await start(t);
+  const { question, stream, console, close } = await openAll(started);
+  t.strictSame([...started.watching.values()], ["a1", "a1", "a1"]);
+  for (const onEnd of started.watching.keys()) onEnd("The token was revoked.");
+  const reason = { code: "unauthorized", message: "The token was revoked." };
+  await t.rejects(question, reason);
+  await t.rejects(stream, reason);
+  t.strictSame(await console, { kind: "error", ...reason });
+  await close();
+});
+
+t.test("what ends with the daemon's membership is told so before the server closes", async (t) => {
+  const started = await start(t);
+  const { question, stream, console, close } = await openAll(started);
+  const reason = { code: "unreachable", message: "This machine was removed." } as const;
+  started.ending.abort(new ApiError(reason.code, reason.message));
+  const closed = started.server[Symbol.asyncDispose]();
+  await t.rejects(question, reason);
+  await t.rejects(stream, reason);
+  t.strictSame(await console, { kind: "error", ...reason });
+  await close();
+  await closed;
+  t.equal(started.watching.size, 0, "and nobody is watched any more");
+});

@@ -1,0 +1,43 @@
+import t from "tap";
+import { forStrangers, settingsForStrangers } from "../../../src/api/server/for-strangers.ts";
+import { mask } from "../../../src/api/views/secret-looks.ts";
+import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
+
+const specWith = (environment: Record<string, string>) =>
+  serviceSpec({
+    template: template({
+      image: "postgres",
+      environment,
+      command: ["serve --with=t0p.s3cret please"],
+    }),
+  });
+const revisions = [{ A: "earlier" }, { A: "blueberry", USER: "postgres", B: "a1b2c3d4e5f6" }];
+const state = applyAll(
+  revisions.map((environment) => ({
+    kind: "put_services",
+    specs: [specWith(environment)],
+    nowMs: 0,
+  })),
+  clusterOf("n1"),
+);
+
+t.test("a value is hidden wherever a sentence repeats it, and names stay", async (t) => {
+  const clean = forStrangers(state);
+  const cases = {
+    'It does not know "blueberry".': `It does not know "${mask}".`,
+    "earlier, t0p.s3cret.": `${mask}, ${mask}.`,
+    "http://db/a1b2c3d4e5f6/x": `http://db/${mask}/x`,
+    "please pull postgres": "please pull postgres",
+    'ended with exit code 1, after printing "anything"': `ended with exit code 1, after printing ${mask}`,
+    "joins with skein1_WyJhIl0": `joins with ${mask}`,
+  };
+  t.strictSame(clean([{ texts: Object.keys(cases) }]), [{ texts: Object.values(cases) }]);
+});
+
+t.test("of settings the token is hidden, and not where it is", async (t) => {
+  t.strictSame(settingsForStrangers({ token: "a", tokenFile: "/t", httpPort: 80 }), {
+    token: mask,
+    tokenFile: "/t",
+    httpPort: 80,
+  });
+});

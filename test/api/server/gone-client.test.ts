@@ -1,0 +1,44 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import type { Handlers } from "../../../src/api/contract/index.ts";
+import { startApiServer } from "../../../src/api/server/io/server.ts";
+import { silentLogger } from "../../../src/lib/index.ts";
+
+const { signal } = new AbortController();
+
+t.test("a client that goes is no error of the daemon's, what breaks is one", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "skein-gone-"));
+  const socketPath = join(directory, "api.sock");
+  const errors: unknown[] = [];
+  const asked = Promise.withResolvers<void>();
+  const ended = Promise.withResolvers<void>();
+  const handlers = {
+    status: async ({ signal }: { readonly signal: AbortSignal }) => {
+      asked.resolve();
+      await new Promise((resolve) => signal.addEventListener("abort", resolve));
+      setImmediate(ended.resolve);
+      throw signal.reason;
+    },
+    listNodes: () => Promise.reject(new Error("broken")),
+  } as unknown as Handlers;
+  const error = (fields: Readonly<Record<string, unknown>>) => void errors.push(fields["url"]);
+  const logger = { ...silentLogger, error };
+  const server = await startApiServer({ handlers, socketPath, logger });
+  t.teardown(async () => {
+    await server[Symbol.asyncDispose]();
+    rmSync(directory, { recursive: true });
+  });
+  const client = new ApiClient(socketTransport(socketPath));
+  const leaving = new AbortController();
+  const call = client.call("status", { signal: leaving.signal });
+  await asked.promise;
+  leaving.abort(new Error("Ctrl-C"));
+  await t.rejects(call, { message: "Ctrl-C" });
+  await ended.promise;
+  await t.rejects(client.call("listNodes", { signal }), { code: "internal" });
+  t.strictSame(errors, ["/v1/nodes"]);
+});

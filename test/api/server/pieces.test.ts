@@ -1,0 +1,44 @@
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import type { Handlers } from "../../../src/api/contract/index.ts";
+import { startApiServer } from "../../../src/api/server/io/server.ts";
+import { silentLogger as logger } from "../../../src/lib/index.ts";
+import { contentHandlers } from "../../../src/node/content-handlers.ts";
+import { pieceOf, threeMembers } from "../../transport/blobs/members.ts";
+
+await t.test("pieces go up and down, larger than any other request", async (t) => {
+  const { a, b, root, signal } = await threeMembers(t);
+  const socketPath = join(root, "api.sock");
+  const handlers = contentHandlers(a.content) as Handlers;
+  await using _server = await startApiServer({ handlers, content: a.content, socketPath, logger });
+  const client = new ApiClient(socketTransport(socketPath));
+  const large = Buffer.alloc(9 * 2 ** 20, "abc");
+  for (const bytes of [large, Buffer.alloc(0)]) {
+    const piece = pieceOf(bytes);
+    const missing = () =>
+      client.call("missingContent", { body: { digests: [piece.digest] }, signal });
+    t.same(await missing(), [piece.digest]);
+    await client.upload(piece, [bytes], { signal });
+    t.same(await missing(), []);
+    t.ok(bytes.equals(await buffer(client.download(piece, { signal }))));
+  }
+  const far = await b.content.put([Buffer.from("far")], { signal });
+  t.equal(String(await buffer(client.download(far, { signal }))), "far");
+
+  const other = pieceOf(Buffer.from("other"));
+  await t.rejects(buffer(client.download(other, { signal })), { code: "not_found" });
+  await t.rejects(client.upload(other, [large], { signal }), { code: "invalid" });
+  await t.rejects(
+    client.upload({ ...other, size: 2 ** 52 }, [large, large], { signal }),
+    /MiB free/,
+  );
+  function* failing() {
+    yield Buffer.from("ot");
+    throw new Error("the file is gone");
+  }
+  await t.rejects(client.upload(other, failing(), { signal }), { message: /^the file is gone/ });
+  t.notOk(a.content.has(other.digest));
+});

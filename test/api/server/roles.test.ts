@@ -1,0 +1,275 @@
+import t from "tap";
+import type { RouteName } from "../../../src/api/contract/endpoints.ts";
+import type { IntentView } from "../../../src/api/contract/index.ts";
+import { Guard } from "../../../src/api/server/rbac/guard.ts";
+import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import { parseManifest } from "../../../src/compose/parse-manifest.ts";
+import { codeOf, messageOf, nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { type Command, type Grant, noObservations } from "../../../src/model/state/index.ts";
+import { applyAll, clusterOf, task, updateTasks } from "../../builders.ts";
+import { reportOf } from "../../model/state/reports.ts";
+
+/** What a manifest could reach, and is refused. Every route is tried in `test/e2e/roles/roles.ci.test.ts`. */
+
+function specOf(namespace: string, service: string, top = ""): ServiceSpec {
+  const text = `name: ${namespace}\nservices: {web: {image: web, ${service}}}\n${top}`;
+  const parsed = parseManifest({ files: [{ name: "compose.yaml", text }], environment: {} });
+  const [spec] = parsed.kind === "valid" ? parsed.manifest.services : [];
+  if (spec === undefined) throw new Error(`${service}: ${JSON.stringify(parsed)}`);
+  return spec;
+}
+
+const put = (...specs: ServiceSpec[]): Command => ({ kind: "put_services", specs, nowMs: 1 });
+const ofShop: Grant = { role: "deploy", namespaces: ["shop"] };
+const params = { namespace: "shop", name: "web" };
+
+function guardOf(before: readonly Command[], grant = ofShop, intents: readonly IntentView[] = []) {
+  const state = applyAll(before, { ...clusterOf("n1"), rules: 4 });
+  const reports = new Map([reportOf("n1", { httpsPort: 443 })]);
+  const facts = { self: nodeId("n1"), state, observations: { ...noObservations, reports } };
+  const guard = new Guard(grant, {
+    facts: () => facts as unknown as Facts,
+    intents: () => intents,
+  });
+  /** Why it is refused; empty where its handler is reached. */
+  const verdict = (name: RouteName, request: object) =>
+    guard
+      .call(name, { author: "token t1", ...request }, () => ({}))
+      .then(
+        () => "",
+        (error: unknown) => `${codeOf(error)}: ${messageOf(error)}`,
+      );
+  const submit = (spec: ServiceSpec) => verdict("applyServices", { body: { services: [spec] } });
+  return { guard, verdict, submit };
+}
+
+const bound = "volumes: {data: {driver_opts: {type: none, o: bind, device: /etc}}}";
+
+t.test("nothing that reaches out of a container is deployed, in whichever namespace", async (t) => {
+  const cases: readonly (readonly [service: string, words: string, top?: string])[] = [
+    ["privileged: true", "`privileged`"],
+    ["cap_add: [NET_ADMIN]", "`cap_add: NET_ADMIN`"],
+    ["cap_add: [ALL]", "`cap_add: ALL`"],
+    ["devices: [/dev/sda]", "`devices`"],
+    ["device_cgroup_rules: ['b 8:* r']", "`device_cgroup_rules`"],
+    ["gpus: all", "`gpus`"],
+    ["network_mode: host", "`network_mode: host`"],
+    ["pid: host", "`pid`"],
+    ["ipc: host", "`ipc`"],
+    ["uts: host", "`uts`"],
+    ["userns_mode: host", "`userns_mode`"],
+    ["cgroup: host", "`cgroup`"],
+    ["cgroup_parent: system.slice", "`cgroup_parent`"],
+    ["runtime: other", "`runtime`"],
+    ["security_opt: ['seccomp=unconfined']", "`security_opt`"],
+    ["oom_score_adj: -1000", "`oom_score_adj`"],
+    ["logging: {driver: syslog}", "`logging.driver`"],
+    ["post_start: [{command: id, privileged: true}]", "`post_start.privileged`"],
+    ["pre_stop: [{command: id, privileged: true}]", "`pre_stop.privileged`"],
+    ["volumes: ['/var/run/docker.sock:/s:ro']", "the machine's /var/run/docker.sock"],
+    ["volumes: ['/etc/localtime:/etc/localtime']", "the machine's /etc/localtime"],
+    ["volumes: ['data:/d']", "the machine's /etc", bound],
+    [
+      "volumes: ['data:/d']",
+      "`driver`",
+      "volumes: {data: {driver_opts: {type: nfs, o: addr=a, device: ':/x'}}}",
+    ],
+    [
+      "volumes: ['data:/d']",
+      "`x-export.directory`",
+      "volumes: {data: {x-export: {cron: '0 3 * * *', directory: /etc}}}",
+    ],
+    ["volumes: ['data:/d']", "the volume skein-files-0", "volumes: {data: {name: skein-files-0}}"],
+    ["ports: [{target: 1, published: 443, mode: host}]", "port 443 for itself alone"],
+    ["}, side: {image: side, network_mode: 'service:web', privileged: true", "`privileged`"],
+  ];
+  for (const grant of [ofShop, { role: "deploy" } as const]) {
+    const { submit } = guardOf([], grant);
+    for (const [service, words, top] of cases) {
+      const said = await submit(specOf("shop", service, top));
+      t.ok(
+        said.startsWith("forbidden: Only an admin") && said.includes(words),
+        `${service}: ${said}`,
+      );
+    }
+  }
+});
+
+t.test("a deploy token may use only known, literal volume driver options", async (t) => {
+  const { submit } = guardOf([]);
+  const label = (name: string) => `'{{index .Service.Labels "${name}"}}'`;
+  const deploy = (options: string) =>
+    submit(
+      specOf(
+        "shop",
+        "volumes: ['data:/d'], deploy: {labels: {o: bind, dir: /etc, type: none}}",
+        `volumes: {data: {driver_opts: {${options}}}}`,
+      ),
+    );
+  for (const options of [
+    `type: tmpfs, o: ${label("o")}, device: ${label("dir")}`,
+    `type: tmpfs, o: ${label("o")}, device: etc`,
+    `type: tmpfs, o: 'size=1m{{index .Service.Labels "o"}}', device: tmpfs`,
+    `type: ramfs, device: ${label("dir")}`,
+    `type: ${label("type")}, device: etc`,
+    "type: overlay, o: lowerdir=/etc, device: overlay",
+    "type: tmpfs, o: remount, device: tmpfs",
+  ]) {
+    t.match(await deploy(options), /^forbidden: Only an admin.*`driver`/, options);
+  }
+  for (const options of [
+    "type: tmpfs, device: tmpfs, o: 'size=100m,uid=1000,noexec'",
+    "size: 1G",
+  ]) {
+    t.equal(await deploy(options), "", options);
+  }
+});
+
+t.test("what ordinary and hardened files say is deployed", async (t) => {
+  const { submit } = guardOf([put(specOf("blog", "x-ingress: ['blog.example:80']"))]);
+  for (const service of [
+    "cap_drop: [ALL], cap_add: [CAP_CHOWN, net_bind_service], security_opt: ['no-new-privileges:true']",
+    "volumes: ['/etc/localtime:/etc/localtime:ro', 'data:/d', '/cache'], tmpfs: [/tmp], read_only: true",
+    "ports: ['80:80', '443:443', '5432'], x-ingress: ['shop.example:80'], privileged: false",
+    "sysctls: {net.core.somaxconn: 1024}, ulimits: {nofile: 4096}, shm_size: 1g, pids_limit: 99",
+    "logging: {driver: json-file, options: {max-size: 1m}}, extra_hosts: ['a:192.0.2.1']",
+    "}, side: {image: side, network_mode: 'service:web', pid: 'service:web'",
+  ]) {
+    t.equal(await submit(specOf("shop", service, "volumes: {data: {}}")), "", service);
+  }
+});
+
+t.test(
+  "what has a name in the whole cluster is of the namespace that it begins with",
+  async (t) => {
+    const blog = specOf("blog", "x-ingress: ['blog.example:80', '*.blog.example:80']");
+    const { submit, verdict } = guardOf([put(blog, specOf("shop_eu", ""))]);
+    const named = (name: string) =>
+      ["volumes: ['data:/d']", `volumes: {data: {name: '${name}'}}`] as const;
+    const cases: readonly (readonly [RegExp, service: string, top?: string])[] = [
+      [/not for the volume blog_data/, ...named("blog_data")],
+      [/not for the volume data\b/, ...named("data")],
+      [/not for the volume shop_eu_data/, ...named("shop_eu_data")],
+      [/not for the volume shop_\{\{/, ...named("shop_{{.Service.Name}}")],
+      [/^$/, ...named("shop_data-{{.Task.Slot}}")],
+      [
+        /not for the secret blog_key/,
+        "secrets: [key]",
+        "secrets: {key: {external: true, name: blog_key}}",
+      ],
+      [/not for the config motd/, "configs: [motd]", "configs: {motd: {external: true}}"],
+      [
+        /not for the network blog_default/,
+        "networks: [b]",
+        "networks: {b: {external: true, name: blog_default}}",
+      ],
+      [/another one has the host name/, "x-ingress: ['blog.example/admin:80']"],
+      [/another one has the host name/, "x-ingress: ['www.blog.example:80']"],
+      [/another one has the host name/, "x-ingress: ['*.example:80']"],
+      [/push others aside/, "x-priority: 5"],
+    ];
+    for (const [said, service, top] of cases) {
+      t.match(await submit(specOf("shop", service, top)), said, `${service} ${top ?? ""}`);
+    }
+    const logins = ["shop@r.example", "blog@r.example", "r.example"].map((name) =>
+      verdict("putValue", { params: { kind: "login", name } }),
+    );
+    t.strictSame((await Promise.all(logins)).map(Boolean), [false, true, true]);
+  },
+);
+
+t.test("what an admin has lent to a namespace stays its to use, and no more", async (t) => {
+  const top = "volumes: {media: {external: true}}\nnetworks: {edge: {external: true}}";
+  const using = (mode: string) =>
+    specOf("shop", `networks: [edge], volumes: ['media:/m:${mode}']`, top);
+  const { submit, verdict } = guardOf([put(using("ro"))]);
+  t.equal(await submit(using("ro")), "");
+  t.match(await submit(using("rw")), /may only read the volume media/);
+  t.match(await verdict("removeVolume", { params: { volume: "media" } }), /^forbidden/);
+});
+
+t.test(
+  "an admin's powerful service is scaled, and neither entered, fed nor brought back",
+  async (t) => {
+    const secret = { kind: "secret", name: "shop_key" } as const;
+    const body = { kind: "sealed", key: "", box: "" } as const;
+    const plain = specOf("shop", "");
+    const values = [{ ...secret, version: 1, target: "/key" }];
+    const powerful = {
+      ...plain,
+      template: { ...plain.template, engine: { privileged: true }, values },
+    };
+    const before: Command[] = [
+      { kind: "put_value", value: secret, version: 1, body, nowMs: 1 },
+      put(powerful),
+      updateTasks({ create: [task()] }),
+    ];
+    const { guard, verdict } = guardOf(before);
+    t.equal(await verdict("scaleService", { params }), "");
+    t.throws(() => guard.checkEntry(taskId("t1")), { code: "forbidden", message: /may enter/ });
+    t.match(await verdict("putValue", { params: secret }), /may change what shop\/web reads/);
+
+    const tamed = guardOf([...before, put(plain)]);
+    t.match(
+      await tamed.verdict("rollBackService", { params, body: {} }),
+      /may roll shop\/web back/,
+    );
+    t.throws(() => tamed.guard.checkEntry(taskId("t1")), { code: "forbidden" }, "its old task");
+    const gone = guardOf([
+      ...before,
+      { kind: "remove_services", services: [serviceKey("shop", "web")] },
+    ]);
+    t.throws(() => gone.guard.checkEntry(taskId("t1")), { code: "forbidden" }, "nor once removed");
+
+    const both = guardOf(before, { role: "deploy", namespaces: ["shop", "prod"] });
+    const promotion = { params, body: { to: "prod", isWhole: false } };
+    t.match(await both.verdict("promoteService", promotion), /may submit prod\/web/);
+    t.match(await verdict("promoteService", promotion), /not for "prod"/);
+  },
+);
+
+t.test(
+  "a quota is not shed with its namespace, nor another's queued change taken over",
+  async (t) => {
+    const quota: Command = { kind: "set_quota", namespace: "shop", quota: { tasks: 9 } };
+    const intents = ["local", "token t1"].map(
+      (author, at) => ({ number: at + 1, author }) as IntentView,
+    );
+    const { verdict } = guardOf([quota], ofShop, intents);
+    t.match(await verdict("removeNamespace", { params }), /its quota would go/);
+    t.match(await verdict("applyIntent", { params: { number: 1 } }), /somebody else's/);
+    t.equal(await verdict("applyIntent", { params: { number: 2 } }), "");
+  },
+);
+
+t.test("a way in that has no line is for admins", async (t) => {
+  t.throws(() => guardOf([], { role: "deploy" }).guard.checkWay(undefined), { code: "forbidden" });
+});
+
+t.test("that a port is taken is told, and not by whom", async (t) => {
+  const { guard } = guardOf([put(specOf("blog", ""))]);
+  const message = "Service shop/web cannot have port 80: service blog/web has it. See blog/web:1";
+  const request = { author: "token t1", params };
+  await t.rejects(
+    guard.call("scaleService", request, () =>
+      Promise.reject(Object.assign(new Error(message), { code: "port_taken" })),
+    ),
+    { code: "port_taken", message: message.replace("blog/web", "(another namespace)") },
+  );
+});
+
+t.test(
+  "a command that an engine repeats, or that is cut off, is hidden from a viewer",
+  async (t) => {
+    const { guard } = guardOf([], { role: "viewer" });
+    const said = [
+      'It failed: exec: "/bin/a --key=1": stat /bin/a --key=1: no such file or directory: unknown',
+      'It failed: exec: "/bin/a --key=1',
+    ];
+    t.strictSame(await guard.call("nameless", { author: "token t1", params }, () => said), [
+      "It failed: exec: <hidden by skein>: no such file or directory: unknown",
+      "It failed: exec: <hidden by skein>",
+    ]);
+  },
+);

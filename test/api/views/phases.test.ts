@@ -1,0 +1,286 @@
+import t from "tap";
+import { statusView } from "../../../src/api/views/status-view.ts";
+import { type Facts, serviceViews, taskViews } from "../../../src/api/views/views-of-state.ts";
+import { listTasks } from "../../../src/cli/commands/observe/see.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import type { Member, NodeReport, TaskStatus } from "../../../src/model/state/index.ts";
+import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+
+const n1 = nodeId("n1");
+const companion = {
+  ...template({ exposedPorts: [] }),
+  name: "sidecar",
+  role: "companion" as const,
+};
+const spec = serviceSpec({ template: template({ pod: { main: "web", others: [companion] } }) });
+
+function facts(status: Partial<TaskStatus> | undefined, member: Member["status"]): Facts {
+  const state = {
+    ...applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], clusterOf("n1")),
+    tasks: new Map([[taskId("t1"), task()]]),
+  };
+  const known: TaskStatus = {
+    taskId: taskId("t1"),
+    phase: "running",
+    health: "none",
+    restarts: 0,
+    endpoints: [],
+    hostPorts: [],
+    message: "",
+    sinceMs: 0,
+    ...status,
+  };
+  const report: NodeReport = {
+    nodeId: n1,
+    skeinVersion: "1",
+    runtime: "memory",
+    runtimeVersion: "1",
+    platform: { os: "linux", arch: "amd64" },
+    capacity: { cpuMillis: 1, memoryBytes: 1 },
+    httpPort: 80,
+    routesIndex: 0,
+    appliedIndex: 0,
+    tasks: status === undefined ? [] : [known],
+  };
+  const log = {
+    term: 1,
+    leader: n1,
+    commitIndex: 1,
+    appliedIndex: 1,
+    voters: [n1],
+    learners: [],
+    hasQuorum: true,
+  };
+  return {
+    self: n1,
+    version: "1",
+    state,
+    observations: {
+      members: new Map([[n1, { status: member, sinceMs: 0 }]]),
+      reports: new Map([[n1, report]]),
+    },
+    log: log as unknown as Facts["log"],
+    pending: new Map(),
+  };
+}
+
+/** The services of which so many replicas are wanted. */
+function servicesWith(replicas: number, { state }: Facts): Facts["state"]["services"] {
+  const mode = { kind: "replicated", replicas } as const;
+  const wanted = serviceSpec({ ...spec, mode });
+  return applyAll([{ kind: "put_services", specs: [wanted], nowMs: 0 }], state).services;
+}
+
+/** What `skein ps` prints of them. */
+async function printed(of: Facts): Promise<string> {
+  let text = "";
+  const session = {
+    output: "text",
+    client: {
+      call: async (route: string) => {
+        if (route === "imageTransfers") return [];
+        if (route === "listTasks") return taskViews(of, {});
+        return route === "listServices" ? serviceViews(of) : { quorum: { hasQuorum: true } };
+      },
+    },
+    now: () => 0,
+    print: (more: string) => {
+      text += more;
+    },
+    note: () => undefined,
+    signal: new AbortController().signal,
+  };
+  await listTasks(session as unknown as Session, []);
+  return text;
+}
+
+const part = (name: string, state: "waiting" | "running" | "succeeded" | "failed") => ({
+  name,
+  role: name === "web" ? ("main" as const) : ("companion" as const),
+  state,
+  health: "none" as const,
+});
+
+const cases: readonly {
+  readonly phase: string;
+  readonly status: Partial<TaskStatus> | undefined;
+  readonly member?: Member["status"];
+  /** For how long it has been so. */
+  readonly forMs?: number;
+  readonly ready?: string;
+}[] = [
+  { phase: "Pending", status: undefined, ready: "0/2" },
+  { phase: "Pending", status: { phase: "preparing" }, ready: "0/2" },
+  {
+    phase: "Pending",
+    status: { phase: "starting", containers: [part("web", "running")] },
+    ready: "1/2",
+  },
+  {
+    phase: "Running",
+    status: { containers: [part("web", "running"), part("sidecar", "running")] },
+    ready: "2/2",
+  },
+  { phase: "Succeeded", status: { phase: "completed" } },
+  { phase: "Failed", status: { phase: "failed" } },
+  { phase: "Unknown", status: {}, member: "failed" },
+  { phase: "Unknown", status: {}, member: "left" },
+  { phase: "Running", status: {}, member: "suspect" },
+  { phase: "Unknown", status: {}, member: "suspect", forMs: 60_000 },
+];
+
+for (const { phase, status, member = "alive", forMs = 0, ready = "" } of cases) {
+  const what = `${status?.phase ?? "unreported"} on a node that is ${member} for ${forMs} ms`;
+  t.test(`[D2] a pod that is ${what} is shown as ${phase}`, async (t) => {
+    const of = { ...facts(status, member), nowMs: forMs };
+    t.equal(taskViews(of, {})[0]?.phase, phase);
+    t.match(await printed(of), new RegExp(`web\\.1 +\\w+ ${ready}.*${phase}`));
+    const running = phase === "Running" ? 1 : 0;
+    t.equal(serviceViews(of)[0]?.running, running, "as skein ls counts");
+    t.equal(statusView(of).tasks.running, running, "as skein status counts");
+  });
+}
+
+t.test("[D2] what a node says that cannot ask its engine is Unknown", async (t) => {
+  const of = facts({}, "alive");
+  const reports = new Map(
+    [...of.observations.reports].map(([id, report]) => [id, { ...report, isEngineSilent: true }]),
+  );
+  t.equal(
+    taskViews({ ...of, observations: { ...of.observations, reports } }, {})[0]?.phase,
+    "Unknown",
+  );
+});
+
+t.test("[C4] [D2] what waits for room is shown as Pending, with the reason", async (t) => {
+  const of = facts({}, "alive");
+  const mode = { kind: "replicated", replicas: 3 } as const;
+  const wanted = serviceSpec({ ...spec, mode });
+  const put = { kind: "put_services", specs: [wanted], nowMs: 0 } as const;
+  const text = await printed({
+    ...of,
+    state: applyAll([put], of.state),
+    pending: new Map([[serviceKey("shop", "web"), ["no node has 2 CPUs free"]]]),
+  });
+  t.match(
+    text,
+    /web \(2 more\) +pending +Pending .*no node has 2 CPUs free \(skein why shop\/web\)/,
+  );
+});
+
+t.test("[D2] a task that was to stop and whose container is gone waits for nothing", async (t) => {
+  const of = facts(undefined, "alive");
+  const stopped = task({ desired: "stopped" });
+  const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
+  t.equal(taskViews({ ...of, state }, {})[0]?.status, "stopping");
+});
+
+t.test("a task has stopped once its node knows of the stop and tells of it no more", async (t) => {
+  const hasStopped = (of: Facts, appliedIndex: number) => {
+    const stopped = task({ desired: "stopped", stoppedAtIndex: 5 });
+    const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
+    const reports = new Map(
+      [...of.observations.reports].map(([id, report]) => [id, { ...report, appliedIndex }]),
+    );
+    const observations = { ...of.observations, reports };
+    return taskViews({ ...of, state, observations }, {})[0]?.hasStopped;
+  };
+  t.equal(hasStopped(facts(undefined, "alive"), 5), true);
+  t.equal(hasStopped(facts(undefined, "alive"), 4), undefined, "it may be about to start it");
+  t.equal(hasStopped(facts({ phase: "stopping" }, "alive"), 5), undefined);
+  t.equal(hasStopped(facts(undefined, "failed"), 5), undefined);
+});
+
+t.test("a task that was given up has failed, though it is kept", async (t) => {
+  const of = facts(undefined, "alive");
+  const stopped = task({ desired: "stopped", stopReason: "Failed: no such image" });
+  const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
+  t.match(taskViews({ ...of, state }, {})[0], { status: "failed", phase: "Failed" });
+});
+
+t.test("status says of what waits for its next start that it does", async (t) => {
+  const of = facts({ phase: "preparing", restarts: 1, message: "It exited." }, "alive");
+  t.equal(
+    statusView(of).unsettled[0]?.reasons[0],
+    "web.1 on n1 is to be started again: It exited.",
+  );
+});
+
+t.test("status says of a service that is not as it should be what its tasks are at", async (t) => {
+  const sick = facts({ health: "unhealthy", message: "GET /health: 500" }, "alive");
+  matchWhole(t, statusView(sick).unsettled, [
+    { reasons: ["web.1 on n1 is unhealthy: GET /health: 500"] },
+  ]);
+  const gone = facts({}, "failed");
+  matchWhole(t, statusView(gone).unsettled, [{ reasons: ["web.1 on n1 is unknown"] }]);
+});
+
+t.test("status says why a service is down that must not be restarted", async (t) => {
+  const message = "The container exited (exit code 3).";
+  const of = facts({ phase: "failed", exitCode: 3, message }, "alive");
+  const ended = task({ result: { outcome: "failed", exitCode: 3, message, atMs: 0 } });
+  const state = { ...of.state, tasks: new Map([[ended.id, ended]]) };
+  const { unsettled, tasks } = statusView({ ...of, state });
+  matchWhole(t, unsettled, [{ reasons: [`web.1 on n1 is failed: ${message}`] }]);
+  t.strictSame(tasks, { desired: 1, running: 0 });
+});
+
+t.test(
+  "status tells of what ends again and again also while it runs, until it stays up",
+  async (t) => {
+    const reasonsAt = (nowMs: number, status: Partial<TaskStatus>) => {
+      const of = facts({ restarts: 2, exitCode: 3, message: "It exited.", ...status }, "alive");
+      const state = { ...of.state, services: servicesWith(1, of) };
+      return statusView({ ...of, state, nowMs }).unsettled.flatMap(({ reasons }) => reasons);
+    };
+    t.strictSame(reasonsAt(500, {}), ["web.1 on n1: It exited."]);
+    t.match(reasonsAt(500, { exitCode: 0 })[1], 'write: restart: "no"');
+    t.strictSame(reasonsAt(60_000, {}), []);
+    t.strictSame(reasonsAt(500, { interruptions: 2 }), [], "reboots are not its fault");
+  },
+);
+
+t.test("a service whose task ended well, and is left so, lacks nothing", async (t) => {
+  const of = facts({ phase: "completed", exitCode: 0 }, "alive");
+  const once = { ...of, state: { ...of.state, services: servicesWith(1, of) } };
+  matchWhole(t, serviceViews(once), [{ desired: 0, running: 0, updated: 0, completed: 1 }]);
+  matchWhole(t, statusView(once), { unsettled: [], tasks: { desired: 0, running: 0 } });
+});
+
+t.test("of a removed task that had ended, a lost node cannot say that it is gone", async (t) => {
+  const ended = { outcome: "succeeded", exitCode: 0, message: "", atMs: 0 } as const;
+  for (const [desired, member, status] of [
+    ["running", "failed", "completed"],
+    ["stopped", "alive", "completed"],
+    ["stopped", "failed", "unknown"],
+  ] as const) {
+    const of = facts({ phase: "completed" }, member);
+    const tasks = new Map([[taskId("t1"), task({ desired, result: ended })]]);
+    matchWhole(t, taskViews({ ...of, state: { ...of.state, tasks } }, {}), [{ status }]);
+  }
+});
+
+t.test("what is missing has its own reason, whatever became of the last update", async (t) => {
+  const of = facts({}, "failed");
+  const [[key, service] = []] = servicesWith(1, of);
+  if (key === undefined || service === undefined) throw new Error("There is one service.");
+  const services = new Map([[key, { ...service, rollout: "rolled_back" as const }]]);
+  matchWhole(t, statusView({ ...of, state: { ...of.state, services } }).unsettled, [
+    { reasons: [/rolled back/, "web.1 on n1 is unknown"] },
+  ]);
+});
+
+t.test("a task that another revision has the traffic of is shown as standby", async (t) => {
+  const of = facts({}, "alive");
+  const strategy = { kind: "blue-green", keepMs: 300_000 } as const;
+  const next = serviceSpec({
+    update: { ...spec.update, strategy },
+    template: { ...spec.template, image: "web:2" },
+  });
+  const state = applyAll([{ kind: "put_services", specs: [next], nowMs: 0 }], of.state);
+  t.match(await printed({ ...of, state }), /web\.1 +running/, "the old one has it at first");
+  const tasks = new Map([[taskId("t1"), task({ revision: 2 })]]);
+  t.match(await printed({ ...of, state: { ...state, tasks } }), /web\.1 +standby/);
+});

@@ -1,0 +1,56 @@
+import t from "tap";
+import { promotedSpec } from "../../../src/api/views/promotion.ts";
+import { valid } from "../../compose/parse.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { put, webAfter } from "../../model/state/states.ts";
+
+t.test(
+  "a service that another is promoted over keeps its networks and outside names",
+  async (t) => {
+    const [staging, live] = ["staging", "live"].map((name) => ({
+      externals: { db: `${name}.example` },
+    }));
+    const into = (target?: ReturnType<typeof webAfter>) =>
+      promotedSpec(webAfter(put({ network: staging })), target, {
+        namespace: "live",
+        isWhole: true,
+      }).network;
+    t.strictSame(into(webAfter(put({ network: live }))), live);
+    t.equal(into(webAfter(put())), undefined);
+    t.strictSame(into(), staging, "but a first copy has all of it, as it has its environment");
+  },
+);
+
+const webOf = (services: object) =>
+  webAfter(put(valid(JSON.stringify({ name: "shop", services })).services[0]));
+
+t.test("it keeps its way of scaling, so that it does not sleep as a test does", async (t) => {
+  const scaled = (min: number) =>
+    webOf({ web: { image: "web", "x-autoscale": { min, max: 9, cpu: "50%" } } });
+  const into = (target?: ReturnType<typeof webAfter>) =>
+    promotedSpec(scaled(0), target, { namespace: "live", isWhole: true }).autoscale?.min;
+  t.strictSame([into(scaled(3)), into(webAfter(put())), into()], [3, undefined, 0]);
+});
+
+t.test("it keeps its ports, also those of its machines, and can still be updated", async (t) => {
+  const on = (published: number) =>
+    webOf({ web: { image: "web", ports: [{ target: 80, published, mode: "host" }] } });
+  const plain = webOf({ web: { image: "web" } });
+  const whole = { namespace: "live", isWhole: true };
+  matchWhole(t, promotedSpec(on(8080), on(80), whole).template.hostPorts, [{ published: 80 }]);
+  t.strictSame(promotedSpec(on(8080), plain, whole).template.hostPorts, []);
+  matchWhole(t, promotedSpec(plain, on(80), whole), {
+    template: { hostPorts: [{ published: 80 }], exposedPorts: [80] },
+    update: { order: "stop-first" },
+  });
+});
+
+t.test("each container of a pod gets the image of its namesake", async (t) => {
+  const beside = (image: string) => ({ image, network_mode: "service:web" });
+  const { image, pod } = promotedSpec(
+    webOf({ web: { image: "web:2" }, debug: beside("debug:2"), php: beside("php:2") }),
+    webOf({ web: { image: "web:1" }, php: beside("php:1"), stats: beside("stats:1") }),
+    { namespace: "live", isWhole: false },
+  ).template;
+  t.strictSame([image, pod?.others.map((each) => each.image)], ["web:2", ["php:2", "stats:1"]]);
+});

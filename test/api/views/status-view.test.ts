@@ -1,0 +1,96 @@
+import t from "tap";
+import { statusView } from "../../../src/api/views/status-view.ts";
+import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import { nodeId } from "../../../src/lib/index.ts";
+import type { MemberStatus, NodeReport } from "../../../src/model/state/index.ts";
+import { clusterOf } from "../../builders.ts";
+
+const names = ["n1", "n2", "n3"];
+
+/** What n1 tells of the cluster where its machines report this. */
+function viewOf(
+  reports: Readonly<Record<string, Partial<NodeReport>>>,
+  { n2 = "alive" }: { readonly n2?: MemberStatus } = {},
+) {
+  const facts: Facts = {
+    self: nodeId("n1"),
+    version: "1",
+    state: clusterOf(...names),
+    observations: {
+      members: new Map(
+        names.map((name) => [
+          nodeId(name),
+          { status: name === "n2" ? n2 : "alive", sinceMs: 0 } as const,
+        ]),
+      ),
+      reports: new Map(
+        Object.entries(reports).map(([name, report]) => [nodeId(name), reportOf(name, report)]),
+      ),
+    },
+    log: {
+      leader: nodeId("n1"),
+      term: 1,
+      commitIndex: 1,
+      appliedIndex: 1,
+      voters: names.map(nodeId),
+      learners: [],
+      hasQuorum: true,
+    },
+    pending: new Map(),
+    warnings: ["its own"],
+    nowMs: 0,
+  };
+  return statusView(facts);
+}
+
+function reportOf(name: string, overrides: Partial<NodeReport>): NodeReport {
+  return {
+    nodeId: nodeId(name),
+    skeinVersion: "1",
+    runtime: "memory",
+    runtimeVersion: "",
+    platform: { os: "linux", arch: "amd64" },
+    capacity: { cpuMillis: 1, memoryBytes: 1 },
+    httpPort: 80,
+    routesIndex: 0,
+    appliedIndex: 0,
+    tasks: [],
+    ...overrides,
+  };
+}
+
+const web = { port: 80, message: "Port 80 is taken." };
+const shop = { port: 8072, message: "Port 8072 is taken." };
+
+t.test("whichever machine is asked names what is wrong with any of them", async (t) => {
+  const { warnings, closedPorts } = viewOf({
+    n1: { warnings: ["its own"], portProblems: [shop] },
+    n2: { warnings: ["the clock is wrong"], portProblems: [web] },
+  });
+  t.strictSame(warnings, [
+    "its own",
+    "n1: Port 8072 is taken.",
+    "n2: Port 80 is taken.",
+    "n2: the clock is wrong",
+  ]);
+  t.strictSame(closedPorts, [
+    { node: "n1", isHttp: false, ...shop },
+    { node: "n2", isHttp: true, ...web },
+  ]);
+});
+
+t.test("what a machine said last is not told of once it is gone", async (t) => {
+  const full = { cpuMillis: 0, memoryBytes: 0, diskBytes: 99, diskCapacityBytes: 100 };
+  const reports = {
+    n2: {
+      warnings: ["the clock is wrong"],
+      portProblems: [web],
+      isEngineSilent: true,
+      usage: full,
+    },
+  };
+  t.equal(viewOf(reports).warnings.length, 5);
+  for (const n2 of ["failed", "left"] as const) {
+    t.strictSame(viewOf(reports, { n2 }).warnings, ["its own"]);
+  }
+});

@@ -1,0 +1,69 @@
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import type { Handlers } from "../../../src/api/contract/index.ts";
+import { startApiServer } from "../../../src/api/server/io/server.ts";
+import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
+import { silentLogger as logger } from "../../../src/lib/index.ts";
+import type { Piece } from "../../../src/lib/piece.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { contentHandlers } from "../../../src/node/content-handlers.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { pieceOf, threeMembers } from "../../transport/blobs/members.ts";
+import { quietSession } from "../views.ts";
+
+async function cluster(t: Test) {
+  const members = await threeMembers(t);
+  const { content } = members.a;
+  const services: ServiceSpec[] = [];
+  const agreed = { clusterId: "c", index: 7, takenAt: "2026-01-01T00:00:00Z", isConfirmed: true };
+  const handlers = {
+    ...contentHandlers(content),
+    listValues: async () => [],
+    backupHttps: async () => ({}),
+    backup: async () => ({ ...agreed, services }),
+    applyServices: async ({ body }: Parameters<Handlers["applyServices"]>[0]) => {
+      if (!body.dryRun) services.push(...body.services);
+      return { index: 8, changes: [] };
+    },
+  } as unknown as Handlers;
+  const socketPath = join(members.root, "api.sock");
+  const server = await startApiServer({ handlers, content, socketPath, logger });
+  t.teardown(async () => await server[Symbol.asyncDispose]());
+  const notes: string[] = [];
+  const client = new ApiClient(socketTransport(socketPath));
+  return {
+    ...members,
+    services,
+    notes,
+    session: quietSession(client, { note: (line) => notes.push(line) }),
+  };
+}
+
+function mounting(name: string, piece: Piece): ServiceSpec {
+  const delivery = { path: "./conf", pieces: [piece] };
+  const mount = {
+    kind: "bind",
+    source: "./conf",
+    target: "/conf",
+    readOnly: true,
+    delivery,
+  } as const;
+  return serviceSpec({ name, template: template({ mounts: [mount] }) });
+}
+
+await t.test("delivered files come back in a new cluster, or their service is named", async (t) => {
+  const [old, fresh] = [await cluster(t), await cluster(t)];
+  const piece = await old.b.content.put([Buffer.from([0, 255, 10])], old);
+  const lost = pieceOf(Buffer.from("lost"));
+  const web = mounting("web", piece);
+  old.services.push(mounting("huge", { ...lost, size: 2 ** 30 }), mounting("lost", lost), web);
+  const file = join(old.root, "all.json");
+  await backup(old.session, file);
+  t.match(old.notes.join(""), /shop\/lost .* No machine.*\n.*shop\/huge .* 160 MiB/);
+  await restore(fresh.session, file, { detach: true });
+  t.same(fresh.services, [web]);
+  t.ok([fresh.a, fresh.b, fresh.c].filter(({ store }) => store.has(piece.digest)).length >= 2);
+  t.match(fresh.notes.join(""), /huge is not restored.*\n.*lost is not restored/);
+});

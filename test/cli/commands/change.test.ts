@@ -1,0 +1,49 @@
+import t from "tap";
+import { remove, scale, steer } from "../../../src/cli/commands/deploy/change.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { quietSession, serviceView } from "../views.ts";
+
+t.test("a name that no service has keeps a command from changing any", async (t) => {
+  const asked: string[] = [];
+  const call = async (route: string) => {
+    asked.push(route);
+    return route === "listServices"
+      ? [serviceView()]
+      : { removed: [], volumes: [], unnamedVolumesOn: [], changes: [] };
+  };
+  const session = quietSession({ call } as unknown as Session["client"]);
+  const names = ["web", "nope"];
+  const commands = {
+    scale: scale(session, ["web=2", "nope=3"], { detach: true }),
+    stop: steer(session, "stop", names, { detach: true }),
+    rm: remove(session, names, {}),
+  };
+  for (const [command, work] of Object.entries(commands)) {
+    await t.rejects(work, { code: "not_found", message: /"nope"/ }, command);
+  }
+  t.strictSame(new Set(asked), new Set(["listServices"]));
+});
+
+t.test("a service that is waited for keeps no other from being changed", async (t) => {
+  const asked: string[] = [];
+  const client = {
+    call: async (route: string, { params }: { readonly params?: { readonly name: string } }) => {
+      if (route === "listServices") return ["web", "api"].map((name) => serviceView({ name }));
+      asked.push(`${route} ${params?.name}`);
+      return { index: 1, changes: [] };
+    },
+    stream: async function* () {
+      yield* [];
+    },
+  };
+  const session = quietSession(client as unknown as Session["client"]);
+  const gone = { code: "unreachable" };
+  await t.rejects(scale(session, ["web=2", "api=3"], {}), gone);
+  await t.rejects(steer(session, "restart", ["web", "api"], {}), gone);
+  t.strictSame(asked, [
+    "scaleService web",
+    "scaleService api",
+    "steerService web",
+    "steerService api",
+  ]);
+});

@@ -1,0 +1,59 @@
+import t from "tap";
+import { down } from "../../../src/cli/commands/deploy/down.ts";
+import { plan } from "../../../src/cli/commands/deploy/plan.ts";
+import { servicesToSteer } from "../../../src/cli/project/whole-project.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { quietSession, serviceView, statusWith } from "../views.ts";
+
+const file = `name: shop
+services:
+  web: {image: web:1, depends_on: [db]}
+  worker: {image: worker:1}
+  db: {image: db:1}
+`;
+
+type Named = { readonly name: string };
+
+const directory = t.testdir({ "compose.yaml": file });
+
+/** Which services `skein down` removes, one group after the other, where these are there. */
+async function removedBy(names: readonly string[], flags = {}): Promise<readonly string[]> {
+  const groups: string[] = [];
+  const call = async (route: string, { body }: { readonly body?: { services: Named[] } }) => {
+    if (route === "listServices") return names.map((name) => serviceView({ name }));
+    if (route === "status") return statusWith({ hasQuorum: true });
+    if (route === "listTasks" || route === "listNodes") return [];
+    const removed = body?.services.map(({ name }) => name) ?? [];
+    groups.push(removed.join(" "));
+    return { removed: removed.map((name) => `shop/${name}`), volumes: [], unnamedVolumesOn: [] };
+  };
+  const client = { call } as unknown as Session["client"];
+  await down(quietSession(client, { workingDirectory: directory }), flags);
+  return groups;
+}
+
+t.test("what needs others goes before them, also where some are gone already", async (t) => {
+  t.strictSame(await removedBy(["db", "web", "worker"]), ["web worker", "db"]);
+  t.strictSame(await removedBy(["db"]), ["db"]);
+});
+
+t.test("where nothing of the file is there, all that was looked for is named", async (t) => {
+  const message = "None of these services is there: shop/db, shop/web, shop/worker. See: skein ls";
+  await t.rejects(removedBy(["other"]), { code: "not_found", message });
+});
+
+t.test("x-context holds also where the file is not needed", async (t) => {
+  const workingDirectory = t.testdir({ "compose.yaml": `x-context: prod\n${file}` });
+  const call = async (route: string) =>
+    route === "status" ? statusWith({ hasQuorum: true }) : t.fail(`${route} was called`);
+  const session = quietSession({ call } as unknown as Session["client"], { workingDirectory });
+  const refusal = { code: "conflict", message: /x-context/ };
+  await t.rejects(down(session, { namespace: "shop" }), refusal);
+  await t.rejects(plan(session, { kill: ["n1"] }), refusal);
+  await t.rejects(servicesToSteer({ ...session, project: async () => "shop" }, "stop"), refusal);
+});
+
+t.test("which is no error for who says so, as Compose does", async (t) => {
+  t.strictSame(await removedBy(["other"], { ifDeployed: true }), []);
+  t.strictSame(await removedBy([], { ifDeployed: true, namespace: "shop" }), []);
+});

@@ -1,0 +1,140 @@
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import type { LogEntry } from "../../../src/api/contract/index.ts";
+import { together } from "../../../src/cli/commands/logs/log-sources.ts";
+import { logs } from "../../../src/cli/commands/logs/logs.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { quietSession, serviceView } from "../views.ts";
+
+const services = [serviceView(), serviceView({ name: "db" }), serviceView({ namespace: "test" })];
+const entry: LogEntry = {
+  time: "1970-01-01T00:00:01.000Z",
+  namespace: "shop",
+  task: "db.1",
+  node: "n1",
+  stream: "stdout",
+  text: "ready",
+};
+
+/** What `skein logs` asks a daemon for, and what it prints of its answer. */
+async function printedBy(
+  names: readonly string[],
+  options: Parameters<typeof logs>[2] = {},
+  {
+    namespace,
+    output = "table",
+    entries = [entry],
+  }: Partial<
+    Pick<Session, "namespace" | "output"> & { readonly entries: readonly LogEntry[] }
+  > = {},
+) {
+  let asked: Record<string, string> = {};
+  let printed = "";
+  let noted = "";
+  let status = 0;
+  const client = new ApiClient({
+    send: async ({ path }) => {
+      const { pathname, searchParams } = new URL(path, "http://daemon");
+      const wanted = searchParams.get("namespace");
+      const isLogs = pathname === "/v1/logs";
+      if (isLogs) asked = Object.fromEntries(searchParams);
+      const found = services.filter((each) => wanted === null || each.namespace === wanted);
+      const lines = (isLogs ? entries : [found]).map((each) => JSON.stringify(each));
+      return { status: 200, lines: ReadableStream.from(lines) };
+    },
+  });
+  const print = (text: string) => {
+    printed += text;
+  };
+  const note = (text: string) => {
+    noted += text;
+  };
+  const setExitCode = (code: number) => {
+    status = code;
+  };
+  await logs(
+    quietSession(client, { print, note, setExitCode, namespace, output, now: () => 3_600_000 }),
+    names,
+    options,
+  );
+  return { asked, printed, noted, status };
+}
+
+t.test("lines bear the names of their tasks where there are several", async (t) => {
+  const cases: readonly (readonly [readonly string[], string | undefined, string, string])[] = [
+    [["db"], undefined, "shop/db", "db.1 (n1) | ready\n"],
+    [["db.1"], undefined, "shop/db/1", "ready\n"],
+    [["db/1"], undefined, "shop/db/1", "ready\n"],
+    [["db", "web"], "shop", "shop/db,shop/web", "db.1 (n1) | ready\n"],
+    [["db", "test/ui/server"], undefined, "shop/db,test/ui/server", "shop/db.1 (n1) | ready\n"],
+    [[], "shop", "", "db.1 (n1) | ready\n"],
+    [[], undefined, "", "shop/db.1 (n1) | ready\n"],
+  ];
+  for (const [names, namespace, object, printed] of cases) {
+    const seen = await printedBy(names, {}, { namespace });
+    t.match(seen, { asked: { object }, printed }, names.join(" "));
+    t.equal(seen.asked["namespace"], namespace);
+  }
+});
+
+t.test("a node whose lines are missing is named once, and not among the lines", async (t) => {
+  const missing = { ...entry, node: "n3", stream: "missing", text: "timed out" } as const;
+  const entries = [missing, entry, missing];
+  const noted = "not answering, so what its tasks printed is missing: n3\n";
+  const table = await printedBy(["db"], {}, { entries });
+  t.match(table, { printed: "db.1 (n1) | ready\n", noted });
+  const json = await printedBy(["db"], {}, { entries, output: "json" });
+  t.strictSame([JSON.parse(json.printed), json.noted], [[entry], noted]);
+  t.equal(table.status, 0);
+  t.equal((await printedBy(["db"], {}, { entries: [missing] })).status, 9, "nothing was shown");
+});
+
+t.test("the newest lines, and those since a time", async (t) => {
+  const { asked } = await printedBy(["db"], { since: "10m", tail: "5" });
+  t.match(asked, { since: "1970-01-01T00:50:00.000Z", tail: "5" });
+  t.notOk("tail" in (await printedBy(["db"], { tail: "all" })).asked);
+  for (const wrong of [{ tail: "-1" }, { tail: "" }, { since: "soon" }]) {
+    await t.rejects(printedBy(["db"], wrong), { code: "usage" });
+  }
+  const container = { container: "sidecar" };
+  await t.rejects(printedBy(["db", "web"], container), { code: "usage", message: /one service/ });
+});
+
+t.test("as JSON it is one list", async (t) => {
+  for (const entries of [[], [entry], [entry, entry]]) {
+    const { printed } = await printedBy(["db"], {}, { output: "json", entries });
+    t.strictSame(JSON.parse(printed), entries);
+  }
+});
+
+t.test("a search is left to the daemons, and done here for one that is too old", async (t) => {
+  const search = { grep: "READY", until: "10m", follow: true };
+  t.match(await printedBy(["db"], search), {
+    asked: { match: "READY", until: "1970-01-01T00:50:00.000Z", follow: "false" },
+    printed: "db.1 (n1) | ready\n",
+    noted: /^$/,
+  });
+  const entries = [entry, { ...entry, text: "other" }, { ...entry, time: "1971-01-01T00:00:00Z" }];
+  t.match(await printedBy(["db"], search, { entries }), {
+    printed: /^db.1 \(n1\) \| ready\n$/,
+    noted: /^the daemon that was asked is too old to search[^\n]*\n$/,
+  });
+  await t.rejects(printedBy([], { grep: "x".repeat(257) }), /256 characters at most, not 257/);
+  await t.rejects(printedBy([], { follow: true, until: "1980-01-01T00:00:00Z" }), /-f cannot end/);
+});
+
+t.test("of streams that are followed, a silent one holds no other back", async (t) => {
+  const failing = Promise.withResolvers<string>();
+  async function* silent() {
+    yield await failing.promise;
+  }
+  const lines = Array.from({ length: 100 }, String);
+  const seen: string[] = [];
+  const read = async () => {
+    const streams = [silent(), ReadableStream.from(lines)];
+    for await (const line of together(streams, { areEndless: true }))
+      if (seen.push(line) === lines.length) failing.reject(new Error("lost"));
+  };
+  await t.rejects(read(), /lost/);
+  t.strictSame(seen, lines);
+});

@@ -1,0 +1,390 @@
+import { join } from "node:path";
+import t from "tap";
+import { wayOut } from "../../../src/cli/commands/cluster/drain-way-out.ts";
+import { removeNamespace, showRemoved } from "../../../src/cli/commands/cluster/namespace.ts";
+import { remove, removeNodes } from "../../../src/cli/commands/deploy/change.ts";
+import { down } from "../../../src/cli/commands/deploy/down.ts";
+import { plan } from "../../../src/cli/commands/deploy/plan.ts";
+import { rollBack } from "../../../src/cli/commands/deploy/rollback.ts";
+import { up } from "../../../src/cli/commands/deploy/up.ts";
+import { pruneImages } from "../../../src/cli/commands/images/image.ts";
+import { listTasks } from "../../../src/cli/commands/observe/see.ts";
+import { removeValues } from "../../../src/cli/commands/storage/values.ts";
+import {
+  listVolumes,
+  pruneVolumes,
+  removeVolumes,
+} from "../../../src/cli/commands/storage/volume.ts";
+import { copyVolume, importVolume } from "../../../src/cli/commands/storage/volume-files.ts";
+import { Deployments } from "../../../src/cli/project/deployments.ts";
+import { otherNameText } from "../../../src/cli/project/other-name.ts";
+import { noteHaltedUpdates } from "../../../src/cli/rollout/halted-updates.ts";
+import { confirm } from "../../../src/cli/session/confirm.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { CodedError, messageOf } from "../../../src/lib/index.ts";
+import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "../views.ts";
+
+const project = (image: string) => ({
+  shop: { "compose.yaml": `services: {web: {image: "${image}"}}` },
+});
+const directory = t.testdir({
+  a: project("web:2"),
+  b: project("web:2"),
+  c: project("wiki:1"),
+  "shop_data-of-n2.tgz": "",
+  "data.tar": "ustar".padStart(262),
+});
+const status = statusWith({ hasQuorum: true });
+const readings = {
+  status,
+  listServices: [serviceView({ running: 2 })],
+  listTasks: [taskView()],
+  listNodes: [nodeDetail({ name: "alpha" }), nodeDetail({ name: "alpha2" })],
+  getNode: nodeDetail(),
+  listNamespaces: [{ namespace: "shop" }],
+  serviceHistory: [],
+  listValues: [{ name: "shop_password" }],
+  listVolumes: {
+    volumes: [{ name: "shop_data", node: "n1", status: "unused", isOwn: true }],
+    unanswered: [],
+  },
+  "dry pruneImages": { removed: [{ node: "n1", image: "web:0", size: 1024 }] },
+};
+
+/** A cluster that ends with `changed` whatever it has no answer to. */
+function sessionWith(overrides: Partial<Session>, more: object = {}) {
+  const answers: Record<string, unknown> = { ...readings, ...more };
+  const changed = () => {
+    throw new Error("changed");
+  };
+  const call = async (route: string, { body }: { body?: { dryRun?: boolean } }) =>
+    answers[body?.dryRun ? `dry ${route}` : route] ?? changed();
+  const client = { call, stream: changed, upload: changed } as unknown as Session["client"];
+  const notes: string[] = [];
+  const workingDirectory = join(directory, "a/shop");
+  return {
+    ...quietSession(client, { workingDirectory, note: (text) => notes.push(text), ...overrides }),
+    notes,
+  };
+}
+
+const no = async () => "";
+
+const harms: Record<
+  string,
+  [string, (session: Session, flags: { yes?: boolean }) => Promise<void>]
+> = {
+  rm: ["shop/web", (session, flags) => remove(session, ["web"], flags)],
+  down: ["shop/web, with 2 running tasks", (session, flags) => down(session, flags)],
+  "ns rm": ["shop/web", (session, flags) => removeNamespace(session, "shop", flags)],
+  "node rm": ["machine n1", (session, flags) => removeNodes(session, ["n1"], flags)],
+  "volume rm": [
+    "shop_data on n1",
+    (session, flags) => removeVolumes(session, ["shop_data"], flags),
+  ],
+  "volume copy": [
+    "v holds on n2",
+    (session, flags) => copyVolume(session, "v", { to: "n2", replace: true, ...flags }),
+  ],
+  "volume import": [
+    "v holds now",
+    (session, flags) => importVolume(session, "v", "../../data.tar", { replace: true, ...flags }),
+  ],
+  "secret rm": [
+    "shop_password",
+    (session, flags) => removeValues(session, "secret", ["shop_password"], flags),
+  ],
+  "image prune": ["web:0 on n1 (1K)", pruneImages],
+};
+for (const [name, [loss, run]] of Object.entries(harms)) {
+  t.test(`${name} says what would go and asks a person, but no script`, async (t) => {
+    const refusing = sessionWith({ ask: no });
+    await t.rejects(run(refusing, {}), { code: "interrupted" });
+    t.match(refusing.notes.join(""), "In cluster c (n1 and 2 more)");
+    t.match(refusing.notes.join(""), loss);
+    await t.rejects(run(refusing, { yes: true }), /^changed/);
+    await t.rejects(run(sessionWith({ ask: async () => " Y" }), {}), /^changed/);
+    await t.rejects(run(sessionWith({}), {}), /^changed/);
+  });
+}
+
+t.test("volume prune deletes what a person agrees to", async (t) => {
+  await t.rejects(pruneVolumes(sessionWith({ ask: no }), {}), { code: "interrupted" });
+  await t.rejects(pruneVolumes(sessionWith({ ask: async () => "y" }), {}), /^changed/);
+});
+
+t.test("who lists or prunes a volume that is left is told how to save its data", async (t) => {
+  const copy = {
+    name: "shop_data",
+    kind: "local",
+    isOwn: true,
+    services: ["shop/db"],
+    containers: [],
+  };
+  const volumes = [
+    { ...copy, node: "n1", status: "used" },
+    { ...copy, node: "n2", status: "left" },
+  ];
+  for (const command of [listVolumes, pruneVolumes]) {
+    const printed: string[] = [];
+    const print = (text: string) => printed.push(text);
+    const session = sessionWith(
+      { print, workingDirectory: directory },
+      { listVolumes: { volumes, unanswered: [] } },
+    );
+    await command(session, {});
+    t.match(printed.join(""), /n2 +local +left +-\n/, "no service uses that one");
+    t.match(
+      session.notes.join(""),
+      "skein volume export shop_data shop_data-of-n2-2.tgz --node n2",
+    );
+  }
+  const session = sessionWith({}, { listVolumes: { volumes, unanswered: [] } });
+  await t.resolves(pruneVolumes(session, { yes: true }), "and no script deletes it unseen");
+});
+
+t.test("a file that meets its own service under another name is told that name", async (t) => {
+  const environment = { XDG_STATE_HOME: join(directory, "ports") };
+  const other = { folder: directory, namespace: "blog", clusterId: status.clusterId };
+  new Deployments(environment).remember(other, "");
+  const told = async (holder: string, namespace?: string) => {
+    const message = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it. Publish another port, or remove that service: skein rm ${holder}`;
+    const call = async (route: string) => {
+      if (route !== "whatIf") return readings[route as "status"];
+      throw new CodedError("port_taken", message);
+    };
+    const session = sessionWith({
+      namespace,
+      environment,
+      client: { call } as unknown as Session["client"],
+    });
+    return await plan(session, {}).then(() => "", messageOf);
+  };
+  t.match(await told("prod/web"), /port for this one\. .* add -n prod to this command\.$/);
+  t.match(await told("prod/web", "shop"), /port for this one\.$/, "not who has named one");
+  t.match(await told("blog/web"), /port for this one\.$/, "nor that of another folder");
+  t.match(await told("prod/api"), /skein rm prod\/api$/);
+});
+
+t.test("what was rolled back by itself does not go further back unawares", async (t) => {
+  const undone = { listServices: [serviceView({ rollout: "rolled_back" })], serviceHistory: [] };
+  const script = sessionWith({}, undone);
+  await rollBack(script, "web", { unlessUndone: true });
+  t.match(script.notes.join(""), "rolled back already. Nothing is changed.");
+  await t.rejects(rollBack(sessionWith({ ask: no }, undone), "web", {}), { code: "interrupted" });
+  await t.rejects(rollBack(script, "web", {}), { message: "changed" }, "a script goes on");
+  await t.rejects(rollBack(script, "web", { unlessUndone: true, to: "1" }), { message: "changed" });
+  await t.rejects(rollBack(sessionWith({}), "web", { unlessUndone: true }), { message: "changed" });
+});
+
+t.test("who rolls a migration back is told of the update that this lets go", async (t) => {
+  const dependsOn = [{ service: "migrate" }];
+  const listServices = (updated: number) => [
+    serviceView({ name: "migrate" }),
+    { ...serviceView({ running: 1, updated }), spec: { dependsOn, template: {} } },
+  ];
+  const asked = sessionWith({ ask: no }, { listServices: listServices(0) });
+  await t.rejects(rollBack(asked, "shop/migrate", {}), { code: "interrupted" });
+  t.match(asked.notes.join(""), /waits for migrate.*skein rollback shop\/web\n$/);
+  const updated = sessionWith({ ask: no }, { listServices: listServices(1) });
+  await t.rejects(rollBack(updated, "shop/migrate", {}), { message: "changed" });
+});
+
+t.test("a revision that came back is found under the number that it is kept by", async (t) => {
+  const serviceHistory = [
+    { revision: 6, source: 4, status: "kept" },
+    { revision: 4, source: 2, status: "forgotten" },
+    { revision: 3, status: "forgotten" },
+    { revision: 2, status: "forgotten" },
+  ];
+  const asked: unknown[] = [];
+  const call = async (route: string, { body }: { body?: unknown }) => {
+    if (route !== "rollBackService") return { ...readings, serviceHistory }[route as "status"];
+    asked.push(body);
+    return { changes: [] };
+  };
+  const session = sessionWith({ client: { call } as unknown as Session["client"] });
+  for (const to of ["2", "3"]) await rollBack(session, "web", { to, detach: true });
+  t.strictSame(asked, [{ revision: 6 }, { revision: 3 }]);
+});
+
+t.test("a revision that failed or never ran is not brought back unawares", async (t) => {
+  const serviceHistory = [
+    { revision: 3, status: "kept", hasNotRun: true },
+    { revision: 2, status: "kept", hasFailed: true },
+    { revision: 1, status: "kept" },
+  ];
+  const session = sessionWith({ ask: no }, { serviceHistory });
+  for (const to of ["3", "2"])
+    await t.rejects(rollBack(session, "web", { to }), { code: "interrupted" });
+  t.match(session.notes.join(""), /3 of shop\/web never ran.*2 of shop\/web has failed/s);
+  await t.rejects(rollBack(session, "web", { to: "1" }), { message: "changed" });
+});
+
+t.test("nor a first deployment that was failing when it was replaced", async (t) => {
+  const serviceHistory = [
+    { revision: 2, status: "current", createdAt: new Date(0).toISOString() },
+    { revision: 1, status: "kept", changesBack: ["image web:2 -> web:1"] },
+  ];
+  const after = (...types: readonly string[]) => {
+    const listEvents = { events: types.map((type) => ({ type, revision: 1 })) };
+    return sessionWith({ ask: no }, { serviceHistory, listEvents });
+  };
+  const failing = after("Warning");
+  await t.rejects(rollBack(failing, "web", {}), { code: "interrupted" });
+  t.match(failing.notes.join(""), "revision 1 of shop/web was failing shortly before");
+  await t.rejects(rollBack(after("Warning", "Normal"), "web", {}), { message: "changed" });
+  await t.rejects(rollBack(after(), "web", {}), { message: "changed" });
+});
+
+t.test("a machine that is removed is said to keep its copies of volumes", async (t) => {
+  const told = async (name: string) => {
+    const session = sessionWith({}, { removeNode: { name, volumes: [] } });
+    await removeNodes(session, [name], {});
+    return session.notes.join("");
+  };
+  t.match(await told("n1"), "n1 still holds data of shop_data");
+  t.equal(await told("n2"), "");
+});
+
+t.test("who leaves two machines is told that one votes", async (t) => {
+  const told = async (total: number) => {
+    const left = { ...status, nodes: { ...status.nodes, total } };
+    const session = sessionWith({}, { status: left, removeNode: { name: "n3", volumes: [] } });
+    await removeNodes(session, ["n3"], {});
+    return session.notes.join("");
+  };
+  t.match(await told(2), "only one votes");
+  t.equal(await told(3), "");
+});
+
+t.test("a file that changes nothing is told of its update that is paused", async (t) => {
+  const session = sessionWith({}, { listServices: [serviceView({ rollout: "paused" })] });
+  const change = { namespace: "shop", name: "web", details: [] };
+  await noteHaltedUpdates(session, [{ ...change, action: "update" }]);
+  t.strictSame(session.notes, []);
+  await noteHaltedUpdates(session, [{ ...change, action: "none" }]);
+  t.match(session.notes.join(""), "the update of shop/web is paused");
+});
+
+t.test("a folder inside a project is told where the file is", async (t) => {
+  const folder = t.testdir({ "compose.yaml": "services: {}", conf: { deep: {} } });
+  const session = sessionWith({ workingDirectory: join(folder, "conf/deep") });
+  t.match(await plan(session, {}).catch(messageOf), `For the project in ${folder}, go there.`);
+});
+
+t.test("a project of which nothing runs is told under which name its folder does", async (t) => {
+  const environment = { XDG_STATE_HOME: join(directory, "names") };
+  const { clusterId } = status;
+  const deployments = new Deployments(environment);
+  deployments.remember({ folder: join(directory, "a/shop"), namespace: "mon", clusterId }, "");
+  deployments.remember({ folder: join(directory, "b/shop"), namespace: "blog", clusterId }, "");
+  const told = (...running: readonly string[]) =>
+    otherNameText(
+      sessionWith(
+        { environment, project: async () => "shop" },
+        { listNamespaces: running.map((namespace) => ({ namespace, services: 1 })) },
+      ),
+    );
+  t.match(await told("mon", "blog"), /add -n mon$/);
+  t.equal(await told("blog"), undefined, "not what has gone since");
+  t.equal(await told("mon", "shop"), undefined, "nor where the project itself runs");
+});
+
+t.test("a stuck drain offers a machine only where the volume and its service can go", async (t) => {
+  const told = (constraints: readonly object[], status = "left") => {
+    const service = serviceView();
+    const spec = { ...service.spec, placement: { ...service.spec.placement, constraints } };
+    const volumes = [
+      { name: "shop_data", node: "n1", status: "used", services: ["shop/web"] },
+      { name: "shop_data", node: "alpha", status, services: [] },
+    ];
+    const listNodes = ["alpha", "alpha2"].map((name) =>
+      nodeDetail({ name, eligibility: "active" }),
+    );
+    const session = sessionWith(
+      {},
+      { listNodes, listServices: [{ ...service, spec }], listVolumes: { volumes } },
+    );
+    return wayOut(session, nodeDetail({ pending: ["the data of volume shop_data is on n1"] }));
+  };
+  t.match(await told([]), /copy shop_data --to alpha2 --from n1\n$/, "not one that has a copy");
+  t.match(
+    await told([], "kept"),
+    /copy shop_data --to alpha2 --from n1\n$/,
+    "nor another replica's",
+  );
+  const pinned = { key: "node.hostname", operator: "==", value: "n1" };
+  t.match(await told([pinned]), /shop\/web has placement constraints.* --to NODE --from n1\n$/);
+});
+
+t.test("a stuck drain offers no machine where it cannot see the volumes", async (t) => {
+  const drained = nodeDetail({ pending: ["the data of volume shop_data is on n1"] });
+  t.match(
+    await wayOut(sessionWith({}, { listVolumes: undefined }), drained),
+    /is\. See: skein volume ls\n$/,
+  );
+});
+
+t.test("only data that a machine has is said to be kept", async (t) => {
+  const volumes = ["shop_data", "never_made"].map((volume) => ({ volume, nodes: ["n2"] }));
+  const told = async (more: object, output: Session["output"] = "table") => {
+    const printed: string[] = [];
+    const session = sessionWith({ output, print: (text) => printed.push(text) }, more);
+    await showRemoved(session, [{ index: 1, removed: [], volumes, unnamedVolumesOn: [] }]);
+    return printed.join("");
+  };
+  t.equal(await told({}), "kept the data of volume shop_data on n1\n");
+  t.same(JSON.parse(await told({}, "json")).volumes, [{ volume: "shop_data", nodes: ["n1"] }]);
+  const silent = { listVolumes: { volumes: [], unanswered: [{ node: "n2" }] } };
+  t.match(await told(silent), "never_made on n2", "unless one does not answer");
+});
+
+t.test("what does not run is not passed over in silence", async (t) => {
+  const web = serviceView();
+  const listServices = [{ ...web, spec: { ...web.spec, isStopped: true } }];
+  const listing = sessionWith({}, { listServices, listTasks: [] });
+  await listTasks(listing, []);
+  t.strictSame(listing.notes, ["stopped: shop/web\n"]);
+  const changes = [{ action: "create", namespace: "shop", name: "web", details: [] }];
+  const detached = sessionWith({}, { applyServices: { changes, others: [], notices: [] } });
+  await up(detached, { detach: true, registryAuth: false });
+  t.match(detached.notes.at(-1), "may not run yet");
+});
+
+t.test("the gravest questions take a word, and refuse a script", async (t) => {
+  const question = { question: "Go on?", word: "recover", refusal: "Add --yes." };
+  await t.rejects(confirm(sessionWith({}), question), { code: "usage" });
+  await t.rejects(confirm(sessionWith({ ask: async () => "y" }), question), {
+    code: "interrupted",
+  });
+  await t.resolves(confirm(sessionWith({ ask: async () => "recover" }), question));
+});
+
+t.test("up names where it acts, and asks about another folder, project or cluster", async (t) => {
+  const environment = { XDG_STATE_HOME: join(directory, "state") };
+  const from = async (folder: string, clusterId: string, ask: Session["ask"]) => {
+    const session = sessionWith(
+      { workingDirectory: join(directory, folder, "shop"), environment, ask },
+      { status: { ...status, clusterId }, applyServices: { changes: [], others: [], notices: [] } },
+    );
+    const end = await up(session, { detach: true, registryAuth: false }).then(
+      () => "done",
+      messageOf,
+    );
+    return (session.notes.join("") + end).replaceAll(directory, "");
+  };
+  t.match(await from("c", "one", no), /web runs web, not wiki.*\nNothing was changed/);
+  t.equal(
+    await from("a", "one", no),
+    "/a/shop/compose.yaml: namespace shop in cluster one (n1 and 2 more)\ndone",
+  );
+  t.match(
+    await from("b", "one", no),
+    /namespace shop, which has web too, was deployed from \/a\/shop.*\nNothing was changed/,
+  );
+  t.match(await from("a", "two", no), /another cluster: cluster one.*\nNothing was changed/);
+  t.match(await from("a", "two", undefined), /more\)\ndone/);
+  t.match(await from("a", "two", no), /more\)\ndone/);
+  t.match(await from("b", "two", undefined), /was deployed from \/a\/shop.*\ndone/, "a script");
+});

@@ -1,0 +1,78 @@
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import type { WhatIfView } from "../../../src/api/contract/index.ts";
+import { plan } from "../../../src/cli/commands/deploy/plan.ts";
+import { quietSession } from "../views.ts";
+
+/** What `skein plan --kill h2 --exit-code` prints of an answer, and its exit status. */
+async function planned(
+  answer: Partial<WhatIfView>,
+  flags: { file?: string[]; kill?: string[] } = {},
+) {
+  const nothing = { changes: [], others: [], services: [], pending: [], isComplete: true };
+  const client = new ApiClient({
+    send: async () => ({
+      status: 200,
+      lines: (async function* () {
+        yield JSON.stringify({ ...nothing, ...answer });
+      })(),
+    }),
+  });
+  let text = "";
+  let status = 0;
+  const session = quietSession(client, {
+    print: (printed) => {
+      text += printed;
+    },
+    setExitCode: (code) => {
+      status = code;
+    },
+  });
+  await plan(session, { kill: ["h2"], exitCode: true, ...flags });
+  return { text, status };
+}
+
+t.test("a task that would be lost is pending where its place waits for room", async (t) => {
+  const message = "shop/web.1 is pending: h1: 0.5 CPUs needed, 0 of 1 free.";
+  const place = {
+    service: "shop/web",
+    slot: 1,
+    node: null,
+    cause: "unplaceable",
+    message,
+  } as const;
+  const { text, status } = await planned({
+    services: [
+      { service: "shop/agent", before: 2, after: 1, moves: [{ slot: 1, from: "h2", to: null }] },
+      { service: "shop/web", before: 2, after: 1, moves: [{ slot: 1, from: "h2", to: null }] },
+    ],
+    pending: [{ ...place, nodes: [], wouldHelp: "" }],
+  });
+  t.match(text, /^shop\/agent: 2 -> 1 task\n {2}1 {2}h2 -> stopped\n/);
+  t.match(text, /shop\/web: 2 -> 1 task\n {2}1 {2}h2 -> pending\n/);
+  t.equal(status, 10);
+});
+
+t.test("a plan without a majority says that nothing could be decided", async (t) => {
+  const undecided = "Only 1 of 3 voters would be left, too few to decide anything.";
+  t.ok((await planned({ undecided })).text.endsWith(`\n${undecided}\n`));
+});
+
+t.test("the plan of a file keeps other projects apart", async (t) => {
+  const folder = t.testdir({ "s.yml": "{name: only, services: {api: {image: api}}}" });
+  const moves = [{ slot: 1, from: "h2", to: "h1" }];
+  const of = (service: string) => ({ service, before: 1, after: 1, moves });
+  const file = [`${folder}/s.yml`];
+  const others = "In other projects, with what is under way there anyhow:\nshop/web: 1 -> 1 task\n";
+  const both = await planned({ services: [of("shop/web"), of("only/api")] }, { file });
+  t.ok(both.text.startsWith(`only/api: 1 -> 1 task\n  1  h2 -> h1\n${others}`), both.text);
+  const { text } = await planned({ services: [of("shop/web")] }, { file });
+  t.ok(text.startsWith(`no task would start, stop or move\n${others}`), text);
+  const statusWith = async (service: string) =>
+    (await planned({ services: [of(service)] }, { file, kill: [] })).status;
+  t.strictSame([await statusWith("shop/web"), await statusWith("only/api")], [0, 10]);
+});
+
+t.test("a plan that changes nothing says so", async (t) => {
+  t.strictSame(await planned({}), { text: "no task would start, stop or move\n", status: 0 });
+});

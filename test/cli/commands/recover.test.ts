@@ -1,0 +1,35 @@
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { recover } from "../../../src/cli/commands/cluster/recover.ts";
+import { quietSession } from "../views.ts";
+
+/** What is printed before and after a recovery on the only survivor. */
+async function printedOn({ isVoter }: { readonly isVoter: boolean }) {
+  const nodes = [
+    { id: "a", name: "n1", isSelf: false, isVoter: true, position: null },
+    { id: "b", name: "n2", isSelf: true, isVoter, position: { index: 7, term: 1 } },
+  ];
+  const client = new ApiClient({
+    send: async () => ({
+      status: 200,
+      lines: (async function* () {
+        yield JSON.stringify({ clusterId: "c", commitIndex: 7, nodes, refusal: null, index: 8 });
+      })(),
+    }),
+  });
+  const printed: string[] = [];
+  await recover(quietSession(client, { print: (text) => printed.push(text) }), { yes: true });
+  return printed;
+}
+
+t.test("without a voter it warns of the lost key, and does not advise a join", async (t) => {
+  const [before, after] = await printedOn({ isVoter: false });
+  t.match(before, "no machine can join");
+  t.notMatch(after, "join");
+});
+
+t.test("a voter has the key, and other machines can join it", async (t) => {
+  const [before, after] = await printedOn({ isVoter: true });
+  t.notMatch(before, "key");
+  t.match(after, "join other machines");
+});

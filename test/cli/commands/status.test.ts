@@ -1,0 +1,87 @@
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { figuresSchema } from "../../../src/api/contract/figure-views.ts";
+import type { Attention } from "../../../src/api/contract/index.ts";
+import { status } from "../../../src/cli/commands/observe/status.ts";
+import { quietSession, statusWith } from "../views.ts";
+
+async function shown(overrides: object, rows: readonly object[] = []): Promise<string> {
+  const view = { ...statusWith({ hasQuorum: true }), ...overrides };
+  const figures = { time: new Date(0).toISOString(), rows, unreachable: [] };
+  const answers: Record<string, object> = { "/v1/status": view, "/v1/figures": figures };
+  const client = new ApiClient({
+    send: async ({ path }) => ({
+      status: 200,
+      lines: (async function* () {
+        yield JSON.stringify(answers[path.split("?")[0] ?? ""] ?? []);
+      })(),
+    }),
+  });
+  const printed: string[] = [];
+  await status(quietSession(client, { print: (text) => printed.push(text) }));
+  return printed.join("");
+}
+
+t.test("a certificate with a short life is no reason to restart a daemon", async (t) => {
+  const text = await shown({ certificateExpiresAt: new Date(2 * 86_400_000).toISOString() });
+  t.match(text, /^certificate +ends in 2 days$/m);
+  t.notMatch(text, "warning");
+});
+
+const older = {
+  warnings: ["n2: Port 80 is taken."],
+  unsettled: ["shop/big", "shop/web"].map((service) => ({
+    service,
+    running: 0,
+    desired: 1,
+    reasons: [`${service}.1 is pending`],
+  })),
+};
+
+t.test("what needs a person is told once, in the daemon's words", async (t) => {
+  const item: Attention = {
+    ...{ id: "1", severity: "broken", reason: "no_place", tasks: 1 },
+    ...{ object: "service/shop/big", namespace: "shop", since: new Date(-180_000).toISOString() },
+    cause: "Its task has no place.",
+    remedy: "Add a machine.",
+    actions: [{ kind: "why", label: "Why", command: "skein why shop/big", target: "shop/big" }],
+  };
+  const [facts, ...rest] = (await shown({ ...older, attention: [item] })).split("\n\n");
+  t.match(facts, "shop/web 0/1", "what is only on its way");
+  t.notMatch(facts, /shop\/big|Port 80/);
+  t.strictSame(rest, [
+    "1 thing needs you:",
+    `broken      shop/big, for 3m
+            Its task has no place.
+            Add a machine.
+            Why: skein why shop/big
+`,
+  ]);
+  t.match(await shown({ attention: [] }), /\n\nNothing needs you\.\n$/);
+  const { quorum } = statusWith({ hasQuorum: false });
+  const tasks = { ...statusWith({ hasQuorum: true }).tasks, running: 0, desired: 10 };
+  for (const open of [{ quorum }, { tasks }])
+    t.match(await shown({ attention: [], ...open }), /\n\nSomething is still missing\..*\n$/);
+});
+
+t.test("replicas that have no task count, as on the page", async (t) => {
+  t.match(await shown({ ...older, tasks: { running: 3, desired: 3 } }), /^tasks +3 of 5 running$/m);
+});
+
+t.test("requests that fail are told in the words of the page", async (t) => {
+  const unknown = Object.fromEntries(Object.keys(figuresSchema.shape).map((key) => [key, null]));
+  const rows = Object.entries({ api: 0.5, web: 9 }).map(([name, failuresPerSecond]) => ({
+    ...unknown,
+    ...{ object: `service/shop/${name}`, namespace: "shop" },
+    ...{ requestsPerSecond: 100, failuresPerSecond },
+  }));
+  const text = await shown({ services: 2, attention: [] }, rows);
+  t.strictSame(text.match(/^failing.*/gm), ["failing     shop/web: 9% of requests fail"]);
+  t.match(text, /\n\nRequests fail, .*: skein logs shop\/web\n$/);
+});
+
+t.test("an older daemon's warnings are shown, and nothing is promised for it", async (t) => {
+  const text = await shown(older);
+  t.match(text, /shop\/big\.1 is pending.*^warning +n2: Port 80 is taken\.$/ms);
+  t.notMatch(text, "you");
+});

@@ -1,0 +1,79 @@
+import t from "tap";
+import type { CreatedToken } from "../../../src/api/contract/index.ts";
+import { createToken } from "../../../src/cli/commands/cluster/token.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { quietSession } from "../views.ts";
+
+type Options = Partial<Parameters<typeof createToken>[1]>;
+
+/** What was asked for, and what was written where. */
+async function create(
+  options: Options,
+  { isTerminal, output = "table" }: { isTerminal: boolean; output?: Session["output"] },
+) {
+  const said = { asked: {}, stdout: "", stderr: "" };
+  const created: CreatedToken = {
+    ...{ id: "a1", role: "node", status: "valid", expiresAt: "", usesLeft: null },
+    ...{ token: "skein1_x", joinCommand: "SKEIN_TOKEN=skein1_x skein daemon --join a:1" },
+  };
+  const client = {
+    call: async (route: string, { body }: { readonly body: object }) => {
+      if (route === "status") return { version: "1.2.3+b4c2e398" };
+      said.asked = body;
+      return created;
+    },
+  } as unknown as Session["client"];
+  const session = quietSession(client, {
+    output,
+    print: (text) => {
+      said.stdout += text;
+    },
+    note: (text) => {
+      said.stderr += text;
+    },
+  });
+  await createToken(session, { role: "node", ttl: "24h", ...options }, isTerminal);
+  return said;
+}
+
+const ttlMs = 86_400_000;
+
+t.test("a script gets a token for any number of machines, and nothing beside it", async (t) => {
+  const said = await create({}, { isTerminal: false });
+  t.strictSame(said, { asked: { role: "node", ttlMs }, stdout: "skein1_x\n", stderr: "" });
+  const json = await create({}, { isTerminal: true, output: "json" });
+  t.strictSame([json.asked, json.stderr], [{ role: "node", ttlMs }, ""]);
+  t.equal(JSON.parse(json.stdout).token, "skein1_x");
+});
+
+t.test("a person gets the command for the next machine, good for that one", async (t) => {
+  const said = await create({}, { isTerminal: true });
+  t.strictSame(said.asked, { role: "node", ttlMs, uses: 1 });
+  t.match(
+    said.stderr,
+    /good for 1 machine.*\n {2}sudo npx -y \.\/skein-1\.2\.3\.tgz install --join a:1 --token skein1_x\n.*\n {2}SKEIN_TOKEN=/,
+  );
+  t.strictSame((await create({ uses: "3" }, { isTerminal: true })).asked, {
+    ...{ role: "node", ttlMs, uses: 3 },
+  });
+  const any = await create({ uses: "any" }, { isTerminal: true });
+  t.strictSame(any.asked, { role: "node", ttlMs });
+  t.match(any.stderr, /good for any number of machines/);
+});
+
+t.test("a namespace without a role is not dropped in silence", async (t) => {
+  const { stderr } = await create({ namespaces: ["shop"] }, { isTerminal: false });
+  t.match(stderr, /^warning: this token lets machines join .* use --role deploy\n$/);
+});
+
+t.test("uses are counted of machines only, and whole", async (t) => {
+  const admin = create({ role: "admin", uses: "1" }, { isTerminal: false });
+  await t.rejects(admin, { code: "usage", message: /--uses counts machines.*short --ttl/ });
+  t.strictSame((await create({ role: "admin" }, { isTerminal: true })).asked, {
+    ...{ role: "admin", ttlMs },
+  });
+  for (const uses of ["0", "-1", "1.5", "many", ""]) {
+    const message = `--uses takes a whole number from 1, or any, not "${uses}"`;
+    await t.rejects(create({ uses }, { isTerminal: false }), { code: "usage", message });
+  }
+});

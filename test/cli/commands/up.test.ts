@@ -1,0 +1,111 @@
+import t, { type Test } from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import type { EventView, ServiceView, StatusView } from "../../../src/api/contract/index.ts";
+import { up } from "../../../src/cli/commands/deploy/up.ts";
+import { serviceSpec } from "../../builders.ts";
+import { web } from "../../compose/parse.ts";
+import { quietSession, serviceView } from "../views.ts";
+
+type ClosedPort = StatusView["closedPorts"][number];
+
+/** What `skein up` says in the end, on stdout and stderr, where this service runs. */
+async function saidBy(
+  t: Test,
+  portsAndUrls: readonly string[],
+  closedPorts: readonly ClosedPort[],
+  events: readonly EventView[] = [],
+) {
+  let nowMs = 0;
+  const { ports = [], urls = [] } = Object.groupBy(portsAndUrls, (text) =>
+    text.startsWith("http") ? "urls" : "ports",
+  );
+  const done: ServiceView = serviceView({
+    ...{ desired: 1, running: 1, updated: 1, endpoints: urls },
+    spec: serviceSpec({ ports: web(`ports: ${JSON.stringify(ports)}`).ports }),
+  });
+  const answers: Readonly<Record<string, readonly unknown[]>> = {
+    "/v1/watch/services": [[done], [done], [done]],
+    "/v1/tasks": [[]],
+    "/v1/events": [{ events, unreachable: [], isCut: false }],
+    "/v1/status": [{ ...status, closedPorts }],
+  };
+  const client = new ApiClient({
+    send: async ({ path }) => ({
+      status: 200,
+      lines: (async function* () {
+        for (const answer of answers[path.replace(/\?.*$/, "")] ?? [applied]) {
+          nowMs += 2_000;
+          yield JSON.stringify(answer);
+        }
+      })(),
+    }),
+  });
+  const said = { out: "", notes: [] as string[] };
+  const workingDirectory = t.testdir({
+    "compose.yaml": "name: shop\nservices: {web: {image: a}}\n",
+  });
+  const session = quietSession(client, {
+    workingDirectory,
+    now: () => nowMs,
+    print: (text) => {
+      said.out += text;
+    },
+    note: (text) => said.notes.push(text),
+  });
+  await up(session, {});
+  return { out: said.out, warnings: said.notes.filter((text) => text.startsWith("warning")) };
+}
+
+const applied = { index: 1, changes: [], others: [] };
+const status = {
+  ...{ version: "1", clusterId: "c", node: { id: "n1", name: "n1" }, leader: "n1", term: 1 },
+  ...{ commitIndex: 1, appliedIndex: 1, services: 1, tasks: { desired: 1, running: 1 } },
+  ...{ nodes: { total: 2, alive: 2 }, quorum: { hasQuorum: true, votersAlive: 1, voters: 1 } },
+};
+
+const taken = { node: "n2", port: 8072, isHttp: false, message: "Port 8072 is taken." };
+const nginx = { node: "n2", port: 80, isHttp: true, message: "Port 80 is taken." };
+
+t.test("a port that one machine cannot serve is told of by whoever is asked", async (t) => {
+  const { out, warnings } = await saidBy(t, ["8072:80"], [taken, nginx]);
+  t.match(out, /^web: port 8072 of every node but n2$/m);
+  t.strictSame(warnings, ["warning: n2: Port 8072 is taken.\n"]);
+});
+
+t.test("so it is where another program has the port for host names", async (t) => {
+  const { out, warnings } = await saidBy(t, ["http://a.example"], [taken, nginx]);
+  t.match(out, /^web: http:\/\/a\.example, not by way of n2$/m);
+  t.strictSame(warnings, ["warning: n2: Port 80 is taken.\n"]);
+});
+
+t.test("ports of others are not this service's concern", async (t) => {
+  const { out, warnings } = await saidBy(t, ["80:80"], [taken]);
+  t.match(out, /^web: port 80 of every node$/m);
+  t.strictSame(warnings, []);
+});
+
+t.test("a range takes one line, and is closed only by its own protocol and address", async (t) => {
+  const ports = ["8070-8079:70-79", "8070-8079:70-79/udp"];
+  const { out } = await saidBy(t, ports, [
+    { ...taken, protocol: "udp" },
+    { ...taken, address: "::1" },
+  ]);
+  t.match(
+    out,
+    "web: ports 8070-8079 of every node\nweb: UDP ports 8070-8079 of every node but n2\n",
+  );
+});
+
+t.test("a machine that could not start a service which others run is named", async (t) => {
+  const why = "The disk is full.";
+  const events = [1, 2].map(
+    (n): EventView => ({
+      ...{ id: `${n}`, time: "2026-01-01T00:00:00Z", type: "Warning", reason: "StartFailed" },
+      ...{ object: "task/shop/web.1", objectId: "t1", namespace: "shop", service: "web" },
+      ...{ node: "n2", revision: 2, index: 7, isAgreed: false },
+      message: `${why} Attempt ${n}, in 1 s.`,
+    }),
+  );
+  const { warnings } = await saidBy(t, [], [], events);
+  t.strictSame(warnings, [`warning: n2 could not start web, others run it: ${why}\n`]);
+});

@@ -1,0 +1,52 @@
+import t from "tap";
+import type { JobView, WhyView } from "../../../src/api/contract/index.ts";
+import { whyThen } from "../../../src/cli/commands/observe/past.ts";
+import { why } from "../../../src/cli/commands/observe/planning.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { quietSession, serviceView } from "../views.ts";
+
+const view: WhyView = {
+  service: "shop/nightly",
+  revision: 1,
+  index: 7,
+  leader: "n1",
+  rollout: "",
+  tasks: [],
+  pending: [],
+  nodes: [{ node: "n1", fits: true, message: "0 of this service" }],
+  events: [],
+  unreachable: [],
+};
+
+/** What `skein why` prints of a job that has never run. */
+async function explained(job: Pick<JobView, "schedule" | "nextDueAt">): Promise<string> {
+  const whole = { ...job, completions: 1, retries: 0, runs: [] };
+  const call = async (route: string) => {
+    if (route === "listServices") return [serviceView({ name: "nightly", job: whole })];
+    return route === "why" ? view : { quorum: { hasQuorum: true } };
+  };
+  let text = "";
+  const print = (more: string) => {
+    text += more;
+  };
+  await why(quietSession({ call } as unknown as Session["client"], { print }), "nightly");
+  return text;
+}
+
+t.test("why nothing of a scheduled job runs: it is due later, or suspended", async (t) => {
+  const timing = { cron: "5 * * * *", timezone: "UTC", overlap: "forbid" } as const;
+  const schedule = { ...timing, isSuspended: false };
+  t.match(
+    await explained({ schedule, nextDueAt: "1970-01-01T00:05:00Z" }),
+    /^It is due next at \d\d:\d\d:00, in 5m\.$/m,
+  );
+  const suspended = { schedule: { ...timing, isSuspended: true }, nextDueAt: null };
+  t.match(await explained(suspended), /is suspended\. .*: skein cron resume shop\/nightly$/m);
+  t.notMatch(await explained({ schedule: null, nextDueAt: null }), /due|suspended/);
+});
+
+t.test("nothing can be said of a time that is still to come", async (t) => {
+  const session = quietSession({} as Session["client"]);
+  const refused = { code: "usage", message: /2030-01-01T00:00:00Z" is still to come/ };
+  await t.rejects(whyThen(session, "web", "2030-01-01T00:00:00Z"), refused);
+});

@@ -1,0 +1,178 @@
+import t from "tap";
+import { steer } from "../../../src/cli/commands/deploy/change.ts";
+import { down } from "../../../src/cli/commands/deploy/down.ts";
+import { up } from "../../../src/cli/commands/deploy/up.ts";
+import { pull } from "../../../src/cli/commands/images/pull.ts";
+import { logs } from "../../../src/cli/commands/logs/logs.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { quietSession, serviceView, statusWith } from "../views.ts";
+
+const workingDirectory = t.testdir({
+  "pod.yaml": "apiVersion: v1\nkind: Pod\n",
+  "compose.yaml": `name: shop
+services:
+  web: {image: a, depends_on: [api]}
+  api: {image: a, depends_on: [db]}
+  db: {image: a, volumes: ["data:/a", "theirs:/b", "shared:/c", "found:/d"]}
+  debug: {image: a, profiles: [tools]}
+volumes: {data: {}, shared: {}, found: {}, theirs: {external: true}}
+`,
+});
+
+type Request = {
+  readonly params: { readonly name: string; readonly volume: string };
+  readonly body: {
+    readonly services: ServiceSpec[];
+    readonly remove?: ServiceSpec[];
+    readonly action: string;
+    readonly pull?: string;
+  };
+};
+
+const volume = (name: string, more = {}) => ({
+  ...{ name, node: "n1", isOwn: true, services: ["shop/db"], containers: [] },
+  ...{ labels: { "skein.namespace": "shop" }, ...more },
+});
+
+const volumes = [
+  volume("shop_data"),
+  volume("theirs"),
+  volume("shop_shared", { services: ["shop/db", "blog/db"] }),
+  volume("shop_found", { isOwn: false }),
+  volume("shop_undeclared", { services: [] }),
+];
+
+/** A cluster where `web`, `db`, `debug` and `old` run; `done` lists what it is asked to change. */
+function cluster(overrides: Partial<Session> = {}, unanswered: readonly object[] = []) {
+  const done: string[] = [];
+  const names = ({ body }: Request) => body.services.map(({ name }) => name).join(" ");
+  const answers: Record<string, (request: Request) => unknown> = {
+    status: () => statusWith({ hasQuorum: true }),
+    listVolumes: () => ({ volumes, unanswered }),
+    listServices: () =>
+      ["web", "db", "debug", "old"].map((name) =>
+        serviceView({ name, spec: { ...serviceView({}).spec, name } }),
+      ),
+    applyServices: (request) => {
+      const going = request.body.remove?.map(({ name }) => ` for ${name}`) ?? [];
+      done.push(`apply ${names(request)}${going.join("")}`);
+      const change = request.body.pull
+        ? { action: "update", details: ["image"] }
+        : { action: "none", details: [] };
+      const changes = request.body.services.map(({ name }) => ({
+        namespace: "shop",
+        name,
+        ...change,
+      }));
+      return { changes, others: [], notices: [] };
+    },
+    removeServices: (request) => {
+      done.push(`remove ${names(request)}`);
+      return { removed: [], volumes: [], unnamedVolumesOn: [] };
+    },
+    steerService: ({ params, body }) => {
+      done.push(`${body.action} ${params.name}`);
+      return { changes: [] };
+    },
+    removeVolume: ({ params }) => done.push(`delete ${params.volume}`),
+  };
+  const call = async (route: string, request: Request) => answers[route]?.(request) ?? [];
+  const client = { call } as unknown as Session["client"];
+  return { done, session: quietSession(client, { workingDirectory, ...overrides }) };
+}
+
+async function doneBy(command: (session: Session) => Promise<void>): Promise<string> {
+  const { session, done } = cluster({ project: async () => "shop" });
+  await command(session);
+  return done.join("; ");
+}
+
+const upWith = (options: Parameters<typeof up>[1], ...names: string[]) =>
+  doneBy((session) => up(session, { detach: true, ...options }, names));
+
+t.test("up with names submits these and what they need, and removes nothing", async (t) => {
+  t.equal(await upWith({}, "web"), "apply api db web");
+  t.equal(await upWith({}, "api"), "apply api db");
+  t.equal(await upWith({ deps: false }, "web"), "apply web");
+  t.equal(await upWith({}, "debug"), "apply debug");
+  await t.rejects(upWith({}, "wbe"), { code: "not_found", message: /Did you mean "web"/ });
+});
+
+t.test("A manifest of Kubernetes is called that", async (t) => {
+  await t.rejects(upWith({ file: ["pod.yaml"] }), /pod.yaml is written for Kubernetes/);
+});
+
+t.test("Only what is named is recreated, and only what no profile has is an orphan", async (t) => {
+  const both = { forceRecreate: true, removeOrphans: true };
+  t.equal(await upWith(both, "web"), "apply api db web for old; restart web");
+  t.equal(await upWith({ ...both, dryRun: true }, "db"), "apply db for old");
+});
+
+t.test(
+  "down tells of what the file has no more, unless it is asked for less or more",
+  async (t) => {
+    const warns = async (options: Parameters<typeof down>[1], ...names: string[]) => {
+      const notes: string[] = [];
+      await down(cluster({ note: (text) => notes.push(text) }).session, options, names);
+      return /not in the file.*skein rm shop\/old\n/.test(notes.join(""));
+    };
+    t.ok(await warns({}));
+    t.notOk((await warns({}, "web")) || (await warns({ removeOrphans: true })));
+  },
+);
+
+t.test("down -v deletes what was made for the services and is theirs alone", async (t) => {
+  t.equal(
+    await doneBy((session) => down(session, { volumes: true }, ["db"])),
+    "remove db; delete shop_data",
+  );
+  t.equal(await doneBy((session) => down(session, { volumes: true }, ["web"])), "remove web");
+});
+
+t.test("and nothing after a no, or while a machine is silent", async (t) => {
+  const refused = cluster({ ask: async () => "n" });
+  await t.rejects(down(refused.session, { volumes: true }), { code: "interrupted" });
+  const silent = cluster({}, [{ node: "n2" }]);
+  await t.rejects(down(silent.session, { volumes: true }), { code: "unreachable" });
+  t.strictSame([...refused.done, ...silent.done], []);
+});
+
+t.test("stop without a name means the project, and outside of one nothing", async (t) => {
+  const stop = (session: Session) => steer(session, "stop", [], { detach: true });
+  t.equal(await doneBy(stop), "stop web; stop db; stop debug; stop old");
+  await t.rejects(stop(cluster().session), { code: "usage" });
+});
+
+t.test("pull does not let a script believe that a plain up will take a newer image", async (t) => {
+  const said: unknown[] = [];
+  const { session } = cluster({
+    note: (text) => said.push(text),
+    setExitCode: (code) => said.push(code),
+  });
+  await pull(session, ["web"], { file: ["compose.yaml"] });
+  t.match(said.join(""), /: skein up --pull always -f compose.yaml web\n10$/);
+});
+
+t.test("pull does not call an image the newest that it could not look up", async (t) => {
+  const said: string[] = [];
+  const call = async (route: string, { body }: Request) =>
+    route === "applyServices"
+      ? { changes: [], notices: body.pull ? ["No registry says"] : [] }
+      : [];
+  const client = { call } as unknown as Session["client"];
+  const session = quietSession(client, { workingDirectory, print: (text) => said.push(text) });
+  await pull(session, ["web"], { file: ["compose.yaml"] });
+  t.match(said.join(""), /there may be newer ones/);
+});
+
+t.test("logs knows Docker's -n and kubectl's -p from a namespace", async (t) => {
+  await t.rejects(
+    logs(cluster({ namespace: "50" }).session, ["web"], {}),
+    /skein logs --tail 50 web$/,
+  );
+  await t.rejects(
+    logs(cluster({ namespace: "web" }).session, [], { projectName: "web" }),
+    /skein logs web$/,
+  );
+});

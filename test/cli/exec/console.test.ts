@@ -1,0 +1,35 @@
+import { createReadStream } from "node:fs";
+import { PassThrough } from "node:stream";
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import type { ConsoleRequest } from "../../../src/api/contract/console.ts";
+import { runConsole } from "../../../src/cli/exec/console.ts";
+import { nodeId, taskId } from "../../../src/lib/index.ts";
+import { memoryStreamPair } from "../../../src/transport/memory-stream.ts";
+
+const { signal } = new AbortController();
+
+t.test("input that cannot be read ends the command and says why", async (t) => {
+  const pair = memoryStreamPair(nodeId("client"), nodeId("n1"), async () => undefined);
+  const client = new ApiClient({
+    send: () => Promise.reject(new Error("only the console is asked for")),
+    openConsole: async () => pair.opener,
+  });
+  const terminal = {
+    // As `skein exec -i web cat < /` has it: a directory.
+    stdin: createReadStream("/"),
+    stdout: new PassThrough(),
+    stderr: new PassThrough(),
+  };
+  const request: ConsoleRequest = {
+    kind: "exec",
+    taskId: taskId("t1"),
+    command: ["cat"],
+    environment: {},
+    tty: false,
+    stdin: true,
+  };
+  await t.rejects(runConsole(client, request, { terminal, tty: false, signal }), {
+    message: /^The input cannot be read \(EISDIR/,
+  });
+});

@@ -1,0 +1,174 @@
+import {
+  chmodSync,
+  linkSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import t, { type Test } from "tap";
+import { type Header, pack } from "tar-stream";
+import { type End, landingOf, nameOf } from "../../../src/cli/exec/cp/landing.ts";
+import { packed } from "../../../src/cli/exec/cp/pack.ts";
+import { unpack } from "../../../src/cli/exec/cp/unpack.ts";
+import { addressesOf } from "../../../src/cli/exec/port-forward/local-ports.ts";
+import { portPairOf } from "../../../src/cli/exec/port-forward/port-pairs.ts";
+import { codeOf } from "../../../src/lib/index.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+
+const plainly = { keepsOwners: false, onLeftOut: () => undefined };
+
+t.test("a copy lands where docker cp would put it", async (t) => {
+  const landing = (from: string, kind: End["kind"], to: string, found: End["kind"]) => {
+    const source = { text: from, path: "/s/a", kind, name: nameOf(from) };
+    try {
+      const { folder, name } = landingOf(source, { text: to, path: "/d/b", kind: found });
+      return `${folder} ${name}`;
+    } catch (error) {
+      return codeOf(error);
+    }
+  };
+  t.equal(landing("a", "file", "b", undefined), "/d b");
+  t.equal(landing("a", "file", "b/", undefined), "not_found");
+  t.equal(landing("a", "file", "b", "file"), "/d b");
+  t.equal(landing("a", "file", "b/", "file"), "conflict");
+  t.equal(landing("a", "file", "b", "folder"), "/d/b a");
+  t.equal(landing("a", "file", "b", "other"), "usage");
+  t.equal(landing("a", "folder", "b/", undefined), "/d b");
+  t.equal(landing("a/.", "folder", "b", undefined), "/d b");
+  t.equal(landing("a", "folder", "b", "file"), "conflict");
+  t.equal(landing("a/", "folder", "b", "folder"), "/d/b a");
+  t.equal(landing("a/.", "folder", "b", "folder"), "/d/b .");
+  t.equal(landing("/", "folder", "b", "folder"), "/d/b .");
+});
+
+t.test("what is packed and unpacked keeps its bytes, modes, times and links", async (t) => {
+  const [from, to] = [shortDirectory(t), shortDirectory(t)];
+  const long = `${"ü".repeat(100)}.txt`;
+  const large = Buffer.alloc(1_000_001, "0123456");
+  mkdirSync(join(from, "closed"));
+  writeFileSync(join(from, "closed", long), large);
+  writeFileSync(join(from, "empty"), "");
+  writeFileSync(join(from, "run"), "#!/bin/sh");
+  chmodSync(join(from, "run"), 0o4751);
+  utimesSync(join(from, "run"), 1_000, 1_000);
+  linkSync(join(from, "run"), join(from, "same"));
+  symlinkSync("../nowhere", join(from, "link"));
+  chmodSync(join(from, "closed"), 0o555);
+  const archive = packed(from, { name: "a", ...plainly });
+  await unpack(archive, { folder: to, name: "b", root: "a", ...plainly });
+  const stat = (name: string) => lstatSync(join(to, "b", name));
+  t.strictSame(readdirSync(join(to, "b")), ["closed", "empty", "link", "run", "same"]);
+  t.ok(readFileSync(join(to, "b", "closed", long)).equals(large));
+  t.equal(stat("closed").mode & 0o7777, 0o555);
+  t.match(stat("run"), { mode: 0o100751, mtimeMs: 1_000_000, ino: stat("same").ino }, "not setuid");
+  t.equal(readlinkSync(join(to, "b", "link")), "../nowhere");
+  for (const folder of [from, join(to, "b")]) chmodSync(join(folder, "closed"), 0o755);
+});
+
+t.test("a reader that has seen enough ends the packing, and a bad name is told", async (t) => {
+  const from = shortDirectory(t);
+  writeFileSync(join(from, "large"), Buffer.alloc(5_000_000));
+  let chunks = 0;
+  for await (const _ of packed(from, { name: ".", ...plainly })) {
+    chunks += 1;
+    if (chunks === 3) break;
+  }
+  writeFileSync(Buffer.from(`${from}/caf\xe9`, "latin1"), "");
+  await t.rejects(buffer(packed(from, { name: ".", ...plainly })), /"caf.*is not UTF-8/);
+});
+
+type Entry = Partial<Header> & { readonly name: string };
+
+function archiveOf(entries: readonly Entry[]): AsyncIterable<Uint8Array> {
+  const archive = pack();
+  for (const entry of entries) {
+    if (entry.type === undefined) archive.entry({ ...entry }, "theirs");
+    else archive.entry({ ...entry });
+  }
+  archive.finalize();
+  return archive as AsyncIterable<Uint8Array>;
+}
+
+/** A destination, and beside it what has to stay as it is. */
+function scene(t: Test) {
+  const top = shortDirectory(t);
+  const [folder, outside] = [join(top, "to"), join(top, "outside")];
+  for (const path of [folder, outside]) mkdirSync(path);
+  for (const path of [folder, outside]) writeFileSync(join(path, "kept"), "ours");
+  const look = () =>
+    [top, outside, join(outside, "kept"), join(folder, "kept")].map((path) => {
+      const stats = lstatSync(path);
+      return [
+        stats.mode,
+        stats.nlink,
+        stats.isFile() ? readFileSync(path, "utf8") : readdirSync(path),
+      ];
+    });
+  return { folder, outside, look };
+}
+
+t.test("no archive changes anything outside its destination", async (t) => {
+  const out = { name: "a/out", type: "symlink", linkname: "../../outside" } as const;
+  const toKept = { ...out, linkname: "../../outside/kept" };
+  const cases: Record<string, readonly [readonly Entry[], RegExp | undefined]> = {
+    "a name that leads up": [[{ name: "a/../../outside/kept" }], /leads out/],
+    "a name beside the one that was asked for": [[{ name: "kept" }], /leads out/],
+    "an absolute name": [[{ name: "/kept" }], /leads out/],
+    "a file behind a link": [[out, { name: "a/out/kept" }], /is a file or a link/],
+    "a folder over a link": [[out, { name: "a/out", type: "directory", mode: 0o707 }], /or a link/],
+    "a link over a folder": [[{ name: "a/out", type: "directory" }, out], /is a folder/],
+    "a root that is a link": [
+      [{ ...out, name: "a", linkname: "../outside" }, { name: "a/kept" }],
+      /or a link/,
+    ],
+    "a hard link that leads up": [[{ ...toKept, type: "link" }], /leads out/],
+    "a hard link behind a link": [
+      [out, { name: "a/b", type: "link", linkname: "a/out/kept" }],
+      /leads out/,
+    ],
+    "a file over a link": [[toKept, { name: "a/out", mode: 0o707 }], undefined],
+  };
+  for (const [what, [entries, refusal]] of Object.entries(cases)) {
+    const { folder, look } = scene(t);
+    const before = look();
+    const unpacking = unpack(archiveOf(entries), { folder, name: "a", root: "a", ...plainly });
+    if (refusal === undefined) await unpacking;
+    else await t.rejects(unpacking, refusal, what);
+    t.strictSame(look(), before, what);
+  }
+});
+
+t.test("a copy that breaks off leaves the file that it was to replace", async (t) => {
+  const { folder } = scene(t);
+  const whole = await buffer(archiveOf([{ name: "kept" }]));
+  async function* broken() {
+    yield whole.subarray(0, 515);
+    await new Promise((resolve) => setImmediate(resolve));
+    throw new Error("the line is cut");
+  }
+  await t.rejects(unpack(broken(), { folder, name: "kept", root: "kept", ...plainly }), /is cut/);
+  t.strictSame(readdirSync(folder), ["kept"]);
+  t.equal(readFileSync(join(folder, "kept"), "utf8"), "ours");
+});
+
+t.test("ports and addresses are read as kubectl reads them", async (t) => {
+  t.strictSame(
+    ["80", "8080:80", ":80", "0:80"].map((text) => portPairOf(text).local),
+    [80, 8080, 0, 0],
+  );
+  for (const text of ["", "http", "80:", "1:0", "65536:1", "53/udp", "1:2:3"]) {
+    t.throws(() => portPairOf(text), /is no pair of TCP ports/, text);
+  }
+  t.strictSame(
+    addressesOf("localhost,::").map(({ host }) => host),
+    ["127.0.0.1", "::1", "::"],
+  );
+  t.throws(() => addressesOf("example.test"), /not "example.test"/);
+});

@@ -1,0 +1,352 @@
+import t from "tap";
+import { drainNode, StuckDrain } from "../../../src/cli/commands/cluster/node.ts";
+import { remove, scale, steer } from "../../../src/cli/commands/deploy/change.ts";
+import { promote } from "../../../src/cli/commands/deploy/promote.ts";
+import { rollBack } from "../../../src/cli/commands/deploy/rollback.ts";
+import { withRestarts } from "../../../src/cli/commands/deploy/up-flags.ts";
+import { logOut } from "../../../src/cli/commands/images/registry.ts";
+import { urlMeantBy } from "../../../src/cli/commands/network/route.ts";
+import { why } from "../../../src/cli/commands/observe/planning.ts";
+import { listServices } from "../../../src/cli/commands/observe/see.ts";
+import { checkOutdated } from "../../../src/cli/deploy/outdated.ts";
+import { withNearNames } from "../../../src/cli/hints/near-names.ts";
+import { aboutTask } from "../../../src/cli/hints/task-for-service.ts";
+import { taskTable } from "../../../src/cli/output/task-table.ts";
+import { makeProgram } from "../../../src/cli/program.ts";
+import { manifestOptions, readManifest } from "../../../src/cli/project/manifest-files.ts";
+import { noteServiceAsImage } from "../../../src/cli/project/whole-project.ts";
+import { commandAt } from "../../../src/cli/session/command-tree.ts";
+import { findNamed, findTask } from "../../../src/cli/session/find-task.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { CodedError } from "../../../src/lib/index.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "../views.ts";
+
+/** A cluster with these answers; what is said and sent is in `told`. */
+function sessionWith(more: Record<string, unknown>, overrides: Partial<Session> = {}) {
+  const answers: Record<string, unknown> = {
+    status: statusWith({ hasQuorum: true }),
+    listServices: [serviceView()],
+    listTasks: [taskView()],
+    listNodes: [nodeDetail()],
+    listIntents: [],
+    ...more,
+  };
+  const told: string[] = [];
+  const call = async (route: string, { body }: { readonly body?: unknown }) => {
+    if (body !== undefined) told.push(JSON.stringify(body));
+    if (answers[route] instanceof Error) throw answers[route];
+    if (route === "listTasks" && told.includes('{"action":"stop"}') && more["isForgotten"])
+      return [];
+    return answers[route] ?? { changes: [], removed: [], volumes: [], unnamedVolumesOn: [] };
+  };
+  const tell = (text: string) => told.push(text);
+  const client = { call } as unknown as Session["client"];
+  return { ...quietSession(client, { note: tell, print: tell, ...overrides }), told };
+}
+
+t.test("start runs again what has ended, and leaves alone what runs", async (t) => {
+  const restart = { ...template().restart, condition: "none" as const };
+  const once = serviceView({ spec: serviceSpec({ template: template({ restart }) }) });
+  const started = async (...statuses: readonly ("completed" | "failed" | "running")[]) => {
+    const listTasks = statuses.map((status) => taskView({ status }));
+    const session = sessionWith({ listServices: [once], listTasks, isForgotten: true });
+    await steer(session, "start", ["web"], { detach: true });
+    return session.told.join("");
+  };
+  t.match(await started("completed"), /"stop".*"start"/);
+  t.match(await started("failed"), /"stop".*"start"/);
+  t.notMatch(await started("running"), '"stop"');
+  t.match(await started("completed", "running"), /web.1 ended.*skein restart shop\/web\n.*"start"/);
+});
+
+t.test("who stops or removes something is told of a machine that does not answer", async (t) => {
+  const listNodes = [nodeDetail(), nodeDetail({ name: "m3", status: "failed" })];
+  const lost = taskView({ node: "m3", status: "unknown", desired: "stopped" });
+  const commands = [
+    (session: Session) => steer(session, "stop", ["web"], {}),
+    (session: Session) => remove(session, ["web"], {}),
+    (session: Session) => scale(session, ["web=0"], { detach: true }),
+  ];
+  for (const command of commands) {
+    const told = async (answers: Record<string, unknown>) => {
+      const session = sessionWith({ listTasks: [], ...answers });
+      await command(session);
+      return session.told.join("");
+    };
+    t.match(await told({ listNodes, listTasks: [lost] }), /m3 does not answer.*shop\/web.1.*back/);
+    t.match(await told({ listNodes }), /m3 does not answer. Any tasks that it had may still run/);
+    t.notMatch(await told({}), "warning");
+  }
+});
+
+t.test("stop says that it is done only where that is known", async (t) => {
+  const told = async (flags: { detach?: boolean }, answers = {}) => {
+    const session = sessionWith({ listTasks: [], ...answers });
+    await steer(session, "stop", ["web"], flags);
+    return session.told.at(-1);
+  };
+  t.equal(await told({}), "stopped shop/web\n");
+  t.equal(await told({ detach: true }), "stopping shop/web\n");
+  t.equal(await told({}, { listNodes: new Error("gone") }), "stopping shop/web\n");
+  t.match(await told({}, { listNodes: [nodeDetail({ status: "failed" })] }), /^warning/);
+});
+
+t.test("a promotion whose port is taken does not advise removing its source", async (t) => {
+  const message = "Service prod/web cannot have a.example/: service shop/web has it. Or: skein rm";
+  const promoteService = Object.assign(new Error(message), { code: "port_taken" });
+  await t.rejects(promote(sessionWith({ promoteService }), "web", { to: "prod" }), {
+    code: "conflict",
+    message: /has it\. Deploy it in "prod" once .*: skein up -n prod$/,
+  });
+});
+
+t.test("the name of a task or a container leads to what the command takes", async (t) => {
+  const program = makeProgram("0");
+  const about = (command: string, text: string) =>
+    aboutTask(sessionWith({}), commandAt(program, [command]), { text, message: "No." });
+  t.match(await about("restart", "web.1"), /is a task.*: skein restart shop\/web$/s);
+  t.match(await about("rm", "shop/web.1"), /is a task.*: skein restart shop\/web$/s);
+  t.match(await about("stop", "shop_web_1"), /is a task.*: skein stop shop\/web$/s);
+  t.match(await about("history", "web.1"), /Did you mean shop\/web\?$/);
+  t.equal(await about("exec", "shop-web-1"), "No.\nDid you mean shop/web.1?");
+  t.equal(await about("logs", "shop_web.1.x7k2"), "No.\nDid you mean shop/web.1?");
+  t.equal(await about("stop", "web.2"), undefined);
+});
+
+t.test("a namespace in the place of a service is told its flag", async (t) => {
+  const ps = Object.assign(commandAt(makeProgram("0"), ["ps"]), { processedArgs: [["shop"]] });
+  const told = await withNearNames(sessionWith({}), ps, new Error('There is no service "shop".'));
+  t.match(told, { message: /\nFor the namespace, write -n shop$/ });
+  const stop = Object.assign(commandAt(makeProgram("0"), ["stop"]), { processedArgs: [["shop"]] });
+  const all = await withNearNames(sessionWith({}), stop, new Error('There is no service "shop".'));
+  t.match(all, { message: /: skein stop -n shop$/ });
+});
+
+t.test("a mistyped service before a path is told the near ones", async (t) => {
+  const cp = Object.assign(commandAt(makeProgram("0"), ["cp"]), { processedArgs: ["wbe:/a", "."] });
+  const told = await withNearNames(sessionWith({}), cp, new Error('There is no service "wbe".'));
+  t.match(told, { message: /\nDid you mean shop\/web\?$/ });
+});
+
+t.test("numbers apart from their services are joined only where that makes sense", async (t) => {
+  await t.rejects(scale(sessionWith({}), ["web", "3"], {}), /Write web=3$/);
+  await t.rejects(scale(sessionWith({}), ["web", "3", "4"], {}), /"web" is not SERVICE=NUMBER/);
+});
+
+t.test("a drain that a volume holds up names the copy", async (t) => {
+  const pending = ["shop/db.1 is pending: m3: the data of volume shop_data is on n1."];
+  const node = nodeDetail({ taskList: [taskView()], pending });
+  const listNodes = [node, nodeDetail({ name: "m3", eligibility: "active" })];
+  let nowMs = 0;
+  const now = () => {
+    nowMs += 20_000;
+    return nowMs;
+  };
+  const drainBeside = (...volumes: readonly object[]) => {
+    const answers = { setEligibility: node, getNode: node, listNodes, listVolumes: { volumes } };
+    return drainNode(sessionWith(answers, { now }), "n1", {});
+  };
+  const copy = { name: "shop_data", node: "m3", services: [] };
+  await t.rejects(drainBeside(), /\n {2}shop\/web\.1 stays until its successor serves/);
+  await t.rejects(drainBeside(), /skein volume copy shop_data --to m3 --from n1\n/);
+  await t.rejects(drainBeside({ ...copy, status: "left" }), /--to m3 --from n1 --replace\n/);
+  await t.rejects(
+    drainBeside({ ...copy, status: "kept" }),
+    /let one join.*export shop_data .*--node n1\n/,
+    "another replica's data",
+  );
+});
+
+t.test("a stuck drain does not count the tasks that are on their way", async (t) => {
+  const taskList = [taskView({ name: "db.1" }), taskView({ name: "web.1" })];
+  const node = nodeDetail({ taskList, pending: ["shop/db.1 is pending: no room."] });
+  t.match(new StuckDrain(node, "").message, "but 1 task cannot run elsewhere");
+});
+
+t.test("the drain of a lost machine says that it lasts", async (t) => {
+  const node = nodeDetail({ taskList: [taskView()], status: "failed" });
+  const session = sessionWith({ setEligibility: node, getNode: node });
+  await t.rejects(drainNode(session, "n1", {}), /stays drained.*skein node resume n1$/);
+});
+
+t.test("the name of a companion leads to its pod, which it does not stop", async (t) => {
+  const pod = { main: "app", others: [{ ...template(), name: "exporter", role: "companion" }] };
+  const spec = serviceSpec({ template: Object.assign(template(), { pod }) });
+  const answers = { listServices: [serviceView({ spec })] };
+  const found = async (text: string) => {
+    const { service, task, companion } = await findNamed(sessionWith(answers), text);
+    return [service.name, task, companion];
+  };
+  t.strictSame(await found("exporter"), ["web", undefined, "exporter"]);
+  t.strictSame(await found("shop/exporter.2"), ["web", "web.2", "exporter"]);
+  t.strictSame(await found("app"), ["web", undefined, undefined]);
+  const steered = async (action: "restart" | "stop", ...names: readonly string[]) => {
+    const session = sessionWith(answers);
+    await steer(session, action, names, { detach: true });
+    return session.told.join("");
+  };
+  t.match(await steered("restart", "exporter"), /in the pod of shop\/web.*restarting shop\/web/s);
+  await t.rejects(steered("stop", "exporter"), { code: "usage", message: /skein stop shop\/web$/ });
+  t.equal(await steered("stop", "exporter", "web"), '{"action":"stop"}stopping shop/web\n');
+  await t.rejects(scale(sessionWith(answers), ["exporter=0"], {}), /skein scale shop\/web=0$/);
+});
+
+t.test("of a service's tasks, one that can be reached is taken", async (t) => {
+  const listTasks = [
+    taskView({ status: "running", nodeId: "n2", node: "n2" }),
+    taskView({ status: "running", name: "web.2" }),
+  ];
+  const taken = async (status: "ready" | "suspect", hasQuorum: boolean) => {
+    const listNodes = [
+      nodeDetail({ isSelf: true }),
+      nodeDetail({ id: "n2", status, isSelf: false }),
+    ];
+    const session = sessionWith({ listTasks, listNodes, status: statusWith({ hasQuorum }) });
+    return (await findTask(session, "web")).name;
+  };
+  t.equal(await taken("ready", true), "web.1");
+  t.equal(await taken("suspect", true), "web.2");
+  t.equal(await taken("ready", false), "web.2");
+});
+
+t.test("the tasks of two runs of a job are told apart", async (t) => {
+  const runs = [taskView({ run: 1 }), taskView({ run: 2, message: "It ended." })];
+  t.match(taskTable(runs, [], [], 0), /Run 1\.\n.*Run 2\. It ended\.\n$/);
+  t.notMatch(taskTable(runs.slice(1), [], [], 0), "Run");
+});
+
+t.test("an undo to the revision that runs is no failure, as with kubectl", async (t) => {
+  const refusing = (message: string) =>
+    sessionWith({ serviceHistory: [], rollBackService: new CodedError("conflict", message) });
+  const session = refusing("Revision 2 is what shop/web runs already.");
+  await rollBack(session, "web", { unlessUndone: true, to: "2" });
+  t.match(session.told.join(""), "runs already. Nothing is changed.");
+  await t.rejects(rollBack(session, "web", { to: "2" }), { code: "conflict" });
+  const raced = refusing("shop/web was changed meanwhile.");
+  await t.rejects(rollBack(raced, "web", { unlessUndone: true, to: "2" }), { code: "conflict" });
+});
+
+t.test("a one-off says so where its dependencies cannot be compared with the folder", async (t) => {
+  const workingDirectory = t.testdir({
+    "compose.yaml": "{name: shop, services: {web: {image: a}}}",
+  });
+  const applyServices = new Error("Not with this token.");
+  const session = sessionWith({ applyServices }, { workingDirectory });
+  const files = await manifestOptions(session, {});
+  const manifest = readManifest(session, {}, files);
+  const needed = manifest.services;
+  await checkOutdated(session, manifest, { needed, deployed: [serviceView()], files });
+  t.match(session.told.join(""), "could not be compared with this folder: Not with this token.");
+});
+
+t.test("who wants a job made anew is told how to run it", async (t) => {
+  const mode = { kind: "global-job", retries: 0 } as const;
+  const job = { completions: null, retries: 0, schedule: null, nextDueAt: null, runs: [] };
+  const before = [serviceView({ spec: serviceSpec({ mode }), job })];
+  const session = sessionWith({});
+  const change = { namespace: "shop", name: "web", action: "none" as const, details: [] };
+  await withRestarts(session, [change], { before, isDryRun: false });
+  t.match(session.told.join(""), /^notice: web is a job.*skein job run shop\/web\n$/);
+});
+
+t.test("a restart without replicas says so", async (t) => {
+  const spec = serviceSpec({ mode: { kind: "replicated", replicas: 0 } });
+  const session = sessionWith({ listServices: [serviceView({ spec })] });
+  await steer(session, "restart", ["web"], { detach: true });
+  t.match(session.told.join(""), "has no replicas");
+});
+
+t.test("why says that a service is stopped, or has no replicas", async (t) => {
+  const view = { service: "shop/web", rollout: "", leader: "n1", revision: 1, index: 1 };
+  const lists = { tasks: [], pending: [], nodes: [], events: [], unreachable: [] };
+  const told = async (spec: ServiceSpec) => {
+    const answers = { listServices: [serviceView({ spec })], why: { ...view, ...lists } };
+    const session = sessionWith(answers);
+    await why(session, "web");
+    return session.told.join("");
+  };
+  t.match(await told(serviceSpec({ isStopped: true })), "stopped. To run it: skein start shop/web");
+  t.match(await told(serviceSpec({ mode: { kind: "replicated", replicas: 0 } })), "shop/web=1");
+  t.notMatch(await told(serviceSpec()), "To run");
+});
+
+t.test("a task that is gone, and only remembered, is stopped", async (t) => {
+  const task = taskView({ desired: "stopped", status: "stopping" });
+  t.match(taskTable([task], [], [], 0), /web\.1 +stopping/);
+  t.match(taskTable([{ ...task, hasStopped: true }], [], [], 0), /web\.1 +stopped/);
+  const waiting = serviceView({ desired: 1, pending: ["web.1 waits for its volume."] });
+  const rows = taskTable([{ ...task, hasStopped: true }], [waiting], [], 0)
+    .trim()
+    .split("\n");
+  t.match(rows.slice(1).join(), /^web \(1 more\) +pending/, "one replica, one row");
+});
+
+t.test("scale without = is answered with one's own numbers", async (t) => {
+  await t.rejects(scale(sessionWith({}), ["web", "2", "db=1"], {}), /Write web=2 db=1$/);
+});
+
+t.test("ls marks an update that is paused", async (t) => {
+  const session = sessionWith({ listServices: [serviceView({ rollout: "paused" })] });
+  await listServices(session);
+  t.match(session.told.join(""), "0/2 (update paused)");
+});
+
+t.test("run asks a person before it takes a service for an image", async (t) => {
+  const noted = (image: string, ask: Session["ask"]) => {
+    const listServices = [serviceView({ image })];
+    const session = sessionWith({ listServices }, { project: async () => "shop", ask });
+    return noteServiceAsImage(session, "web");
+  };
+  await t.rejects(
+    noted("nginx:1", async () => ""),
+    { code: "interrupted" },
+  );
+  await t.resolves(noted("web:1", async () => ""));
+  await t.resolves(noted("nginx:1", undefined));
+  const beforeUp = { projectWith: async () => "shop", ask: async () => "" };
+  await t.rejects(noteServiceAsImage(sessionWith({ listServices: [] }, beforeUp), "web"), {
+    code: "interrupted",
+  });
+});
+
+t.test("outside its project, run names a service that is called as the image", async (t) => {
+  const told = async (image: string) => {
+    const listServices = [serviceView({ image })];
+    const session = sessionWith({ listServices }, { project: async () => undefined });
+    await noteServiceAsImage(session, "web");
+    return session.told.join("");
+  };
+  t.match(await told("nginx:1"), "not for the service shop/web");
+  t.notMatch(await told("web:1"), "notice");
+});
+
+t.test("Beside a canary each task tells its revision", async (t) => {
+  const tasks = [taskView({ revision: 2 }), taskView({ name: "web.2", slot: 2 })];
+  const shown = (updated: number) =>
+    taskTable(tasks, [serviceView({ revision: 2, running: 2, updated })], [], 0);
+  t.match(shown(1), /web\.1 .*Revision 2\.\nweb\.2 .*Revision 1\./);
+  t.notMatch(shown(2), "Revision");
+});
+
+t.test("To promote without a namespace is told what else that may mean", async (t) => {
+  await t.rejects(promote(sessionWith({}), "web", {}), {
+    code: "usage",
+    message: /--to prod\n.*rollout resume.*skein voters/,
+  });
+});
+
+t.test("why takes an address with a port for a URL", async (t) => {
+  t.equal(await urlMeantBy(sessionWith({}), "localhost:9090"), "http://localhost:9090/");
+  t.equal(await urlMeantBy(sessionWith({}), "10.0.0.1:81/a"), "http://10.0.0.1:81/a");
+  t.equal(await urlMeantBy(sessionWith({}), "web"), undefined);
+});
+
+t.test("logout tells a namespace's login from none at all", async (t) => {
+  const session = sessionWith({ listValues: [{ name: "shop@registry.test", versions: [] }] });
+  await t.rejects(logOut(session, "registry.test"), {
+    message: /has no login that all namespaces share/,
+  });
+  t.match(session.told.join(""), /-n shop/);
+});

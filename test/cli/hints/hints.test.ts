@@ -1,0 +1,167 @@
+import { globSync, readFileSync } from "node:fs";
+import { type Command, CommanderError } from "commander";
+import t from "tap";
+import ts from "typescript";
+import { optionsOf } from "../../../src/cli/client-command.ts";
+import { addDaemonCommand } from "../../../src/cli/command.ts";
+import { makeProgram } from "../../../src/cli/program.ts";
+import { typedHere } from "../../../src/cli/session/typed-here.ts";
+
+/** Every command that a message of the product gives must be one that works as typed. */
+
+type Message = { readonly text: string; readonly parts: readonly string[]; readonly place: string };
+
+/** The texts of a source file; `\ue000` stands for what is filled in, whose code is in `parts`. */
+function messagesOf(path: string): readonly Message[] {
+  const source = ts.createSourceFile(
+    path,
+    readFileSync(path, "utf8"),
+    ts.ScriptTarget.Latest,
+    true,
+  );
+  const found: Message[] = [];
+  const add = (node: ts.Node, text: string, parts: readonly string[] = []) => {
+    const { line } = source.getLineAndCharacterOfPosition(node.getStart(source));
+    found.push({ text, parts, place: `${path}:${line + 1}` });
+  };
+  const visit = (node: ts.Node): void => {
+    if (ts.isStringLiteral(node) || ts.isNoSubstitutionTemplateLiteral(node)) add(node, node.text);
+    if (ts.isTemplateExpression(node)) {
+      const parts = node.templateSpans.map(({ expression }) => expression.getText(source));
+      const rest = node.templateSpans.map(({ literal }) => `\ue000${literal.text}`);
+      add(node, node.head.text + rest.join(""), parts);
+    }
+    ts.forEachChild(node, visit);
+  };
+  visit(source);
+  return found;
+}
+
+type Given = { readonly words: readonly string[]; readonly place: string };
+
+/** Behind a colon, a comma or a bracket, up to the next mark; or all of a text that begins so. */
+function commandsIn({ text, parts, place }: Message): readonly Given[] {
+  return [...text.matchAll(/(?<=[:;,] |\(|^)skein ([a-z][^:;,()\n`"]*)/g)].map((match) => {
+    const start = match.index + "skein ".length;
+    let filledIn = (text.slice(0, start).match(/\ue000/g) ?? []).length;
+    const line = (match[1] ?? "").replace(/\. [A-Z].*$|\.$/s, "").trim();
+    const words = line.split(" ").map((word) => {
+      if (!word.includes("\ue000")) return word;
+      return word.replace(/\ue000/g, () => `{${parts[filledIn++]}}`);
+    });
+    return { words, place };
+  });
+}
+
+const files = globSync("src/**/*.{ts,mjs}", { cwd: new URL("../../..", import.meta.url).pathname });
+const given = files
+  // What Skein is called in certificates and keys, and the words of the reference page.
+  .filter((path) => !/^src\/(?:transport\/io|compose|model\/spec)\//.test(path))
+  .flatMap((path) => messagesOf(path).flatMap(commandsIn))
+  // As a file is called that nobody wrote, and what keys are made for, with a version.
+  .filter(({ words }) => words.join(" ") !== "run" && !/^\d+$/.test(words.at(-1) ?? ""));
+
+/** The program as it is, that does nothing. */
+function idleProgram(): Command {
+  const program = makeProgram("0");
+  addDaemonCommand(program, { version: "0", mainPath: "" });
+  // `main.mjs` reads this one itself.
+  program.command("proxy").requiredOption("--socket <PATH>").option("--stop");
+  const quieten = (command: Command): void => {
+    command
+      .exitOverride()
+      .configureOutput({ writeErr: () => undefined, writeOut: () => undefined });
+    if (command.commands.length === 0) command.action(() => undefined);
+    for (const each of command.commands) quieten(each);
+  };
+  quieten(program);
+  return program;
+}
+
+/** Why the command line does not take it. */
+async function problemWith(words: readonly string[]): Promise<string | undefined> {
+  try {
+    await idleProgram().parseAsync([...words], { from: "user" });
+    return undefined;
+  } catch (error) {
+    if (error instanceof CommanderError) return error.message;
+    throw error;
+  }
+}
+
+/** They look for a service in all namespaces, and fail where two have it. */
+const aboutServices =
+  /^(?:logs|ps|why|history|scale|rm|restart|start|stop|rollback|events|exec|(?:rollout|job|cron) \w+) /;
+
+t.test("Every command in a message is one that the command line takes", async (t) => {
+  t.ok(given.length > 60, `${given.length} commands were found`);
+  for (const { words, place } of given) {
+    t.equal(await problemWith(words), undefined, `${place}: skein ${words.join(" ")}`);
+  }
+});
+
+t.test("and names a service with its namespace", async (t) => {
+  const some = given.filter(({ words }) => aboutServices.test(`${words.join(" ")} `));
+  t.ok(some.length > 20);
+  for (const { words, place } of some) {
+    const line = words.join(" ");
+    t.notMatch(line, /(?<!\/)\{(?:[\w.]+\.)?name\}/, `${place}: skein ${line}`);
+  }
+});
+
+t.test("Whoever has named a node gets commands that name it, too", async (t) => {
+  const here = (text: string, asked = { host: "n2:7946" }) => typedHere(text, asked);
+  t.equal(
+    here("There is none. See: skein ls, skein ps a/b"),
+    "There is none. See: skein --host n2:7946 ls, skein --host n2:7946 ps a/b",
+  );
+  t.equal(here("web waits (skein why a/web)"), "web waits (skein --host n2:7946 why a/web)");
+  t.equal(
+    here("Run this on another one: skein node rm n2"),
+    "Run this on another one: skein node rm n2",
+  );
+  t.match(here("Publish another port, or remove that: skein rm a/b"), "skein --host n2:7946 rm");
+  t.match(here("To move it there: skein volume copy v --to n3"), "skein --host n2:7946 volume");
+  t.equal(here("Join with: skein daemon --join a"), "Join with: skein daemon --join a");
+  t.equal(typedHere("See: skein ls", {}), "See: skein ls");
+  t.equal(
+    typedHere("See: skein ls", { host: "/a b/s", tokenFile: "t" }),
+    "See: skein --host '/a b/s' --token-file t ls",
+  );
+  t.equal(await problemWith(["--host", "n2", "--token-file", "t", "logs", "a/web"]), undefined);
+});
+
+t.test("Whoever has named a file or its project gets commands that name them, too", async (t) => {
+  const after = (line: string, text: string) => {
+    const program = makeProgram("0");
+    let said = "";
+    for (const command of program.commands) {
+      command.action(() => {
+        said = typedHere(text, optionsOf(command));
+      });
+    }
+    program.parse(line.split(" "), { from: "user" });
+    return said;
+  };
+  t.equal(after("lint -f c.yml", "or see `skein convert`"), "or see `skein -f c.yml convert`");
+  t.equal(
+    after("-f a up -f b -p ci", "Or: skein up --no-build"),
+    "Or: skein -n ci -f a -f b up --no-build",
+  );
+  t.equal(
+    after("up -p ci --host h", "Or: skein build, skein ls"),
+    "Or: skein --host h -n ci build, skein --host h ls",
+  );
+  t.equal(after("-f a ps web", "Deploy it: skein up"), "Deploy it: skein -f a up");
+  t.equal(
+    after("up -f a --host h", 'It printed last: "bad: skein up". See: skein ps "x"'),
+    'It printed last: "bad: skein up". See: skein --host h ps "x"',
+  );
+  t.equal(after("up -f a", "a:1:2: first do: skein up"), "a:1:2: first do: skein up");
+  t.equal(after("pull -f a", "Then: skein up -f a"), "Then: skein up -f a");
+  t.equal(
+    after("ps -n other", "Or: skein up"),
+    "Or: skein up",
+    "this folder's file is not offered for another project",
+  );
+});

@@ -1,0 +1,60 @@
+import t from "tap";
+import { age, bytes, cores, table } from "../../../src/cli/output/table.ts";
+import { parseDurationMs } from "../../../src/cli/session/duration.ts";
+import { exitCodeOf } from "../../../src/cli/session/exit-code.ts";
+import { withoutQuorum } from "../../../src/cli/session/session.ts";
+import { CodedError } from "../../../src/lib/index.ts";
+
+t.test("a table has aligned columns and no trailing blanks", async (t) => {
+  const text = table(
+    ["NAME", "STATUS"],
+    [
+      ["web", "ready"],
+      ["longer-name", ""],
+    ],
+  );
+  t.equal(text, "NAME         STATUS\nweb          ready\nlonger-name\n");
+});
+
+t.test("amounts read as people say them", async (t) => {
+  t.equal(cores(1_500), "1.5");
+  t.equal(bytes(512), "512B");
+  t.equal(bytes(1.5 * 2 ** 30), "1.5G");
+  t.equal(age("1970-01-01T00:00:00Z", 90_000), "90s");
+  t.equal(age("1970-01-01T00:00:00Z", 7_199_000), "119m");
+  t.equal(age("1970-01-01T00:00:10Z", 0), "0s", "a clock that runs behind shows no negative age");
+});
+
+t.test("without a leader nobody is told to recover while the voters are there", async (t) => {
+  const told = (votersAlive: number) =>
+    withoutQuorum({ hasQuorum: false, voters: 3, maxVoters: 3, votersAlive });
+  t.match(told(1), /^1 of 3 voters, no quorum; .* skein recover$/);
+  t.match(told(2), /^2 of 3 voters, but no leader is heard/);
+  t.notMatch(told(3), /recover/);
+});
+
+t.test("durations", async (t) => {
+  t.equal(parseDurationMs("24h"), 86_400_000);
+  t.equal(parseDurationMs("250ms"), 250);
+  for (const wrong of ["", "5", "5 m", "-1s", "1w"]) {
+    t.throws(() => parseDurationMs(wrong), { code: "usage" }, `"${wrong}"`);
+  }
+});
+
+const statuses: readonly [code: string, status: number][] = [
+  ["usage", 2],
+  ["not_placeable", 3],
+  ["timed_out", 4],
+  ["no_quorum", 5],
+  ["not_found", 6],
+  ["port_taken", 7],
+  ["unauthorized", 8],
+  ["unreachable", 9],
+  ["anything else", 1],
+];
+
+t.test("each kind of failure has its exit status", async (t) => {
+  for (const [code, status] of statuses)
+    t.equal(exitCodeOf(new CodedError(code, "")), status, code);
+  t.equal(exitCodeOf("a string"), 1);
+});

@@ -1,0 +1,57 @@
+import t from "tap";
+import { watchTransfers } from "../../../src/cli/output/transfer-watch.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { Bringer } from "../../../src/features/images/io/bringer.ts";
+import { imageHandlers } from "../../../src/features/images/io/image-handlers.ts";
+import type { ImageParts } from "../../../src/features/images/io/image-parts.ts";
+import { ImagePeers } from "../../../src/features/images/io/image-peers.ts";
+import { serveImages } from "../../../src/features/images/io/serve-images.ts";
+import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
+import { noObservations } from "../../../src/model/state/index.ts";
+import { createMemoryNetwork } from "../../../src/transport/index.ts";
+import { applyAll, clusterOf, serviceSpec, task } from "../../builders.ts";
+import { reportOf } from "../../model/state/reports.ts";
+import { quietSession } from "../views.ts";
+
+t.test("the pulls of every machine are told with their size, whichever is asked", async (t) => {
+  const names = ["n1", "n2"];
+  const put = { kind: "put_services", specs: [serviceSpec()], nowMs: 0 } as const;
+  const tasks = names.map((name) => task({ id: taskId(name), nodeId: nodeId(name) }));
+  const state = new Cell({
+    ...applyAll([put], clusterOf(...names)),
+    tasks: new Map(tasks.map((each) => [each.id, each])),
+  });
+  const reports = new Map(names.map((name) => reportOf(name, { runtime: "docker" })));
+  const observations = new Cell({ ...noObservations, reports });
+  const hub = createMemoryNetwork();
+  const { signal } = new AbortController();
+  const machines = names.map((node, index) => {
+    const peers = new ImagePeers({ network: hub.join(nodeId(node)), state, observations });
+    const parts = { state, peers, signal } as unknown as ImageParts;
+    const bringer = new Bringer(parts);
+    const progress = { bytes: (index + 1) * 2 ** 20, totalBytes: 8 * 2 ** 20 };
+    bringer.transfers = () => [{ image: "web:1", node, from: null, step: "pulling", ...progress }];
+    serveImages(parts, bringer);
+    return imageHandlers(parts);
+  });
+
+  const toldBy = async ({ imageTransfers }: (typeof machines)[number]) => {
+    const call = (_route: string, request: never) => imageTransfers(request);
+    const lines: string[] = [];
+    const looked = Promise.withResolvers<void>();
+    const note = (line: string) => {
+      lines.push(line.trim());
+      looked.resolve();
+    };
+    const session = quietSession({ call } as unknown as Session["client"], { note });
+    using _watch = watchTransfers(session, { namespace: "shop" });
+    await looked.promise;
+    return lines;
+  };
+  for (const lines of await Promise.all(machines.map(toldBy))) {
+    t.strictSame(lines, [
+      "0.0s  web:1 from its registry to n1: 1M of 8M",
+      "0.0s  web:1 from its registry to n2: 2M of 8M",
+    ]);
+  }
+});

@@ -1,0 +1,100 @@
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { table } from "../../../src/cli/output/table.ts";
+import { visible } from "../../../src/cli/output/visible.ts";
+import { serviceView, taskView } from "../views.ts";
+
+const main = new URL("../../../src/main.mjs", import.meta.url).pathname;
+/** Clears the screen, sets the title, and ends a line of its own making. */
+const steering = "\u001b[2J\u001b]0;gone\u0007\r\nweb.2  running\u009b31m";
+
+/** The real command, asked of a daemon that hands on what a container said. */
+async function skein(t: Test, ...argv: readonly string[]) {
+  // Not in the test's own directory: the path of a socket has to be short.
+  const directory = mkdtempSync(join(tmpdir(), "skein-cli-"));
+  const socketPath = join(directory, "skein.sock");
+  const quorum = { hasQuorum: true, voters: 1, maxVoters: 3, votersAlive: 1 };
+  const server = createServer(({ url = "" }, response) => {
+    const answers = {
+      "/v1/tasks": [taskView({ message: steering })],
+      "/v1/services": [serviceView()],
+      "/v1/logs": {
+        time: "",
+        namespace: "shop",
+        task: "web.1",
+        node: "n1",
+        stream: "stdout",
+        text: steering,
+      },
+      "/v1/status": { quorum },
+    };
+    const found = Object.entries(answers).find(([path]) => url.startsWith(path));
+    if (found === undefined) response.statusCode = 404;
+    response.end(JSON.stringify(found?.[1] ?? { code: "not_found", detail: steering }));
+  });
+  server.listen(socketPath);
+  await once(server, "listening");
+  t.teardown(() => {
+    server.close();
+    rmSync(directory, { recursive: true });
+  });
+  const { promise, resolve } = Promise.withResolvers<{ stdout: string; stderr: string }>();
+  execFile(process.execPath, [main, "--host", socketPath, ...argv], (_error, stdout, stderr) =>
+    resolve({ stdout, stderr }),
+  );
+  return await promise;
+}
+
+t.test("What a container says cannot steer the terminal", async (t) => {
+  const shown = await skein(t, "ps");
+  t.match(shown.stdout, /\\u001b\[2J\\u001b\]0;gone\\u0007 web\.2 {2}running\\u009b31m\n/);
+  t.notMatch(shown.stdout, /(?!\n)\p{Cc}/u);
+  t.equal(shown.stdout.trimEnd().split("\n").length, 2, "nor make a row");
+  const failed = await skein(t, "node", "inspect", "n1");
+  t.notMatch(failed.stderr, /(?!\n)\p{Cc}/u);
+});
+
+t.test("In JSON it means the same still", async (t) => {
+  const { stdout } = await skein(t, "ps", "--json");
+  t.notMatch(stdout, /(?!\n)\p{Cc}/u);
+  t.equal(JSON.parse(stdout)[0].message, steering);
+});
+
+t.test("Logs are passed on as they are, with their colours", async (t) => {
+  const { stdout } = await skein(t, "logs", "web");
+  t.equal(stdout, `web.1 (n1) | ${steering}\n`);
+});
+
+t.test("Text without such characters stays as it is", async (t) => {
+  t.equal(visible("größer\tals 1\n✓ 你好"), "größer\tals 1\n✓ 你好");
+  t.equal(visible("a\u202eb"), "a\\u202eb");
+  t.equal(table(["A", "B"], [["x\ny", "z"]]), "A    B\nx y  z\n");
+});
+
+t.test("Who pipes something into a command that does not take it is told", async (t) => {
+  const directory = t.testdir({ dump: "1\n", empty: "" });
+  const stderrWith = async (input: string, ...argv: readonly string[]) => {
+    const child = execFile(
+      "/bin/sh",
+      ["-c", `"$@" <${input}`, "sh", process.execPath, main, "--host", "/nowhere", ...argv],
+      { cwd: directory },
+    );
+    let stderr = "";
+    child.stderr?.on("data", (text) => {
+      stderr += text;
+    });
+    await once(child, "close");
+    return stderr;
+  };
+  const told = /^What is piped in here does not reach the command\. To pass it on, add -i\.$/m;
+  t.match(await stderrWith("dump", "exec", "db", "import"), told);
+  t.match(await stderrWith("dump", "run", "db", "import"), told);
+  t.notMatch(await stderrWith("dump", "exec", "-i", "db", "import"), told);
+  t.notMatch(await stderrWith("empty", "exec", "db", "import"), told);
+  t.notMatch(await stderrWith("/dev/null", "exec", "db", "import"), told);
+});

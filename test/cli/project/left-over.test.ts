@@ -1,0 +1,79 @@
+import t, { type Test } from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { plan } from "../../../src/cli/commands/deploy/plan.ts";
+import { up } from "../../../src/cli/commands/deploy/up.ts";
+import { noteLeftOver } from "../../../src/cli/project/left-over.ts";
+import { quietSession, statusWith } from "../views.ts";
+
+const file = `name: shop
+services:
+  web: {image: web:1}
+  debug: {image: debug:1, profiles: [debug]}
+`;
+
+/** What `skein up` and `skein plan` say beside their results where the daemon tells of these. */
+async function notesOf(t: Test, others: readonly string[], text = file) {
+  const client = new ApiClient({
+    send: async ({ path }) => ({
+      status: 200,
+      lines: (async function* () {
+        const answer =
+          path === "/v1/status"
+            ? statusWith({ hasQuorum: true })
+            : { index: 1, changes: [], others };
+        yield JSON.stringify(
+          path === "/v1/plan" ? { ...answer, services: [], pending: [], isComplete: true } : answer,
+        );
+      })(),
+    }),
+  });
+  const notes: string[] = [];
+  const workingDirectory = t.testdir({ "compose.yaml": text });
+  const session = quietSession(client, {
+    workingDirectory,
+    note: (line) => line.includes(" in cluster ") || notes.push(line),
+  });
+  await up(session, { detach: true });
+  const ofUp = notes.splice(0);
+  await up(session, { dryRun: true });
+  t.strictSame(notes.splice(0), ofUp, "a dry run says the same");
+  await plan(session, {});
+  t.strictSame(notes.splice(0), ofUp, "and so does the plan");
+  await plan(session, { kill: ["n1"] });
+  t.strictSame(notes, [], "where no file is read nothing is missing from it");
+  return ofUp;
+}
+
+t.test("services that are no longer in the file are named, with how they go", async (t) => {
+  t.strictSame(await notesOf(t, ["shop/old", "shop/nightly"]), [
+    'warning: not in the file, and still in namespace "shop": old, nightly. If nobody needs them: skein rm shop/old shop/nightly\n',
+  ]);
+});
+
+t.test("what came from another folder is not offered for removal", async (t) => {
+  const notes: string[] = [];
+  const session = quietSession({} as ApiClient, { note: (line) => notes.push(line) });
+  const options = { files: [{ name: "compose.yaml", text: file }], environment: {} };
+  noteLeftOver(session, options, ["shop/db"], "/srv/shop");
+  t.match(notes.join(""), /: db\. It was last deployed from \/srv\/shop, [^:]*$/);
+});
+
+t.test("what belongs to another profile of the file is not named", async (t) => {
+  t.strictSame(await notesOf(t, ["shop/debug"]), []);
+});
+
+t.test("profiles that exclude each other are no reason to fail, or to guess", async (t) => {
+  const text = `${file}  a: {image: a, ports: ["80:80"], profiles: [a]}
+  b: {image: b, ports: ["80:80"], profiles: [b]}
+`;
+  t.strictSame(await notesOf(t, ["shop/a"], text), []);
+});
+
+t.test("a long list is cut", async (t) => {
+  const [note] = await notesOf(
+    t,
+    Array.from({ length: 30 }, (_, index) => `shop/old${index}`),
+  );
+  t.match(note, /old19, and 10 more\. .*shop\/old19\n$/);
+  t.notMatch(note, /old20/);
+});

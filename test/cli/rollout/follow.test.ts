@@ -1,0 +1,561 @@
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import type {
+  Change,
+  EventsView,
+  PendingView,
+  ServiceView,
+  TaskView,
+  WhyView,
+} from "../../../src/api/contract/index.ts";
+import { drainNode } from "../../../src/cli/commands/cluster/node.ts";
+import { steer } from "../../../src/cli/commands/deploy/change.ts";
+import { awaitRollout } from "../../../src/cli/commands/deploy/rollout.ts";
+import {
+  waitUntilGone,
+  waitUntilStopped,
+} from "../../../src/cli/commands/deploy/wait-until-gone.ts";
+import { followRollout } from "../../../src/cli/rollout/follow.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { serviceSpec } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "../views.ts";
+
+/** One whose only task is being updated. */
+function service(overrides: Partial<ServiceView> = {}): ServiceView {
+  return serviceView({ desired: 1, revision: 2, ...overrides });
+}
+
+const failures: EventsView = {
+  events: [
+    failure("task/shop/web.1", "The image web:2 is not on this machine. Attempt 2, in 1 s."),
+    failure("task/shop/web.1", "The image web:2 is not on this machine. Attempt 3, in 2 s."),
+    failure("service/shop/web", "Revision 2 failed: its new tasks failed."),
+  ],
+  unreachable: [],
+  isCut: false,
+};
+
+function failure(object: string, message: string): EventsView["events"][number] {
+  return {
+    id: message,
+    time: "1970-01-01T00:00:01.000Z",
+    type: "Warning",
+    reason: "StartFailed",
+    object,
+    objectId: null,
+    namespace: "shop",
+    service: "web",
+    node: "n1",
+    message,
+    revision: 2,
+    index: 7,
+    isAgreed: false,
+  };
+}
+
+/** A session whose daemon answers with these documents, one after the other, by path. */
+function sessionWith(answers: Readonly<Record<string, readonly unknown[]>>): Session {
+  let nowMs = 0;
+  /** How often for the cluster's status: the last one stays. */
+  let asked = 0;
+  const { "/v1/status": statuses = [statusWith({ hasQuorum: true })], ...others } = answers;
+  const left = new Map(Object.entries(others).map(([path, documents]) => [path, [...documents]]));
+  const client = new ApiClient({
+    send: async ({ path }) => {
+      const plain = path.replace(/\?.*$/, "");
+      const isStream = plain.startsWith("/v1/watch/");
+      return {
+        status: 200,
+        lines: (async function* () {
+          if (plain === "/v1/status") {
+            yield JSON.stringify(statuses[Math.min(asked, statuses.length - 1)]);
+            asked += 1;
+            return;
+          }
+          const documents = left.get(plain) ?? [[]];
+          const taken = isStream ? documents.splice(0) : documents.splice(0, 1);
+          for (const document of taken) {
+            nowMs += 6_000;
+            yield JSON.stringify(document);
+          }
+        })(),
+      };
+    },
+  });
+  return quietSession(client, { now: () => nowMs });
+}
+
+const views = "/v1/watch/services";
+const web = new Set(["web"]);
+const update = { namespace: "shop", isUpdate: true };
+
+t.test("who submits again what the cluster went back to is content with it", async (t) => {
+  const back = service({ rollout: "rolled_back", desired: 1, running: 1, updated: 1 });
+  const answers = { [views]: [[back], [back], [back]], "/v1/events": [failures] };
+  const change = { namespace: "shop", name: "web", details: [], revision: 2 };
+  const unchanged = { ...update, changes: [{ ...change, action: "none" as const }] };
+  matchWhole(t, await followRollout(sessionWith(answers), web, unchanged), [{ running: 1 }]);
+});
+
+t.test("a roll-back from before is no failure of who changes something else", async (t) => {
+  const back = service({ rollout: "rolled_back", revision: 3, desired: 2, running: 1, updated: 1 });
+  const grown = { ...back, running: 2, updated: 2 };
+  const answers = { [views]: [[back], [grown], [grown], [grown]], "/v1/events": [failures] };
+  const changesOf = (revision: number): readonly Change[] => [
+    { namespace: "shop", name: "web", action: "update", details: ["replicas 1 -> 2"], revision },
+  ];
+  const scaled = { ...update, changes: changesOf(3) };
+  matchWhole(t, await followRollout(sessionWith(answers), web, scaled), [{ running: 2 }]);
+  const undone = { ...update, changes: changesOf(2) };
+  await t.rejects(followRollout(sessionWith(answers), web, undone), { code: "failed" });
+});
+
+t.test("rollout status waits for an update that another command began", async (t) => {
+  const begun = service({ running: 1, updated: 0 });
+  const told = async (end: ServiceView) => {
+    const notes: string[] = [];
+    const answers = { "/v1/services": [[begun], [begun]], [views]: [[begun], [end], [end], [end]] };
+    const session = sessionWith({ ...answers, "/v1/events": [failures] });
+    await awaitRollout({ ...session, note: (text) => void notes.push(text) }, ["web"]);
+    return notes.at(-1);
+  };
+  const done = service({ running: 1, updated: 1 });
+  t.match(await told(done), /web: 1\/1 running\n$/);
+  await t.rejects(told({ ...done, rollout: "rolled_back", revision: 3 }), {
+    code: "failed",
+    message: /was rolled back.*\n {2}The image web:2 is not on this machine\.$/,
+  });
+});
+
+t.test(
+  "rollout status takes kubectl's names, and waits with a service for what that needs",
+  async (t) => {
+    const dependsOn = [
+      { service: "db", condition: "healthy" as const, isRequired: true, restart: false },
+    ];
+    const waits = service({ spec: { ...serviceSpec(), dependsOn }, pending: ["It waits for db."] });
+    const db = service({ name: "db", rollout: "rolled_back" });
+    const ready = [waits, db].map((each) => ({ ...each, pending: [], running: 1, updated: 1 }));
+    const session = sessionWith({
+      "/v1/services": [[], [waits, db], [waits, db]],
+      "/v1/services/shop/web/why": [{ pending: [{ cause: "waiting_for_dependency" }] }],
+      [views]: [...Array<unknown>(4).fill([waits, db]), ready, ready, ready],
+    });
+    const printed: string[] = [];
+    const print = (text: string) => void printed.push(text);
+    await awaitRollout({ ...session, output: "json", print }, ["deployment", "web"]);
+    matchWhole(t, JSON.parse(printed.join("")), [{ name: "web", running: 1 }, { name: "db" }]);
+  },
+);
+
+t.test("rollout status of a job with a schedule ends as its run does", async (t) => {
+  const times = { dueAt: null, startedAt: new Date(0).toISOString(), endedAt: null };
+  const run = { ...times, number: 1, trigger: "manual", revision: 2, message: "" } as const;
+  const schedule = {
+    cron: "@daily",
+    timezone: "UTC",
+    overlap: "forbid",
+    isSuspended: false,
+  } as const;
+  const backup = (state: "active" | "failed") => {
+    const runs = [{ ...run, state, succeeded: 0, failed: 0 }];
+    return service({ job: { completions: 1, retries: 0, schedule, nextDueAt: null, runs } });
+  };
+  const active = [backup("active")];
+  const session = sessionWith({
+    "/v1/services": [active, active],
+    [views]: [active, active, active, [backup("failed")]],
+  });
+  await t.rejects(awaitRollout(session, ["web"]), { code: "failed", message: /^Run 1 of web/ });
+});
+
+t.test("who scales is told of an update that is rolled back meanwhile", async (t) => {
+  const back = service({ rollout: "rolled_back", running: 1, updated: 1 });
+  const told = async (first: ServiceView) => {
+    const notes: string[] = [];
+    const session = sessionWith({ [views]: [[first], [back], [back], [back]] });
+    const note = (text: string) => void notes.push(text);
+    await followRollout({ ...session, note }, web, { namespace: "shop", isUpdate: false });
+    return notes.filter((text) => text.includes("rolled back")).length;
+  };
+  t.strictSame([await told(service()), await told(back)], [1, 0]);
+});
+
+t.test("a service starts whatever became of its last update", async (t) => {
+  const back = service({ rollout: "rolled_back", revision: 3 });
+  const started = { ...back, running: 1, updated: 1 };
+  const answers = {
+    "/v1/services": [[back]],
+    "/v1/services/shop/web/actions": [{ index: 9, changes: [] }],
+    [views]: [[back], [started], [started], [started]],
+    "/v1/events": [failures],
+  };
+  await steer(sessionWith(answers), "start", ["web"], {});
+  const restarted = steer(sessionWith(answers), "restart", ["web"], {});
+  await t.rejects(restarted, { code: "failed" }, "a restart is an update");
+});
+
+t.test("who scales a service whose update is paused does not wait for the update", async (t) => {
+  const paused = { rollout: "paused", pauseCause: "failed", desired: 3, updated: 0 } as const;
+  const growing = service({ ...paused, running: 2 });
+  const grown = service({ ...paused, running: 3 });
+  const notes: string[] = [];
+  const session = {
+    ...sessionWith({ [views]: [[growing], [grown], [grown], [grown]] }),
+    note: (text: string) => void notes.push(text),
+  };
+  const [seen] = await followRollout(session, web, { namespace: "shop", isUpdate: false });
+  t.equal(seen?.running, 3);
+  t.match(notes.at(-1), /has failed, and is paused.*skein status\n/, "and is not led on into it");
+});
+
+t.test("replicas that were scaled away are not told of as pending", async (t) => {
+  const pending = ["web.3 finds no node."];
+  const fewer = service({ desired: 2, running: 2, updated: 2, pending });
+  const notes: string[] = [];
+  const session = {
+    ...sessionWith({ [views]: [[fewer], [fewer], [fewer], [fewer]] }),
+    note: (text: string) => void notes.push(text),
+  };
+  await followRollout(session, web, { namespace: "shop", isUpdate: false });
+  t.match(notes.join(""), /^[^\n]*2\/2 running\n$/);
+});
+
+t.test("a canary that waits does not hide that more replicas find no place", async (t) => {
+  const waits = { rollout: "paused", pauseCause: "canary", desired: 9, updated: 1 } as const;
+  const full = service({ ...waits, running: 1, pending: ["web.2 finds no node."] });
+  const crowded = sessionWith({
+    [views]: [[full], [full], [full], [full]],
+    [why]: [whyWaiting("unplaceable", "web.2 finds no node.")],
+  });
+  const scaled = { namespace: "shop", isUpdate: false };
+  await t.rejects(followRollout(crowded, web, scaled), { code: "not_placeable" });
+
+  const proven = service({ ...waits, running: 9 });
+  const session = sessionWith({ [views]: [[proven], [proven], [proven]] });
+  matchWhole(
+    t,
+    await followRollout(session, web, update),
+    [{ updated: 1 }],
+    "an update ends there",
+  );
+});
+
+t.test("what is waited for is said now and then", async (t) => {
+  const done = service({ running: 1, updated: 1 });
+  const seen = [...Array<ServiceView>(7).fill(service()), done, done, done];
+  const checked = taskView({ node: "n2", status: "running", health: "starting" });
+  const notes: string[] = [];
+  const session = {
+    ...sessionWith({
+      [views]: seen.map((each) => [each]),
+      "/v1/tasks": Array<unknown>(9).fill([checked]),
+    }),
+    note: (text: string) => void notes.push(text),
+  };
+  await followRollout(session, web, update);
+  const [, first, second, ...others] = notes;
+  t.match(
+    first,
+    /s {2}web\.1 on n2: starting, its health check or its port does not answer yet\n$/,
+  );
+  t.equal(second?.slice(9), first?.slice(9), "and again");
+  t.equal(others.length, 1, "not all the time");
+});
+
+t.test("of a job that runs again nothing is told of the run before", async (t) => {
+  const run = (number: number, state: "active" | "succeeded" | "failed") => ({
+    number,
+    state,
+    trigger: "manual" as const,
+    revision: 2,
+    dueAt: null,
+    startedAt: "1970-01-01T00:00:00Z",
+    endedAt: null,
+    succeeded: 0,
+    failed: 0,
+    message: "",
+  });
+  const job = { completions: 1, retries: 0, schedule: null, nextDueAt: null };
+  const going = service({ job: { ...job, runs: [run(1, "failed"), run(2, "active")] } });
+  const done = { ...job, runs: [run(1, "failed"), run(2, "succeeded")] };
+  const old = taskView({ name: "web.1", status: "failed", run: 1 });
+  const pulling = taskView({ name: "web.1", status: "preparing", run: 2, node: "n2" });
+  const notes: string[] = [];
+  const session = {
+    ...sessionWith({
+      [views]: [[going], [going], [going], ...Array(3).fill([{ ...going, job: done }])],
+      "/v1/tasks": Array<unknown>(9).fill([old, pulling]),
+    }),
+    note: (text: string) => void notes.push(text),
+  };
+  await followRollout(session, web, { ...update, run: { name: "web", number: 2 } });
+  t.notMatch(notes.join(""), /failed/);
+  t.match(notes.join(""), /web\.1 on n2: preparing/);
+});
+
+t.test("what waits for a job that has failed is not waited for", async (t) => {
+  const times = { dueAt: null, startedAt: new Date(0).toISOString(), endedAt: null };
+  const run = { ...times, number: 1, trigger: "deploy", revision: 2, message: "no table" } as const;
+  const runs = [{ ...run, state: "failed", succeeded: 0, failed: 1 } as const];
+  const job = { completions: 1, retries: 0, schedule: null, nextDueAt: null, runs };
+  const migrate = { ...service({ name: "migrate" }), job };
+  const dependsOn = [
+    { service: "migrate", condition: "completed", isRequired: true, restart: false } as const,
+  ];
+  const pending = ["web.1 waits for migrate to complete: its run 1 failed (no table)."];
+  const waits = service({ spec: serviceSpec({ dependsOn }), pending });
+  const notes: string[] = [];
+  const session = {
+    ...sessionWith({ [views]: Array(2).fill([migrate, waits]) }),
+    now: () => 0,
+    note: (text: string) => void notes.push(text),
+  };
+  await t.rejects(followRollout(session, new Set(["migrate", "web"]), update), {
+    code: "failed",
+    message:
+      /^Run 1 of migrate failed: no table\. .*web.* waits until a run of migrate succeeds\.$/s,
+  });
+  t.notMatch(notes.join(""), "no table", "why is said once");
+});
+
+t.test("who waits for a service that others remove is told so", async (t) => {
+  const session = sessionWith({ [views]: [[service()], [], []] });
+  const failed = { code: "conflict", message: /web was removed meanwhile/ };
+  await t.rejects(followRollout(session, web, update), failed);
+});
+
+t.test("who updates a service that others stop is told so", async (t) => {
+  const spec = serviceSpec({ isStopped: true });
+  const stopped = service({ desired: 0, running: 0, updated: 0, spec });
+  const failed = { code: "conflict", message: /web was stopped meanwhile/ };
+  const session = sessionWith({ [views]: [[service()], [stopped], [stopped]] });
+  await t.rejects(followRollout(session, web, update), failed);
+  const still = sessionWith({ [views]: [[stopped], [stopped], [stopped]] });
+  t.equal((await followRollout(still, web, update)).length, 1, "it may have been before");
+});
+
+t.test("who waits for a service that never shows is told that it is gone", async (t) => {
+  const session = sessionWith({ [views]: [[], [], [], []] });
+  await t.rejects(followRollout(session, web, update), { code: "conflict" });
+});
+
+t.test("an update that another one overtakes is a conflict, not a success", async (t) => {
+  const done = service({ revision: 3, running: 1, updated: 1 });
+  const seen = sessionWith({ [views]: [[service()], [done], [done]] });
+  const overtaken = { code: "conflict", message: /revision 3 now, and this was about revision 2/ };
+  await t.rejects(followRollout(seen, web, update), overtaken);
+
+  const change: Change = {
+    namespace: "shop",
+    name: "web",
+    action: "update",
+    details: [],
+    revision: 2,
+  };
+  const late = sessionWith({ [views]: [[done], [done]] });
+  const changes = [change];
+  await t.rejects(followRollout(late, web, { ...update, changes }), overtaken, "before any view");
+
+  const scaled = sessionWith({ [views]: [[service()], [done], [done], [done]] });
+  const options = { namespace: "shop", isUpdate: false };
+  const services = await followRollout(scaled, web, options);
+  t.equal(services.length, 1, "a number of replicas holds for any revision");
+});
+
+t.test("a number of replicas that another command changes is a conflict", async (t) => {
+  const of = (replicas: number, version: number) =>
+    service({ version, desired: replicas, running: replicas, updated: replicas });
+  const halted = { ...of(0, 11), spec: serviceSpec({ isStopped: true }) };
+  const scaled = { namespace: "shop", isUpdate: false, scaled: { replicas: 4, index: 9 } };
+  const following = (...seen: readonly ServiceView[]) =>
+    followRollout(sessionWith({ [views]: seen.map((each) => [each]) }), web, scaled);
+
+  const others = /web was scaled to 1 meanwhile, by another command/;
+  await t.rejects(following(of(1, 10), of(1, 10), of(1, 10)), {
+    code: "conflict",
+    message: others,
+  });
+  const stopped = { code: "conflict", message: /web was stopped meanwhile/ };
+  await t.rejects(following(of(4, 9), halted, halted), stopped);
+  const seen = await following(of(1, 8), of(4, 9), of(4, 9), of(4, 9));
+  matchWhole(t, seen, [{ running: 4 }], "what was there before is no change of others");
+});
+
+t.test("an update that was rolled back ends with what its tasks failed of", async (t) => {
+  const back = service({ revision: 3, running: 1, updated: 1, rollout: "rolled_back" });
+  const session = sessionWith({ [views]: [[service()], [back]], "/v1/events": [failures] });
+  await t.rejects(followRollout(session, web, update), {
+    code: "failed",
+    message: /rolled back.*\n {2}The image web:2 is not on this machine\.$/,
+  });
+});
+
+t.test("what an update before it failed of is not told of an update", async (t) => {
+  const ended = {
+    ...failure("task/shop/web.1", "The container exited (exit code 4)."),
+    revision: 2,
+  };
+  const pulled = { ...failure("task/shop/web.1", "There is no image web:nope."), revision: 4 };
+  const events = { ...failures, events: [ended, pulled] };
+  const change = { namespace: "shop", name: "web", details: [], revision: 4 };
+  const changes: readonly Change[] = [{ ...change, action: "update" }];
+  const back = service({ revision: 5, running: 1, updated: 1, rollout: "rolled_back" });
+  const onlyOwn = {
+    code: "failed",
+    message: /skein events shop\/web\n {2}There is no image web:nope\.$/,
+  };
+  for (const options of [{ ...update, changes }, update]) {
+    const session = sessionWith({ [views]: [[back]], "/v1/events": [events] });
+    await t.rejects(followRollout(session, web, options), onlyOwn);
+  }
+});
+
+t.test("the failure of one service does not hide what becomes of the others", async (t) => {
+  const back = service({ name: "fast", running: 1, updated: 1, rollout: "rolled_back" });
+  const other = { ...back, name: "other" };
+  const done = service({ running: 1, updated: 1 });
+  const names = new Set(["web", "fast", "other"]);
+  const notes: string[] = [];
+  const following = (...seen: readonly (readonly ServiceView[])[]) => ({
+    ...sessionWith({ [views]: seen, "/v1/events": [failures, failures] }),
+    note: (text: string) => void notes.push(text),
+  });
+
+  const begun = [service(), back, other];
+  const ended = [done, back, other];
+  const session = following(begun, begun, begun, ended, ended, ended);
+  await t.rejects(followRollout(session, names, update), {
+    code: "failed",
+    message: /^The update of fast was rolled back.*\nThe update of other was rolled back/,
+  });
+  t.match(notes.at(-1), /web: 1\/1 running/, "it was followed to its end");
+  t.match(notes.join(""), /s {2}fast: The update of fast was rolled back.*\n/, "told at once");
+});
+
+const why = "/v1/services/shop/web/why";
+
+function whyWaiting(cause: PendingView["cause"], message: string): WhyView {
+  const place = { service: "shop/web", slot: 1, node: null };
+  const pending = [{ ...place, cause, message, nodes: [], wouldHelp: "" }];
+  const service = {
+    service: "shop/web",
+    revision: 2,
+    index: 7,
+    leader: "n1",
+    rollout: "",
+    tasks: [],
+    nodes: [],
+  };
+  return { ...service, pending, events: [], unreachable: [] };
+}
+
+const waiting = ["web.1 waits until its predecessor t1 has stopped."];
+
+t.test("an update that waits for the requests of an old task is not stuck", async (t) => {
+  const busy = service({ stopping: 1, pending: waiting });
+  const done = service({ running: 1, updated: 1 });
+  const session = sessionWith({
+    [views]: [busy, busy, busy, busy, done, done, done].map((each) => [each]),
+  });
+  matchWhole(t, await followRollout(session, web, update), [{ updated: 1 }]);
+
+  const full = service({ pending: ["web.1 finds no node with enough memory."] });
+  const stuck = sessionWith({
+    [views]: [full, full, full, full].map((each) => [each]),
+    [why]: [whyWaiting("unplaceable", "web.1 finds no node with enough memory.")],
+  });
+  await t.rejects(followRollout(stuck, web, update), { code: "not_placeable" });
+});
+
+t.test("a drain that waits for the requests of an old task is not stuck", async (t) => {
+  const busy = nodeDetail({ taskList: [task("stopped")], pending: waiting });
+  const session = sessionWith({
+    "/v1/nodes/n1/eligibility": [busy],
+    "/v1/nodes/n1": [busy, busy, busy, busy, nodeDetail()],
+  });
+  await drainNode(session, "n1", {});
+
+  const left = nodeDetail({ taskList: [task("running")], pending: ["web.1 finds no node."] });
+  const stuck = sessionWith({
+    "/v1/nodes/n1/eligibility": [left],
+    "/v1/nodes/n1": [left, left, left, left],
+  });
+  await t.rejects(drainNode(stuck, "n1", {}), { code: "not_placeable" });
+});
+
+t.test("a pause between attempts is a failure, and no lack of room", async (t) => {
+  const message = "shop/web.1 failed once; it is tried again in 1 s.";
+  const seen = service({ pending: [message] });
+  const failing = {
+    [views]: [[seen], [seen], [seen], [seen]],
+    [why]: [whyWaiting("backing_off", message)],
+  };
+  const session = sessionWith({ ...failing, "/v1/events": [failures] });
+  await t.rejects(followRollout(session, web, update), {
+    code: "failed",
+    message: /tasks of web do not start, or.*\n {2}The image web:2 is not on this machine\.$/,
+  });
+
+  const full = whyWaiting("unplaceable", "shop/web.1 is pending: n1: no room.");
+  const crowded = sessionWith({ ...failing, [why]: [full] });
+  await t.rejects(followRollout(crowded, web, update), {
+    code: "not_placeable",
+    message: /not all of web.*when there is room\.\n {2}shop\/web\.1 is pending: n1: no room\.$/,
+  });
+
+  const held = whyWaiting(
+    "unplaceable",
+    "shop/web.1 is pending: n1: the data of volume a is on n2.",
+  );
+  await t.rejects(followRollout(sessionWith({ ...failing, [why]: [held] }), web, update), {
+    message: /when the machine with its data takes it/,
+  });
+});
+
+function task(desired: TaskView["desired"]): TaskView {
+  return taskView({ desired, status: "running", phase: "Running" });
+}
+
+t.test("a removal does not wait for the tasks of a service that was submitted again", async (t) => {
+  const session = sessionWith({
+    "/v1/tasks": [[task("stopped"), task("running")], [task("running")]],
+  });
+  await waitUntilGone(session, { namespace: "shop", service: "web" });
+  t.pass("the tasks that run are those of the new service");
+});
+
+t.test("stopping what somebody starts again is a conflict", async (t) => {
+  const tasks = [[task("running")], [task("running")]];
+  const spec = { ...serviceSpec(), isStopped: true as const };
+  const views = [service({ spec }), service()];
+  const session = sessionWith({ "/v1/tasks": tasks, "/v1/services/shop/web": views });
+  await t.rejects(waitUntilStopped(session, { namespace: "shop", service: "web" }), {
+    code: "conflict",
+    message: /started again/,
+  });
+});
+
+t.test("without a quorum nobody waits, and nothing old is blamed", async (t) => {
+  const old = taskView({ status: "failed", message: "The image web:2 is not on this machine." });
+  const lost = statusWith({ hasQuorum: false });
+  for (const running of [0, 1]) {
+    const now = service({ running, updated: running });
+    const answers = {
+      [views]: Array.from({ length: 10 }, () => [now]),
+      "/v1/tasks": Array.from({ length: 10 }, () => [old]),
+      "/v1/status": [lost],
+    };
+    const followed = followRollout(sessionWith(answers), web, update);
+    const message = /^The cluster cannot decide now: 1 of 3 voters, no quorum/;
+    await t.rejects(followed, { code: "no_quorum", message }, `${running} of 1 run`);
+  }
+});
+
+t.test("an election is no lost quorum", async (t) => {
+  const done = service({ running: 1, updated: 1 });
+  const [lost, found] = [false, true].map((hasQuorum) => statusWith({ hasQuorum, votersAlive: 2 }));
+  const answers = { [views]: Array(6).fill([done]), "/v1/status": [lost, found] };
+  matchWhole(t, await followRollout(sessionWith(answers), web, update), [{ running: 1 }]);
+});

@@ -1,0 +1,133 @@
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
+import { StallWatch } from "../../../src/cli/rollout/stalled.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { quietSession, serviceView, taskView } from "../views.ts";
+
+/** A watch over these tasks, looked at every second of a clock that is turned. */
+function watching(tasks: readonly TaskView[]) {
+  let nowMs = 0;
+  const client = new ApiClient({
+    send: async () => ({
+      status: 200,
+      lines: (async function* () {
+        yield JSON.stringify(tasks);
+      })(),
+    }),
+  });
+  const session = quietSession(client, { now: () => nowMs });
+  const stall = new StallWatch(session, "shop");
+  /** Looks every second for so long, at what the service is at each second. */
+  return async (seconds: number, at: (second: number) => ServiceView) => {
+    for (let second = 0; second < seconds; second += 1) {
+      nowMs += 1_000;
+      await stall.look([at(second)]);
+    }
+  };
+}
+
+t.test("tasks that die over and over are given up on, with their words", async (t) => {
+  const look = watching([
+    taskView({ restarts: 5, message: "The container exited (exit code 1)." }),
+    taskView({ name: "web.2", node: "n2", status: "failed", message: "no such image" }),
+  ]);
+  // Up for a moment now and then, which is no progress.
+  await t.rejects(
+    look(120, (second) => serviceView({ running: second % 2, updated: second % 2 })),
+    {
+      code: "failed",
+      message:
+        /do not stay up.*web\.1 on n1: starting, .*exit code 1.*web\.2 on n2: failed, no such image/s,
+    },
+  );
+});
+
+t.test("what fails and is not to be started again is said at once", async (t) => {
+  const spec = serviceSpec({
+    template: template({ restart: { ...template().restart, condition: "none" } }),
+  });
+  const failed = [1, 2].map((slot) => taskView({ name: `web.${slot}`, slot, status: "failed" }));
+  await t.rejects(
+    watching(failed)(3, () => serviceView({ spec })),
+    { code: "failed", message: /do not start\. Its restart policy leaves them so\. See: skein ps/ },
+  );
+  const oneMayStillCome = watching(failed.slice(1));
+  await oneMayStillCome(20, () => serviceView({ spec }));
+  const ofBefore = watching(failed);
+  await ofBefore(20, () => serviceView({ spec, revision: 7 }));
+});
+
+t.test("what a hook has printed is not looked for in the logs", async (t) => {
+  const told = (message: string) =>
+    watching([taskView({ restarts: 3, message })])(60, () => serviceView());
+  const hook = "The container was stopped: Its post_start hook 1 (a) failed: no";
+  await t.rejects(told(hook), { message: /See: skein ps/ });
+  await t.rejects(told("The container exited."), { message: /See: skein logs/ });
+});
+
+t.test("what says nothing is given up on later, and its health check has its time", async (t) => {
+  await t.rejects(
+    watching([taskView()])(120, () => serviceView()),
+    { code: "timed_out", message: /come no further for 6\d s: 0 of 2 run/ },
+  );
+  const healthCheck = {
+    test: { kind: "tcp", port: 80 },
+    intervalMs: 1_000,
+    timeoutMs: 1_000,
+    retries: 3,
+    startPeriodMs: 300_000,
+    startIntervalMs: 1_000,
+  } as const;
+  const spec = serviceSpec({ template: template({ healthCheck }) });
+  const slow = watching([taskView({ status: "running", health: "starting" })]);
+  await slow(300, () => serviceView({ spec }));
+  await t.rejects(
+    slow(100, () => serviceView({ spec })),
+    { code: "timed_out" },
+  );
+});
+
+t.test("the check that an image brings along has the time that such checks take", async (t) => {
+  const look = watching([taskView({ status: "running", health: "starting" })]);
+  await look(240, () => serviceView());
+  await t.rejects(
+    look(100, () => serviceView()),
+    { code: "timed_out" },
+  );
+});
+
+t.test("an image that is being pulled, and tasks that come one by one, have time", async (t) => {
+  await watching([taskView({ status: "preparing" })])(500, () => serviceView());
+  const steady = watching([taskView()]);
+  const at = (second: number) => {
+    const updated = Math.floor(second / 50);
+    return serviceView({ desired: 10, running: updated, updated });
+  };
+  await t.resolves(steady(500, at));
+});
+
+t.test("the wait for a dependency or an image is not taken from the time to start", async (t) => {
+  const tasks: TaskView[] = [];
+  const look = watching(tasks);
+  await look(900, () => serviceView());
+  tasks[0] = taskView({ status: "preparing" });
+  await look(500, () => serviceView());
+  tasks[0] = taskView();
+  await t.resolves(look(55, () => serviceView()));
+  tasks[0] = taskView({ status: "preparing" });
+  await look(20, () => serviceView());
+  tasks[0] = taskView();
+  await t.rejects(
+    look(6, () => serviceView()),
+    { code: "timed_out" },
+    "to go back and forth is no progress",
+  );
+});
+
+t.test("what ends well over and over is told how to run once", async (t) => {
+  const after = (exitCode: number) =>
+    watching([taskView({ restarts: 5, exitCode })])(120, () => serviceView({})).catch(String);
+  t.match(await after(0), 'restart: "no"');
+  t.notMatch(await after(1), "restart:");
+});

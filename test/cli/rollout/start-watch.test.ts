@@ -1,0 +1,106 @@
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import type { Change, ServiceView, TaskView } from "../../../src/api/contract/index.ts";
+import { followRollout } from "../../../src/cli/rollout/follow.ts";
+import { serviceSpec } from "../../builders.ts";
+import { quietSession, serviceView, statusWith, taskView } from "../views.ts";
+
+const monitorMs = 5_000;
+const spec = serviceSpec({ update: { ...serviceSpec().update, monitorMs } });
+const up = serviceView({ desired: 1, running: 1, updated: 1, version: 7, spec });
+const down = { ...up, running: 0, updated: 0 };
+const running = taskView({ status: "running", createdAtIndex: 8 });
+
+/** Follows a service that looks so, second by second, with these tasks whenever it is asked. */
+async function follow(
+  views: readonly ServiceView[],
+  tasksAt: (second: number) => TaskView,
+  changes: readonly Change[] = [],
+) {
+  let nowMs = 0;
+  const notes: string[] = [];
+  const client = new ApiClient({
+    send: async ({ path }) => ({
+      status: 200,
+      lines: (async function* () {
+        if (path.startsWith("/v1/tasks")) yield JSON.stringify([tasksAt(nowMs / 1_000)]);
+        if (path === "/v1/status") yield JSON.stringify(statusWith({ hasQuorum: true }));
+        for (const view of path.startsWith("/v1/watch/") ? views : []) {
+          yield JSON.stringify([view]);
+          nowMs += 1_000;
+        }
+      })(),
+    }),
+  });
+  const session = quietSession(client, { now: () => nowMs, note: (text) => notes.push(text) });
+  const followed = followRollout(session, new Set(["web"]), {
+    namespace: "shop",
+    isUpdate: true,
+    changes,
+  });
+  const error = await followed.then(
+    () => undefined,
+    (reason: Error) => reason,
+  );
+  // The next view has been asked for by then.
+  return { seconds: nowMs / 1_000 - 1, notes: notes.join(""), error };
+}
+
+const always = (view: ServiceView) => Array.from({ length: 60 }, () => view);
+
+t.test("what starts for the first time is watched for the time of monitor", async (t) => {
+  const { seconds, notes, error } = await follow(always(up), () => running);
+  t.equal(error, undefined);
+  t.equal(seconds, monitorMs / 1_000);
+  t.match(notes, /web: started; watching for 5 s whether it stays up …$/m);
+});
+
+t.test("what has completed is not watched", async (t) => {
+  const over = { ...down, desired: 0, completed: 1 };
+  const { notes, error } = await follow(always(over), () => ({ ...running, status: "completed" }));
+  t.equal(error, undefined);
+  t.notMatch(notes, "watching");
+});
+
+t.test("what dies within that time has to show anew that it stays up", async (t) => {
+  const views = [up, up, down, ...always(up)];
+  const { seconds, error } = await follow(views, () => running);
+  t.equal(error, undefined);
+  t.equal(seconds, 3 + monitorMs / 1_000);
+});
+
+t.test("a death that is over before anybody looks is noticed by the restart", async (t) => {
+  const tasksAt = (second: number) => ({ ...running, restarts: second >= 2 ? 1 : 0 });
+  const { seconds, notes, error } = await follow(always(up), tasksAt);
+  t.equal(error, undefined);
+  t.match(notes, /web\.1 on n1 had to be started again$/m);
+  t.ok(seconds >= (2 * monitorMs) / 1_000);
+});
+
+t.test("what dies again and again fails, though it runs at every look", async (t) => {
+  const tasksAt = (second: number) => ({ ...running, restarts: Math.floor(second / 2) });
+  const { error } = await follow(always(up), tasksAt);
+  t.match(error, { code: "failed", message: /^The tasks of web do not stay up\./ });
+});
+
+t.test("a version that ran before is not watched again", async (t) => {
+  const { seconds } = await follow(always(up), () => ({ ...running, createdAtIndex: 3 }));
+  t.equal(seconds, 1);
+});
+
+t.test("what a file leaves as it is is watched only where it has yet to stay up", async (t) => {
+  const changes: Change[] = [{ namespace: "shop", name: "web", action: "none", details: [] }];
+  const old = { ...running, createdAt: new Date(-60_000).toISOString() };
+  const secondsOf = async (task: TaskView, views = always(up)) =>
+    (await follow(views, () => task, changes)).seconds;
+  t.equal(await secondsOf(old), 1);
+  t.equal(await secondsOf(running), 5, "made just now");
+  t.equal(await secondsOf({ ...old, restarts: 2 }), 5, "it has died before");
+  t.equal(await secondsOf(old, [down, ...always(up)]), 6, "up only now");
+});
+
+t.test("who starts what keeps its data in a volume without a name is told so", async (t) => {
+  const said = /web: has a volume without a name/;
+  t.match((await follow(always(up), () => ({ ...running, hasUnnamedVolumes: true }))).notes, said);
+  t.notMatch((await follow(always(up), () => running)).notes, said);
+});

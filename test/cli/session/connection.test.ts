@@ -1,0 +1,37 @@
+import { join } from "node:path";
+import t from "tap";
+import { connect } from "../../../src/cli/session/connection.ts";
+import { encodeToken } from "../../../src/transport/index.ts";
+
+const token = encodeToken({
+  clusterId: "c1",
+  role: "admin",
+  tokenId: "ab",
+  secret: "a-secret-of-some-length",
+  clusterPublicKey: "k".repeat(43),
+  caFingerprint: "0".repeat(64),
+  expiresAtMs: 1,
+});
+
+t.test("the token for a remote node comes from a file or the environment", async (t) => {
+  const directory = t.testdir({ good: `${token}\n`, bad: "nonsense" });
+  const [good, bad] = [join(directory, "good"), join(directory, "bad")];
+  // Nobody answers at port 1, which is found out with a token that can be read.
+  const failure = async (tokenFile: string | undefined, environment: NodeJS.ProcessEnv) => {
+    const client = connect({ host: "127.0.0.1:1", ...(tokenFile && { tokenFile }) }, environment);
+    const signal = AbortSignal.timeout(20_000);
+    return await client.call("status", { signal }).then(String, (error) => error.code);
+  };
+  t.equal(await failure(good, {}), "unreachable");
+  t.equal(await failure(undefined, { SKEIN_TOKEN_FILE: good }), "unreachable");
+  const both = { SKEIN_TOKEN: token, SKEIN_TOKEN_FILE: bad };
+  t.equal(await failure(undefined, both), "unreachable", "the token itself outranks a file");
+  t.equal(await failure(good, { SKEIN_TOKEN: "nonsense" }), "unreachable", "a flag wins");
+  t.equal(await failure(bad, { SKEIN_TOKEN: token }), "bad_token");
+  t.throws(() => connect({ host: "n1" }, {}), { code: "usage", message: /--token-file/ });
+  t.throws(() => connect({ host: "n1", tokenFile: join(directory, "none") }, {}), {
+    code: "usage",
+    message: /cannot be read/,
+  });
+  t.ok(connect({ host: "/run/socket" }, {}), "the local socket needs none");
+});

@@ -1,0 +1,156 @@
+import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import {
+  addContext,
+  listContexts,
+  removeContexts,
+  useContext,
+} from "../../../src/cli/commands/cluster/context.ts";
+import { chosenContext } from "../../../src/cli/session/contexts/chosen-context.ts";
+import { refuseOtherCluster } from "../../../src/cli/session/contexts/right-cluster.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { typedHere } from "../../../src/cli/session/typed-here.ts";
+import { parseManifest } from "../../../src/compose/parse-manifest.ts";
+import { encodeToken } from "../../../src/transport/token.ts";
+
+const tokenOf = (role: "node" | "admin") =>
+  encodeToken({
+    ...{ clusterId: "c1", role, tokenId: "a1", secret: "s".repeat(43), expiresAtMs: 7_200_000 },
+    ...{ clusterPublicKey: "k".repeat(43), caFingerprint: "0".repeat(64) },
+  });
+
+/** A user with the contexts `prod`, which is current, and `lab`. */
+function user(t: Test) {
+  const HOME = t.testdir();
+  const printed: string[] = [];
+  const environment = { HOME, SKEIN_TOKEN: `${tokenOf("admin")}\r\n` };
+  const session = {
+    environment,
+    output: "table",
+    now: () => 0,
+    note: () => undefined,
+    print: (text: string) => printed.push(text),
+  } as unknown as Session;
+  addContext(session, "prod", ["10.0.0.1,10.0.0.2", "[::1]:7000"], { namespace: "shop" });
+  addContext(session, "lab", ["/run/lab.sock"], {});
+  useContext(session, "prod");
+  return { session, environment, printed, file: join(HOME, ".config/skein/contexts.json") };
+}
+
+t.test("[M6] flags go before variables, and those before the current context", async (t) => {
+  const { environment } = user(t);
+  const cases: readonly (readonly [
+    flags: object,
+    variables: object,
+    chosen: string | undefined,
+  ])[] = [
+    [{}, {}, "prod"],
+    [{}, { SKEIN_HOST: "", SKEIN_CONTEXT: "" }, "prod"],
+    [{}, { SKEIN_CONTEXT: "lab", SKEIN_DATA_DIR: "/data" }, "lab"],
+    [{}, { SKEIN_CONTEXT: "local" }, undefined],
+    [{}, { SKEIN_HOST: "n1" }, undefined],
+    [{}, { SKEIN_DATA_DIR: "/data" }, undefined],
+    [{ context: "lab" }, { SKEIN_HOST: "n1", SKEIN_CONTEXT: "prod" }, "lab"],
+    [{ host: "n1" }, { SKEIN_CONTEXT: "lab" }, undefined],
+  ];
+  for (const [flags, variables, chosen] of cases) {
+    t.equal(
+      chosenContext(flags, { ...environment, ...variables })?.name,
+      chosen,
+      JSON.stringify([flags, variables]),
+    );
+  }
+  t.throws(() => chosenContext({ host: "n1", context: "lab" }, environment), /Give one of them/);
+  t.throws(() => chosenContext({}, { SKEIN_HOST: "n1", SKEIN_CONTEXT: "lab" }), /Unset one/);
+  t.throws(
+    () => chosenContext({ context: "constructor" }, environment),
+    /There are: local, prod, lab/,
+  );
+  t.equal(typedHere("See: skein ls", { context: "lab" }), "See: skein --context lab ls");
+});
+
+t.test(
+  "contexts are listed without their tokens, and a refused change loses nothing",
+  async (t) => {
+    const { session, environment, printed, file } = user(t);
+    listContexts(session);
+    t.match(printed.at(-1), /^prod +\* +10\.0\.0\.1, 10\.0\.0\.2, \[::1\]:7000 +shop +2h/m);
+    listContexts({ ...session, output: "json" });
+    t.notMatch(printed.join(""), /skein1_/);
+    const before = readFileSync(file, "utf8");
+    const joining = { ...session, environment: { ...environment, SKEIN_TOKEN: tokenOf("node") } };
+    t.throws(() => addContext(session, "prod", ["n1"], {}), /--replace/);
+    t.throws(() => addContext(session, "local", ["n1"], {}), /cannot be called/);
+    t.throws(() => addContext(session, "new", ["n1:port"], {}), /is no address/);
+    t.throws(() => addContext(joining, "new", ["n1"], {}), /only lets machines join/);
+    t.throws(() => removeContexts(session, ["lab", "typo"]), /no context "typo"/);
+    t.equal(readFileSync(file, "utf8"), before);
+    t.notOk(existsSync(`${file}.lock`));
+    removeContexts(session, ["prod"]);
+    t.equal(
+      chosenContext({}, environment),
+      undefined,
+      "without the current one, this machine is asked",
+    );
+  },
+);
+
+t.test(
+  "a file that is open, damaged or newer is refused with its path, and not quoted",
+  async (t) => {
+    const { environment, file } = user(t);
+    const good = readFileSync(file, "utf8");
+    writeFileSync(file, `\uFEFF${good.replaceAll("\n", "\r\n")}`);
+    t.equal(chosenContext({}, environment)?.name, "prod", "as an editor may save it");
+    for (const [text, why] of [
+      [
+        good.replace('"token": "', '"token": '),
+        /json cannot be read: it is not JSON\. Mend or remove it\.$/,
+      ],
+      [good.replace('"version": 1', '"version": 2'), /not of version 1/],
+      [good.replace('"hosts"', '"host"'), /"prod" needs a list/],
+    ] as const) {
+      writeFileSync(file, text);
+      t.throws(() => chosenContext({}, environment), why);
+    }
+    chmodSync(file, 0o644);
+    t.throws(() => chosenContext({}, environment), /chmod 600/);
+    t.equal(
+      chosenContext({ context: "local" }, environment),
+      undefined,
+      "which stands in nobody's way to this machine",
+    );
+  },
+);
+
+t.test(
+  "[M6] x-context goes by the cluster's own name, and by the context's only without one",
+  async (t) => {
+    const isRefused = (wanted: string, clusterName: string | undefined, context?: string) => {
+      const status = { clusterId: "c1", clusterName, node: { name: "n1" }, nodes: { total: 1 } };
+      const session = { context, client: { call: async () => status } } as unknown as Session;
+      return refuseOtherCluster(session, wanted).then(
+        () => false,
+        ({ code }) => code === "conflict",
+      );
+    };
+    const verdicts = await Promise.all([
+      isRefused("prod", "prod", "work"),
+      isRefused("c1", "prod"),
+      isRefused("prod", undefined, "prod"),
+      isRefused("prod", "staging", "prod"),
+      isRefused("prod", undefined),
+    ]);
+    t.strictSame(verdicts, [false, false, false, true, true]);
+    for (const value of ["$UNSET", "''", "[prod]"]) {
+      const text = `x-context: ${value}\nservices: {web: {image: web}}`;
+      const options = {
+        files: [{ name: "compose.yaml", text }],
+        environment: {},
+        allowIgnored: true,
+      };
+      t.equal(parseManifest(options).kind, "invalid", `${value} does not switch it off`);
+    }
+  },
+);

@@ -1,0 +1,112 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import { logs } from "../../../src/cli/commands/logs/logs.ts";
+import { events } from "../../../src/cli/commands/observe/events.ts";
+import { followRollout } from "../../../src/cli/rollout/follow.ts";
+import { exitCodeOf } from "../../../src/cli/session/exit-code.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { quietSession, serviceView } from "../views.ts";
+
+const main = new URL("../../../src/main.mjs", import.meta.url).pathname;
+const entry = {
+  time: "",
+  namespace: "shop",
+  task: "web.1",
+  node: "n1",
+  stream: "stdout",
+  text: "",
+};
+const nothingYet = { events: [], unreachable: [], isCut: false };
+
+/** A session whose daemon begins to answer what is followed, and then ends, or is killed, or not. */
+async function sessionWith(
+  t: Test,
+  end: "stops" | "is killed" | "goes on",
+): Promise<{ readonly session: Session; readonly socketPath: string }> {
+  // Not in the test's own directory: the path of a socket has to be short.
+  const directory = mkdtempSync(join(tmpdir(), "skein-cli-"));
+  const socketPath = join(directory, "skein.sock");
+  const server = createServer(({ url = "" }, response) => {
+    if (/^\/v1\/services(?:\?|$)/.test(url)) response.end(JSON.stringify([serviceView()]));
+    else if (url.includes("/actions")) response.end(JSON.stringify({ index: 1, changes: [] }));
+    else if (end === "stops") response.end();
+    else if (end === "goes on") {
+      response.write(`${JSON.stringify(url.startsWith("/v1/logs") ? entry : nothingYet)}\n`);
+    } else response.write("\n", () => response.destroy());
+  });
+  server.listen(socketPath);
+  await once(server, "listening");
+  t.teardown(() => {
+    server.close();
+    rmSync(directory, { recursive: true });
+  });
+  return { session: quietSession(new ApiClient(socketTransport(socketPath))), socketPath };
+}
+
+async function failureOf(work: Promise<unknown>): Promise<unknown> {
+  return await work.then(
+    () => undefined,
+    (error: unknown) => error,
+  );
+}
+
+t.test("a daemon that is killed while it is listened to is named", async (t) => {
+  const { session, socketPath } = await sessionWith(t, "is killed");
+  const followed = {
+    up: followRollout(session, new Set(["web"]), { namespace: "shop", isUpdate: true }),
+    events: events(session, [], { follow: true }),
+    logs: logs(session, ["web"], { follow: true }),
+  };
+  for (const [command, work] of Object.entries(followed)) {
+    const failure = await failureOf(work);
+    t.match(failure, { message: `The daemon at ${socketPath} went away` }, command);
+    t.equal(exitCodeOf(failure), 9, command);
+  }
+  t.match(await failureOf(followed.up), { message: /was accepted and goes on.*another node/ });
+});
+
+t.test("a daemon that is stopped while it is listened to is no end of the story", async (t) => {
+  const { session } = await sessionWith(t, "stops");
+  const rollout = followRollout(session, new Set(["web"]), { namespace: "shop", isUpdate: true });
+  const stopping = { code: "unreachable", message: /is stopping.*another node/ };
+  await t.rejects(rollout, stopping);
+  const asked = { code: "unreachable", message: /is stopping/ };
+  await t.rejects(events(session, [], { follow: true }), asked);
+  await t.rejects(logs(session, [], { follow: true }), asked);
+});
+
+t.test("Ctrl-C ends what is followed with its own status, and without a word", async (t) => {
+  const { socketPath } = await sessionWith(t, "goes on");
+  for (const command of ["logs", "events"]) {
+    const child = spawn(process.execPath, [main, command, "-f", "--host", socketPath]);
+    let said = "";
+    child.stderr.on("data", (text) => {
+      said += text;
+    });
+    await once(child.stdout, "data");
+    child.kill("SIGINT");
+    t.strictSame(await once(child, "close"), [130, null], command);
+    t.equal(said, "", command);
+  }
+});
+
+t.test("Ctrl-C ends the wait for a change, and says that the change goes on", async (t) => {
+  const { socketPath } = await sessionWith(t, "goes on");
+  const child = spawn(process.execPath, [main, "restart", "shop/web", "--host", socketPath]);
+  let said = "";
+  child.stderr.on("data", (text) => {
+    said += text;
+  });
+  // It has been accepted.
+  await once(child.stdout, "data");
+  child.kill("SIGINT");
+  t.strictSame(await once(child, "close"), [130, null]);
+  t.match(said, /^skein: Detached\. What was accepted goes on\. See: skein .*ls$/m);
+});

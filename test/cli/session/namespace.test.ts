@@ -1,0 +1,63 @@
+import t from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { listNamespaces } from "../../../src/cli/commands/cluster/namespace.ts";
+import { makeProgram } from "../../../src/cli/program.ts";
+import { manifestOptions } from "../../../src/cli/project/manifest-files.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { quietSession } from "../views.ts";
+
+/** What a command fails with; no daemon is asked. */
+async function failureOf(...args: readonly string[]): Promise<unknown> {
+  const program = makeProgram("0.0.0");
+  return await program.parseAsync([...args, "--host", "/nowhere.sock"], { from: "user" }).then(
+    () => undefined,
+    (error: unknown) => error,
+  );
+}
+
+t.test("every command refuses a namespace that cannot be one, and names it", async (t) => {
+  const commands = [["up"], ["config"], ["down"], ["ls"], ["ps"], ["logs", "web"], ["ns", "ls"]];
+  for (const command of commands) {
+    for (const namespace of ["Staging", "a/b", "_a", "", "a".repeat(64)]) {
+      t.match(
+        await failureOf(...command, "-n", namespace),
+        { code: "usage", message: `"${namespace}" cannot be a namespace` },
+        `${command.join(" ")} -n ${namespace}`,
+      );
+    }
+  }
+  t.match(await failureOf("ls", "-n", "staging_2-b"), { code: "unreachable" });
+});
+
+t.test("the names that the environment gives are held to the same rule", async (t) => {
+  const file = { "compose.yaml": "services: { web: { image: a } }" };
+  const session = { workingDirectory: t.testdir(file), namespace: undefined } as Session;
+  const optionsWith = (name: string) =>
+    manifestOptions({ ...session, environment: { COMPOSE_PROJECT_NAME: name } }, {});
+  await t.rejects(optionsWith("My Shop"), { code: "usage", message: '"My Shop" cannot be' });
+  t.match(await optionsWith("shop"), { projectName: "shop" });
+  t.notOk("projectName" in (await optionsWith("")), "what is empty is not set");
+  const before = process.env["SKEIN_NAMESPACE"];
+  t.teardown(() => {
+    if (before === undefined) delete process.env["SKEIN_NAMESPACE"];
+    else process.env["SKEIN_NAMESPACE"] = before;
+  });
+  process.env["SKEIN_NAMESPACE"] = "Staging";
+  t.match(await failureOf("ls"), { code: "usage", message: '"Staging" cannot be' });
+  process.env["SKEIN_NAMESPACE"] = "";
+  t.match(await failureOf("ls"), { code: "unreachable" });
+});
+
+t.test("the list of namespaces can be of one, which has to be there", async (t) => {
+  const amounts = { services: 1, tasks: 1, cpuMillis: 0, memoryBytes: 0, quota: {} };
+  const views = ["shop", "staging"].map((namespace) => ({ namespace, ...amounts }));
+  const client = new ApiClient({
+    send: async () => ({ status: 200, lines: ReadableStream.from([JSON.stringify(views)]) }),
+  });
+  const printed: string[] = [];
+  const session = quietSession(client, { print: (text) => printed.push(text) });
+  await listNamespaces(session, { namespace: "shop" });
+  t.match(printed.join(""), /shop/);
+  t.notMatch(printed.join(""), /staging/);
+  await t.rejects(listNamespaces(session, { namespace: "zz" }), { code: "not_found" });
+});

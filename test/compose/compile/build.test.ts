@@ -1,0 +1,98 @@
+import t from "tap";
+import { buildCall } from "../../../src/cli/deploy/images/build-call.ts";
+import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
+import { refreshAfterMs } from "../../../src/model/spec/index.ts";
+import { problemsOf, valid, web, webFile } from "../parse.ts";
+
+const project = `
+name: shop
+services:
+  Web_:
+    pull_policy: daily
+    build:
+      context: ./web
+      dockerfile: docker/release
+      args: [A=$$1 2, SET, UNSET]
+      additional_contexts: {base: "service:base"}
+      secrets: [{source: token, target: npm}]
+      extra_hosts: {mirror: 10.0.0.9}
+      ulimits: {nofile: 64}
+  base: {build: "https://git.example.com/base.git#main"}
+secrets: {token: {environment: TOKEN}}
+`;
+const manifest = valid(project, { environment: { SET: "yes" } });
+
+t.test("builds are named, come after their bases, and are the same when rendered", async (t) => {
+  t.strictSame(
+    manifest.builds?.map(({ image }) => image),
+    ["shop-base", "shop-web"],
+  );
+  t.strictSame(valid(renderManifestText(manifest)), manifest);
+});
+
+t.test("a build is a command line with no secret in it", async (t) => {
+  const calls = (hasBuildx: boolean) =>
+    (manifest.builds ?? []).map((build) =>
+      buildCall(build, {
+        ...{ hasBuildx, platform: undefined },
+        locate: (path) => path.replace(".", "/shop"),
+        imageOf: (service) => `shop-${service}`,
+        secretOf: () => ({ value: "hush" }),
+      }),
+    );
+  const [base, app] = calls(true);
+  t.equal(base?.args.at(-1), "https://git.example.com/base.git#main");
+  t.strictSame(app?.args, [
+    ...["buildx", "build", "--tag=shop-web", "--file=/shop/web/docker/release"],
+    ...["--build-arg=A=$1 2", "--build-arg=SET=yes"],
+    ...['--secret="id=npm","env=SKEIN_BUILD_SECRET_0"', "--add-host=mirror:10.0.0.9"],
+    ...["--ulimit=nofile=64:64", "--load=true"],
+    ...["--build-context=base=docker-image://shop-base", "/shop/web"],
+  ]);
+  t.match(app?.variables, { SKEIN_BUILD_SECRET_0: "hush" });
+  t.throws(() => calls(false), /`additional_contexts`.*buildx/);
+});
+
+t.test(
+  "a context is seen from its own file, and outlasts an override that names none",
+  async (t) => {
+    const files: Record<string, string> = {
+      "sub/a.yaml": "services: {a: {build: ./a}, b: {build: {}}, c: {build: 'git@example.com:c'}}",
+      "sub/b.yaml": "services: {a: {build: {target: test}}}",
+    };
+    const { builds } = valid("include: [{path: [sub/a.yaml, sub/b.yaml]}]", {
+      readFile: (path) => files[path],
+    });
+    t.strictSame(
+      builds?.map(({ keys }) => [keys.context, keys.target]),
+      [
+        ["sub/a", "test"],
+        ["sub", undefined],
+        ["git@example.com:c", undefined],
+      ],
+    );
+  },
+);
+
+t.test("a build that cannot be made is refused", async (t) => {
+  for (const [lines, problem] of [
+    ["build: {dockerfile: a, dockerfile_inline: b}", "has both"],
+    ["build: {secrets: [none]}", "no value for the secret `none`"],
+    ["build: {additional_contexts: [a=service:db]}", "`service:db` names no service"],
+    ["build: {additional_contexts: [a=service:web]}", "need each other's images"],
+    ["build: {tags: [--push]}", "cannot be the name of an image"],
+    ["platform: linux/arm64\nbuild: {platforms: [linux/amd64]}", "one of `build.platforms`"],
+  ] as const) {
+    t.match(problemsOf(webFile(lines)).join(), problem);
+  }
+});
+
+t.test("pull policies are times, and the default leaves no trace", async (t) => {
+  const seconds = (policy: string) =>
+    Number(refreshAfterMs(web(`pull_policy: ${policy}`).template.pullPolicy)) / 1_000;
+  t.strictSame(
+    ["always", "weekly", "every_1d2h", "refresh\npull_refresh_after: 2m"].map(seconds),
+    [0, 604_800, 93_600, 120],
+  );
+  t.strictSame(web("pull_policy: if_not_present"), web(""));
+});

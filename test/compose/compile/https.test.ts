@@ -1,0 +1,37 @@
+import t from "tap";
+import { renderManifest } from "../../../src/compose/render/render-manifest.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { problemsOf, valid, web, webFile } from "../parse.ts";
+
+const withRule = (keys: string) =>
+  `name: shop\n${webFile(`x-ingress: [{ host: a.test, port: 80, ${keys} }]`)}secrets:
+  chain: { file: ./chain.pem }
+  key: { external: true }
+`;
+
+t.test("an own certificate names secrets that no container gets, and is rendered so", async (t) => {
+  const manifest = valid(withRule("certificate: chain, key: key, https_redirect: false"));
+  const [service] = manifest.services;
+  t.strictSame(service?.ingress[0]?.https, {
+    certificate: "shop_chain",
+    key: "key",
+    redirects: false,
+  });
+  t.equal(service?.template.values, undefined);
+  t.strictSame(valid(JSON.stringify(renderManifest(manifest))).services, manifest.services);
+});
+
+t.test("the default is not stored, and uncloud's /https asks for the redirect", async (t) => {
+  const plain = { host: "a.test", path: "/", port: 80 };
+  t.strictSame(valid(withRule("tls: auto")).services[0]?.ingress, [plain]);
+  t.strictSame(web('x-ports: ["a.test:80/https"]').ingress, [
+    { ...plain, https: { redirects: true } },
+  ]);
+});
+
+t.test("keys that contradict each other are refused", async (t) => {
+  matchWhole(t, problemsOf(withRule("certificate: chian")), [/did you mean `chain`/]);
+  matchWhole(t, problemsOf(withRule("key: key")), [/no `certificate`/]);
+  matchWhole(t, problemsOf(withRule("certificate: chain, tls: local")), [/does not go with/]);
+  matchWhole(t, problemsOf(withRule("https_redirect: true, tls: off")), [/does not go with/]);
+});

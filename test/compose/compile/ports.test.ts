@@ -1,0 +1,56 @@
+import t from "tap";
+import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
+import { portText } from "../../../src/model/spec/index.ts";
+import { problemsOf, valid, web, webFile } from "../parse.ts";
+
+t.test("ports mean what they do in Compose, and read the same when rendered", async (t) => {
+  const cases: Readonly<Record<string, string>> = {
+    '"127.0.0.1:1:2", "[0:0::1]:1:2"': "127.0.0.1:1:2/tcp [::1]:1:2/tcp",
+    '"::1:1:2/udp"': "[::1]:1:2/udp",
+    '"[::ffff:127.0.0.1]:1:2"': "127.0.0.1:1:2/tcp",
+    '"0.0.0.0:1:2", "[::0]:1:2", ":1:2"': "1:2/tcp",
+    '"127.0.0.1::2"': "127.0.0.1::2/tcp",
+    '"10.0.0.1:1-2:3-4"': "10.0.0.1:1:3/tcp 10.0.0.1:2:4/tcp",
+    '"8000-8010:80"': "8000-8010:80/tcp",
+    '{target: 2, published: 5-9, host_ip: "FD00::5", mode: host}': "[fd00::5]:5-9:2/tcp",
+    "{target: 2, mode: ingress, app_protocol: https}": "30000-32767:2/tcp",
+    '"[::1]:10000-20000:30000-40000/udp", "80-81:80-81"':
+      "80:80/tcp 81:81/tcp [::1]:10000-20000:30000-40000/udp",
+  };
+  for (const [written, expected] of Object.entries(cases)) {
+    const spec = web(`ports: [${written}]`);
+    t.equal([...spec.ports, ...spec.template.hostPorts].map(portText).join(" "), expected);
+    t.strictSame(
+      valid(renderManifestText({ namespace: spec.namespace, services: [spec] })).services,
+      [spec],
+    );
+  }
+});
+
+t.test("ranges are taken apart up to a thousand ports, and stay whole beyond", async (t) => {
+  const exposed = (ports: string) => web(`ports: [${ports}]`).template.exposedPorts.length;
+  t.equal(exposed('"1-600:1-600", "401-1000:401-1000"'), 1_000);
+  t.equal(exposed('"1-601:1-601", "1001-1400:1001-1400"'), 400);
+  t.match(problemsOf(webFile('ports: ["1-1001"]')).join(), "more than 1000 ports");
+});
+
+t.test("a port is taken by one on all addresses, and by a range around it", async (t) => {
+  const problem = (ports: string) => problemsOf(webFile(`ports: [${ports}]`)).join();
+  t.match(problem('"80:1", "127.0.0.1:80:2"'), "port 127.0.0.1:80/tcp is taken");
+  t.match(problem('"3000:1", "1000-3000:1000-3000"'), "port 1000-3000/tcp is taken");
+  t.equal(problem('"3001:1", "3000:1/udp", "1000-3000:1000-3000"'), "");
+});
+
+t.test("who may trust private addresses is told that all clients have one", async (t) => {
+  const told = (port: string) => valid(webFile(`ports: [${port}]`)).notices.join();
+  t.match(told('"2525:25"'), /mail server .* serves anybody.*mode: host/);
+  t.match(told("{target: 8080, published: 80, mode: host}"), /X-Forwarded-For/);
+  for (const port of ['"127.0.0.1:25:25"', "{target: 25, published: 25, mode: host}", '"80:80"']) {
+    t.equal(told(port), "", port);
+  }
+});
+
+t.test("a protocol in capitals and an empty `published` are read as by Compose", async (t) => {
+  t.strictSame(web("ports: [67:67/UDP]"), web("ports: [67:67/udp]"));
+  t.strictSame(web("ports: [{target: 80, published: ''}]"), web("ports: [{target: 80}]"));
+});

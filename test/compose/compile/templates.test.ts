@@ -1,0 +1,110 @@
+import t from "tap";
+import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
+import { filledIn, fillTemplate, templateFacts } from "../../../src/model/spec/index.ts";
+import { boundVolumes } from "../../../src/model/state/index.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { problemsOf, valid, web, webFile } from "../parse.ts";
+
+const where = {
+  slot: 2,
+  taskId: "abcdefgh2345",
+  node: { id: `12D3KooW${"x".repeat(43)}z`, name: "n3" },
+  platform: { os: "linux", arch: "arm64" },
+};
+const facts = templateFacts(web("deploy: {labels: {tier: front, a.b: c}}"), where);
+const nodeId = `${"x".repeat(24)}z`;
+
+t.test("a template is read as Go reads it", async (t) => {
+  const cases = {
+    "{{.Service.Name}}/{{ .Task.Slot }}@{{.Node.Hostname}}": "default_web/2@n3",
+    "{{.Task.Name}} {{.Node.ID}}": `default_web.2.abcdefgh2345 ${nodeId}`,
+    "{{.Node.Platform}}": "{aarch64 linux}",
+    '{{.Service.Labels.tier}}{{index .Service.Labels "a.b"}}{{index .Service.Labels "x"}}':
+      "frontc",
+    '{{index .Service.Labels "com.docker.stack.namespace"}}': "default",
+    '{{join "-" .Node.Hostname .Task.Slot}}': "n3-2",
+    "a \n{{- .Task.Slot -}}\n b {{-3}}": "a2b -3",
+    "a {{- /* }} */ -}} b{{/* c */}}": "ab",
+    '{{"{{"}}.Name}} {{`}}`}} {{"\\x41\\n"}}': "{{.Name}} }} A\n",
+    '{{if eq .Task.Slot "1"}}a{{else if eq .Task.Slot "3" "2"}}b{{else}}c{{end}}d': "bd",
+    '{{with .Node}}{{.Hostname}}{{$.Task.Slot}}{{end}}{{with ""}}a{{else}}b{{end}}': "n32b",
+    "{{range $k, $v := .Service.Labels}}{{if lt (len $k) 5}}{{$k}}={{$v}}{{.}};{{end}}{{end}}":
+      "a.b=cc;tier=frontfront;",
+    "{{$a := 1}}{{$b := 1}}{{if true}}{{$a = 2}}{{$b := 2}}{{end}}{{print $a $b `c`}}": "2 1c",
+    '{{.Task.Slot | printf "%q%03s%%" "a" | urlquery}}': "%22a%22002%25",
+    '{{or "" "a" .Missing}}{{and 0 .Missing}}{{not ""}}{{slice .Task.ID 1 3}}': "a0truebc",
+  };
+  for (const [text, filled] of Object.entries(cases)) t.equal(fillTemplate(text, facts), filled);
+  const env = (name: string) => (name === "A" ? "{{.Task.Slot}}" : "");
+  t.equal(fillTemplate('{{env "A"}}{{or ("B" | env) 5}}', facts, { env }), "{{.Task.Slot}}5");
+});
+
+t.test("one that cannot be filled in says where and why, and none runs away", async (t) => {
+  const cases = {
+    "a\n{{.Task.Slot": /line 2 .* not closed/,
+    "{{if 1}}\n{{1}}": /line 1 .* `if` has no `end`/,
+    "{{end}}": /belongs to nothing/,
+    "{{}}": /a value is missing/,
+    "\n\n{{.Node.Name}}": /line 3 .* no field `Name` \(only ID, Hostname, Platform\)/,
+    "{{.constructor}}": /no field/,
+    "{{toString 1}}": /no function `toString`/,
+    "{{.Service.Labels.x}}": /`deploy.labels` has no `x`/,
+    "{{eq .Task.Slot 1}}": /a slot is text/,
+    [`{{${"(".repeat(50_000)}}}`]: /nested/,
+    [`{{$a := "a"}}${"{{$a = print $a $a}}".repeat(40)}`]: /16 MiB/,
+    ["{{range $.Service.Labels}}".repeat(30) + "{{end}}".repeat(30)]: /steps/,
+  };
+  for (const [text, why] of Object.entries(cases)) t.throws(() => fillTemplate(text, facts), why);
+});
+
+t.test("environment, host name and mounts are filled in, and nothing else", async (t) => {
+  const slot = "{{.Task.Slot}}";
+  const lines = `hostname: 'h${slot}'\nenvironment: ['A=${slot}']\ncommand: ['${slot}']
+labels: {a: '${slot}'}\nvolumes: ['/srv/${slot}:/a/${slot}', 'data:/b']`;
+  const manifest = valid(`${webFile(lines)}volumes: {data: {name: 'd-${slot}'}}`);
+  matchWhole(t, manifest.services.map(({ template }) => filledIn(template, () => facts))[0], {
+    hostname: "h2",
+    environment: { A: "2" },
+    mounts: [{ source: "/srv/2", target: "/a/2" }, { source: "d-2" }],
+    command: [slot],
+    labels: { a: slot },
+  });
+  t.strictSame(manifest.notices, []);
+  t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+  t.equal(templateFacts(web("deploy: {mode: global}"), where).Task.Slot, nodeId);
+});
+
+t.test("templates of other programs stay text", async (t) => {
+  const environment = {
+    ALERT: "{{ range .Alerts }}{{ .Labels.job }}{{ end }}",
+    JINJA: "{{ name | upper }} {{ 1 }}",
+    MIXED: "{{.Service.Name}} is {{.Status}}",
+    TAG: "{{.Name}}/{{.Service}}",
+  };
+  const lines = `environment: ${JSON.stringify(environment)}`;
+  t.strictSame(filledIn(web(lines).template, () => facts).environment, environment);
+  t.match(
+    valid(webFile(lines)).notices.join("\n"),
+    /^.*`MIXED` as it stands.*no field `Status`.*$/,
+  );
+});
+
+t.test("a host name or mount that no task could have is refused", async (t) => {
+  const refusal = (lines: string) => problemsOf(webFile(lines)).join("\n");
+  t.match(refusal("hostname: '{{.Node.HostName}}'"), /4:15: `hostname` cannot .* `HostName`/);
+  t.match(refusal("hostname: '{{.Node.ID}}{{.Node.ID}}{{.Node.ID}}'"), /at most 63.*filled in/);
+  t.match(refusal("volumes: ['/{{.Service.Labels.x}}:/a']"), /`volumes` cannot be filled in/);
+});
+
+t.test(
+  "a volume named after its slot or node has a home, one named after its task none",
+  async (t) => {
+    const homes = (name: string) =>
+      valid(`${webFile("volumes: ['v:/a']")}volumes: {v: {name: '${name}'}}`).services.flatMap(
+        (spec) => boundVolumes(spec, spec.template, 2).map(({ key }) => key),
+      );
+    t.strictSame(homes("{{.Service.Name}}-{{.Task.Slot}}"), ["default_web-2#2"]);
+    t.strictSame(homes("v-{{ .Node.Hostname }}"), ["v-{{.Node.Hostname}}#2"]);
+    t.strictSame(homes("{{.Task.Name}}"), []);
+  },
+);

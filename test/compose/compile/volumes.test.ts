@@ -1,0 +1,146 @@
+import t from "tap";
+import { withSecretsHidden } from "../../../src/api/views/hidden-values.ts";
+import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
+import {
+  describeDifference,
+  newerSetting,
+  shownOptions,
+  withoutStorageHints,
+} from "../../../src/model/spec/index.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { problemsOf, valid, webFile } from "../parse.ts";
+
+const file = (volume: string, mounts = "'data:/data'") =>
+  `${webFile(`volumes: [${mounts}]`)}volumes: {data: ${volume}}\n`;
+
+function serviceOf(...parts: Parameters<typeof file>) {
+  const [service] = valid(file(...parts)).services;
+  if (service === undefined) throw new Error("The service is missing.");
+  return service;
+}
+
+t.test("all that is said of volumes and mounts is exported, and read again the same", async (t) => {
+  const manifest = valid(`
+services:
+  web:
+    image: web:1
+    tmpfs: /run:exec,uid=70,size=10%
+    volumes:
+      - {type: volume, source: far, target: /a, volume: {subpath: ./b/, labels: {c: d}}}
+      - {type: image, source: "tools:1", target: /b, image: {subpath: bin}}
+      - {type: bind, source: /c, target: /c, bind: {create_host_path: true, recursive: disabled}}
+      - far:/d
+  side:
+    image: side:1
+    network_mode: service:web
+    volumes: ["theirs:/a", {type: bind, source: /b, target: /b, bind: {create_host_path: false}}]
+volumes:
+  far: {driver: rclone, driver_opts: {remote: a$$b, port: 22}, labels: [a=b], x-shared: true}
+  theirs: {external: true, x-export: {cron: "@daily", keep: 2, directory: /b, stop: true}}
+`);
+  matchWhole(t, manifest.services, [
+    { requiredPaths: ["/b"], volumes: { theirs: { export: { keep: 2 } } } },
+  ]);
+  t.match(manifest.services[0]?.template.mounts[0], {
+    subpath: "b",
+    volumeLabels: { a: "b", c: "d" },
+  });
+  t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+});
+
+t.test(
+  "`external` and exports restart nothing, and only exports wait for an upgrade",
+  async (t) => {
+    const exported = serviceOf("{external: true, x-export: '@daily'}");
+    t.strictSame(exported.template, serviceOf("{name: data, driver: local}").template);
+    t.ok(newerSetting([withoutStorageHints(exported)]));
+    t.notOk(newerSetting([withoutStorageHints(serviceOf("{external: true}"))]));
+  },
+);
+
+t.test("a directory that is written as a volume is treated as a directory", async (t) => {
+  const bound = (device: string) => `{driver_opts: {type: none, o: bind, device: ${device}}}`;
+  t.strictSame(serviceOf(bound("./files")), serviceOf("{}", "'./files:/data'"));
+  matchWhole(t, valid(file(bound("/etc"))).notices, [/has power over its machine: `\/etc`/]);
+});
+
+t.test("what no engine would take is refused where it stands", async (t) => {
+  for (const [text, problem] of [
+    [file("{driver_opts: {type: nfs}}"), "needs both `type` and `device`"],
+    [file("{driver_opts: {type: nfs, device: ':/a', addr: b}}"), "has no option `addr`"],
+    [file("{x-export: {cron: '@daily', directory: here}}"), "an absolute path"],
+    [
+      file("{}", "{type: volume, source: data, target: /a, volume: {subpath: ../b}}"),
+      "without `..`",
+    ],
+    [file("{}", "{type: image, target: /a}"), "has no `source`"],
+    [file("{}", "'data:/a:readonly'"), "no mount option `readonly`"],
+    [webFile("tmpfs: /a:owner=1"), "has no option `owner=1`"],
+  ] as const) {
+    matchWhole(t, problemsOf(text), [problem]);
+  }
+});
+
+t.test("what Compose passes over is told of", async (t) => {
+  t.strictSame(serviceOf("{}", "/a:/a:roz"), serviceOf("{}", "/a:/a:ro"));
+  const { notices, services } = valid(file("{}", "'/a:/a:rwz', '/b:/a/'"));
+  matchWhole(t, notices, ["no mount option `rwz`", "takes the place of the mount at `/a`"]);
+  t.strictSame(
+    services[0]?.template.mounts.map(({ source }) => source),
+    ["/b"],
+  );
+});
+
+t.test("a password among the options is in no view and no plan", async (t) => {
+  for (const options of [
+    { o: "username=u,password=sesame,,; sesame,vers=3" },
+    { o: "user=u%sesame" },
+    { o: "allow_other,secret_access_key=sesame,ssh_password=sesame" },
+    { device: "//u:sesame/sesame@files.test/share" },
+    { "sftp-pass": "sesame" },
+    { url: "https://u:sesame@files.test/" },
+  ]) {
+    const service = serviceOf(JSON.stringify({ driver: "far", driver_opts: options }));
+    const plan = describeDifference(serviceOf("{driver: far}"), service, { hasValues: true });
+    t.equal(plan.length, 1);
+    t.notMatch(JSON.stringify([shownOptions(options), withSecretsHidden(service), plan]), "sesame");
+  }
+});
+
+t.test("labels for SELinux are advised only for paths of the nodes", async (t) => {
+  const long = (source: string) =>
+    `{type: bind, source: ${source}, target: /a, bind: {selinux: z}}`;
+  const notices = (mount: string) =>
+    valid(file("{}", mount), { environment: { PWD: "/here" } }).notices;
+  for (const mount of ["./a:/a:z", long("./a")]) t.strictSame(notices(mount), []);
+  for (const mount of ["/a:/a:z", long("/a")]) matchWhole(t, notices(mount), [/`chcon`$/]);
+  matchWhole(t, notices("$PWD/a:/a:z"), [/unless it is delivered$/]);
+});
+
+t.test(
+  "two versions write to a directory of the machine only where that is asked for",
+  async (t) => {
+    for (const [lines, order] of [
+      ["volumes: [/srv/db:/data]", "stop-first"],
+      ["volumes: [/srv/db:/data:ro]", "start-first"],
+      ["volumes: [/etc/localtime:/a, //var/run/docker.sock:/b, /dev/dri:/c]", "start-first"],
+      ["volumes: [/srv/db:/data]\ndeploy: {update_config: {order: start-first}}", "start-first"],
+      ["volumes: [/srv/db:/data]\nx-update: {strategy: blue-green}", "start-first"],
+    ] as const) {
+      const manifest = valid(webFile(lines));
+      t.equal(manifest.services[0]?.update.order, order, lines);
+      t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+    }
+  },
+);
+
+t.test(
+  "the mode of a tmpfs that a tool has written in decimal is not misread in silence",
+  async (t) => {
+    const read = (mode: string) =>
+      valid(webFile(`volumes: [{type: tmpfs, target: /t, tmpfs: {mode: ${mode}}}]`));
+    t.equal(read("493").services[0]?.template.mounts[0]?.mode, 0o755);
+    matchWhole(t, read("1023").notices, [/`mode: 1023` is read as octal.*write `01777`/]);
+    for (const mode of ["1777", "755", "0511", "500"]) t.strictSame(read(mode).notices, []);
+  },
+);

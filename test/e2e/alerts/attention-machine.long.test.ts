@@ -1,0 +1,169 @@
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import manifest from "../../../package.json" with { type: "json" };
+import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import type { Attention, StatusView } from "../../../src/api/contract/index.ts";
+import { notLong } from "../../long.ts";
+import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
+import { shortDirectory } from "../directory.ts";
+import { build, pack } from "../upgrade/packages.ts";
+
+/** Faults whose remedies need a whole machine, with systemd and an engine of its own. */
+
+const skip = notLong ?? longPackagesMissing() ?? false;
+
+/** Engine and daemon have their data on one small disk. */
+const install = `
+  systemctl stop docker.socket docker
+  mkdir /small /var/lib/skein && mount -t tmpfs -o size=500m tmpfs /small
+  for own in docker skein; do mkdir -m 700 /small/$own && mount --bind /small/$own /var/lib/$own; done
+  systemctl start docker
+  npx -y ./skein.tgz install`;
+
+/** A project has left an old, large build behind, and other files take the disk to 93 %. */
+const fill = `
+  cd hello && head -c 50M /dev/urandom >large
+  printf 'FROM scratch\\nCOPY . /\\nCMD ["sh", "/serve"]\\n' >Dockerfile
+  echo 'services: { web: { build: . } }' >compose.yaml
+  skein up && rm large && skein up --build && skein down
+  until [ -z "$(docker ps -aq)" ]; do sleep 0.5; done
+  fallocate -l $((465 - $(df -m --output=used /small | tail -1)))M /small/other`;
+
+let tarball: Promise<string> | undefined;
+
+function packed(): Promise<string> {
+  tarball ??= build(join(shortDirectory(t), "skein")).then((built) =>
+    pack(built, manifest.version),
+  );
+  return tarball;
+}
+
+const listed = (reason: string) => `skein status --json >status && grep -q '"${reason}"' status`;
+
+async function toldOf(machine: DebianMachine, reason: string): Promise<Attention | undefined> {
+  await machine.eventually(listed(reason));
+  const { attention = [] } = JSON.parse(await machine.must("cat status")) as StatusView;
+  return attention.find((each) => each.reason === reason);
+}
+
+async function mend(t: Test, machine: DebianMachine, item: Attention | undefined): Promise<void> {
+  const { command = "false" } = item?.actions[0] ?? {};
+  t.comment(`${command}: ${await machine.must(`script -qec '${command}' /dev/null <<<y`)}`);
+  await machine.eventually(`skein status --json >status && ! grep -q '"${item?.reason}"' status`);
+  t.pass("and it goes when that is typed");
+}
+
+t.test("what needs a person, on an installed machine", { skip, timeout: 1_500_000 }, async (t) => {
+  await using machines = new DebianMachines();
+  const machine = await machines.add("a");
+  await machine.copy(await packed(), "/root/skein.tgz");
+  await machine.must(install);
+
+  await t.test("images fill the disk", async (t) => {
+    await machine.must(fill);
+    const item = await toldOf(machine, "disk_full");
+    t.match(item?.cause, /^The disk of a is 9\d % full/);
+    await mend(t, machine, item);
+  });
+
+  await t.test("Docker is stopped", async (t) => {
+    await machine.must("systemctl stop docker.socket docker");
+    const item = await toldOf(machine, "engine_silent");
+    t.match(item?.cause, /^The container engine of a does not answer/);
+    await mend(t, machine, item);
+  });
+});
+
+/** What Docker Compose takes, and once was refused, cut or left without an answer. */
+const oddProject = `
+services:
+  prepare:
+    image: hello:1
+    command: [sh, -c, "busybox yes é | busybox head -n 30000 | busybox tr -d '\\\\n'; echo"]
+    logging: {driver: local}
+    deploy: {mode: replicated, restart_policy: {condition: none}}
+  store:
+    image: !!str hello:1
+    hostname: team_store
+    ports: [":8081:80"]
+    volumes: ["files:/files"]
+    healthcheck: {test: [CMD-SHELL, "true", --quick], interval: 1s}
+    deploy: {restart_policy: {condition: always}}
+  app:
+    image: hello:1
+    environment: {STORE_URL: "http://store/"}
+    depends_on: {prepare: {condition: service_completed_successfully}}
+volumes:
+  files: {external: {name: team-files}}`;
+
+const nothingListed = `skein status --json >status && grep -q '"attention": \\[\\]' status`;
+
+t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, async (t) => {
+  await using machines = new DebianMachines();
+  const [a, b] = [await machines.add("a"), await machines.add("b")];
+  const file = `skein-${manifest.version}.tgz`;
+  for (const machine of [a, b]) await machine.copy(await packed(), `/root/${file}`);
+  await a.must(`npx -y ./${file} install && docker volume create team-files`);
+  const told = await a.must("script -qec 'skein token create' /dev/null");
+  await b.must(/sudo npx [^\r\n]+/.exec(told)?.[0] ?? "false");
+
+  await t.test("a file was copied from a web page", async (t) => {
+    const copied = `\`\`\`yaml${oddProject.replace("image: ", "image:\u00a0")}\n\`\`\``;
+    await a.must(`mkdir odd; cat >odd/compose.yaml <<'END'\n${copied}\nEND`);
+    t.match(await a.shell("cd odd; skein up"), {
+      status: 2,
+      stderr: /Markdown .* remove the line/s,
+    });
+    await a.must("sed -i '1d;$d' odd/compose.yaml");
+    t.match(await a.shell("cd odd; skein up"), { status: 2, stderr: /:3:\d+: .*no-break space/ });
+    await a.must("sed -i 's/\\xc2\\xa0/ /' odd/compose.yaml");
+    t.match(await a.shell("cd odd; skein up"), { status: 0 });
+  });
+
+  await t.test("odd keys, long lines and names in variables need nobody", async (t) => {
+    t.equal(await b.must("skein exec odd/app sh -c 'busybox wget -qO- $STORE_URL'"), "hello");
+    t.equal(await b.must("skein logs --no-log-prefix odd/prepare"), "é".repeat(30_000));
+    t.match(await b.shell(nothingListed), { status: 0 });
+  });
+
+  await t.test("systemd restarts Docker under programs that end well", async (t) => {
+    const ending = (afterSeconds: number) => ({
+      image: "hello:1",
+      command: [
+        "sh",
+        "-c",
+        `trap 'busybox sleep ${afterSeconds}; exit 0' TERM; busybox sleep 999 & wait`,
+      ],
+      deploy: {
+        restart_policy: { condition: "on-failure" },
+        placement: { constraints: ["node.hostname == a"] },
+      },
+    });
+    const project = JSON.stringify({ name: "cut", services: { soon: ending(0), late: ending(3) } });
+    await a.must(`skein up -f - <<'END'\n${project}\nEND\nsystemctl restart docker`);
+    for (const name of ["soon", "late"]) await a.eventually(`skein exec cut/${name} busybox true`);
+    await a.eventually(nothingListed);
+    t.pass("neither counts as done");
+  });
+
+  await t.test("a machine gets another address", async (t) => {
+    const before = await b.must("ip -o -4 address show eth0 | awk '{ print $4 }'");
+    const after = before.replace(/\d+(?=\/)/, "200");
+    await b.must(`ip address del ${before} dev eth0 && ip address add ${after} dev eth0`);
+    await a.eventually(`skein node ls | grep -E '^b .*ready' | grep -F ${after.split("/")[0]}`);
+    await a.eventually(nothingListed);
+    t.match(await a.shell("skein doctor"), { status: 0 });
+  });
+
+  await t.test("the disk of a machine comes late", async (t) => {
+    await b.must(`mount --bind -o ro /var/lib/skein /var/lib/skein
+      systemctl kill --kill-whom=main -s KILL skein`);
+    const item = await toldOf(a, "node_lost");
+    t.match(item?.cause, /^The daemon of b has ended/);
+    // By default, systemd gives up after five starts.
+    await b.eventually("[ $(systemctl show --value -p NRestarts skein) -gt 6 ]");
+    await b.must("umount -l /var/lib/skein");
+    await a.eventually(nothingListed);
+    t.pass("and it goes when the disk is there");
+  });
+});

@@ -1,0 +1,331 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import t from "tap";
+import type { EventView, StatusView, TaskView } from "../../../src/api/contract/index.ts";
+import { isLong, notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { program, rests, Scene } from "./scene.ts";
+import { serviceFaults } from "./service-faults.ts";
+
+/**
+ * Faults made on purpose, on daemons that run plain processes. Of each: the sentence names the
+ * cause, watch and `status` have the same words, the remedy works as typed, and then it goes.
+ */
+
+function proxyPidIn(log: string): number {
+  const started = readFileSync(log, "utf8").match(/.*"proxy started".*/g);
+  return JSON.parse(started?.at(-1) ?? "").pid;
+}
+
+const long = { skip: notLong ?? false };
+
+t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (t) => {
+  await using scene = new Scene(shortDirectory(t), "127.0.202");
+  const flags = ["--https-port=18443"];
+  for (let i = 0; i < 3; i += 1) await scene.add({ flags });
+  const [n1, n2, n3] = [scene.node(1), scene.node(2), scene.node(3)];
+  const votersAre = (count: number) =>
+    scene.until(`${count} vote`, async () => {
+      const views = await Promise.all([n1, n2].map((node) => node.get<StatusView>("/v1/status")));
+      return views.every((view) => view?.quorum.votersAlive === count && view.quorum.hasQuorum);
+    });
+
+  await t.test("services", async (t) => {
+    t.jobs = 6;
+    void t.test("an ordinary start and a healthy update need nobody", async (t) => {
+      const rest = { deploy: { replicas: 2, update_config: { monitor: "1s" } } };
+      const healthcheck = { test: ["CMD", "true"], interval: "1s" };
+      const depends_on = { db: { condition: "service_healthy" } };
+      const db = program(rests, { healthcheck });
+      // It waits for longer than a timer can.
+      const yearly = program("true", { "x-schedule": { cron: "0 0 29 2 *" } });
+      await scene.up("calm", { db, yearly, web: program(rests, { ...rest, depends_on }) });
+      await scene.serves("calm/web", 2);
+      await scene.type("skein restart calm/web");
+      t.strictSame(
+        scene.shown.filter(({ namespace }) => namespace === "calm"),
+        [],
+      );
+    });
+    for (const { name, isQuick, run } of serviceFaults) {
+      void t.test(name, { ...(!isQuick && long), timeout: 400_000 }, (t) => run(t, scene));
+    }
+  });
+
+  await t.test("[M2] [N2] any machine lists the tasks of all, by namespace", async (t) => {
+    const tasks = await n3.json<TaskView[]>("ps", "-n", "many");
+    t.strictSame(tasks.map(({ node, status }) => `${node} ${status}`).sort(), [
+      "n1 running",
+      "n2 running",
+      "n3 running",
+    ]);
+    const table = await scene.type("skein ps", { on: n2 });
+    t.match(table, /^\S*db\.1 +running .* calm .*^\S*web\.\d +running .* many /ms);
+  });
+
+  await t.test("[N3] any machine tells what happened to a task, by reason and time", async (t) => {
+    const ask = (...more: readonly string[]) =>
+      n3.json<EventView[]>("events", "dies/web.1", "--reason", "Restarted", ...more);
+    const events = await ask("--since", "1h");
+    t.strictSame(
+      new Set(events.map(({ object, reason }) => `${object} ${reason}`)),
+      new Set(["task/dies/web.1 Restarted"]),
+    );
+    t.match(events[0]?.message, /exit code 3/);
+    t.strictSame(await ask("--since", new Date().toISOString()), []);
+  });
+
+  await scene.clear();
+
+  await t.test("a drain cannot end", long, async (t) => {
+    const placement = { constraints: ["node.hostname == n2"] };
+    await scene.up("tied", { db: program(rests, { deploy: { placement } }) });
+    await scene.serves("tied/db");
+    await scene.type("skein node drain -d n2");
+    const item = await scene.tells(t, {
+      object: "node/n2",
+      reason: "drain_blocked",
+      severity: "warning",
+      cause:
+        /^n2 does not empty, as 1 task of tied\/db has no other place: only n2 could take it\.$/,
+    });
+    await scene.act(item, /Resume/);
+    await scene.isOver(t, item);
+    await scene.clear();
+  });
+
+  await votersAre(3);
+
+  await t.test("a proxy cannot be started", async (t) => {
+    const log = join(n3.dataDirectory, "proxy.log");
+    const pid = proxyPidIn(log);
+    rmSync(log);
+    mkdirSync(log);
+    process.kill(pid, "SIGKILL");
+    const item = await scene.tells(t, {
+      object: "node/n3",
+      reason: "proxy_down",
+      cause: /^The proxy of n3 does not start, and its ports are closed; .*proxy\.log: it is a dir/,
+      remedy: /^Mend that on n3/,
+    });
+    rmSync(log, { recursive: true });
+    await scene.isOver(t, item);
+  });
+
+  await t.test("a proxy hangs", long, async (t) => {
+    const pid = proxyPidIn(join(n3.dataDirectory, "proxy.log"));
+    process.kill(pid, "SIGSTOP");
+    // Where this fails, a stopped process could not be ended with its machine.
+    t.teardown(() => scene.type(`kill -CONT ${pid}`, { statuses: [0, 1] }));
+    const item = {
+      object: "node/n3",
+      reason: "proxy_down",
+      cause: /^The proxy of n3 hangs, and no port of it answers\.$/,
+    };
+    const remedy = { label: "Mend on n3", command: `sudo kill -9 ${pid}` };
+    t.match((await scene.tells(t, item)).actions[0], remedy);
+    await n3.stop("SIGTERM");
+    await n3.start(undefined);
+    const again = await scene.tells(t, { ...item, hasOwnTime: true });
+    t.match(again.actions[0], remedy, "also by the next daemon");
+    await scene.type(`kill -9 ${pid}`);
+    await scene.isOver(t, item);
+  });
+
+  await votersAre(3);
+
+  await t.test("the only machine that a service may use is lost", async (t) => {
+    const placement = { constraints: ["node.hostname == n3"] };
+    await n3.stop("SIGKILL");
+    const item = await scene.tells(t, {
+      object: "node/n3",
+      reason: "node_lost",
+      cause: /n3 (?:has ended|does not answer)/,
+      askedOn: n2,
+      hasOwnTime: true,
+    });
+    await scene.up("alone", { db: program(rests, { deploy: { placement } }) });
+    const missing = await scene.tells(t, {
+      object: "service/alone/db",
+      reason: "no_place",
+      cause: /^Its task has no place: only n3, which does not answer, could take it\.$/,
+      remedy: /^Bring back n3/,
+      askedOn: n2,
+    });
+    if (isLong) await scene.examine(t, item, /^problem: .*\bn3\b/m);
+    await n3.start(undefined);
+    await scene.isOver(t, item);
+    await scene.isOver(t, missing);
+  });
+
+  await t.test("the quorum is lost", async (t) => {
+    await votersAre(3);
+    await Promise.all([n2.stop("SIGKILL"), n3.stop("SIGKILL")]);
+    const item = await scene.tells(t, {
+      object: "cluster",
+      reason: "no_quorum",
+      cause: /^There is no quorum, as n2 and n3 do not answer and only 1 of 3 voters is left/,
+      remedy: /^Bring back n2 and n3/,
+      askedOn: n1,
+    });
+    if (isLong) {
+      await scene.examine(t, item, /^problem: .*\bn2\b/m);
+      await scene.type(`skein up -f ${join(scene.directory, "alone.yaml")}`, { statuses: [5] });
+      await scene.type("skein scale alone/db=5", { statuses: [5] });
+      await n1.stop("SIGTERM");
+    }
+    await Promise.all([n2.start(undefined), n3.start(undefined)]);
+    if (isLong) {
+      await scene.until("two decide", async () => {
+        return (await n2.get<StatusView>("/v1/status"))?.quorum.hasQuorum;
+      });
+      await scene.type("skein scale -d alone/db=2", { on: n2 });
+      await n1.start(undefined);
+    }
+    await scene.isOver(t, item);
+  });
+
+  await t.test("a change that waited for the quorum is overtaken", long, async (t) => {
+    const item = await scene.tells(t, {
+      object: "node/n1",
+      reason: "change_refused",
+      severity: "warning",
+      cause: /^"scale alone\/db=5", queued on n1, was not made: /,
+      askedOn: n1,
+    });
+    await scene.act(item, /Drop it/);
+    await scene.isOver(t, item);
+  });
+
+  await t.test("a machine joins whose HTTP port another program has", long, async (t) => {
+    const other = createServer().listen(8080, "127.0.202.4");
+    t.teardown(() => void other.close());
+    await once(other, "listening");
+    await scene.add({ flags });
+    const item = await scene.tells(t, {
+      object: "node/n4",
+      reason: "port_closed",
+      cause: /^On n4, port 8080 .*wanted by the HTTP routes, is taken by another process\.$/,
+      remedy: /^Stop that process/,
+      askedOn: n2,
+    });
+    await scene.examine(t, item, /^problem: n4 does not answer on a port/m);
+    t.match(item.actions[0], { label: "Find it on n4", command: "sudo ss -tulnp sport = :8080" });
+    t.match(await scene.type("ss -tulnp sport = :8080"), `pid=${process.pid},`);
+    other.close();
+    await scene.isOver(t, item);
+  });
+
+  await t.test("a daemon is told another issuer", long, async (t) => {
+    // Nobody asks there: the cluster keeps the one that it has.
+    await scene.restart(4, { flags: [...flags, "--issuer=https://127.0.202.4:14000/dir"] });
+    const item = await scene.tells(t, {
+      object: "cluster",
+      reason: "issuer_differs",
+      severity: "warning",
+      cause: /^The cluster's issuer is local, not that of n4\.$/,
+      remedy: /the same --issuer/,
+      askedOn: n2,
+      hasOwnTime: true,
+    });
+    await scene.act(item, /Certificates/);
+    await scene.restart(4, { flags: [...flags, "--issuer=local"] });
+    await scene.isOver(t, item);
+  });
+
+  await t.test("a clock is hours ahead when its machine starts", long, async (t) => {
+    const file = join(scene.directory, "ahead");
+    writeFileSync(file, String(3 * 3_600_000));
+    const clock = import.meta.resolve("../../features/certificates/moved-clock.mjs");
+    const variables = [`NODE_OPTIONS=--import=${clock}`, `CLOCK_AHEAD_FILE=${file}`];
+    await scene.restart(4, { flags, variables });
+    const item = await scene.tells(t, {
+      object: "node/n4",
+      reason: "clock_wrong",
+      severity: "warning",
+      cause: /^The clock of n4 is 3 h ahead of that of the others/,
+      remedy: /NTP/,
+      askedOn: n2,
+      hasOwnTime: true,
+    });
+    t.ok(Date.parse(item.since) <= Date.now(), "since a time that is past");
+    await scene.examine(t, item, /The clock of n4 is 3 h ahead/);
+    writeFileSync(file, "1");
+    await scene.isOver(t, item);
+  });
+
+  await t.test("a copy of a machine is started", long, async (t) => {
+    const copy = join(scene.directory, "copy");
+    execFileSync("cp", ["--archive", scene.node(4).dataDirectory, copy]);
+    const daemon = `skein daemon --data-dir ${copy} --listen 127.0.202.5:7946 --runtime process`;
+    await scene.type(`${daemon} --names off --issuer local`, { statuses: [8] });
+    const item = await scene.tells(t, {
+      object: "node/n4",
+      reason: "node_copied",
+      severity: "warning",
+      cause:
+        /^A copy of n4's data directory was started in the last ten minutes: \S+\/copy on \S+; it refused to run\.$/,
+      remedy: /^Delete the copy/,
+      askedOn: n2,
+    });
+    await scene.examine(t, item, /^problem: n4: a copy of/m);
+    rmSync(copy, { recursive: true });
+    await scene.isOver(t, item);
+  });
+
+  await t.test("a machine is gone for good", long, async (t) => {
+    await scene.node(4).remove();
+    const item = await scene.tells(t, {
+      object: "node/n4",
+      reason: "node_lost",
+      cause: /n4/,
+      askedOn: n2,
+      hasOwnTime: true,
+    });
+    await scene.act(item, /Remove/);
+    await scene.isOver(t, item);
+  });
+
+  await t.test("most voters are gone for good", long, async (t) => {
+    await scene.clear();
+    await votersAre(3);
+    await Promise.all([n2.stop("SIGKILL"), n3.stop("SIGKILL")]);
+    const item = await scene.tells(t, {
+      object: "cluster",
+      reason: "no_quorum",
+      cause: /^There is no quorum, as n2 and n3 do not answer/,
+      remedy: /recover the cluster/,
+      askedOn: n1,
+    });
+    await scene.act(item, /Recover/, "recover");
+    await scene.isOver(t, item);
+    await scene.up("after", { web: program(rests) });
+    await scene.serves("after/web");
+    t.strictSame(scene.mirror.rows("attention"), []);
+  });
+});
+
+const noMount = process.getuid?.() === 0 ? long : { skip: "needs root, for a small disk" };
+
+t.test("a disk fills up", { ...noMount, timeout: 300_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  const disk = join(directory, "n1");
+  mkdirSync(disk);
+  execFileSync("mount", ["-t", "tmpfs", "-o", "size=400m,mode=700", "tmpfs", disk]);
+  using _mounted = { [Symbol.dispose]: () => void execFileSync("umount", ["-l", disk]) };
+  await using scene = new Scene(directory, "127.0.204");
+  await scene.add();
+  execFileSync("fallocate", ["-l", "365m", join(disk, "filler")]);
+  const item = await scene.tells(t, {
+    object: "node/n1",
+    reason: "disk_full",
+    severity: "warning",
+    cause: /^The disk of n1 is 9\d % full/,
+    remedy: /^Free space on n1/,
+  });
+  rmSync(join(disk, "filler"));
+  await scene.isOver(t, item);
+});

@@ -1,0 +1,168 @@
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import t from "tap";
+import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster.ts";
+import type { LogLevelsView } from "../../../src/api/contract/index.ts";
+import { decodeToken } from "../../../src/transport/token.ts";
+import { shortDirectory } from "../directory.ts";
+import { filesHolding, holds } from "../needles.ts";
+
+/** `skein debug` on two daemons, with secrets wherever people put them. */
+
+const places = [
+  ...["variable", "argument", "label", "probe", "hook", "driver", "header", "earlier"],
+  ...["secret", "config", "login", "printed", "probed", "program"],
+] as const;
+const needle = Object.fromEntries(places.map((place) => [place, `${place}Nadel4711`])) as Record<
+  (typeof places)[number],
+  string
+>;
+
+async function until(isSo: () => Promise<boolean>): Promise<void> {
+  const signal = AbortSignal.timeout(60_000);
+  while (!(await isSo())) await sleep(100, undefined, { signal });
+}
+
+t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  const nodeOf = (number: number) =>
+    new DemoNode({
+      name: `n${number}`,
+      address: `127.0.236.${number}`,
+      directory,
+      runtime: "process",
+    });
+  const [n1, n2] = [nodeOf(1), nodeOf(2)];
+  await using ending = new AsyncDisposableStack();
+  for (const node of [n1, n2]) ending.defer(() => node.remove());
+  await n1.start(undefined);
+  const tokenOf = async (role: string) =>
+    (await n1.skein("token", "create", "--role", role)).stdout.trim();
+  const tokens = [await tokenOf("node"), await tokenOf("admin")] as const;
+  await n2.start({ seed: "127.0.236.1:7946", token: tokens[0] });
+  const env = { SKEIN_HOST: n1.socketPath, PATH: `${join(skein, "..")}:${process.env["PATH"]}` };
+  const typed = (line: string) => capture("sh", ["-ec", `cd ${directory}; ${line}`], { env });
+  const levels = async () =>
+    (await n1.json<LogLevelsView[]>("debug", "log-level")).map(
+      ({ daemon, proxy }) => `${daemon?.level} ${proxy?.level}`,
+    );
+
+  await t.test("the log level changes on one machine or all, also for a time", async (t) => {
+    t.match(await typed("skein debug log-level error --node n2 --for 1h"), {
+      status: 0,
+      stdout: /^NODE +DAEMON +PROXY.*\nn2 +error until \S+ +error until \S+ *\n$/,
+    });
+    t.strictSame(await levels(), ["info info", "error error"]);
+    await typed("skein debug log-level warn --for 1ms");
+    await until(async () => String(await levels()) === "info info,info info");
+    t.match(await typed("skein debug log-level debug --node n9"), { status: 6, stderr: /"n9"/ });
+    t.match(await typed("skein debug log-level usual --for 1h"), { status: 2 });
+    await typed("skein debug log-level debug");
+    t.strictSame(await levels(), ["debug debug", "debug debug"]);
+  });
+
+  const sleeper = { image: "/bin/sh", command: ["-c", "sleep 999", needle.argument] };
+  const servicesWith = (value: string) => ({
+    web: {
+      ...sleeper,
+      environment: { COLOUR: value },
+      labels: { note: needle.label },
+      expose: ["80"],
+      "x-ingress": [
+        {
+          host: "shop.localhost",
+          port: 80,
+          request_headers: { "X-Note": needle.header },
+        },
+      ],
+      healthcheck: {
+        test: `cat ${directory}/probed; false ${needle.probe}`,
+        interval: "1s",
+        retries: 1,
+      },
+    },
+    crash: { image: "/bin/sh", command: ["-c", `cat ${directory}/printed; exit 3`] },
+    hooked: { ...sleeper, post_start: [{ command: ["sh", "-c", `echo ${needle.hook}; exit 1`] }] },
+    slip: { image: "/bin/sh", entrypoint: [`tool --with ${needle.program}`] },
+    store: { ...sleeper, volumes: ["data:/data"] },
+  });
+  const volumes = {
+    data: {
+      driver_opts: {
+        type: "cifs",
+        o: `addr=127.0.236.9,x=${needle.driver}`,
+        device: "//127.0.236.9/a",
+      },
+    },
+  };
+  for (const name of ["probed", "printed"] as const)
+    writeFileSync(join(directory, name), needle[name]);
+  ending.defer(async () => void (await n1.skein("down", "-n", "shop", "--yes")));
+  for (const value of [needle.earlier, needle.variable]) {
+    const manifest = { name: "shop", services: servicesWith(value), volumes };
+    writeFileSync(join(directory, "compose.yaml"), JSON.stringify(manifest));
+    const up = await typed("skein up -d");
+    t.equal(up.status, 0, up.stderr);
+  }
+  const stored = await typed(`echo ${needle.secret} | skein secret create key -
+    echo ${needle.config} | skein config-file create settings -
+    echo ${needle.login} | skein registry login 127.0.236.9:5000 -u ann --password-stdin`);
+  t.equal(stored.status, 0, stored.stderr);
+  // They are in what an admin is told, so there is something to take out.
+  await until(async () => {
+    const told = JSON.stringify([await n1.get("/v1/events"), await n1.get("/v1/tasks")]);
+    return [needle.printed, needle.probed, needle.hook].every((each) => holds(told, each));
+  });
+  await request({ host: "127.0.236.2", port: 8080, hostHeader: "shop.localhost" }).catch(() => "");
+
+  await t.test("a bundle tells of all machines, and holds no secret", async (t) => {
+    t.match(await typed("skein debug bundle a.tgz"), { status: 0, stdout: "wrote a.tgz\n" });
+    t.equal(statSync(join(directory, "a.tgz")).mode & 0o777, 0o600);
+    const unpacked = join(directory, "unpacked");
+    mkdirSync(unpacked);
+    await typed("tar xf a.tgz -C unpacked --strip-components 1");
+    const read = (name: string) => readFileSync(join(unpacked, name), "utf8");
+    t.strictSame(JSON.parse(read("bundle.json")).missing, {});
+    t.match(read("services.json"), '"COLOUR": "<hidden by skein>"');
+    t.match(read("events.json"), /exit code 3\).* It printed last: <hidden by skein>/);
+    t.match(read("attention.json"), "service/shop/crash");
+    t.match(read("doctor.json"), '"to": "n2"');
+    t.match(JSON.parse(read("machines/n2/about.json")), {
+      settings: { name: "n2", timing: "local" },
+    });
+    t.match(read("machines/n2/daemon.log"), /"to":"debug".*"log level changed"/);
+    t.match(read("machines/n2/proxy.log"), /^\{"level":20,.*"table applied"/m);
+
+    const keys = [n1, n2].flatMap(({ dataDirectory }) =>
+      readdirSync(dataDirectory, { withFileTypes: true })
+        .filter((entry) => entry.isFile())
+        .flatMap(({ name }) => [
+          ...readFileSync(join(dataDirectory, name), "latin1").matchAll(
+            /PRIVATE KEY-----(?:\\n|\n)([\w+/]{60})/g,
+          ),
+        ])
+        .map(([, line = ""]) => line),
+    );
+    t.ok(keys.length >= 2, "the machines' keys were found");
+    const ofTokens = tokens.flatMap((token) => [token, decodeToken(token).secret]);
+    for (const secret of [...Object.values(needle), ...ofTokens, ...keys]) {
+      t.strictSame(filesHolding(unpacked, secret), [], secret.slice(0, 20));
+    }
+    t.match(await typed("skein debug bundle a.tgz"), { status: 7, stderr: /exists already/ });
+  });
+
+  await t.test("a machine that does not answer is named, and the rest is there", async (t) => {
+    await ending.disposeAsync();
+    await n1.start(undefined);
+    t.teardown(() => n1.remove());
+    t.match(await typed("skein debug bundle - | tar tz"), {
+      stdout: /machines\/n1\/daemon\.log/,
+      stderr: /machines\/n2 is missing: It does not answer\.\n/,
+    });
+    t.match(await typed("skein debug log-level usual"), {
+      status: 1,
+      stdout: /n2 +- +- +It does not/,
+    });
+  });
+});

@@ -1,0 +1,209 @@
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { get } from "node:http";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import t from "tap";
+import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster.ts";
+import { makeDirectories } from "../../../scripts/demo/image.ts";
+import { root } from "../../../scripts/run.ts";
+import { listeningSockets } from "../../../src/lib/io/listening.ts";
+import { shortDirectory } from "../directory.ts";
+import { Documented, type OpenApi } from "../documented.ts";
+import { eventually } from "../figures/pair.ts";
+import { startLoggingRelay } from "../logging-relay.ts";
+
+/** Two daemons as they come, and commands that know nothing of them but a relay that takes notes. */
+
+const port = 18_237;
+
+function commandOf(pid: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, "utf8");
+  } catch {
+    return ""; // It has just ended.
+  }
+}
+
+/** A daemon's other children hold the tasks, which here are plain processes. */
+function helpersOf(pid: number): readonly string[] {
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ");
+  return children.filter((child) => !/^(?:\/\S*\/)?sh\0/.test(commandOf(child)));
+}
+
+t.test("one API on one port", { timeout: 400_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  const nodeOf = (number: number) =>
+    new DemoNode({
+      name: `n${number}`,
+      address: `127.0.237.${number}`,
+      directory,
+      runtime: "process",
+    });
+  const [n1, n2] = [nodeOf(1), nodeOf(2)];
+  await using ending = new AsyncDisposableStack();
+  for (const node of [n1, n2]) ending.defer(() => node.remove());
+  await n1.start(undefined);
+  ending.defer(async () => void (await n1.skein("down", "-n", "shop")));
+  const relayPath = join(directory, "relay.sock");
+  const { exchanges } = ending.use(await startLoggingRelay(relayPath, n1.socketPath));
+  const env = { SKEIN_HOST: relayPath, PATH: `${join(skein, "..")}:${process.env["PATH"]}` };
+  const printed = async (line: string) => {
+    const before = exchanges.length;
+    const { status, stdout, stderr } = await capture("sh", ["-ec", `cd ${directory}; ${line}`], {
+      env,
+    });
+    t.ok(status === 0 && exchanges.length > before, line, { stderr });
+    return stdout.trim();
+  };
+  await n2.start({ seed: "127.0.237.1:7946", token: await printed("skein token create") });
+
+  const [image] = makeDirectories(directory);
+  const services = {
+    web: {
+      ...{ image, ports: [`${port}:8080`], "x-ingress": ["shop.localhost:8080"] },
+      deploy: { replicas: 2, update_config: { monitor: "0s" } },
+    },
+    report: { image: "/bin/sh", command: ["-c", "echo done"], deploy: { mode: "replicated-job" } },
+  };
+  writeFileSync(join(directory, "compose.yaml"), JSON.stringify({ name: "shop", services }));
+  await printed("skein up");
+
+  await t.test(
+    "[M11] a machine runs one daemon with its proxy, and has one port of its own",
+    async (t) => {
+      for (const { pid = 0, address } of [n1, n2]) {
+        t.match(await request({ host: address, port }), /^version 1/);
+        // What has signed the certificate of n2 ends some seconds later.
+        const helpers = await eventually(
+          async () => helpersOf(pid),
+          ({ length }) => length <= 1,
+        );
+        t.strictSame(
+          helpers.map((child) => commandOf(child).includes("\0proxy\0")),
+          [true],
+        );
+        const sockets = await Promise.all(
+          [pid, ...helpers].map((each) => listeningSockets(Number(each))),
+        );
+        const open = sockets.flat().filter(({ host }) => host !== "127.0.0.1");
+        // The other two are the application's: its published port, and that of its host name.
+        t.strictSame(
+          open.map((each) => each.port).sort((a, b) => a - b),
+          [7946, 8080, port],
+        );
+      }
+      const token = await printed("skein token create --role admin");
+      const far = { env: { SKEIN_HOST: "127.0.237.2:7946", SKEIN_TOKEN: token } };
+      const ran = await capture(skein, ["exec", "shop/web.1", "echo", "through"], far);
+      t.equal(ran.stdout, "through\n", "on which machines join, and people are served");
+    },
+  );
+
+  const document: OpenApi = JSON.parse(
+    readFileSync(join(root, "docs/reference/openapi.json"), "utf8"),
+  );
+  const documented = new Documented(document);
+
+  await t.test("[A8] commands speak the documented API and nothing else", async (t) => {
+    const lines = [
+      ...[
+        "status",
+        "inspect web",
+        "why web",
+        "logs --grep done --tail 5",
+        "exec web.2 true",
+        "top",
+      ],
+      ...["plan", "scale web=1", "restart -d web", "job run report", "node label n2 disk=ssd"],
+      ...["secret create key compose.yaml", "config-file create site compose.yaml", "doctor"],
+      ...["debug log-level info --for 1m", "debug bundle", "backup - >/dev/null"],
+    ];
+    for (const line of lines) await printed(`skein ${line}`);
+    t.strictSame(
+      exchanges.flatMap((exchange) => documented.problemsOf(exchange)),
+      [],
+    );
+    t.ok(
+      exchanges.some(({ status }) => status === 101),
+      "a console was among them",
+    );
+  });
+
+  await t.test("the daemon serves the document, and answers every GET as that says", async (t) => {
+    t.strictSame(await n1.get("/v1/openapi.json"), document);
+    const examples: Readonly<Record<string, string>> = {
+      ...{ namespace: "shop", name: "web", node: "n2", volume: "none", kind: "secret" },
+      ...{ url: "http://shop.localhost/", object: "service/shop/web", image: "none" },
+      at: new Date().toISOString(),
+    };
+    const before = exchanges.length;
+    for (const [pattern, { get: operation }] of Object.entries(document.paths)) {
+      if (operation === undefined || operation.operationId === "getPiece") continue;
+      const needed =
+        operation.parameters?.filter((each) => each.in === "query" && each.required) ?? [];
+      const query = new URLSearchParams(
+        needed.map(({ name }): [string, string] => [name, examples[name] ?? ""]),
+      );
+      const path = pattern
+        .replace("{kind}/{name}", "secret/key")
+        .replace(/\{(\w+)\}/g, (_, name) => examples[name] ?? "");
+      if (operation.operationId === "whyThen") query.set("object", "shop/web");
+      await firstDocument(relayPath, `${path}?${query}`);
+    }
+    const asked = exchanges.slice(before);
+    t.strictSame(
+      asked.flatMap((exchange) => documented.problemsOf(exchange)),
+      [],
+    );
+    const refused = asked.filter(({ status }) => status !== 200).map(({ url }) => url.pathname);
+    // A machine has figures only after its first ten seconds.
+    t.strictSame(
+      refused.filter((path) => path !== "/v1/figures/history"),
+      ["/v1/volumes/none"],
+    );
+  });
+
+  await t.test("a client that hangs up at any moment leaves the daemon running", async (t) => {
+    const gets = exchanges.filter(({ method, status }) => method === "GET" && status === 200);
+    const paths = new Map(gets.map(({ url }) => [url.pathname, url.pathname + url.search]));
+    t.ok(paths.has("/v1/events"));
+    for (const path of paths.values()) {
+      for (const afterMs of [0, 0, 1, 1, 2, 4, 8]) await hangUp(n1.socketPath, path, afterMs);
+    }
+    // Without a limit of its own: on a busy machine the daemon may still work on all that.
+    await t.resolves(firstDocument(n1.socketPath, "/v1/status"));
+  });
+
+  await t.test("what differs from the document would be noticed", async (t) => {
+    const listed = exchanges.findLast(({ url }) => url.pathname === "/v1/tasks");
+    if (listed === undefined) throw new Error("tasks were listed");
+    const problemsWith = (change: object) =>
+      String(documented.problemsOf({ ...listed, ...change }));
+    t.match(problemsWith({ url: new URL("http://daemon/v1/private") }), "is not documented");
+    t.match(problemsWith({ url: new URL("http://daemon/v1/tasks?all=1") }), "no parameter all");
+    t.match(problemsWith({ answered: listed.answered.replace('"slot"', '"place"') }), "'slot'");
+  });
+});
+
+/** Resolves at the end of the answer; of a stream, at the end of its first line. */
+function firstDocument(socketPath: string, path: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    get({ socketPath, path, agent: false, headers: { "user-agent": "test" } }, (answer) => {
+      const isStream = answer.headers["content-type"]?.includes("ndjson");
+      answer.on("data", (chunk) => isStream && chunk.includes("\n") && answer.destroy());
+      answer.on("close", resolve);
+    }).on("error", (cause) => reject(new Error(`GET ${path}: ${cause.message}`, { cause })));
+  });
+}
+
+async function hangUp(socketPath: string, path: string, afterMs: number): Promise<void> {
+  const socket = connect(socketPath);
+  await once(socket, "connect");
+  socket.on("error", () => undefined);
+  const head = `GET ${path} HTTP/1.1\r\nHost: daemon\r\nUser-Agent: test\r\n\r\n`;
+  await new Promise((resolve) => socket.write(head, resolve));
+  if (afterMs > 0) await sleep(afterMs);
+  socket.destroy();
+}

@@ -1,0 +1,101 @@
+import { once } from "node:events";
+import { get, type IncomingMessage } from "node:http";
+import { join } from "node:path";
+import { mock } from "node:test";
+import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
+import t from "tap";
+import { Crowd } from "../../../scripts/bench/live/crowd.ts";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import type { Handlers, WatchDocument } from "../../../src/api/contract/index.ts";
+import { stalledReaderMs } from "../../../src/api/contract/watch-routes.ts";
+import { startApiServer } from "../../../src/api/server/io/server.ts";
+import { silentLogger } from "../../../src/lib/index.ts";
+import { Mirror } from "../../features/watch/mirror.ts";
+import { notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+
+/** The watch over real sockets, for a reader that stops reading. */
+
+const { signal } = new AbortController();
+
+/** Its answer is not read until somebody does. */
+async function ask(socketPath: string): Promise<IncomingMessage> {
+  const [response] = await once(get({ socketPath, path: "/v1/watch", agent: false }), "response");
+  return (response as IncomingMessage).on("error", () => undefined);
+}
+
+t.test("a reader that takes nothing is cut off at the bound, and no sooner", async (t) => {
+  const socketPath = join(shortDirectory(t), "api.sock");
+  let made = 0;
+  const cut = Promise.withResolvers<void>();
+  const handlers = {
+    async *watch() {
+      try {
+        for (; ; made += 1) yield { kind: "alive", index: "x".repeat(100_000), time: "" };
+      } finally {
+        cut.resolve();
+      }
+    },
+  } as unknown as Handlers;
+  await using _server = await startApiServer({ handlers, socketPath, logger: silentLogger });
+  const client = new ApiClient(socketTransport(socketPath));
+  await t.rejects(
+    client
+      .stream("watch", { query: { topics: "tasks,pods" }, signal })
+      [Symbol.asyncIterator]()
+      .next(),
+    { code: "invalid", message: /"tasks,pods" is no list of topics.*services, tasks/ },
+  );
+  mock.timers.enable({ apis: ["setTimeout"] });
+  using _timers = { [Symbol.dispose]: () => mock.timers.reset() };
+  const response = await ask(socketPath);
+  const turns = async () => {
+    for (let i = 0; i < 200; i += 1) await turn();
+    return "open";
+  };
+  await turns();
+  t.ok(made < 100, `${made} documents fill the buffers, and no more are made`);
+  mock.timers.tick(stalledReaderMs - 1);
+  t.equal(await Promise.race([cut.promise, turns()]), "open");
+  mock.timers.tick(1);
+  await cut.promise;
+  await once(response.resume(), "error");
+  t.notOk(response.complete);
+});
+
+const long = { skip: notLong ?? false, timeout: 300_000 };
+
+t.test("cut off by a daemon, it goes on from its last index without a gap", long, async (t) => {
+  const size = { machines: 10, tasks: 300, services: 10 };
+  const directory = shortDirectory(t);
+  await using crowd = await Crowd.start({ directory, address: "127.0.206.1", size });
+  const first = async (after?: string) => {
+    for await (const each of crowd.client.stream("watch", { query: { after }, signal }))
+      return each;
+    throw new Error("The stream is empty.");
+  };
+  const response = await ask(crowd.socketPath);
+  // More than the buffers hold, and less than the backlog.
+  for (let i = 0; i < 50; i += 1) {
+    await Promise.all(Array.from({ length: 30 }, () => crowd.ask("restartOne")));
+    await sleep(300);
+  }
+  // That it was cut off shows only by reading, which would prevent it.
+  await sleep(stalledReaderMs + 5_000);
+  let text = "";
+  await once(
+    response.setEncoding("utf8").on("data", (chunk) => {
+      text += chunk;
+    }),
+    "error",
+  );
+  const mirror = new Mirror();
+  for (const line of text.split("\n").slice(0, -1)) mirror.take(JSON.parse(line) as WatchDocument);
+  const before = mirror.rows("tasks");
+  const missed = await first(mirror.index);
+  t.equal(missed.kind, "changes");
+  const truth = new Mirror().take(await first());
+  t.strictNotSame(before, truth.rows("tasks"));
+  t.strictSame(mirror.take(missed).rows("tasks"), truth.rows("tasks"));
+});

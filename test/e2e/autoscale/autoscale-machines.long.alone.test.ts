@@ -1,0 +1,190 @@
+import { execFileSync } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import t, { type Test } from "tap";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import type { ServiceView } from "../../../src/api/contract/index.ts";
+import { notLong } from "../../long.ts";
+import { neighbour } from "../machines.ts";
+import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
+import { compilers, failures, probing } from "../names/probe.ts";
+import { defaultSocket } from "../watch.ts";
+import { startClients, stepsOf } from "./load.ts";
+
+const skip = notLong ?? clusterUnavailable() ?? false;
+const timeout = 600_000;
+const image = "skein-test/scaled:1";
+const deploy = { update_config: { monitor: "0s" } };
+const windows = { window: "5s", cooldown: "10s" };
+const app = (port: number, autoscale: object) => ({
+  image,
+  command: "/app",
+  ports: [`${port}:80`],
+  "x-autoscale": autoscale,
+  deploy,
+});
+
+const patient = { PROBE_IS_PATIENT: "1" };
+Object.assign(process.env, patient);
+
+async function start(t: Test) {
+  const cluster = await Cluster.start(t);
+  const { machines, watch } = cluster;
+  const folder = join(cluster.directory, "app");
+  const sources = import.meta.dirname;
+  mkdirSync(folder);
+  execFileSync(compilers.musl, [
+    "-static",
+    "-pthread",
+    "-o",
+    join(folder, "app"),
+    join(sources, "app.c"),
+  ]);
+  await cluster.importImage(image, folder);
+  const api = new ApiClient(socketTransport(machines.pathOf(1, defaultSocket)));
+  return {
+    cluster,
+    until: (name: string, holds: (service: ServiceView) => unknown) =>
+      watch.until(`${name}: ${holds}`, 90_000, async () =>
+        (await api.call("listServices", { query: {}, signal: AbortSignal.timeout(timeout) })).some(
+          (each) => each.name === name && holds(each),
+        ),
+      ),
+    steps: (name: string) => stepsOf(api, name, AbortSignal.timeout(timeout)),
+    clients: (count: number, place: string, on: readonly number[] = numbers) => {
+      const clients = startClients(machines, count, place, on);
+      t.teardown(() => void clients.input.destroy());
+      return clients;
+    },
+  };
+}
+
+t.test(
+  "[I1] [I2] replicas follow 2, 200 and 2 clients on three machines",
+  { skip, timeout },
+  async (t) => {
+    const { cluster, until, steps, clients } = await start(t);
+    const services = {
+      requests: app(8001, { max: 12, concurrency: 20, ...windows }),
+      cpu: {
+        ...app(8002, { min: 2, max: 5, cpu: "50%", ...windows }),
+        deploy: { ...deploy, resources: { reservations: { cpus: "0.1" } } },
+      },
+    };
+    await cluster.up("load", { services });
+    for (const [name, port, least, most] of [
+      ["requests", 8001, 1, 9],
+      ["cpu", 8002, 2, 5],
+    ] as const) {
+      const { input, tally } = clients(0, `${port}/work`);
+      input.write("2\n");
+      await cluster.watch.until("the load is seen", 60_000, async () =>
+        /now +Over 5s: (?!0 )/.test(
+          (await cluster.machines.skein(2, "why", `load/${name}`)).stdout,
+        ),
+      );
+      const risesAtMs = Date.now();
+      input.write("200\n");
+      await until(name, ({ running, desired }) => running >= most && running === desired);
+      t.comment(`${name}: all serve after ${Date.now() - risesAtMs} ms`);
+      await cluster.up("load", { services });
+      if (name === "requests") {
+        const leader = await cluster.watch.leader(1);
+        await cluster.machines.signalDaemon(leader, "SIGKILL");
+        cluster.machines.startDaemon(leader);
+        await cluster.untilWhole();
+      }
+      // More than a cooldown in which nothing may be taken back.
+      await sleep(12_000);
+      const fallsAtMs = Date.now();
+      input.write("2\n");
+      await until(name, ({ desired, stopping }) => desired === least && stopping === 0);
+      input.end();
+      const taken = await steps(name);
+      t.comment(
+        taken
+          .map(
+            ({ from, to, atMs }) => `${to} after ${atMs - (to > from ? risesAtMs : fallsAtMs)} ms`,
+          )
+          .join(", "),
+      );
+      t.match(
+        taken.map(({ from, to }) => (to > from ? "+" : "-")).join(""),
+        /^\++-+$/,
+        "up, then down",
+      );
+      t.strictSame((await tally).failures, [], `${(await tally).answered} requests`);
+    }
+  },
+);
+
+t.test("[I2] to zero and back on three machines", { skip, timeout }, async (t) => {
+  const { cluster, until, steps, clients } = await start(t);
+  const sleeps = { min: 0, max: 1, idle: "2s" };
+  const untilAsleep = (name: string) =>
+    until(name, ({ isAsleep, stopping }) => isAsleep && stopping === 0);
+  const db = probing("serve db 7000", [2], { ports: ["7000:7000", "7000:7000/udp"] });
+  const services = {
+    web: app(8001, sleeps),
+    db,
+    caller: probing("serve caller 7000", [1, 2], { environment: patient }),
+    stranger: probing("serve stranger 7000", [1], { networks: ["apart"] }),
+  };
+  const up = (more: object = {}) =>
+    cluster.up("zero", { services: { ...services, ...more }, networks: { apart: {} } });
+  await up();
+  const [far, near] = [
+    await cluster.inside("zero/caller", 1),
+    await cluster.inside("zero/caller", 2),
+  ];
+
+  await t.test("requests are held on any machine", { timeout }, async (t) => {
+    for (const [count, on] of [
+      [1, 1],
+      [1, 2],
+      [1, 3],
+      [500, 2],
+    ] as const) {
+      await untilAsleep("web");
+      const { answered } = await clients(count, "8001/", [on]).tally;
+      t.equal(answered, count);
+    }
+  });
+
+  await t.test("it does not fall asleep under its callers", { timeout }, async (t) => {
+    using older = near.hold("db:7000", "tcp");
+    await older.say("before");
+    await up({ db: { ...db, "x-autoscale": sleeps } });
+    await sleep(7_000);
+    t.equal((await older.say("after")).by, "db");
+    const calls = await near.callsDuring("db:7000", async () => {
+      older[Symbol.dispose]();
+      await sleep(7_000);
+    });
+    t.strictSame(failures(calls), []);
+    t.strictSame(await steps("db"), []);
+  });
+
+  await t.test("calls and published ports wake it, strangers do not", { timeout }, async (t) => {
+    await untilAsleep("db");
+    const stranger = await cluster.inside("zero/stranger");
+    t.ok((await stranger.call(`${await far.address("db")}:7000`)).error);
+    t.equal((await steps("db")).length, 1);
+    const [outside, published] = [
+      cluster.on(neighbour.number),
+      `${cluster.machines.address(3)}:7000`,
+    ];
+    for (const [from, target, protocol] of [
+      [far, "db:7000", "tcp"],
+      [near, "db.1:7000", "tcp"],
+      [far, "db:7000", "udp"],
+      [outside, published, "tcp"],
+      [outside, published, "udp"],
+    ] as const) {
+      await untilAsleep("db");
+      t.match(await from.call(target, protocol), { by: "db" }, `${target}/${protocol}`);
+    }
+  });
+});

@@ -1,0 +1,76 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import type { EventView, ServiceView } from "../../../src/api/contract/index.ts";
+import { testImage } from "../../agent/runtime/docker-fixture.ts";
+import { isLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { OneNode, shell, whyNoNode } from "../one-node.ts";
+
+const skip = await whyNoNode();
+const address = "127.0.165.1";
+const example = readFileSync(
+  new URL("../../../examples/scale-on-demand.yaml", import.meta.url),
+  "utf8",
+);
+
+t.test("scaling on the real engine", { skip, timeout: 600_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  await using one = await OneNode.start(directory, address);
+  const { node } = one;
+  const said = async (...args: readonly string[]) => {
+    const { stdout, stderr } = await node.skein(...args, "-n", "kinds");
+    return stdout + stderr;
+  };
+  const until = (name: string, holds: (service: ServiceView) => unknown) =>
+    one.until(`${name}: ${holds}`, 120_000, async () => {
+      const services = (await node.get<ServiceView[]>("/v1/services")) ?? [];
+      return services.some((each) => each.name === name && holds(each));
+    });
+  const told = async (reason: string) => {
+    const answer = await node.get<{ events: EventView[] }>("/v1/events?limit=1000");
+    return answer?.events.find((each) => each.reason === reason)?.message;
+  };
+  const file = join(directory, "example.yaml");
+  writeFileSync(file, example.replace("busybox", testImage));
+  writeFileSync(join(directory, ".env"), "IDLE=1s");
+  const busy = {
+    ...shell("while :; do :; done"),
+    init: true,
+    cpus: "0.05",
+    "x-autoscale": { max: 2, cpu: "10%", window: "1s" },
+  };
+  await Promise.all([said("up", "-d", "-f", file), one.up({ busy }, "--detach")]);
+
+  await t.test("a busy service grows", { timeout: 600_000 }, async (t) => {
+    await until("busy", ({ running }) => running === 2);
+    t.match(await told("ServiceScaled"), /^1 -> 2 replicas. Over 1s: .* \(0.005 CPUs for each/);
+  });
+
+  await t.test(
+    "the example falls asleep, and that is no fault",
+    { timeout: 600_000 },
+    async (t) => {
+      await until("web", ({ isAsleep, stopping }) => isAsleep && stopping === 0);
+      t.equal(await told("ServiceAsleep"), "1 -> 0 replicas. Nobody has used it for 1s.");
+      t.match(await said("ls"), /2\/2 \(auto 1-2\).*0\/0 \(asleep\)/s);
+      t.match(await said("status"), /services +2, 1 asleep\n/);
+      t.match(await said("why", "busy"), /rule +From 1 to 2 .*because +Over 1s.*now +Over 1s/s);
+      t.match(await said("plan", "--load", "web=70"), /4 replicas for 70 requests.*0 -> 4 tasks/s);
+      t.match(await said("plan", "--load", "web=much"), "is not a load such as");
+    },
+  );
+
+  await t.test("requests wake it, and all are answered", { timeout: 600_000 }, async (t) => {
+    const ask = async () => {
+      const answer = await fetch(`http://${address}:8165/`);
+      return `${answer.status} ${await answer.text()}`;
+    };
+    const answers = await Promise.all(Array.from({ length: isLong ? 500 : 8 }, ask));
+    t.strictSame(
+      answers.filter((each) => !/^200 \S+\n$/.test(each)),
+      [],
+    );
+    t.equal(await told("ServiceWoken"), "0 -> 1 replica. Somebody asked for it on n1.");
+  });
+});

@@ -1,0 +1,116 @@
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { notLong } from "../../long.ts";
+import { collect, neighbour, type Sample } from "../machines.ts";
+import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
+import { probeImage } from "../names/probe.ts";
+
+const skip = notLong ?? clusterUnavailable() ?? false;
+const timeout = 900_000;
+const programs = import.meta.dirname;
+const shared = ["/lib", "/lib64", process.execPath, join(import.meta.dirname, "../../..")];
+
+const web = (version: string) => ({
+  image: probeImage,
+  command: [process.execPath, join(programs, "app.mjs")],
+  volumes: shared.filter(existsSync).map((path) => `${path}:${path}:ro`),
+  environment: { VERSION: version },
+  ports: ["8080:80", { published: 8081, target: 80, app_protocol: "tcp", "x-sticky": true }],
+  "x-ingress": [{ host: "chat.test", sticky: true, tls: "off" }],
+  "x-healthcheck": { tcp: ":80", interval: "1s", start_period: "1m" },
+  deploy: { replicas: 3, update_config: { monitor: "0s" } },
+});
+
+const failed = (samples: readonly Sample[]) => samples.filter(({ status }) => status !== 200);
+const byReplica = (samples: readonly Sample[]) => Map.groupBy(samples, ({ body }) => body);
+
+t.test("balancing on three machines", { skip, timeout }, async (t) => {
+  const cluster = await Cluster.start(t, { firstDaemon: [] });
+  const { machines, watch } = cluster;
+  const up = (version: string) => cluster.up("shop", { services: { web: web(version) } });
+  const at = (port: number) => numbers.map((number) => ({ host: machines.address(number), port }));
+  /** Half of them POST, half of each on kept connections. */
+  async function during(perSecond: number, what: () => Promise<unknown>) {
+    const job = { targets: at(8080), intervalMs: 1_000 / perSecond, timeoutMs: 30_000 };
+    const load = machines.startLoad({ ...job, keepAlive: true, isMixed: true });
+    await load.started;
+    await what();
+    const samples = await load.stop();
+    t.comment(
+      `${samples.length} requests in ${samples.at(-1)?.atMs} ms, ${failed(samples).length} failed`,
+    );
+    return samples;
+  }
+  await up("1");
+
+  await t.test(
+    "[F6] 300 requests to one machine give each of three replicas 100",
+    { timeout },
+    async (t) => {
+      const groups = byReplica(await machines.request(at(8080).slice(2), 300));
+      t.equal(groups.size, 3);
+      for (const { length } of groups.values()) t.ok(Math.abs(length - 100) <= 15, `${length}`);
+    },
+  );
+
+  await t.test("an address has the same replica on every machine", async (t) => {
+    const samples = await machines.request(at(8081), 30);
+    t.strictSame([failed(samples), byReplica(samples).size], [[], 1]);
+  });
+
+  await t.test("Socket.IO gets 100 of 100 messages through an update", { timeout }, async (t) => {
+    const argv = [process.execPath, join(programs, "chat.mjs"), machines.address(2), "chat.test"];
+    const chat = machines.open(neighbour.number, argv);
+    const result = collect(chat);
+    await once(chat.stdout, "data");
+    await up("2").finally(() => chat.stdin.end());
+    const answers: string[] = JSON.parse((await result).stdout);
+    t.equal(answers.length, 100, `the last: ${answers.at(-1)}`);
+    t.strictSame(new Set(answers.map((each) => each.replace(/^\S+ /, ""))), new Set(["1", "2"]));
+  });
+
+  await t.test("[E2] none of 500 requests a second fails in an update", { timeout }, async (t) => {
+    const samples = await during(500, () => up("3"));
+    t.strictSame(failed(samples), []);
+    t.equal(byReplica(samples).size, 6);
+  });
+
+  await t.test(
+    "none of 300 a second fails by scaling or a killed daemon",
+    { timeout },
+    async (t) => {
+      const samples = await during(300, async () => {
+        await cluster.skein("scale", "shop/web=5");
+        await machines.signalDaemon(2, "SIGKILL");
+        machines.startDaemon(2);
+        await cluster.untilWhole();
+        await cluster.skein("scale", "shop/web=3");
+      });
+      t.strictSame(failed(samples), []);
+      t.ok(
+        byReplica(samples.filter(({ isKept }) => isKept)).size >= 5,
+        "kept connections reach the new ones",
+      );
+    },
+  );
+
+  await t.test("a killed replica costs only POSTs that were under way", { timeout }, async (t) => {
+    const { machine, container } = await cluster.task("shop/web");
+    const samples = await during(300, async () => {
+      await cluster.run(machine, "docker", "kill", container);
+      await watch.until(
+        "three answer again",
+        60_000,
+        async () => byReplica(await machines.request(at(8080), 18)).size === 3,
+      );
+    });
+    const wasUnderWay = ({ method, body = "" }: Sample) =>
+      method === "POST" && body.includes("closed the connection before it answered");
+    t.strictSame(
+      failed(samples).filter((each) => !wasUnderWay(each)),
+      [],
+    );
+  });
+});

@@ -1,0 +1,43 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { DemoNode, skein } from "../../../scripts/demo/cluster.ts";
+import { makeDirectories } from "../../../scripts/demo/image.ts";
+import { shortDirectory } from "../directory.ts";
+
+t.test("a reader that has left changes neither what is done nor the status", async (t) => {
+  const directory = shortDirectory(t);
+  const node = new DemoNode({ name: "n1", address: "127.0.231.1", directory, runtime: "process" });
+  t.teardown(() => node.remove());
+  await node.start(undefined);
+  const [image] = makeDirectories(directory);
+  const file = join(directory, "compose.yaml");
+  const write = (services: object) =>
+    writeFileSync(file, JSON.stringify({ name: "shop", services }));
+  /** The status of `skein … 2>&1 | true`. */
+  const unread = async (...args: readonly string[]) => {
+    const child = spawn(skein, ["--host", node.socketPath, ...args], { timeout: 60_000 });
+    for (const stream of child.stdio) stream?.destroy();
+    return (await once(child, "exit"))[0];
+  };
+  const listed = async () => (await node.skein("ls")).stdout;
+
+  write({ web: { image, expose: [8080], deploy: { update_config: { monitor: "0s" } } } });
+  t.equal(await unread("up", "-f", file), 0);
+  t.match(await listed(), /web .*1\/1/);
+  t.equal(await unread("events", "-f"), 0, "what follows for ever ends");
+  t.equal(await unread("exec", "web", "yes"), 141);
+  t.equal(await unread("exec", "web", "sh", "-c", "yes >&2"), 141);
+  t.equal(await unread("debug", "bundle", "-"), 141);
+
+  t.equal(await unread("stop", "web"), 0);
+  t.match((await node.skein("up", "-f", file)).stdout, /^~ shop\/web {2}starting again$/m);
+  t.equal(await unread("down", "-f", file), 0);
+  t.notMatch(await listed(), /web/);
+
+  write({ check: { image, entrypoint: ["/bin/false"], restart: "no" } });
+  t.equal(await unread("up", "-f", file), 1, "a failure is still one");
+  await node.skein("down", "-f", file);
+});

@@ -1,0 +1,103 @@
+import { spawnSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import t from "tap";
+import { cpuSeconds, residentMib } from "../../../scripts/bench/processes.ts";
+import { DemoNode } from "../../../scripts/demo/cluster.ts";
+import { buildPackage } from "../../../scripts/package.ts";
+import type { NodeView } from "../../../src/api/contract/index.ts";
+import { isLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { whyNoNode } from "../one-node.ts";
+
+/**
+ * What a daemon may take of a machine that has other work to do. Without `--long` other tests run
+ * beside it and its code is still being compiled: then only a loop that spins can be told.
+ */
+const limit = { percentOfCore: isLong ? 1 : 3, residentMib: 120 };
+
+/** What a start of Node takes where the limit was set, ms of a core: a slower machine may take more. */
+const usualStartMs = 70;
+
+/** One in which nothing else disturbs the machine is enough: an idle daemon is the same in each. */
+const windowMs = 20_000;
+const maxWindows = 9;
+
+/** What the test runner has Node load into every program, and certificates that no daemon needs. */
+const withoutOwn = ["-u", "NODE_OPTIONS", "-u", "NODE_EXTRA_CA_CERTS"];
+
+function nodeStartMs(): number {
+  const script = "const { user, system } = process.cpuUsage(); (user + system) / 1000";
+  const starts = Array.from({ length: 5 }, () =>
+    // The runner adds its variables to whatever environment is given here.
+    Number(spawnSync("/usr/bin/env", ["-i", process.execPath, "-p", script]).stdout),
+  );
+  return Math.min(...starts);
+}
+
+/** The most that a daemon took in it, and held at its end. */
+type Window = { readonly percent: number; readonly memory: number };
+
+const skip = await whyNoNode();
+t.test(
+  `an idle daemon takes less than ${limit.percentOfCore} % of a core and ${limit.residentMib} MiB`,
+  { skip, timeout: 300_000 },
+  async (t) => {
+    const startMs = nodeStartMs();
+    const percentOfCore = limit.percentOfCore * Math.max(1, startMs / usualStartMs);
+    const directory = shortDirectory(t);
+    const program = ["/usr/bin/env", ...withoutOwn, await buildPackage(directory)];
+    const nodes = [1, 2, 3].map(
+      (number) =>
+        new DemoNode({
+          name: `n${number}`,
+          address: `127.0.85.${number}`,
+          directory,
+          runtime: "docker",
+          flags: ["--timing=lan"],
+          program,
+        }),
+    );
+    const [first, ...others] = nodes;
+    if (first === undefined) throw new Error("no node");
+    await using started = new AsyncDisposableStack();
+    started.defer(() => first.remove());
+    // Whoever compiles the program keeps a copy for the next start, and 12 MiB until its own.
+    await first.start(undefined);
+    await first.stop("SIGINT");
+    await first.start(undefined);
+    const token = (await first.skein("token", "create")).stdout.trim();
+    for (const node of others) {
+      started.defer(() => node.remove());
+      await node.start({ seed: `${first.address}:7946`, token });
+    }
+
+    const used = () => nodes.map(({ pid = 0 }) => cpuSeconds(pid));
+    const windows: Window[] = [];
+    const isWithin = ({ percent, memory }: Window) =>
+      percent < percentOfCore && memory < limit.residentMib;
+    do {
+      const before = used();
+      await sleep(windowMs);
+      const seconds = used().map((each, i) => each - (before[i] ?? 0));
+      windows.push({
+        percent: (Math.max(...seconds) / (windowMs / 1_000)) * 100,
+        memory: Math.max(...nodes.map(({ pid = 0 }) => residentMib(pid))),
+      });
+    } while (!windows.some(isWithin) && windows.length < maxWindows);
+
+    const ready = ((await first.get<readonly NodeView[]>("/v1/nodes")) ?? []).filter(
+      ({ status }) => status === "ready",
+    );
+    t.equal(ready.length, nodes.length, "they are one cluster");
+    const shown = windows.map(
+      ({ percent, memory }) => `${percent.toFixed(2)} % of a core and ${memory.toFixed(0)} MiB`,
+    );
+    t.comment(
+      `Node starts in ${startMs} ms of a core; the most that one took: ${shown.join(", ")}`,
+    );
+    t.ok(
+      windows.some(isWithin),
+      `at most ${percentOfCore.toFixed(2)} % and ${limit.residentMib} MiB`,
+    );
+  },
+);

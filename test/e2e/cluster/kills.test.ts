@@ -1,0 +1,183 @@
+import { randomInt } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import t, { type Test } from "tap";
+import { type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import { isLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { EngineWatch, type RunningContainer } from "../engine-watch.ts";
+import { Machines, machinesUnavailable } from "../machines.ts";
+import { Watch } from "../watch.ts";
+
+/**
+ * Containers killed at random on three machines, and daemons with them: as many run again as
+ * were asked for, by what the engines say, after each kill and before the next.
+ * `--long` kills 200 in five minutes; `SKEIN_KILLS_SEED` repeats the choices of a run.
+ */
+
+const skip = machinesUnavailable() ?? false;
+const kills = isLong ? 200 : 20;
+const seed = Number(process.env["SKEIN_KILLS_SEED"] ?? randomInt(2 ** 31));
+const numbers = [1, 2, 3];
+const everyMs = 1_500;
+/** Each so many-th kill takes a daemon too. */
+const daemonEvery = 7;
+const healLimitMs = 30_000;
+/** What takes longer is shown, with what the daemon says. */
+const slowMs = 10_000;
+
+/** What is asked for, and how many more may run at a time. */
+const asked: ReadonlyMap<string, { readonly count: number; readonly surge: number }> = new Map([
+  ["kills/web", { count: 5, surge: 0 }],
+  ["kills/surging", { count: 4, surge: 1 }],
+  ["kills/everywhere", { count: numbers.length, surge: 0 }],
+]);
+
+// A daemon that is slow to start again is no lost machine here: nothing moves meanwhile.
+const manifest = `name: kills
+services:
+  web:
+    image: skein-test/web:1
+    x-failover: { after: 10m }
+    deploy: { replicas: 5 }
+  surging:
+    image: skein-test/web:1
+    x-failover: { after: 10m }
+    healthcheck: { test: ["CMD", "cat", "/www/index.html"], interval: 1s, timeout: 2s }
+    deploy:
+      replicas: 4
+      update_config: { parallelism: 1, order: start-first, monitor: 1s }
+  everywhere:
+    image: skein-test/web:1
+    deploy: { mode: global }
+`;
+
+function isRight(running: readonly RunningContainer[]): boolean {
+  const byService = Map.groupBy(running, ({ service }) => service);
+  const everywhere = byService.get("kills/everywhere") ?? [];
+  return (
+    [...asked].every(([service, { count }]) => byService.get(service)?.length === count) &&
+    new Set(everywhere.map(({ machine }) => machine)).size === numbers.length
+  );
+}
+
+/** Kills one container, perhaps together with the daemon that would bring it back. */
+class Killer {
+  readonly counts = new Map<string, number>();
+  readonly #machines: Machines;
+  readonly #random: Random;
+
+  constructor(machines: Machines, random: Random) {
+    this.#machines = machines;
+    this.#random = random;
+  }
+
+  /** Resolves with what was done. */
+  async kill(
+    { id, machine, service }: RunningContainer,
+    { takesDaemon }: { readonly takesDaemon: boolean },
+  ): Promise<string> {
+    const ways = ["docker kill", "docker rm -f", "kill -9 of the main process"] as const;
+    const way = ways[randomBelow(this.#random, ways.length)] ?? "docker kill";
+    const what = takesDaemon ? `kill -9 of the daemon, ${way}` : way;
+    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+    if (takesDaemon) await this.#machines.signalDaemon(machine, "SIGKILL");
+    const { status, stderr } = await this.#machines.execAsync(machine, this.#command(way, id));
+    if (status !== 0) throw new Error(`${way} on machine ${machine}: ${stderr}`);
+    if (takesDaemon) this.#machines.startDaemon(machine);
+    return `${what} (${service} on m${machine})`;
+  }
+
+  #command(way: string, id: string): readonly string[] {
+    if (way === "docker kill") return ["docker", "kill", id];
+    if (way === "docker rm -f") return ["docker", "rm", "-f", id];
+    return ["sh", "-c", `kill -9 "$(docker inspect -f '{{.State.Pid}}' ${id})"`];
+  }
+}
+
+async function startCluster(t: Test, machines: Machines, watch: Watch): Promise<void> {
+  machines.startDaemon(1);
+  await watch.until("the first answers", 30_000, async () => (await watch.nodes(1)).length === 1);
+  const token = (await watch.skein(1, "token", "create")).stdout.trim();
+  for (const number of [2, 3]) {
+    machines.startDaemon(number, "--join", `${machines.address(1)}:7946`, "--token", token);
+  }
+  await watch.until("three voters", 60_000, async () => (await watch.voters(3)) === 3);
+  const file = join(shortDirectory(t), "compose.yaml");
+  writeFileSync(file, manifest);
+  const up = await watch.skein(2, "up", "-f", file);
+  t.equal(up.status, 0, up.stderr);
+}
+
+t.test(
+  `[B3] after each of ${kills} random kills as many run as were asked for, and never too many`,
+  { skip, timeout: kills * 4_000 + 240_000 },
+  async (t) => {
+    t.comment(`seed ${seed} (of the choices; the machine's own timing is not repeatable)`);
+    await using machines = await Machines.start(numbers.length);
+    const watch = new Watch(t, machines, numbers);
+    using engines = await EngineWatch.start(
+      new Map(numbers.map((number) => [number, machines.engineSocket(number)])),
+    );
+    await startCluster(t, machines, watch);
+    await engines.until("all that was asked for runs", healLimitMs, isRight);
+
+    const random = seededRandom(seed);
+    const killer = new Killer(machines, random);
+    const tookMs: number[] = [];
+    const from = performance.now();
+    for (let number = 0; number < kills; number += 1) {
+      await sleep(Math.max(0, from + number * everyMs - performance.now()));
+      const before = engines.running;
+      const victim = before[randomBelow(random, before.length)];
+      if (victim === undefined) throw new Error("nothing runs");
+      const orderedMs = performance.now();
+      const what = await killer.kill(victim, {
+        takesDaemon: number % daemonEvery === daemonEvery - 1,
+      });
+      const place = `kill ${number + 1}: ${what}`;
+      try {
+        await engines.until(`right again after ${place}`, healLimitMs, (running) => {
+          // The same container may have been started again: each start is another entry.
+          return !running.includes(victim) && isRight(running);
+        });
+      } catch (error) {
+        t.comment(machines.daemonLog(victim.machine).slice(-4_000));
+        throw error;
+      }
+      const healedMs = performance.now() - orderedMs;
+      tookMs.push(healedMs);
+      if (healedMs > slowMs) {
+        t.comment(`${Math.round(healedMs)} ms to heal after ${place}`);
+        t.comment(machines.daemonLog(victim.machine).slice(-2_000));
+      }
+      const now = engines.running.map(({ id }) => id);
+      t.strictSame(new Set(now), await engines.listed(), "the engines' lists say the same");
+      t.strictSame(
+        before.filter(({ id }) => id !== victim.id && !now.includes(id)),
+        [],
+        "all others run on",
+      );
+    }
+    const tookSeconds = (performance.now() - from) / 1_000;
+    const sorted = tookMs.toSorted((a, b) => a - b).map(Math.round);
+    t.comment(
+      `${kills} kills in ${Math.round(tookSeconds)} s: ${JSON.stringify([...killer.counts])}`,
+    );
+    t.comment(`to heal: median ${sorted[sorted.length >> 1]} ms, at most ${sorted.at(-1)} ms`);
+
+    for (const [service, { count, surge }] of asked) {
+      t.equal(
+        Math.max(engines.mostOf(service), count + surge),
+        count + surge,
+        `${service} never had more`,
+      );
+    }
+    await watch.until("every daemon says so too", healLimitMs, async () => {
+      const list = await watch.tasks(1);
+      const total = [...asked.values()].reduce((sum, { count }) => sum + count, 0);
+      return list.length === total && list.every(({ status }) => status === "running");
+    });
+  },
+);

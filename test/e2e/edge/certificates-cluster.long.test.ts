@@ -1,0 +1,191 @@
+import { once } from "node:events";
+import { statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import t, { type Test } from "tap";
+import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
+import {
+  filesIn,
+  filesWithKeys,
+  noPebble,
+  Outside,
+  unmaskedLog,
+} from "../../features/certificates/outside.ts";
+import { notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { Machines, machinesUnavailable, neighbour } from "../machines.ts";
+import { Watch } from "../watch.ts";
+
+/** Machines behind one name, with pebble on their neighbour. Its certificates last six days. */
+
+const options = { skip: notLong ?? noPebble ?? machinesUnavailable() ?? false, timeout: 900_000 };
+
+/** Three commands make a cluster of two. */
+async function startCluster(t: Test, numbers: readonly number[]) {
+  const stack = new AsyncDisposableStack();
+  t.teardown(() => stack.disposeAsync());
+  const directory = shortDirectory(t);
+  const file = (name: string) => join(directory, name);
+  const resolvConf = `nameserver ${neighbour.address}\n`;
+  const machines = stack.use(await Machines.start(numbers.length, { resolvConf }));
+  const setup = { address: neighbour.address, directory, ports: { dns: 53, http: 80, https: 443 } };
+  const outside = stack.use(new Outside(setup, (argv) => machines.open(neighbour.number, argv)));
+  const point = (host: string, to: readonly number[]) =>
+    outside.call(
+      "point",
+      host,
+      to.map((number) => machines.address(number)),
+    );
+  await point("shop.test", numbers);
+  writeFileSync(file("ahead"), "0");
+  Object.assign(process.env, outside.environment, {
+    NODE_OPTIONS: `--import=${import.meta.resolve("../../features/certificates/moved-clock.mjs")}`,
+    CLOCK_AHEAD_FILE: file("ahead"),
+  });
+  stack.defer(() => {
+    for (const name of ["NODE_OPTIONS", "NODE_EXTRA_CA_CERTS"]) delete process.env[name];
+  });
+  const watch = new Watch(t, machines, numbers);
+  const until = (what: string, test: () => Promise<boolean>) => watch.until(what, 60_000, test);
+  const start = (number: number, ...flags: readonly string[]) =>
+    machines.startDaemon(number, `--issuer=${outside.issuer}`, ...flags);
+  start(1);
+  await until("the first daemon", async () => (await watch.nodes(1)).length > 0);
+  for (const number of numbers.slice(1)) {
+    const { token } = await machines.skeinJson<{ token: string }>(1, "token", "create");
+    start(number, `--join=${machines.address(1)}`, `--token=${token}`);
+  }
+  await until("all have joined", () => watch.seesAllReady(1));
+  const visit = (number: number, host = "shop.test", session = "") =>
+    outside.call("https", { address: machines.address(number), host, session });
+  /** Resolves with the serial number, once all show the page with one certificate. */
+  const served = async (host: string, { on = numbers, not = "" } = {}) => {
+    let serial = "";
+    await until(`${host} over HTTPS`, async () => {
+      const answers = await Promise.all(on.map((number) => visit(number, host)));
+      serial = answers[0]?.serial ?? not;
+      return (
+        serial !== not && answers.every((each) => each.status === 200 && each.serial === serial)
+      );
+    });
+    return serial;
+  };
+  const up = (from: number, ...hosts: readonly string[]) => {
+    const routes = ["shop.test", ...hosts].map((host) => `${host}:80`);
+    const web = { image: "skein-test/web:1", "x-ingress": routes, deploy: { mode: "global" } };
+    writeFileSync(file("compose.yaml"), JSON.stringify({ name: "shop", services: { web } }));
+    return machines.skein(from, "up", "-d", "-f", file("compose.yaml"));
+  };
+  const warned = (from: number, words: RegExp) =>
+    until(`status says ${words}`, async () =>
+      words.test((await watch.skein(from, "status")).stdout),
+    );
+  const seen = () => outside.call("seen");
+  return { machines, outside, watch, file, point, until, start, visit, served, up, warned, seen };
+}
+
+t.test("[A12] four commands lead from two bare machines to HTTPS", options, async (t) => {
+  const { machines, outside, up, served, visit, start, until } = await startCluster(t, [1, 2]);
+  const [serial] = await Promise.all([served("shop.test"), up(1)]);
+  const plain = { address: machines.address(2), host: "shop.test", path: "/a?b" };
+  t.equal((await outside.call("http", plain)).headers.location, "https://shop.test/a?b");
+  const { session } = await visit(1);
+  t.match(await visit(2, "shop.test", session), { isResumed: true }, "resumed on the other");
+
+  await Promise.all([machines.kill(1), machines.kill(2)]);
+  await machines.start(2);
+  start(2);
+  await until("the one without a vote is back alone", async () => (await visit(2)).status === 200);
+  t.equal((await visit(2)).serial, serial);
+});
+
+t.test("an order outlives its leader, and no key is to be seen", options, async (t) => {
+  const numbers = [1, 2, 3];
+  const cluster = await startCluster(t, numbers);
+  const { machines, outside, watch, file, point, until, up, served, seen } = cluster;
+  await until("three vote", async () => (await watch.voters(1)) === 3);
+  const capture = ["tcpdump", "-i", "lan", "-U", "-Z", "root", "-w", file("wire")];
+  const tcpdump = machines.open(neighbour.number, capture);
+  t.teardown(() => void tcpdump.kill());
+  await once(tcpdump.stderr, "data");
+  await Promise.all([served("shop.test"), up(1)]);
+  t.match(await seen(), { orders: 1, finalized: 1 }, "one certificate for three machines");
+
+  const leader = await watch.leader(1);
+  const others = numbers.filter((number) => number !== leader);
+  const [other = 0] = others;
+  const holdAt = async (path: `/${string}`, hosts: readonly string[]) => {
+    await outside.call("fail", path);
+    await up(other, ...hosts);
+    await until(`no answer to ${path}`, async () => (await seen()).held === hosts.length);
+  };
+  // pebble asks only at the first address.
+  await point("*.mid.test", [...others, leader]);
+  await holdAt("/chalZ/", ["a.mid.test"]);
+  const token = (await seen()).tokens.at(-1);
+  for (const number of numbers) {
+    const path = `/.well-known/acme-challenge/${token}`;
+    const asked = { address: machines.address(number), host: "a.mid.test", path };
+    t.match((await outside.call("http", asked)).body, `${token}.`, `m${number} answers`);
+  }
+  await holdAt("/order-plz", ["a.mid.test", "b.mid.test"]);
+  await machines.kill(leader);
+  await outside.call("fail", "none");
+  for (const host of ["a.mid.test", "b.mid.test"]) await served(host, { on: others });
+  t.match(await seen(), { orders: 3, finalized: 3 }, "both were taken over");
+
+  writeFileSync(file("phrase"), "open sesame");
+  const backup = ["backup", file("backup"), "--passphrase-file", file("phrase")];
+  t.match(await watch.skein(other, ...backup), { status: 0 });
+  writeFileSync(file("logs"), numbers.map((number) => machines.daemonLog(number)).join());
+  const disks = numbers.flatMap((number) => filesIn(machines.dataPath(number)));
+  const log = await unmaskedLog(machines.dataPath(leader), file("copy"));
+  const all = [log, ...disks, ...["backup", "logs", "wire", "pebble.pem"].map(file)];
+  t.ok(statSync(file("wire")).size > 100_000);
+  t.strictSame(filesWithKeys(all), [file("pebble.pem")], "only the issuer's own key is found");
+});
+
+t.test("renewal under load bears an outage, a closed port and a limit", options, async (t) => {
+  const numbers = [1, 2, 3];
+  const cluster = await startCluster(t, numbers);
+  const { machines, outside, watch, file, up, served, seen, visit, warned } = cluster;
+  const [first] = await Promise.all([served("shop.test"), up(1)]);
+  await cluster.until("all replicas", async () => watch.allContainers().length === 3);
+  const statuses: number[] = [];
+  let isLoaded = true;
+  const load = numbers.map(async (number) => {
+    for (; isLoaded; await sleep(20)) statuses.push((await visit(number)).status);
+  });
+  /** With a change of routes, for which the leader looks at once and not within a minute. */
+  const moveClock = async (days: number) => {
+    writeFileSync(file("ahead"), String(days * dayMs));
+    await up(1, `day-${days}.localhost`);
+  };
+
+  await outside.call("fail", "away");
+  await moveClock(4.1);
+  await warned(2, /shop\.test ends on .*: the issuer cannot be reached/);
+  const closing =
+    "table ip t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }";
+  for (const number of numbers) t.match(machines.exec(number, ["nft", closing]), { status: 0 });
+  await moveClock(5.1);
+  t.equal(await served("shop.test"), first, "a day later the old one still serves");
+  await outside.call("fail", "none");
+  const second = await served("shop.test", { not: first });
+  t.match(await seen(), { orders: 2, finalized: 2 }, "by TLS-ALPN-01, at the first try");
+
+  await outside.call("fail", "limit");
+  await watch.skein(3, "certificate", "renew", "shop.test");
+  await warned(3, /a limit of the issuer is reached: too many orders/);
+  await outside.call("fail", "none");
+  await moveClock(5.15);
+  t.match((await watch.skein(2, "certificate", "ls")).stdout, /Next try in 4\dm/);
+  await moveClock(5.2);
+  await served("shop.test", { not: second });
+
+  isLoaded = false;
+  await Promise.all(load);
+  t.strictSame(new Set(statuses), new Set([200]), `all of ${statuses.length} requests`);
+  const { stdout } = await watch.skein(1, "events");
+  for (const reason of ["Ordered", "Issued", "Failed"]) t.match(stdout, `Certificate${reason}`);
+});

@@ -1,0 +1,168 @@
+import { spawn } from "node:child_process";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import t from "tap";
+import { DemoNode } from "../../../scripts/demo/cluster.ts";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import { mint } from "../../../src/features/certificates/io/mint.ts";
+import {
+  filesIn,
+  filesWithKeys,
+  noPebble,
+  Outside,
+  unmaskedLog,
+} from "../../features/certificates/outside.ts";
+import { notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+
+/** One daemon and pebble on loopback. The service has no replica: its 503 comes over TLS. */
+
+const [address, outsideAddress] = ["127.0.170.1", "127.0.170.2"];
+const ports = { dns: 14053, http: 8080, https: 8443 };
+const { signal } = new AbortController();
+
+const compose = `name: shop
+services:
+  web:
+    image: web
+    command: [sleep, "60"]
+    expose: [80]
+    deploy: { replicas: 0 }
+    x-ingress:
+      - shop.test
+      - "*.shop.test"
+      - late.test
+      - shop.localhost
+      - { host: own.test, certificate: chain, key: key }
+secrets:
+  chain: { file: ./chain.pem }
+  key: { file: ./key.pem }
+`;
+
+async function until<T>(look: () => Promise<T>, isDone: (value: T) => unknown): Promise<T> {
+  for (const deadline = performance.now() + 60_000; ; await sleep(100)) {
+    const value = await look();
+    if (isDone(value)) return value;
+    if (performance.now() > deadline) throw new Error(`still ${JSON.stringify(value)}`);
+  }
+}
+
+t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  const file = (name: string) => join(directory, name);
+  const setup = { address: outsideAddress, directory, ports };
+  await using outside = new Outside(setup, ([node = "", ...args]) => spawn(node, args));
+  for (const name of ["shop.test", "*.shop.test"]) await outside.call("point", name, [address]);
+  Object.assign(process.env, outside.environment, { SKEIN_BACKUP_PASSPHRASE: "open sesame" });
+  const flags = [
+    ...["--names=off", `--https-port=${ports.https}`, `--dns-hook=${outside.dnsHook}`],
+    ...[`--issuer=${outside.issuer}`, `--issuer-resolver=${outsideAddress}:${ports.dns}`],
+  ];
+  await using nodes = new AsyncDisposableStack();
+  const start = async (name: string) => {
+    const node = new DemoNode({ name, address, directory, runtime: "process", flags });
+    nodes.defer(() => node.remove());
+    await node.start(undefined);
+    return node;
+  };
+  const node = await start("n1");
+  const api = new ApiClient(socketTransport(node.socketPath));
+  const renew = (host: string) => api.call("renewCertificate", { body: { host }, signal });
+  const problemOf = async (host: string) => {
+    const look = async () =>
+      (await api.call("listCertificates", { signal })).find((each) => each.host === host)?.problem;
+    return await until(look, Boolean);
+  };
+  const served = (host: string, { not = "", ...trust }: { ca?: string; not?: string } = {}) =>
+    until(
+      () => outside.call("https", { address, host, ...trust }),
+      ({ status, serial }) => status === 503 && serial !== not,
+    );
+  const plain = (host: string) => outside.call("http", { address, host });
+  const company = await mint.newAuthority("company");
+  const own = await mint.sign(company, "own.test", Date.now());
+  writeFileSync(file("chain.pem"), own.chainPem);
+  writeFileSync(file("key.pem"), own.keyPem);
+  writeFileSync(file("compose.yaml"), compose);
+  t.match(await node.skein("up", "-d", "-f", file("compose.yaml")), { status: 0 });
+  const { stdout: ca } = await node.skein("ca", "--pem");
+
+  await t.test("a name that leads here is ordered, a wildcard by the hook", async (t) => {
+    await Promise.all([served("shop.test"), served("any.shop.test")]);
+    t.match(await outside.call("seen"), { orders: 2, finalized: 2 });
+    t.notOk(existsSync(file("_acme-challenge.shop.test.")), "the record is taken away");
+  });
+
+  await t.test("HTTP is redirected, but not to the local authority's certificate", async (t) => {
+    await served("shop.localhost", { ca });
+    const { headers } = await until(
+      () => plain("shop.test"),
+      ({ status }) => status !== 503,
+    );
+    t.match(headers.location, /^https:\/\/shop\.test/);
+    t.match(await plain("shop.localhost"), { status: 503 });
+  });
+
+  await t.test("a name that leads nowhere is told of, and not ordered", async (t) => {
+    t.match(await problemOf("late.test"), { cause: /no address/, remedy: /A and AAAA/ });
+    const { warnings } = await api.call("status", { signal });
+    t.match(warnings.join(), /late\.test has no certificate\. The name has no address/);
+    t.match(await outside.call("seen"), { orders: 2 });
+  });
+
+  await t.test("an own certificate serves until its successor is whole", async (t) => {
+    const trust = { ca: company.rootPem };
+    const { serial } = await served("own.test", trust);
+    const next = await mint.sign(company, "own.test", Date.now());
+    const store = (name: string, pem: string) => {
+      writeFileSync(file(name), pem);
+      return node.skein("secret", "set", name, file(name));
+    };
+    t.match(await store("shop_chain", next.chainPem), {
+      status: 0,
+      stderr: /own.test is served with it only if .* fits the secret shop_key/,
+    });
+    t.match(await problemOf("own.test"), {
+      cause: /the key is not that of the certificate/,
+      remedy: /skein secret set shop_chain FILE.*skein secret set shop_key FILE/,
+    });
+    t.equal((await served("own.test", trust)).serial, serial);
+    await store("shop_key", next.keyPem);
+    await served("own.test", { ...trust, not: serial });
+    const planned = await node.skein("plan", "-f", file("compose.yaml"));
+    t.match(planned.stderr, /secret shop_chain of a certificate would be replaced/);
+  });
+
+  await t.test("a limit is waited for as long as the issuer says", async (t) => {
+    await outside.call("fail", "limit");
+    await renew("shop.test");
+    const problem = await problemOf("shop.test");
+    t.match(problem, { cause: /limit of the issuer is reached: too many orders/ });
+    t.ok(Date.parse(problem?.retryAt ?? "") > Date.now() + 3_600_000);
+    await t.rejects(renew("shop.test"), { code: "conflict" });
+    t.match(await outside.call("seen"), { turnedAway: 1 });
+  });
+
+  await node.stop("SIGKILL");
+  const log = await unmaskedLog(node.dataDirectory, file("copy"));
+  t.strictSame(filesWithKeys([log, ...filesIn(node.dataDirectory), file("n1.log")]), []);
+
+  await t.test(
+    "a backup brings all back without an order",
+    { skip: notLong ?? false },
+    async (t) => {
+      const { serial } = await served("shop.test");
+      await node.start(undefined);
+      t.match(await node.skein("backup", file("backup")), { status: 0 });
+      t.strictSame(filesWithKeys([file("backup")]), []);
+      await node.remove();
+      t.match(await (await start("n2")).skein("restore", "-d", file("backup")), { status: 0 });
+      t.equal((await served("shop.test")).serial, serial);
+      await served("shop.localhost", { ca });
+      await served("own.test", { ca: company.rootPem });
+      t.match(await outside.call("seen"), { orders: 2, turnedAway: 1 });
+    },
+  );
+});

@@ -1,0 +1,181 @@
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { librariesOf } from "../../../scripts/demo/image.ts";
+import { notLong } from "../../long.ts";
+import { neighbour } from "../machines.ts";
+import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
+import { failures, probing } from "../names/probe.ts";
+
+const programs = ["/usr/sbin/nginx", "/usr/sbin/haproxy"];
+const skip =
+  notLong ?? clusterUnavailable() ?? (!programs.every(existsSync) && "needs nginx and haproxy");
+const timeout = 600_000;
+const image = "skein-test/gateways:1";
+
+const nginx = (location: string) => `user root root; daemon off; pid /pid; events {}
+http { access_log off; resolver 127.0.0.11; server { listen 80; location / { ${location} } } }`;
+const files = {
+  "etc/passwd": "root:x:0:0::/:\n",
+  "etc/group": "root:x:0:\n",
+  "app.conf": nginx("return 200 app;"),
+  "gateway.conf": nginx(
+    "set $to app; proxy_pass http://$to; sub_filter_types *; sub_filter app gateway;",
+  ),
+  "haproxy.cfg": `global\n maxconn 50\nresolvers docker\n nameserver dns 127.0.0.11:53
+listen web\n bind :80\n server app app:80 resolvers docker init-addr none\n`,
+};
+
+async function importGateways(cluster: Cluster): Promise<void> {
+  const folder = join(cluster.directory, "gateways");
+  for (const name of ["etc", "var/lib/nginx"]) mkdirSync(join(folder, name), { recursive: true });
+  const all = new Set([...programs, ...programs.flatMap(librariesOf)]);
+  execFileSync("cp", ["--dereference", "--parents", ...all, folder]);
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+  await cluster.importImage(image, folder);
+}
+
+t.test("published ports on three machines", { skip, timeout }, async (t) => {
+  const cluster = await Cluster.start(t);
+  const { machines, watch } = cluster;
+  const outside = cluster.on(neighbour.number);
+  const at = (number: number, port: number) => `${machines.address(number)}:${port}`;
+  const both = (...ports: string[]) => ({ ports: ports.flatMap((port) => [port, `${port}/udp`]) });
+  const protocols = ["tcp", "udp"] as const;
+  const get = async (place: string, host = "other.test") =>
+    await outside.run("curl", "-sm8", "--noproxy", "*", "-H", `Host: ${host}`, `http://${place}/`);
+  const answers = (place: string, body: string) =>
+    watch.until(`${place} answers`, 30_000, async () => (await get(place)) === body);
+
+  await t.test(
+    "[F1] [F10] a port answers on every machine, with a replica or without",
+    { timeout },
+    async (t) => {
+      await cluster.up("plain", {
+        services: { web: probing("serve web 8080", [1], { ports: ["8888:8080"] }) },
+      });
+      for (const number of numbers) t.equal((await outside.call(at(number, 8888))).by, "web");
+    },
+  );
+
+  await t.test(
+    "[F2] replicas with one port of the host take a machine each, or say who has it",
+    { timeout },
+    async (t) => {
+      const ports = [{ target: 8080, published: 8889, mode: "host" }];
+      await cluster.up("fixed", {
+        services: { web: probing("serve web 8080", numbers, { ports }) },
+      });
+      for (const number of numbers) await cluster.untilAnswers(outside, at(number, 8889));
+      await cluster.skein("scale", "fixed/web=4", "--detach");
+      const why = async () => (await machines.skein(1, "why", "fixed/web")).stdout;
+      await watch.until("the fourth waits", 15_000, async () =>
+        (await why()).includes("is pending"),
+      );
+      t.match(
+        await why(),
+        /web\.4 is pending:(?:\s+m\d +no +host port 8889\/tcp is in use by \S+){3}/,
+      );
+      await cluster.skein("down", "-n", "fixed");
+    },
+  );
+
+  await t.test(
+    "[F3] [F4] each replica gets a free port, which is followed when it changes",
+    { timeout },
+    async (t) => {
+      const more = { ports: ["8080", "8890:8080"], deploy: { replicas: 3 } };
+      await cluster.up("free", { services: { web: probing("serve web 8080", [2], more) } });
+      const chosen = async () =>
+        (await cluster.tasks("free/web")).flatMap(
+          ({ ports }) => String(ports).match(/\d{5}(?=->)/g) ?? [],
+        );
+      const before = await chosen();
+      t.equal(new Set(before).size, 3);
+      const { container } = await cluster.task("free/web");
+      const calls = await outside.callsDuring(at(1, 8890), async () => {
+        await cluster.run(2, "docker", "restart", "--time=0", container);
+        await watch.until("the new port is listed", 30_000, async () =>
+          (await chosen()).some((port) => !before.includes(port)),
+        );
+      });
+      t.ok(failures(calls).length <= 1, "at most the call under way fails");
+      for (const port of await chosen()) await cluster.untilAnswers(outside, at(2, Number(port)));
+      await cluster.skein("down", "-n", "free");
+    },
+  );
+
+  await t.test("on one address", { timeout }, async (t) => {
+    const later = machines.address(77);
+    const onHost = { target: 7000, published: 7001, host_ip: machines.address(3), mode: "host" };
+    const services = {
+      db: probing("serve db 7000", [1], both("127.0.0.1:5432:7000")),
+      lan: probing("serve lan 7000", [1], both(`${at(2, 5432)}:7000`, `${later}:5432:7000`)),
+      host: probing("serve host 7000", [1], { "x-machines": undefined, ports: [onHost] }),
+    };
+    const said = await cluster.up("one", { services });
+    t.match(said, "db: port 5432 on 127.0.0.1 of every node");
+    t.match(said, `lan: UDP port 5432 on ${machines.address(2)} of m2`);
+    t.match(said, `no machine has the address ${later}`);
+    await cluster.untilAnswers(outside, at(3, 7001));
+    t.ok((await cluster.on(3).call("127.0.0.1:7001")).error, "mode host keeps to its address");
+    await cluster.signalProxy(2, "KILL");
+    await cluster.untilAnswers(outside, at(2, 5432), "udp");
+    for (const protocol of protocols) {
+      for (const number of numbers) {
+        t.equal((await cluster.on(number).call("127.0.0.1:5432", protocol)).by, "db");
+        t.equal(
+          (await outside.call(at(number, 5432), protocol)).by,
+          number === 2 ? "lan" : undefined,
+        );
+      }
+    }
+    await cluster.run(3, "ip", "address", "add", `${later}/32`, "dev", "lo");
+    await cluster.untilAnswers(outside, `${later}:5432`);
+    await cluster.untilAnswers(outside, `${later}:5432`, "udp");
+  });
+
+  await t.test("in long ranges", { timeout }, async (t) => {
+    const ports = ["52000-62000:42000-52000/udp", "21000-23000:42000-44000"];
+    const media = probing("serve media 42000 44000 51054 52000", [1], { ports });
+    t.match(
+      await cluster.up("long", { services: { media } }),
+      "UDP ports 52000-62000 of every node",
+    );
+    for (const number of [1, 2]) {
+      for (const port of [52_000, 61_054, 62_000])
+        await cluster.untilAnswers(outside, at(number, port), "udp");
+      for (const port of [21_000, 23_000]) await cluster.untilAnswers(outside, at(number, port));
+    }
+    t.ok((await outside.call(at(2, 22_000))).error, "where nobody listens");
+    await cluster.skein("down", "-n", "long");
+  });
+
+  await t.test("nginx and HAProxy on port 80, asking 127.0.0.11", { timeout }, async (t) => {
+    await importGateways(cluster);
+    await machines.signalDaemon(3, "SIGTERM");
+    machines.startDaemon(3, "--names=iptables");
+    await cluster.untilWhole();
+    const run = (command: string, on: number, more: object) =>
+      probing("", [on], { image, command, ...more });
+    const gateway = "/usr/sbin/nginx -e stderr -c /gateway.conf";
+    const services = {
+      app: run("/usr/sbin/nginx -e stderr -c /app.conf", 1, { "x-ingress": ["app.test:80"] }),
+      gateway: run(gateway, 2, { ports: ["80:80"] }),
+      balancer: run("/usr/sbin/haproxy -f /haproxy.cfg", 2, { ports: ["443:80"] }),
+    };
+    await cluster.up("web", { services });
+    for (const number of numbers) await answers(at(number, 80), "gateway");
+    await answers(at(1, 443), "app");
+    t.equal(await get(at(2, 80), "app.test"), "app");
+
+    const onHost = run(gateway, 3, { ports: [{ target: 80, published: 80, mode: "host" }] });
+    await cluster.up("web", { services: { ...services, gateway: onHost } });
+    await answers(at(3, 80), "gateway");
+    t.equal(await get(at(3, 80), "app.test"), "app");
+    t.match(await get(at(2, 80)), "Nothing is published here");
+    t.strictSame((await cluster.tasks("web/gateway"))[0]?.ports, ["80->80/tcp"]);
+    t.notMatch(await cluster.skein("status"), /127\.0\.0\.11|cannot be bound/);
+  });
+});

@@ -1,0 +1,68 @@
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { get } from "node:http";
+import { text } from "node:stream/consumers";
+import t from "tap";
+import { parse } from "yaml";
+import type { TaskView } from "../../../src/api/contract/index.ts";
+import { testImage } from "../../agent/runtime/docker-fixture.ts";
+import { shortDirectory } from "../directory.ts";
+import { brief, OneNode, whyNoNode } from "../one-node.ts";
+
+const address = "127.0.156.1";
+const example = readFileSync(
+  new URL("../../../examples/route-requests.yaml", import.meta.url),
+  "utf8",
+);
+
+async function ask(path: string, { host = "site.localhost", auth = "" } = {}): Promise<string> {
+  const [answer] = await once(
+    get({ host: address, port: 8080, path, auth, headers: { host }, agent: false }),
+    "response",
+  );
+  return `${answer.statusCode} ${await text(answer)}`.trim();
+}
+
+t.test(
+  "[F13] [F16] the routes of the manual answer, and are shown",
+  { skip: await whyNoNode(), timeout: 180_000 },
+  async (t) => {
+    await using one = await OneNode.start(shortDirectory(t), address, ["--https-port=8443"]);
+    const { node } = one;
+    const { web, api } = parse(example).services;
+    const quick = { ...brief, image: testImage };
+    const up = () => one.up({ web: { ...web, ...quick }, api: { ...api, ...quick } });
+    const answers = (path: string, wanted: string) =>
+      one.until(wanted, 30_000, async () => (await ask(path)) === wanted);
+    const tasks = async () => (await node.get<TaskView[]>("/v1/tasks"))?.map(({ id }) => id);
+
+    t.match((await up()).stdout, /^api: https:\/\/site\.localhost:8443\/api$/m);
+    await answers("/", "200 hello");
+    await answers("/api/orders", "200 []");
+    t.match(await ask("/x/../%61dmin/"), /^401/);
+    t.equal(await ask("/admin/", { auth: "ann:secret" }), "200 admin");
+    t.match(await ask("/", { host: "www.site.localhost" }), /^301/);
+
+    const listed = await node.skein("route", "ls");
+    t.match(
+      listed.stdout,
+      /^https:\S+\/admin +kinds\/web:80 +1 +local, ends in \d+\w +rate_limit, basic_auth$/m,
+    );
+    const why = await node.skein("why", "https://site.localhost:8443/admin/x");
+    t.match(
+      (await node.skein("why", "site.localhost/admin")).stdout,
+      /^https:\S+:8443\/admin goes to/,
+    );
+    t.match(
+      why.stdout,
+      /goes to kinds\/web:80 as \/admin\/x, with a password\n.*web\.1 on n1.*ann:<hidden/s,
+    );
+
+    const before = await tasks();
+    web["x-ingress"][0].maintenance = true;
+    await up();
+    await answers("/", "503 <h1>Back soon</h1>");
+    t.equal(before?.length, 2);
+    t.strictSame(await tasks(), before, "no container was replaced");
+  },
+);

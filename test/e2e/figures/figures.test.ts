@@ -1,0 +1,158 @@
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { capture, request, skein } from "../../../scripts/demo/cluster.ts";
+import type { FigureHistory, FiguresView } from "../../../src/api/contract/index.ts";
+import type { Row } from "../../../src/cli/commands/observe/top/columns.ts";
+import { kernelCounters } from "../../../src/lib/stats/io/control-groups.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { whyNoNode } from "../one-node.ts";
+import { eventually, startPair } from "./pair.ts";
+import { dashboardQueries, startPrometheus } from "./prometheus.ts";
+
+const network = "127.0.207";
+const hasPrometheus = existsSync("/usr/bin/prometheus");
+const skip = (await whyNoNode()) || (!hasPrometheus && "needs Debian's prometheus");
+const timeout = 600_000;
+
+t.test("figures of a machine with an engine and one without", { skip, timeout }, async (t) => {
+  const { n1, n2, directory, up } = await startPair(t, network);
+  const folder = join(directory, "monitoring");
+  // A viewer's token waits for the rules that know it.
+  await eventually(
+    () => n1.skein("prometheus", folder),
+    ({ status }) => status === 0,
+  );
+  const query = startPrometheus(t, folder, `${network}.9:9090`);
+  await up("1");
+  /** They enter at n1, and are answered on n2. */
+  const visit = (path: string) =>
+    request({ host: n1.address, port: 8080, hostHeader: "shop.test", path }).catch(String);
+  await eventually(
+    () => query("skein_service_revision{service='web'}"),
+    ({ length }) => length > 0,
+  );
+  matchWhole(t, await Promise.all(["/", "/slow", "/fail"].map(visit)), ["1", "1", /500/]);
+  const history = (object: string) => n2.get<FigureHistory>(`/v1/figures/history?object=${object}`);
+  const before = await eventually(
+    () => history("service/shop/web"),
+    ({ series }) => series.failuresPerSecond?.some(Boolean) && series.memoryBytes,
+  );
+  await up("2");
+  t.equal(await visit("/"), "2");
+
+  await t.test("[N1] top shows what containers and processes use", { timeout }, async (t) => {
+    const [busy, web] = await eventually(
+      async () => (await n2.get<FiguresView>("/v1/figures?of=tasks"))?.rows,
+      (rows) => rows.length === 2 && rows[0]?.throttledPercent && rows[1]?.memoryBytes,
+    );
+    t.has(busy, { object: "task/shop/busy.1", node: "n1", cpuLimitMillis: 100 });
+    t.match(busy, { receivedBytesPerSecond: Number, sentBytesPerSecond: Number });
+    const [cpu, memory] = [busy?.cpuMillis ?? 0, busy?.memoryBytes ?? 0];
+    t.ok(cpu > 0 && cpu < 150, `${cpu} thousandths of a CPU, of 100`);
+    t.ok(memory > 2 ** 20 && memory < 2 ** 26, `${memory} bytes`);
+    t.has(web, { object: "task/shop/web.1", node: "n2", receivedBytesPerSecond: null });
+
+    const said = async (...args: readonly string[]) => (await n1.skein(...args)).stdout;
+    const [sorted, ofNode, pods, routes, mistyped] = await Promise.all([
+      said("top", "--sort", "memory"),
+      said("docker", "stats", "--no-stream", "n1"),
+      said("kubectl", "top", "pods", "web"),
+      said("top", "routes", "web"),
+      n1.skein("top", "wbe"),
+    ]);
+    t.match(sorted, /^TASK .*\nshop\/web\.1 +n2 +\d\.\d\d .*\nshop\/busy\.1 +n1 +0\.\d\d +[\d.]+%/);
+    t.match(ofNode, /^TASK .*\nshop\/busy\.1 .*\n$/);
+    t.match(pods, /^TASK .*\nshop\/web\.1 .*\n$/);
+    t.match(routes, /^ROUTE .*P99\nshop\.test\/ +shop\/web +[\d.]+ /);
+    t.match(mistyped, { status: 6, stderr: /Did you mean shop\/web/ });
+  });
+
+  await t.test("[A11] top nodes shows what each has, and what is reserved and used", async (t) => {
+    const rows = await n1.json<Row[]>("top", "nodes");
+    t.has(rows, [
+      { object: "node/n1" },
+      { object: "node/n2", cpuReservedMillis: 200, memoryReservedBytes: 2 ** 26 },
+    ]);
+    for (const { cpuMillis, cpuCapacityMillis = 0, memoryBytes, memoryCapacityBytes = 0 } of rows) {
+      t.ok(cpuMillis !== null && cpuMillis <= cpuCapacityMillis, `${cpuMillis}`);
+      t.ok(memoryBytes && memoryBytes <= memoryCapacityBytes, `${memoryBytes}`);
+    }
+  });
+
+  await t.test("on a terminal it fits, follows a resize, and Ctrl-C ends it well", async (t) => {
+    const steps = [
+      { after: "n2 .*\\n.*Ctrl-C ends", resize: [80, 4] },
+      { after: "and 1 more", keys: "\x03" },
+    ];
+    const driver = [join(import.meta.dirname, "../in-terminal.py"), JSON.stringify(steps)];
+    const env = { SKEIN_HOST: n1.socketPath, TERM: "xterm" };
+    const shown = await capture("python3", [...driver, skein, "top", "machines"], { env });
+    t.equal(shown.status, 0, shown.stderr);
+    const headings = /NODE +CPUS +CPU REQ +CPU USED .*MEMORY +MEM REQ +MEM USED.*/.exec(
+      shown.stdout,
+    );
+    t.ok(headings && headings[0].length <= 80, shown.stdout);
+  });
+
+  await t.test("[N4] the requests before an update are still there after it", async (t) => {
+    const { series, from } = (await history("service/shop/web")) ?? before;
+    const failed = before.series.failuresPerSecond?.findIndex(Boolean) ?? -1;
+    t.equal(from, before.from);
+    t.equal(series.failuresPerSecond?.[failed], before.series.failuresPerSecond?.[failed]);
+    const route = await eventually(
+      () => history("route/shop.test"),
+      (each) => each.series.p99Ms?.some((ms) => (ms ?? 0) > 250),
+    );
+    t.strictSame(route.unreachable, []);
+  });
+
+  await t.test("[N1] Prometheus finds and scrapes every machine", { timeout }, async (t) => {
+    const last = async (expression: string, label: string, atLeast: number) => {
+      const series = await eventually(
+        () => query(expression),
+        ({ length }) => length >= atLeast,
+      );
+      return Object.fromEntries(
+        series.map((each) => [each.metric[label], each.values.at(-1)?.[1]]),
+      );
+    };
+    t.strictSame(await last("up == 1", "instance", 2), { n1: "1", n2: "1" });
+    const counted = "sum by (node) (skein_http_requests_total) >= 4";
+    t.strictSame(await last(counted, "node", 1), { n1: "4" }, "once, where they entered");
+    const hasCard = kernelCounters.transferredByMachine() !== undefined;
+    const queries = dashboardQueries().filter((each) => hasCard || !/node_network/.test(each));
+    t.ok(queries.length > 30);
+    for (const each of queries) {
+      const answered = eventually(
+        () => query(each),
+        ({ length }) => length > 0,
+      );
+      await t.resolves(answered, each);
+    }
+  });
+
+  await t.test("its token reads metrics, which promtool accepts, and nothing else", async (t) => {
+    const token = join(folder, "skein-token");
+    t.equal(statSync(token).mode & 0o777, 0o600);
+    const bearer = readFileSync(token, "utf8").trim();
+    const get = async (path: string, shown = bearer) => {
+      const { stdout } = await capture("curl", [
+        ...["--silent", "--noproxy", "*", "--cacert", join(folder, "skein-ca.pem")],
+        ...["--resolve", `node.skein.invalid:7946:${n1.address}`, "--write-out", "%{http_code}"],
+        ...["--header", `Authorization: Bearer ${shown}`, `https://node.skein.invalid:7946${path}`],
+      ]);
+      return { status: Number(stdout.slice(-3)), text: stdout.slice(0, -3) };
+    };
+    const { status, text } = await get("/metrics");
+    t.equal(status, 200);
+    t.match(text, /^skein_http_request_duration_seconds_bucket\{.*le="\+Inf"\} 4$/m);
+    const check = spawnSync("promtool", ["check", "metrics"], { input: text, encoding: "utf8" });
+    t.equal(check.status, 0, check.stderr);
+    t.equal((await get("/metrics", "none")).status, 401);
+    t.equal((await get("/v1/services")).status, 401);
+    await n1.skein("token", "revoke", bearer.split(".")[0] ?? "");
+    t.equal((await get("/metrics")).status, 401);
+  });
+});

@@ -1,0 +1,104 @@
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { join } from "node:path";
+import t from "tap";
+import { demosOnThisMachine } from "../../../scripts/demo/end.ts";
+import { demoLabel } from "../../../scripts/demo/image.ts";
+import { demoRange } from "../../../scripts/demo/network.ts";
+
+const root = join(import.meta.dirname, "../../..");
+const hasEngine = spawnSync("docker", ["version"], { stdio: "ignore" }).status === 0;
+
+const withoutEngine = { DOCKER_HOST: "unix:///no/such/engine.sock" };
+
+function startDemo(
+  env: Readonly<Record<string, string>>,
+  ...flags: readonly string[]
+): ChildProcess {
+  return spawn(process.execPath, [join(root, "scripts", "demo.ts"), ...flags], {
+    // From the sources, as a newcomer has it.
+    env: { ...process.env, SKEIN_BUNDLED: undefined, ...env },
+    stdio: ["ignore", "pipe", "pipe"],
+    // As a terminal starts it, whose Ctrl-C goes to the whole group.
+    detached: true,
+  });
+}
+
+/** The demo's routes and rules on this machine. */
+function leftInNetwork(): readonly string[] {
+  const script = "ip route show table local; nft list ruleset; iptables-save";
+  const { stdout } = spawnSync("sh", ["-c", script], { encoding: "utf8" });
+  return stdout.split("\n").filter((line) => line.includes(demoRange));
+}
+
+const mayHaveNames = spawnSync("unshare", ["--mount", "nft", "list", "tables"]).status === 0;
+const calledByName = mayHaveNames ? /web-\d:8080 \(on n[13]\): version 1/ : /calls another by name/;
+
+/** The demo as a newcomer runs it, its packages installed already. */
+async function runDemo(env: Readonly<Record<string, string>>, ...flags: readonly string[]) {
+  const child = startDemo(env, ...flags);
+  let output = "";
+  child.stdout?.on("data", (chunk) => {
+    output += chunk;
+  });
+  child.stderr?.on("data", (chunk) => {
+    output += chunk;
+  });
+  const status = await new Promise((resolve) => child.on("close", resolve));
+  return { status, output };
+}
+
+t.test(
+  "the demo ends well without a container engine, and is kept until it is stopped",
+  async (t) => {
+    const { status, output } = await runDemo(withoutEngine, "--keep");
+    t.equal(status, 0, output);
+    t.match(output, /replicas are plain processes/);
+    t.match(output, calledByName);
+    const [, lookAround = "false"] = /Look around with:\n(.*)\nEnd it/s.exec(output) ?? [];
+    t.match(spawnSync("sh", ["-ec", lookAround], { cwd: root, encoding: "utf8" }), {
+      status: 0,
+      stdout: /web\.1/,
+    });
+    t.match(await runDemo(withoutEngine, "--stop"), { status: 0 });
+    t.strictSame(demosOnThisMachine(), { running: undefined, left: [] });
+    t.strictSame(leftInNetwork(), []);
+  },
+);
+
+const skip = hasEngine ? false : "no container engine answers here";
+t.test("the demo ends well with one", { skip }, async (t) => {
+  const { status, output } = await runDemo({});
+  t.equal(status, 0, output);
+  t.match(output, /replicas are containers/);
+  t.match(output, calledByName);
+});
+
+/** Two times, as people do who see that something still runs. */
+function pressCtrlC({ pid }: ChildProcess): void {
+  if (pid === undefined) return;
+  process.kill(-pid, "SIGINT");
+  process.kill(-pid, "SIGINT");
+}
+
+const moments = [
+  { line: "2. Start a daemon", env: withoutEngine },
+  { line: "4. Ask every node", env: hasEngine ? {} : withoutEngine },
+];
+for (const { line, env } of moments) {
+  t.test(`Ctrl-C at "${line}" ends all that the demo has started`, async (t) => {
+    const child = startDemo(env);
+    const ended = new Promise((resolve) => child.once("close", (_, signal) => resolve(signal)));
+    let output = "";
+    child.stdout?.setEncoding("utf8").on("data", (text: string) => {
+      const isNew = !output.includes(line);
+      output += text;
+      if (isNew && output.includes(line)) pressCtrlC(child);
+    });
+    t.equal(await ended, "SIGINT", output);
+    t.strictSame(demosOnThisMachine(), { running: undefined, left: [] });
+    t.strictSame(leftInNetwork(), []);
+    if (!hasEngine) return;
+    const filter = ["--filter", `label=${demoLabel}`];
+    t.equal(spawnSync("docker", ["ps", "-aq", ...filter], { encoding: "utf8" }).stdout, "");
+  });
+}

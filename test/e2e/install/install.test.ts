@@ -1,0 +1,73 @@
+import { spawnSync } from "node:child_process";
+import { globSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { DemoNode, request } from "../../../scripts/demo/cluster.ts";
+import { makeDirectories } from "../../../scripts/demo/image.ts";
+import { root } from "../../../scripts/run.ts";
+import { isLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { usesLibrary } from "./library-user.ts";
+
+/** Skein as its users install it: bundled, with the pinned Node and nothing else. */
+
+const port = 18_095;
+
+function run(cwd: string, command: string, ...args: readonly string[]): string {
+  const { status, stdout, stderr } = spawnSync(command, args, { cwd, encoding: "utf8" });
+  if (status !== 0) throw new Error(`${command} ${args.join(" ")}: ${stderr}`);
+  return stdout.trim();
+}
+
+/** The main job, by a program that was installed into a directory of its own. */
+async function works(
+  t: Test,
+  program: string,
+  meanwhile?: (node: DemoNode) => Promise<unknown>,
+): Promise<void> {
+  const directory = shortDirectory(t);
+  const node = new DemoNode({
+    ...{ name: "n1", address: "127.0.98.1", directory, runtime: "process", program: [program] },
+  });
+  t.teardown(() => node.remove());
+  await node.start(undefined);
+  const [image] = makeDirectories(directory);
+  const web = { image, ports: [`${port}:8080`], deploy: { update_config: { monitor: "0s" } } };
+  const file = join(directory, "compose.yaml");
+  writeFileSync(file, JSON.stringify({ name: "shop", services: { web } }));
+  const up = await node.skein("up", "-f", file);
+  t.equal(up.status, 0, up.stderr);
+  t.match(await request({ host: node.address, port }), /^version 1/);
+  t.match((await node.skein("ps", "-n", "shop")).stdout, /web\.1 +running/);
+  await meanwhile?.(node);
+  t.equal((await node.skein("down", "-f", file)).status, 0);
+}
+
+t.test("[M10] the packed package, installed globally, does the main job", async (t) => {
+  const directory = shortDirectory(t);
+  const packed = run(root, "npm", "pack", "--silent", "--pack-destination", directory);
+  const tarball = join(directory, packed.split("\n").at(-1) ?? "");
+  run(directory, "npm", "install", "--silent", "-g", "--prefix", directory, tarball);
+  const packages = globSync("lib/node_modules/**/package.json", { cwd: directory });
+  t.strictSame(packages.toSorted(), [
+    `lib/node_modules/skein/node_modules/node-linux-${process.arch}/package.json`,
+    "lib/node_modules/skein/package.json",
+  ]);
+  await works(t, join(directory, "bin", "skein"), (node) =>
+    t.test("[A8] a program imports the client from it", (t) => usesLibrary(t, { tarball, node })),
+  );
+});
+
+const skip = isLong ? false : "npm installs all that the build needs, for minutes: see --long";
+t.test("a git URL gives a package that does the main job", { skip }, async (t) => {
+  const directory = shortDirectory(t);
+  run(directory, "git", "clone", "--quiet", "--bare", root, "skein.git");
+  const app = join(directory, "app");
+  mkdirSync(app);
+  writeFileSync(join(app, "package.json"), "{}");
+  run(app, "npm", "install", "--silent", `git+file://${join(directory, "skein.git")}`);
+  t.strictSame(globSync("node_modules/*", { cwd: app }).toSorted(), [
+    ...[`node_modules/node-linux-${process.arch}`, "node_modules/skein"],
+  ]);
+  await works(t, join(app, "node_modules", ".bin", "skein"));
+});

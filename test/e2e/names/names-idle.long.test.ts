@@ -1,0 +1,44 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import t from "tap";
+import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { notLong } from "../../long.ts";
+import { Cluster, clusterUnavailable } from "./cluster.ts";
+import { loadPrograms, query, running } from "./programs.ts";
+
+const skip = notLong ?? clusterUnavailable() ?? longPackagesMissing() ?? false;
+const idleMs = 20 * 60_000;
+const timeout = idleMs + 600_000;
+t.setTimeout(timeout);
+
+t.test(
+  "[F14] a pool's connections work after 20 idle minutes, on the same machine and to another",
+  { skip, timeout },
+  async (t) => {
+    const cluster = await Cluster.start(t);
+    await loadPrograms(cluster);
+    const services = {
+      client: running("/musl serve client", [1]),
+      db: running("sh /postgres.sh", [2]),
+      near: running("pgbouncer /pgbouncer.ini", [2]),
+      far: running("pgbouncer /pgbouncer.ini", [3]),
+    };
+    await cluster.up("shop", { services });
+    const client = await cluster.inside("shop/client");
+    await cluster.watch.until(
+      "Postgres answers",
+      60_000,
+      async () => (await query(client, "db", "select 1")) === "1",
+    );
+    // A pool hides a lost connection by making another, which gets another process of the server.
+    const processes = () =>
+      Promise.all(
+        ["near", "far"].map((pool) => query(client, `${pool}:6432`, "select pg_backend_pid()")),
+      );
+    const before = await processes();
+    for (const id of before) t.match(id, /^\d+$/);
+    await sleep(idleMs);
+    const idle = `select count(*) from pg_stat_activity where state_change < now() - interval '${idleMs} ms'`;
+    t.equal(await query(client, "db", idle), "2", "nothing was asked over them");
+    t.strictSame(await processes(), before);
+  },
+);

@@ -1,0 +1,98 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import t from "tap";
+import { notLong } from "../../long.ts";
+import { Cluster, clusterUnavailable, numbers } from "./cluster.ts";
+import { type Exchange, exchangesIn, failures, probing } from "./probe.ts";
+
+/** Each call is a look-up, a new connection and one exchange. The caller repeats none. */
+
+const skip = notLong ?? clusterUnavailable() ?? false;
+const callsPerSecond = 500;
+const totalMs = 300_000;
+/** After an event, however long that took. */
+const calmMs = 10_000;
+const timeout = 3 * totalMs;
+t.setTimeout(timeout);
+
+/** Calls that begin in its first `graceMs` may fail; without that, none. */
+type Event = readonly [what: string, happen: () => Promise<unknown>, graceMs?: number];
+
+function describe(calls: readonly Exchange[], since: number): string {
+  const times = calls.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
+  const [p50, p99, most] = [0.5, 0.99, 1].map(
+    (share) => times[Math.ceil(share * times.length) - 1],
+  );
+  const failed = [...Map.groupBy(failures(calls), ({ error }) => error)].map(([error, some]) => {
+    const at = some.map(({ atMs }) => atMs - since);
+    return `${some.length} "${error}" from ${Math.min(...at)} to ${Math.max(...at)} ms`;
+  });
+  return `${calls.length} calls, p50 ${p50}, p99 ${p99}, at most ${most} ms; failed: ${failed.join(", ") || "none"}`;
+}
+
+t.test(
+  "[F9] [F14] 500 calls a second go on for five minutes, whatever is done to services and machines",
+  { skip, timeout },
+  async (t) => {
+    const cluster = await Cluster.start(t);
+    const { machines } = cluster;
+    const record = join(cluster.directory, "calls");
+    writeFileSync(record, "");
+    const intervalMs = (1_000 * numbers.length) / callsPerSecond;
+    const up = (api: number, web: number) =>
+      cluster.up("shop", {
+        services: {
+          api: probing(`serve api-${api} 80`, numbers),
+          web: probing(`repeat api 80 ${intervalMs} /calls`, numbers, {
+            environment: { VERSION: web },
+            volumes: [`${record}:/calls`],
+            depends_on: ["api"],
+            deploy: {
+              replicas: numbers.length,
+              update_config: { monitor: "0s", order: "start-first" },
+            },
+          }),
+        },
+      });
+    async function restartDaemon(): Promise<void> {
+      await machines.signalDaemon(2, "SIGTERM");
+      machines.startDaemon(2);
+      await cluster.untilWhole();
+    }
+    // The drain comes last, so that the others happen to machines with callers and with replicas.
+    const events: readonly Event[] = [
+      ["an update of the called", () => up(2, 1)],
+      ["an update of the callers", () => up(2, 2)],
+      ["scaling up", () => cluster.skein("scale", "-n", "shop", "api=6")],
+      ["scaling down", () => cluster.skein("scale", "-n", "shop", "api=3")],
+      ["a restarted daemon", restartDaemon],
+      ["a killed proxy", () => cluster.signalProxy(2, "KILL"), 3_000],
+      ["nft flush ruleset", () => cluster.run(2, "nft", "flush", "ruleset"), 5_000],
+      ["a restarted Docker", () => machines.restartEngine(2), 5_000],
+      ["a drained machine", () => cluster.skein("node", "drain", "m3")],
+    ];
+
+    await up(1, 1);
+    const spans = [];
+    for (const [what, happen, graceMs] of events) {
+      const since = Date.now();
+      await Promise.all([happen().then(() => sleep(calmMs)), sleep(totalMs / events.length)]);
+      spans.push({ what, graceMs, since });
+    }
+    const endedAt = Date.now();
+    await cluster.skein("stop", "-n", "shop", "web");
+
+    // A call belongs to the event during which it ended.
+    const all = exchangesIn(readFileSync(record, "utf8"));
+    for (const [index, { what, graceMs = -Infinity, since }] of spans.entries()) {
+      const until = spans[index + 1]?.since ?? endedAt;
+      const calls = all.filter(
+        ({ atMs, tookMs }) => atMs + tookMs >= since && atMs + tookMs < until,
+      );
+      const late = failures(calls).filter(({ atMs }) => atMs - since > graceMs);
+      t.equal(late.length, 0, `${what}: ${describe(calls, since)}`);
+      t.ok(calls.length > (0.9 * callsPerSecond * (until - since)) / 1_000, "the load was kept up");
+    }
+  },
+);

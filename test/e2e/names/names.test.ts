@@ -1,0 +1,30 @@
+import t from "tap";
+import { Cluster, clusterUnavailable } from "./cluster.ts";
+import { examples } from "./examples.checks.ts";
+import { fallbacks } from "./fallbacks.checks.ts";
+import { faults } from "./faults.checks.ts";
+import { resolving } from "./resolving.checks.ts";
+import { firstMoments, separation } from "./separation.checks.ts";
+import { blog, shop } from "./shop.ts";
+import { traffic } from "./traffic.checks.ts";
+
+/** The checks are in names/. They share one cluster, which takes longer to make than most of them. */
+
+const skip = clusterUnavailable() ?? false;
+const timeout = 600_000;
+
+t.test("services find each other on three machines", { skip, timeout }, async (t) => {
+  const cluster = await Cluster.start(t);
+  await Promise.all([cluster.up("shop", shop(3)), cluster.up("blog", blog)]);
+  for (const checks of [
+    resolving,
+    traffic,
+    separation,
+    firstMoments,
+    examples,
+    faults,
+    fallbacks,
+  ]) {
+    await t.test(checks.name, { timeout }, (t) => checks(t, cluster));
+  }
+});

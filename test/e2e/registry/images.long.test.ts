@@ -1,0 +1,214 @@
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { Machines, machinesUnavailable } from "../machines.ts";
+import { Watch } from "../watch.ts";
+
+const skip = notLong ?? machinesUnavailable() ?? false;
+const megabyte = 2 ** 20;
+const members = [1, 2, 3];
+/** It has an engine and no daemon. */
+const laptop = 4;
+/** Only the first machine has a registry there, and only in the end. */
+const registry = "127.0.0.1:5000";
+
+t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
+  const version = Number(/\d+/.exec(execFileSync("dockerd", ["--version"], { encoding: "utf8" })));
+  await using machines = await Machines.start(4, { containerdStore: version >= 25 ? [1, 3] : [] });
+  const directory = shortDirectory(t);
+  const watch = new Watch(t, machines, members);
+  machines.startDaemon(1);
+  await watch.until("a daemon answers", 60_000, async () => (await watch.nodes(1)).length === 1);
+  const token = async (...flags: string[]) =>
+    (await machines.skein(1, "token", "create", ...flags)).stdout.trim();
+  const joining = ["--join", "10.98.0.1:7946", "--token", await token()];
+  for (const number of [2, 3]) machines.startDaemon(number, ...joining);
+  await watch.until(
+    "three voters",
+    60_000,
+    async () => (await watch.seesAllReady(1)) && (await watch.voters(1)) === 3,
+  );
+
+  const write = (name: string, content: string | Uint8Array) => {
+    writeFileSync(join(directory, name), content);
+    return join(directory, name);
+  };
+  const must = async (number: number, ...argv: string[]) => {
+    const { status, stdout, stderr } = await machines.execAsync(number, argv);
+    if (status !== 0) throw new Error(`${argv.join(" ")}: ${stderr}`);
+    return stdout;
+  };
+  const up = async (number: number, keys: object, ...flags: string[]) => {
+    const web = {
+      deploy: { mode: "global", update_config: { parallelism: 0, monitor: "1s" } },
+      ...keys,
+    };
+    const file = write("compose.yaml", JSON.stringify({ name: "shop", services: { web } }));
+    const result = await machines.skein(number, "up", "-f", file, ...flags);
+    if (result.status !== 0) t.comment(result.stderr);
+    return result;
+  };
+  const build = async (number: number, name: string, page: string) => {
+    write("page", page);
+    await must(number, "docker", "build", "-t", name, directory);
+  };
+  const pages = async () => {
+    const read = (number: number) =>
+      must(number, "sh", "-c", "docker exec $(docker ps -q) cat /page");
+    return (await Promise.all(members.map(read))).join(" ");
+  };
+  /** Megabytes that reach a machine from now on. */
+  const meter = (number: number) => {
+    const read = () =>
+      Number(/eth0: *(\d+)/.exec(machines.exec(number, ["cat", "/proc/net/dev"]).stdout)?.[1]);
+    const before = read();
+    return () => (read() - before) / megabyte;
+  };
+  // BuildKit may ask the registry of a base image although it has it.
+  for (const number of [...members, laptop])
+    await must(number, "docker", "tag", "skein-test/web:1", `${registry}/base`);
+  write("Dockerfile", `FROM ${registry}/base\nCOPY large /large\nCOPY page /page\n`);
+  write("large", randomBytes(16 * megabyte));
+  const image = `${registry}/app`;
+
+  await t.test("[M9] what one machine has runs on all, whichever is asked", async (t) => {
+    await build(1, image, "a");
+    t.match(await up(2, { image }), { status: 0, stdout: /app@content:/ });
+    t.equal(await pages(), "a a a");
+  });
+
+  await t.test("of a second version only the layer that differs moves", async (t) => {
+    await build(1, image, "b");
+    const meters = [2, 3].map(meter);
+    t.match(await up(1, { image }), { status: 0 });
+    t.equal(await pages(), "b b b");
+    for (const come of meters) t.ok(come() < 4, `${come()} MB`);
+  });
+
+  await t.test(
+    "a transfer shows how far it is, and goes on from where its line was cut",
+    async (t) => {
+      write("large", randomBytes(16 * megabyte));
+      await build(1, `${image}:cut`, "c");
+      await must(
+        1,
+        ..."tc qdisc add dev eth0 root tbf rate 12mbit burst 64kb latency 50ms".split(" "),
+      );
+      const come = meter(2);
+      const pushing = machines.skein(1, "image", "push", `${image}:cut`, "--to=m2");
+      await watch.until("half of it has come", 60_000, () => come() > 9);
+      machines.cut(2);
+      t.ok(come() < 16, "it is cut before the end");
+      await watch.until("the others miss it", 60_000, async () => !(await watch.seesAllReady(1)));
+      // Nothing is left of the stream, nor of what the daemon knew.
+      await machines.signalDaemon(2, "SIGKILL");
+      await must(1, ..."tc qdisc del dev eth0 root".split(" "));
+      machines.heal(2);
+      machines.startDaemon(2);
+      t.match(await pushing, {
+        status: 0,
+        stdout: "m2: received 16M",
+        stderr: /from m1 to m2: [\d.]+M of 16M/,
+      });
+      t.ok(come() < 22, `${come()} MB`);
+      t.equal(await must(2, "docker", "run", "--rm", `${image}:cut`, "cat", "/page"), "c");
+    },
+  );
+
+  await t.test("[M9] a machine that is no member sends the layers that are missing", async (t) => {
+    const remote = [
+      "--host=10.98.0.1",
+      `--token-file=${write("token", await token("--role=admin"))}`,
+    ];
+    write("large", randomBytes(2 * megabyte));
+    t.match(await up(laptop, { build: "." }, ...remote), {
+      status: 0,
+      stderr: "shop-web: sent 2M",
+    });
+    write("page", "d");
+    t.match(await up(laptop, { build: "." }, "--build", ...remote), {
+      status: 0,
+      stderr: /sent [\d.]+K/,
+    });
+    t.equal(await pages(), "d d d");
+  });
+
+  await t.test("what cannot run is refused", async (t) => {
+    const foreign = {
+      dockerfile_inline: "FROM scratch\nCOPY page /\n",
+      platforms: ["linux/s390x"],
+    };
+    t.match(await up(2, { build: foreign, image: "foreign", pull_policy: "build" }), {
+      stderr: "is for linux/s390x, which no machine",
+    });
+    t.match(await up(2, { image: `${image}:none`, pull_policy: "never" }), {
+      stderr: "No machine has the image",
+    });
+  });
+
+  await t.test(
+    "[J7] a digest is a registry's, and comes from a member where that is out of reach",
+    async (t) => {
+      const storage = { filesystem: { rootdirectory: "/run/registry" } };
+      const settings = write(
+        "registry.yaml",
+        JSON.stringify({ version: "0.1", storage, http: { addr: registry } }),
+      );
+      machines.spawn(1, ["docker-registry", "serve", settings], {
+        logFile: write("registry.log", ""),
+      });
+      const served = `${registry}/served`;
+      const publish = async (page: string) => {
+        await build(1, served, page);
+        await watch.until(
+          "it is pushed",
+          30_000,
+          () => machines.docker(1, "push", served).status === 0,
+        );
+        await must(1, "docker", "rmi", served);
+      };
+      await publish("e");
+      t.match(await up(1, { image: served, "x-machines": ["m1"] }), {
+        status: 0,
+        stdout: /served@sha256:/,
+      });
+      await publish("f");
+      t.match(await up(1, { image: served }), { status: 0 });
+      t.equal(await pages(), "e e e");
+      t.match(await up(1, { image: served }, "--pull=always", "--dry-run"), {
+        stdout: /sha256:.* -> .*sha256:/,
+      });
+    },
+  );
+
+  await t.test("a build that runs on its own machine only is copied to a second one", async (t) => {
+    write("page", "g");
+    t.match(
+      await up(3, { image: "lone-app", build: ".", pull_policy: "build", "x-machines": ["m3"] }),
+      { status: 0 },
+    );
+    await watch.until(
+      "another has it",
+      60_000,
+      async () => (await must(1, "docker", "images", "-q", "lone-app")) !== "",
+    );
+    t.equal(await must(2, "docker", "images", "-q", "lone-app"), "", "two copies are enough");
+  });
+
+  await t.test("clean-up takes what Skein brought, and leaves what people made", async (t) => {
+    await machines.skein(1, "down", "-n", "shop");
+    t.match(await machines.skein(3, "image", "prune"), {
+      status: 0,
+      stdout: /m1: removed \S+served/,
+    });
+    const left = async (number: number) =>
+      (await must(number, "docker", "images", "--format={{.Repository}}"))
+        .split("\n")
+        .filter((name) => /app|shop|served/.test(name));
+    t.strictSame(await Promise.all(members.map(left)), [[image, image, image], [], ["lone-app"]]);
+  });
+});

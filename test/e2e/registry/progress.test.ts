@@ -1,0 +1,111 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { capture, skein } from "../../../scripts/demo/cluster.ts";
+import { up } from "../../../src/cli/commands/deploy/up.ts";
+import { inspect } from "../../../src/cli/commands/observe/inspect.ts";
+import { status } from "../../../src/cli/commands/observe/status.ts";
+import { connect } from "../../../src/cli/session/connection.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { testImage } from "../../agent/runtime/docker-fixture.ts";
+import { quietSession } from "../../cli/views.ts";
+import { shortDirectory } from "../directory.ts";
+import { OneNode, shell, whyNoNode } from "../one-node.ts";
+import { startSlowRegistry } from "./slow-registry.ts";
+
+const patienceMs = 180_000;
+
+const reasons = [
+  /slow:1\S* from its registry to n1: [\d.]+[BKM] of 8M/,
+  /gone:1 is not on this machine and cannot be pulled/,
+  /1000 CPUs needed/,
+  /exit code 3/,
+  /write: restart: "no"/,
+];
+
+const reasonsInStatus = [
+  ...reasons.slice(0, 1),
+  /gone:1 cannot be pulled/,
+  /reserves 1000 CPUs/,
+  /exit code 3/,
+  /write restart: "no"/,
+];
+
+t.test(
+  "[M5] up, status, ps and inspect tell what each service waits for",
+  { skip: await whyNoNode(), timeout: 3 * patienceMs },
+  async (t) => {
+    using registry = await startSlowRegistry();
+    const directory = shortDirectory(t);
+    await using one = await OneNode.start(directory, "127.0.200.1");
+    await using ending = new AsyncDisposableStack();
+    ending.defer(async () => void (await one.node.skein("ns", "rm", "progress")));
+    const host = one.node.socketPath;
+    const file = join(directory, "compose.yaml");
+    const services = {
+      slow: { image: `${registry.host}/slow:1`, ports: ["18200:80"] },
+      gone: { image: `${registry.host}/gone:1` },
+      big: { image: testImage, deploy: { resources: { reservations: { cpus: "1000" } } } },
+      crash: { image: testImage, ...shell("exit 3"), environment: { PIN: "7-7-7" } },
+      once: { image: testImage, ...shell("exit 0") },
+    };
+    writeFileSync(file, JSON.stringify({ name: "progress", services }));
+
+    /** What a command says, until it ends or has given all reasons. */
+    const said = async (command: (session: Session) => Promise<void>) => {
+      let text = "";
+      const enough = new AbortController();
+      const print = (more: string) => {
+        text += more;
+        if (reasons.every((reason) => reason.test(text))) enough.abort();
+      };
+      const signal = AbortSignal.any([enough.signal, AbortSignal.timeout(patienceMs)]);
+      await command(
+        quietSession(connect({ host }, {}), { print, note: print, now: Date.now, signal }),
+      ).catch((error: unknown) => {
+        if (!signal.aborted) throw error;
+      });
+      return text;
+    };
+    const inTerminal = async (...args: readonly string[]) => {
+      const person = [
+        join(import.meta.dirname, "../in-terminal.py"),
+        '[{"after":"y/N","keys":"n\\n"}]',
+      ];
+      return (await capture("python3", [...person, skein, "--host", host, ...args])).stdout;
+    };
+
+    // Its clock stands still: it gives nothing up, however slow this machine is, and a reason that
+    // it would tell only when its patience is over never comes.
+    const startedAt = Date.now();
+    const followed = await said((session) =>
+      up({ ...session, now: () => startedAt }, { file: [file], registryAuth: false }),
+    );
+    for (const reason of reasons) t.match(followed, reason);
+    for (const reason of reasonsInStatus) {
+      // A task that has just taken the place of a failed one has nothing to tell yet.
+      await one.until(`status says ${reason}`, patienceMs, async () =>
+        reason.test(await said(status)),
+      );
+    }
+
+    t.match(
+      await said((session) => inspect(session, "big")),
+      /^reason .*1000 CPUs needed.*^resources .*^TIME +EVENT/ms,
+    );
+    t.match(await said((session) => inspect(session, "crash")), /^environment +PIN$/m);
+    t.match(await said((session) => inspect(session, "slow.1")), /^node +n1$.* Placed /ms);
+    t.match(await said((session) => inspect(session, "n1")), /^role +leader$.*^TIME +EVENT/ms);
+
+    let list = "";
+    await one.until("ps shows the pull", patienceMs, async () => {
+      list = await inTerminal("-f", file, "ps");
+      return /slow\.1 +pulling .* progress +:18200/.test(list);
+    });
+    t.strictSame(
+      list.split("\r\n").filter((line) => line.length > 80),
+      [],
+    );
+    t.match(await inTerminal("rm", "slow"), /service progress\/slow.*Nothing was changed/s);
+  },
+);

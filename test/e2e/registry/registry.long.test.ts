@@ -1,0 +1,156 @@
+import { execFileSync, spawnSync } from "node:child_process";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import t from "tap";
+import { skein } from "../../../scripts/demo/cluster.ts";
+import { whyNoRegistry } from "../../agent/runtime/docker-fixture.ts";
+import { notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { Machines, machinesUnavailable } from "../machines.ts";
+import { Watch } from "../watch.ts";
+
+/** A registry with TLS and a password on the first of four machines, of which three vote. */
+
+const skip = notLong ?? machinesUnavailable() ?? whyNoRegistry();
+const numbers = [1, 2, 3, 4];
+const host = "10.98.0.1";
+const registry = `${host}:5000`;
+const password = "pull:me-7c41f0b2d9";
+const bcrypt = "$2b$04$BAbvjVlN.9hYW2tDCmj/g.TY0NL019iE7snyswVGqvvpKuAyVDFZS";
+/** As it is, and in base64 wherever in a text it stands. */
+const needles = [password, ...[0, 1, 2].map((from) => btoa(password.slice(from, from + 15)))];
+
+function startRegistry(machines: Machines, at: (name: string) => string): void {
+  const [key, certificate] = [at("key.pem"), at("ca.crt")];
+  const request = `req -x509 -newkey rsa:2048 -nodes -subj /CN=registry -addext subjectAltName=IP:${host}`;
+  execFileSync("openssl", [...request.split(" "), "-keyout", key, "-out", certificate], {
+    stdio: "pipe",
+  });
+  for (const number of numbers)
+    cpSync(
+      certificate,
+      join(dirname(machines.dataPath(number)), "etc/certs.d", registry, "ca.crt"),
+    );
+  writeFileSync(at("users"), `ann:${bcrypt}\nbob:${bcrypt}\n`);
+  const settings = {
+    version: 0.1,
+    storage: { filesystem: { rootdirectory: at("blobs") } },
+    http: { addr: registry, tls: { certificate, key } },
+    auth: { htpasswd: { realm: "test", path: at("users") } },
+  };
+  writeFileSync(at("registry.yml"), JSON.stringify(settings));
+  machines.spawn(1, ["docker-registry", "serve", at("registry.yml")], {
+    logFile: at("registry.log"),
+  });
+}
+
+t.test("a private registry serves every machine", { skip, timeout: 600_000 }, async (t) => {
+  await using machines = await Machines.start(numbers.length);
+  const watch = new Watch(t, machines, numbers);
+  const directory = shortDirectory(t);
+  const at = (name: string) => join(directory, name);
+  /** The command of a user whose Docker configuration nobody else has. */
+  const user = (number: number, line: string, input = "") => {
+    const argv = line.split(" ").map((word) => (word === "skein" ? skein : word));
+    const { status, stdout, stderr } = machines.exec(number, argv, {
+      input,
+      env: { DOCKER_CONFIG: at("docker") },
+    });
+    writeFileSync(at("said"), stdout + stderr, { flag: "a" });
+    return { status, said: stdout + stderr };
+  };
+  const dockerLogin = (name: string) =>
+    user(1, `docker login ${registry} -u ${name} --password-stdin`, password).status === 0;
+  const up = (number: number, tag: number, flags = "") => {
+    const web = {
+      image: `${registry}/web:${tag}`,
+      stop_grace_period: "1s",
+      deploy: { mode: "global" },
+    };
+    writeFileSync(at("compose.yaml"), JSON.stringify({ name: "shop", services: { web } }));
+    return user(number, `skein up -f ${at("compose.yaml")} ${flags}`.trim());
+  };
+
+  startRegistry(machines, at);
+  for (const number of numbers) {
+    const capture = `tcpdump --immediate-mode -i any -Z root -U -w ${at(`${number}.pcap`)}`;
+    machines.spawn(number, capture.split(" "), { logFile: at("capture.log") });
+    const token = number === 1 ? "" : (await machines.skein(1, "token", "create")).stdout.trim();
+    machines.startDaemon(number, ...(token ? ["--join", `${host}:7946`, "--token", token] : []));
+    await watch.until(
+      `${number} have joined`,
+      60_000,
+      async () => (await watch.nodes(number)).length === number,
+    );
+    if (number === 3)
+      await watch.until("three vote", 60_000, async () => (await watch.voters(1)) === 3);
+  }
+  await watch.until("the registry answers", 20_000, () => dockerLogin("ann"));
+  for (const tag of [1, 2]) {
+    for (const step of [`tag skein-test/web:${tag}`, "push", "rmi"])
+      t.match(user(1, `docker ${step} ${registry}/web:${tag}`), { status: 0 });
+  }
+
+  await t.test("after one up, also on a machine that does not vote", async (t) => {
+    t.match(up(4, 1), { status: 0, said: `Your login to ${registry} is kept` });
+    t.equal(watch.allContainers().length, 4);
+    t.match((await watch.tasks(1))[0]?.image, "@sha256:");
+    const log = readFileSync(at("registry.log"), "utf8");
+    for (const number of numbers)
+      t.match(
+        log,
+        new RegExp(`^${machines.address(number)} .*GET /v2/web/manifests/sha256.*" 200`, "m"),
+      );
+  });
+
+  await t.test("another login restarts nothing, and goes with the services", async (t) => {
+    const before = watch.allContainers();
+    t.ok(dockerLogin("bob"));
+    t.match(up(2, 1, "--with-registry-auth"), { status: 0, said: "Your login" });
+    t.strictSame(watch.allContainers(), before);
+    t.match(user(2, "skein registry ls").said, /5000 +shop +while used +shop\/web/);
+    for (const line of ["export -n shop", "events", "inspect web --json", "down -n shop"])
+      t.match(user(2, `skein ${line}`), { status: 0 });
+    t.equal(user(2, "skein registry ls --json").said, "[]\n");
+  });
+
+  await t.test("without one the way is named, and a stored login mends it", async (t) => {
+    up(1, 2, "--no-registry-auth --detach");
+    const login = `skein registry login ${registry}`;
+    await watch.until("a pull has failed", 60_000, async () =>
+      (await watch.tasks(1)).some(({ message }) => message.includes(login)),
+    );
+    t.match(user(4, `${login} -u ann --password-stdin`, "wrong"), {
+      status: 1,
+      said: "refuses this login",
+    });
+    t.match(user(4, `${login} -u ann --password-stdin`, `${password}\n`), {
+      status: 0,
+      said: /^The login/,
+    });
+    await watch.until("all run", 90_000, () => watch.allContainers().length === 4);
+    t.match(user(3, `skein registry logout ${registry}`), { status: 0 });
+    t.equal(user(3, "skein registry ls --json").said, "[]\n");
+  });
+
+  await t.test("pull fails where the registry refuses, unless told not to", async (t) => {
+    const pull = `skein pull -f ${at("compose.yaml")}`;
+    t.match(user(3, pull), { status: 1, said: "not every image could be looked up" });
+    t.match(user(3, `${pull} --ignore-pull-failures`), { status: 0 });
+  });
+
+  await t.test(
+    "the password is in the user's own file, and on no other disk or wire",
+    async (t) => {
+      const homes = numbers.map((number) => dirname(machines.dataPath(number)));
+      for (const number of numbers) {
+        writeFileSync(at(`${number}.log`), machines.daemonLog(number));
+        t.ok(readFileSync(at(`${number}.pcap`)).length > 50_000, "there is traffic to be searched");
+      }
+      const { stdout } = spawnSync("grep", ["-rlF", needles.join("\n"), directory, ...homes], {
+        encoding: "utf8",
+      });
+      t.equal(stdout.trim(), at("docker/config.json"));
+    },
+  );
+});

@@ -1,0 +1,444 @@
+import { hash, randomBytes } from "node:crypto";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { capture, skein } from "../../../scripts/demo/cluster.ts";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport, tlsTransport } from "../../../src/api/client/io/http-transport.ts";
+import { ConsoleLink, type ConsoleRequest } from "../../../src/api/contract/console.ts";
+import { routes } from "../../../src/api/contract/contract.ts";
+import {
+  endpointOf,
+  metricsPaths,
+  type RouteName,
+  routeNames,
+} from "../../../src/api/contract/endpoints.ts";
+import type { CreatedToken, ServiceView } from "../../../src/api/contract/index.ts";
+import { codeOf, messageOf, taskId } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import { decodeToken } from "../../../src/transport/token.ts";
+import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
+import { shortDirectory } from "../directory.ts";
+import { OneNode, whyNoNode } from "../one-node.ts";
+import { type Place, trials } from "./requests.ts";
+
+/** Every role at every way into a real daemon, over its one port. */
+
+const address = "127.0.228.1";
+const { signal } = new AbortController();
+const unique = randomBytes(3).toString("hex");
+const [shop, zoo] = [`shop${unique}`, `zebra${unique}`];
+/** In every value; no viewer may see it. */
+const planted = /PLANTED/i;
+/** In every name of the other namespace. */
+const foreign = /zebra|okapi/;
+const ranks = ["viewer", "deploy", "admin"];
+
+const quick = { image: testImage, stop_signal: "SIGKILL", command: "sleep 600" };
+const hostPort = {
+  command: "httpd -f",
+  ports: [{ target: 80, published: 18_228, host_ip: address, mode: "host" }],
+};
+
+function manifestOf(namespace: string, name: string, version: number, others: object) {
+  const route = {
+    ...{ host: `${name}.localhost`, port: 80, request_headers: { "X-Plain": "PLANTED-header" } },
+    basic_auth: ["ann:{SHA}PLANTEDezRroT3XKqkdPOmY/BfQ="],
+  };
+  const main = {
+    ...quick,
+    entrypoint: ["/bin/sh", "-c"],
+    command: [`echo ${name} speaks; exec httpd -f # PLANTED-command-${version}`],
+    environment: { GREETING: `PLANTED-variable-${version}` },
+    labels: { note: "PLANTED-label" },
+    healthcheck: { test: "true PLANTED-probe" },
+    post_start: [{ command: "true PLANTED-hook", environment: { A: "PLANTED-hook-variable" } }],
+    logging: { driver: "json-file", options: { tag: "PLANTED-option" } },
+    deploy: { labels: { note: "PLANTED-service-label" }, update_config: { monitor: "1ms" } },
+    "x-note": "PLANTED-extension",
+    "x-ingress": [route],
+    ...{ volumes: [`${name}:/data`], configs: [name], secrets: [name] },
+  };
+  const labels = { note: "PLANTED-label-of-a-thing" };
+  return {
+    name: namespace,
+    services: { [name]: main, ...others },
+    networks: { default: { labels } },
+    volumes: { [name]: { labels } },
+    configs: { [name]: { content: "PLANTED-config", labels } },
+    secrets: { [name]: { file: "secret.txt", labels } },
+  };
+}
+
+/** What goes wrong with these is told in sentences that quote values, or name the other namespace. */
+const troubled = {
+  sick: {
+    ...quick,
+    healthcheck: { test: "echo PLANTED-output; false", interval: "1s", retries: 1 },
+  },
+  hooked: { ...quick, post_start: [{ command: ["sh", "-c", "echo PLANTED-output; false"] }] },
+  unknown: { ...quick, command: ["PLANTED-program --with an-argument"] },
+  late: { ...quick, ...hostPort },
+};
+
+t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  await using one = await OneNode.start(directory, address);
+  const { node } = one;
+  await using _ = {
+    [Symbol.asyncDispose]: async () => {
+      await Promise.all([shop, zoo].map((each) => node.skein("down", "-n", each)));
+      const made = async (kind: string, ...filter: readonly string[]) => {
+        const names = (await docker(kind, "ls", ...filter)).split("\n").filter(Boolean);
+        if (names.length > 0) await docker(kind, "rm", "-f", ...names);
+      };
+      await made("volume", "-q", `--filter=name=${unique}_`);
+      await made("image", "--format={{.Repository}}:{{.Tag}}", `${shop}-*`);
+    },
+  };
+  const local = new ApiClient(socketTransport(node.socketPath));
+  const write = (name: string, content: string | object) => {
+    const path = join(directory, name);
+    writeFileSync(path, typeof content === "string" ? content : JSON.stringify(content));
+    return path;
+  };
+  const must = async (...args: readonly string[]) => {
+    const { status, stderr } = await node.skein(...args);
+    if (status !== 0) throw new Error(`${args.join(" ")}: ${stderr}`);
+  };
+  write("secret.txt", "PLANTED-secret");
+  const zoos = manifestOf(zoo, "okapi", 1, { "okapi-port": { ...quick, ...hostPort } });
+  await must("up", "--wait-timeout=120", "-f", write("zoo.yaml", zoos));
+  await must("up", "-d", "-f", write("shop.yaml", manifestOf(shop, "web", 1, troubled)));
+  await must("up", "-d", "-f", write("shop.yaml", manifestOf(shop, "web", 2, troubled)));
+  const tasksOf = (namespace: string, service: string) =>
+    local.call("listTasks", { query: { namespace, service }, signal });
+  let lacking: readonly RegExp[] = [];
+  const isTold = async () => {
+    const told = JSON.stringify(await local.call("listEvents", { signal }));
+    const web = await tasksOf(shop, "web");
+    const signs = [
+      /exit code 1\. PLANTED/,
+      /printed last: \\"PLANTED/,
+      /PLANTED-program/,
+      /by zebra/,
+    ];
+    const isUp = web.some(({ revision, health }) => revision === 2 && health === "healthy");
+    lacking = signs.filter((sign) => !sign.test(told));
+    return isUp && web.length === 1 && lacking.length === 0;
+  };
+  await one
+    .until("an admin is told all that others must not be", 90_000, isTold)
+    .catch(async (error: unknown) => {
+      t.comment(`${lacking.join(" ")}\n${(await node.skein("events")).stdout}`);
+      throw error;
+    });
+
+  const placeOf = async (namespace: string, name: string): Promise<Place> => {
+    const { services } = await local.call("backup", { signal });
+    const spec = services.find((each) => each.namespace === namespace && each.name === name);
+    if (spec === undefined) throw new Error(`no ${name}`);
+    return { namespace, name, spec, host: `${name}.localhost` };
+  };
+  const [own, other] = [await placeOf(shop, "web"), await placeOf(zoo, "okapi")];
+  const holderOf = async (role: string, isKept: boolean) => {
+    const kept = isKept ? ["-n", shop, "-n", `${shop}-empty`] : [];
+    const name = `${role}${isKept ? "-kept" : ""}`;
+    const made = await node.json<CreatedToken>(
+      "token",
+      "create",
+      "--role",
+      role,
+      "--name",
+      name,
+      ...kept,
+    );
+    const transport = tlsTransport({ host: address, port: 7946, ...decodeToken(made.token) });
+    const env = { SKEIN_HOST: address, SKEIN_TOKEN: made.token };
+    const type = (...args: readonly string[]) => capture(skein, args, { env });
+    return { role, isKept, name, id: made.id, transport, client: new ApiClient(transport), type };
+  };
+  const holders = await Promise.all([
+    ...["viewer", "deploy"].flatMap((role) => [holderOf(role, true), holderOf(role, false)]),
+    holderOf("admin", false),
+  ]);
+  type Holder = (typeof holders)[number];
+  const [viewer, , deployer, anyDeployer, admin] = holders;
+  if (!viewer || !deployer || !anyDeployer || !admin) throw new Error("there are five");
+
+  /** The answer as text, or the failure. Of a stream that does not end, its first document. */
+  async function ask({ client }: Holder, name: RouteName, request: object) {
+    const over = new AbortController();
+    const wanted = { ...request, signal: over.signal } as never;
+    try {
+      if (!("stream" in routes[name]))
+        return { text: JSON.stringify(await client.call(name as "status", wanted)) };
+      const documents: unknown[] = [];
+      for await (const each of client.stream(name as "logs", wanted)) {
+        if (documents.push(each) > 0 && name.startsWith("watch")) break;
+      }
+      return { text: JSON.stringify(documents) };
+    } catch (error) {
+      return { code: codeOf(error) ?? "unreadable", text: messageOf(error) };
+    } finally {
+      over.abort();
+    }
+  }
+
+  async function statusOf({ transport }: Holder, method: string, path: string, body?: string) {
+    const answer = await transport.send({ method, path, body, signal, onSent: () => undefined });
+    return { status: answer.status, text: (await Array.fromAsync(answer.lines)).join("\n") };
+  }
+
+  /** All that went otherwise than it should for one holder at one route. */
+  async function faultsAt(holder: Holder, name: RouteName): Promise<string[]> {
+    const trial = trials[name] as (typeof trials)["status"];
+    if (trial === "admin") {
+      const { method, path } = endpointOf(name);
+      const { status } = await statusOf(holder, method, path, method === "GET" ? undefined : "{");
+      const wanted = holder.role !== "admin" ? 403 : method === "GET" ? 200 : 400;
+      return status === wanted ? [] : [`status ${status}`];
+    }
+    const hasRank = ranks.indexOf(holder.role) >= ranks.indexOf(trial.role);
+    const cases = [
+      { what: "in general", request: trial.general, isOwn: !trial.isOfWholeCluster },
+      { what: "of its own", request: trial.about?.(own), isOwn: true },
+      { what: "of another", request: trial.about?.(other), isOwn: false },
+    ];
+    const faults: string[] = [];
+    for (const { what, request, isOwn } of cases) {
+      if (request === undefined) continue;
+      const { code, text } = await ask(holder, name, request);
+      const isAllowed = hasRank && (isOwn || !holder.isKept);
+      const mustAnswer =
+        trial.role === "viewer" && !["getVolume", "serviceNetwork", "whyThen"].includes(name);
+      const isRight = isAllowed
+        ? code === undefined ||
+          (!mustAnswer && !["forbidden", "internal", "unreadable"].includes(code))
+        : code === "forbidden";
+      if (!isRight) faults.push(`${what}: ${code ?? "answered"} ${text.slice(0, 200)}`);
+      // A refusal repeats what was asked for.
+      const hidden = [holder.role === "viewer" && planted, holder.isKept && isOwn && foreign];
+      for (const sign of hidden) {
+        const at = sign ? text.search(sign) : -1;
+        if (at >= 0) faults.push(`${what}: shows ${text.slice(Math.max(0, at - 120), at + 40)}`);
+      }
+    }
+    return faults;
+  }
+
+  await t.test(
+    "[O4] at every route each role gets what is its own, a viewer no value, and nobody a word of another namespace",
+    async (t) => {
+      for (const holder of holders) {
+        const faults: string[] = [];
+        for (const name of routeNames) {
+          faults.push(...(await faultsAt(holder, name)).map((fault) => `${name} ${fault}`));
+        }
+        t.strictSame(faults, [], holder.name);
+      }
+      const { records } = await local.call("listAudit", { signal });
+      const doers = new Set(records.map(({ by }) => by?.tokenName ?? "local"));
+      t.strictSame(
+        [...doers].sort(),
+        ["admin", "deploy", "deploy-kept", "local"],
+        "no viewer changed anything",
+      );
+    },
+  );
+
+  await t.test("the newest records of a kept token are its own, whatever came after", async (t) => {
+    await node.skein("token", "create");
+    const query = { object: "", action: "", by: "", limit: 1 };
+    const asked = await viewer?.client.call("listAudit", { query, signal });
+    t.equal(asked?.records.length, 1);
+  });
+
+  await t.test("what is hidden is there: an admin sees it at the same routes", async (t) => {
+    const valued = [
+      "listServices",
+      "listTasks",
+      "status",
+      "listEvents",
+      "listRoutes",
+      "listValues",
+      "listVolumes",
+      "watch",
+      "listAttention",
+    ] as const;
+    for (const name of valued) {
+      const { text } = await ask(admin, name, {});
+      t.ok(planted.test(text) && foreign.test(text), name);
+    }
+    t.match((await ask(viewer, "logs", {})).text, /web speaks/);
+    t.match((await ask(admin, "logs", {})).text, /okapi speaks/);
+  });
+
+  await t.test("a viewer is told why tasks fail, without what they quote", async (t) => {
+    for (const name of Object.keys(troubled)) {
+      const { code, text } = await ask(viewer, "why", { params: { namespace: shop, name } });
+      t.equal(code, undefined);
+      t.match(text, name === "late" ? /in use by \(another namespace\)/ : /hidden by skein/, name);
+      t.notMatch(text, planted);
+      t.notMatch(text, foreign);
+    }
+    const params = { namespace: shop, name: "web" };
+    const asked = [
+      ask(viewer, "serviceHistory", { params, query: { values: "true" } }),
+      ask(viewer, "whatIf", { body: { services: [own.spec] } }),
+    ];
+    for (const { code } of await Promise.all(asked)) t.equal(code, "forbidden");
+    for (const url of ["http://okapi.localhost/", "http://okapo.localhost/"]) {
+      const view = await viewer.client.call("whyUrl", { query: { url }, signal });
+      t.notMatch(JSON.stringify({ ...view, url: "" }), foreign, url);
+    }
+    const named = await ask(viewer, "listEvents", { query: { object: "okapi" } });
+    t.equal(named.code, "not_found", "as for a name that nobody has");
+  });
+
+  await t.test("[O4] consoles, pieces and metrics are held to the same", async (t) => {
+    const [mine, theirs] = [(await tasksOf(shop, "web"))[0], (await tasksOf(zoo, "okapi"))[0]];
+    const kinds = [
+      { kind: "exec", command: ["true"], environment: {}, tty: false },
+      { kind: "stat", path: "/" },
+      { kind: "download", path: "/data" },
+      { kind: "connect", port: 80 },
+    ] as const;
+    const enter = async ({ client }: Holder, request: ConsoleRequest) => {
+      const link = new ConsoleLink(await client.openConsole({ signal }), systemClock);
+      await link.send({ kind: "request", request }, { signal });
+      const first = await link.next();
+      link.abort(new Error("seen enough"));
+      return first?.kind === "error" ? first.code : first?.kind;
+    };
+    const bytes = Buffer.from("a piece");
+    const piece = `/v1/content/pieces/sha256:${hash("sha256", bytes)}?size=${bytes.length}`;
+    for (const holder of holders) {
+      const { role, isKept, name } = holder;
+      for (const [task, isOwn] of [
+        [mine, true],
+        [theirs, !isKept],
+      ] as const) {
+        const target = { taskId: taskId(task?.id ?? ""), stdin: false };
+        const requests = kinds.map((kind) => ({ ...kind, ...target }) as ConsoleRequest);
+        const ends = await Promise.all(requests.map((request) => enter(holder, request)));
+        const wanted = role !== "viewer" && isOwn ? "ready" : "forbidden";
+        t.strictSame(
+          ends,
+          kinds.map(() => wanted),
+          `${name} at ${task?.name}`,
+        );
+      }
+      if (role === "viewer") {
+        const forward = await holder.type("port-forward", `${mine?.namespace}/web`, ":80");
+        t.match(forward, { status: 8, stdout: /^$/, stderr: /role deploy or admin/ });
+      }
+      for (const path of Object.values(metricsPaths)) {
+        const { status, text } = await statusOf(holder, "GET", path);
+        t.equal(status, isKept ? 403 : 200, `${name} at ${path}`);
+        t.notMatch(text, planted);
+      }
+      const put = await statusOf(holder, "PUT", piece, bytes.toString());
+      t.equal(put.status, role === "viewer" ? 403 : 200, `${name} hands over a piece`);
+      t.equal((await statusOf(holder, "GET", piece)).status, role === "admin" ? 200 : 403);
+    }
+  });
+
+  await t.test(
+    "a deploy token brings an ordinary project, and nothing that reaches further",
+    async (t) => {
+      mkdirSync(join(directory, "app/html"), { recursive: true });
+      write("app/Dockerfile", `FROM ${testImage}\nCOPY page /page\n`);
+      write("app/page", `built ${unique}`);
+      write("app/html/index.html", "delivered");
+      write("app/password", "sealed");
+      const app = {
+        ...{
+          ...quick,
+          image: undefined,
+          command: "httpd -f",
+          build: ".",
+          secrets: ["password"],
+          ports: ["18229:80"],
+        },
+        volumes: ["./html:/www:ro", "./html:/copy", "files:/files"],
+        deploy: { update_config: { monitor: "1ms" } },
+      };
+      const top = {
+        name: shop,
+        volumes: { files: {} },
+        secrets: { password: { file: "password" } },
+      };
+      const up = (more: object, above: object = {}) =>
+        deployer.type(
+          "up",
+          "-f",
+          write("app/compose.yaml", { ...top, ...above, services: { app: { ...app, ...more } } }),
+        );
+      t.match(await up({}), { status: 0 });
+      const read = await deployer.type(
+        "exec",
+        "app",
+        "cat",
+        "/page",
+        "/www/index.html",
+        "/run/secrets/password",
+      );
+      t.match(read, { status: 0, stdout: `built ${unique}deliveredsealed` });
+      t.match(await up({ privileged: true }), { status: 8, stderr: /Only an admin.*`privileged`/ });
+      const stolen = { secrets: { password: { external: true, name: `${zoo}_okapi` } } };
+      t.match(await up({}, stolen), { status: 8, stderr: /not for the secret zebra/ });
+      t.match(await node.json<ServiceView[]>("ls", "-n", shop).then((all) => all[0]), {
+        name: "app",
+        revision: 1,
+      });
+      t.match(await deployer.type("whoami"), {
+        stdout: /deploy-kept\nrole +deploy\nnamespaces +shop/,
+      });
+      t.match(await viewer.type("scale", "app=2"), { status: 8, stderr: /role deploy or admin/ });
+      t.match(await deployer.type("down", "-v", "-f", join(directory, "app/compose.yaml")), {
+        status: 0,
+      });
+    },
+  );
+
+  await t.test(
+    "[M8] a dry run is checked and placed by the cluster, and starts nothing",
+    async (t) => {
+      const file = write("dry.yaml", { name: shop, services: { dry: { ...quick, ...hostPort } } });
+      t.match(await deployer.type("up", "--dry-run", "-f", file), { status: 0, stdout: /dry/ });
+      t.match(await deployer.type("plan", "-f", file), {
+        stdout: /18228.* in use by \(another namespace\)/,
+      });
+      const taken = { ...quick, "x-ingress": ["okapi.localhost/admin:80"] };
+      const refused = write("dry.yaml", { name: shop, services: { dry: taken } });
+      t.match(await deployer.type("up", "--dry-run", "-f", refused), {
+        status: 8,
+        stderr: /another one has the host name/,
+      });
+      t.strictSame(await tasksOf(shop, "dry"), []);
+      const params = { namespace: shop, name: "dry" };
+      await t.rejects(local.call("getService", { params, signal }), { code: "not_found" });
+    },
+  );
+
+  await t.test("a context whose token is revoked is mended as its refusal says", async (t) => {
+    const env = { SKEIN_CONFIG: join(directory, "contexts.json") };
+    const type = (line: string) => capture(skein, line.split(" "), { env });
+    const made = await node.json<CreatedToken>("token", "create", "--role=admin", "--name=ci");
+    await type(`ctx add prod ${address} -n ${shop} --token-file ${write("token", made.token)}`);
+    await type("ctx use prod");
+    t.match(await type("token revoke ci"), { status: 6, stderr: `Did you mean ${made.id}?` });
+    t.match(await type(`token revoke ${made.id}`), { status: 0, stdout: /^revoked/ }, "its own");
+
+    const { status, stderr } = await type("ls");
+    t.equal(status, 8);
+    t.notMatch(stderr, "SKEIN_TOKEN");
+    const [create = "", replace = ""] = stderr.match(/(?<=: skein )[^:\n]+$/gm) ?? [];
+    const here = { ...env, SKEIN_DATA_DIR: node.dataDirectory };
+    const next = await capture(skein, create.replace("ROLE", "deploy").split(" "), { env: here });
+    t.match(await type(replace.replace("FILE", write("token", next.stdout))), { status: 0 });
+    t.match(await type("whoami"), { status: 0, stdout: /prod/ });
+    t.match(await type("ctx ls"), { stdout: shop }, "with its namespace");
+  });
+});

@@ -1,0 +1,192 @@
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "node:tls";
+import t from "tap";
+import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
+import type {
+  AuditRecord,
+  AuditView,
+  CreatedToken,
+  EventView,
+  StatusView,
+} from "../../../src/api/contract/index.ts";
+import { shortDirectory } from "../directory.ts";
+
+/** Who did what, and the way to a cluster by a context: with three real daemons. */
+
+t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  const nodes = [1, 2, 3].map(
+    (number) =>
+      new DemoNode({
+        name: `n${number}`,
+        address: `127.0.229.${number}`,
+        directory,
+        runtime: "process",
+      }),
+  );
+  const [n1, n2, n3] = nodes;
+  if (!n1 || !n2 || !n3) throw new Error("there are three");
+  const lone = new DemoNode({
+    name: "lone",
+    address: "127.0.229.9",
+    directory,
+    runtime: "process",
+  });
+  t.teardown(async () => {
+    await n1.skein("down", "-n", "shop");
+    await Promise.all([...nodes, lone].map((node) => node.remove()));
+  });
+  const until = async (what: string, test: () => Promise<boolean | undefined>) => {
+    const deadline = performance.now() + 90_000;
+    while (!(await test())) {
+      if (performance.now() > deadline) throw new Error(`still not: ${what}`);
+      await sleep(100);
+    }
+  };
+  const quorumOf = async (node: DemoNode) => (await node.get<StatusView>("/v1/status"))?.quorum;
+  const auditOf = async (node: DemoNode, query = "") =>
+    (await node.get<AuditView>(`/v1/audit?${query}`))?.records ?? [];
+  const config = join(directory, "config/contexts.json");
+  const typeWith = (env: object, ...args: readonly string[]) =>
+    capture(skein, args, {
+      env: { SKEIN_CONFIG: config, SKEIN_HOST: "", SKEIN_DATA_DIR: "", ...env },
+    });
+  const type = (...args: readonly string[]) => typeWith({}, ...args);
+  const file = (password: string, context = "prod") => {
+    const web = {
+      ...{ image: "/bin/sleep", command: ["600"], environment: { PLAIN: password } },
+      deploy: {
+        update_config: { monitor: "1ms" },
+        placement: { constraints: ["node.hostname == n1"] },
+      },
+    };
+    const path = join(directory, "compose.yaml");
+    writeFileSync(path, JSON.stringify({ name: "shop", "x-context": context, services: { web } }));
+    return path;
+  };
+
+  await Promise.all([n1.start(undefined), lone.start(undefined)]);
+  const joining = {
+    seed: `${n1.address}:7946`,
+    token: (await n1.json<CreatedToken>("token", "create")).token,
+  };
+  await Promise.all([n2.start(joining), n3.start(joining)]);
+  await until("three voters", async () => (await quorumOf(n1))?.votersAlive === 3);
+  const ci = await n1.json<CreatedToken>(
+    "token",
+    "create",
+    "--role=deploy",
+    "--name=ci",
+    "-n",
+    "shop",
+  );
+
+  await t.test("[M6] two clusters are switched, and a file refuses the wrong one", async (t) => {
+    const hosts = [n3, n2, n1].map(({ address }) => address);
+    t.match(await typeWith({ SKEIN_TOKEN: ci.token }, "ctx", "add", "work", ...hosts), {
+      status: 0,
+    });
+    t.match(await type("ctx", "add", "lab", lone.socketPath), { status: 0 });
+    t.equal(statSync(config).mode & 0o777, 0o600);
+    t.match(await n1.skein("cluster-name", "prod"), { status: 0, stdout: "prod\n" });
+    t.match(await type("config", "use-context", "lab"), { status: 0 });
+    t.match(await type("config", "get-contexts"), { stdout: /^lab +\* +\//m });
+    t.match(await type("cluster-info"), { stdout: /node +lone/ });
+    const wrong = {
+      status: 7,
+      stderr: /for the cluster prod \(x-context\).*\(lone\)\. Nothing was changed/,
+    };
+    const path = file("first-value");
+    for (const words of [["up"], ["down"], ["restart", "web"]]) {
+      t.match(await type("-f", path, ...words), wrong, words.join(" "));
+    }
+    t.strictSame(await auditOf(lone), []);
+    t.match(await type("--context=work", "up", "-f", path), {
+      status: 0,
+      stderr: /in cluster prod \(n3/,
+    });
+    t.match(await type("context", "use", "work"), { status: 0 });
+    t.match(await type("status"), { stdout: /^cluster +prod \(/ });
+  });
+
+  await t.test(
+    "[O2] each change is told with who, when, from where and what, and no value",
+    async (t) => {
+      const beganAt = new Date().toISOString();
+      t.match(await type("up", "-f", file("second-value")), { status: 0 });
+      t.match(await type("exec", "web", "/bin/echo", "third-value"), { status: 0 });
+      t.match(await n2.skein("node", "label", "n1", "disk=ssd"), { status: 0 });
+      await until("n1 has all", async () => (await auditOf(n1, `since=${beganAt}`)).length === 3);
+      const [up, exec, label] = await n1.json<AuditRecord[]>("audit", "--since", beganAt);
+      const by = { tokenId: ci.id, tokenName: "ci", from: "127.0.0.1", node: "n3" };
+      t.hasStrict(up, { version: 1, by, action: "up", object: "service/shop/web" });
+      t.strictSame(up?.details, ["environment PLAIN changed", "revision 1 -> 2"]);
+      t.hasStrict(exec, { by, action: "exec", object: "task/shop/web.1", index: null });
+      t.strictSame(exec?.details, ["program /bin/echo"]);
+      t.strictSame(label?.by, { tokenId: null, tokenName: null, from: null, node: "n2" });
+      t.notMatch(readFileSync(join(n1.dataDirectory, "audit/1/00000001.events"), "utf8"), /-value/);
+      const { stdout } = await type("audit", "--by=ci", "--action=exec", "web");
+      t.match(
+        stdout,
+        /^TIME.*\n\S+ +ci \(\w+\) +127\.0\.0\.1 +exec +task\/shop\/web\.1 +program \/bin\/echo\n$/,
+      );
+      const typo = await type("audit", "--action=exce", "web");
+      t.match(typo.stderr, /^none has that action; others have: exec, up$/m);
+      t.match((await type("audit", "--until=2d")).stderr, /^none until \d{4}-/m);
+      const [event] = await n1.json<EventView[]>("events", "--reason=ServiceUpdated");
+      t.strictSame(event?.by, by);
+    },
+  );
+
+  await t.test("a client cannot name another address for itself", async (t) => {
+    const socket = connect({ host: n1.address, port: 7946, rejectUnauthorized: false });
+    socket.write(
+      "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\nGET /v1/whoami HTTP/1.1\r\nHost: n1\r\n\r\n",
+    );
+    t.match(Buffer.concat(await socket.toArray()).toString(), /^HTTP\/1\.1 400 /);
+  });
+
+  await t.test(
+    "[O2] it outlives the machine that was asked, and a context goes on to the next",
+    async (t) => {
+      const before = await auditOf(n3);
+      await n3.stop("SIGKILL");
+      await until("two go on", async () => {
+        const quorum = await quorumOf(n2);
+        return quorum?.hasQuorum && quorum.votersAlive === 2;
+      });
+      t.strictSame(await auditOf(n2), before);
+      t.match(await type("scale", "-d", "web=2"), { status: 0 });
+      const scales = await auditOf(n2, "action=scale");
+      t.strictSame(
+        scales.map(({ by, details }) => [by?.node, ...details]),
+        [["n2", "replicas 1 -> 2"]],
+      );
+    },
+  );
+
+  await t.test(
+    "[O2] what is done without a quorum is told too, also after a restart",
+    async (t) => {
+      await n2.stop("SIGKILL");
+      await until("n1 is alone", async () => (await quorumOf(n1))?.hasQuorum === false);
+      t.match(await type("scale", "web=1"), { status: 5 });
+      t.match(await type("exec", "web.1", "/bin/true"), { status: 0 });
+      const waiting = "action=queue,exec&by=ci";
+      const noted = await auditOf(n1, waiting);
+      t.strictSame(
+        noted.map(({ action }) => action),
+        ["exec", "queue", "exec"],
+      );
+      await n1.stop("SIGTERM");
+      await Promise.all([n1.start(undefined), n2.start(undefined)]);
+      await until("n2 has all", async () => (await auditOf(n2, waiting)).length === 3);
+      t.strictSame(await auditOf(n2, waiting), noted);
+      await until("it is agreed", async () => (await auditOf(n2, "action=scale")).length === 2);
+      const [, agreed] = await auditOf(n2, "action=scale");
+      t.match(agreed, { by: { tokenName: "ci", from: "127.0.0.1", node: "n1" }, queuedAt: /^\d/ });
+    },
+  );
+});

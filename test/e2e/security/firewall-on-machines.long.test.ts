@@ -1,0 +1,141 @@
+import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import type { FirewallView, OpenPort } from "../../../src/api/contract/index.ts";
+import { notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { neighbour } from "../machines.ts";
+import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
+import { outsidePort } from "../names/outside.ts";
+import { probeImage, probing } from "../names/probe.ts";
+
+const skip = notLong ?? clusterUnavailable() ?? (!existsSync("/usr/sbin/ufw") && "needs ufw");
+const timeout = 600_000;
+
+type Told = Record<"ports" | "open" | "close", OpenPort[]> & { nodes: { address: string }[] };
+
+t.test("the firewall on three machines", { skip, timeout }, async (t) => {
+  const hook = join(shortDirectory(t), "hook");
+  writeFileSync(hook, '#!/bin/sh\ncat >>"$0.log"\n', { mode: 0o755 });
+  const told = (): Told[] =>
+    readFileSync(`${hook}.log`, "utf8")
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+  const cluster = await Cluster.start(t, { firstDaemon: [`--firewall-hook=${hook}`] });
+  const { machines, watch, directory, probes } = cluster;
+  const outside = cluster.on(neighbour.number);
+  const at = (number: number, port: number) => `${machines.address(number)}:${port}`;
+  const isOpen = async (number: number, port: number, protocol?: "udp") =>
+    (await outside.call(at(number, port), protocol)).error === undefined;
+  const firewall = (number: number, ...args: string[]) =>
+    machines.skeinJson<FirewallView>(number, "firewall", ...args);
+  const sh = (number: number, line: string) => cluster.run(number, "sh", "-ec", line);
+  const start = (number: number, ...argv: string[]) =>
+    machines.spawn(number, argv, { logFile: join(directory, "programs") });
+  const rules = (number: number) => sh(number, "nft list table inet skein_firewall");
+
+  // Programs of the machines' owner. SSH is known by the name of its process.
+  copyFileSync(join(probes, "musl"), join(directory, "sshd"));
+  start(1, join(directory, "sshd"), "serve", "ssh", "2222");
+  for (const number of numbers) start(number, join(probes, "musl"), "serve", "own", "9000", "9100");
+  await sh(1, `docker run -d -p 9200:7000 ${probeImage} /musl serve stranger 7000`);
+  for (const port of [2222, 9000, 9200]) await cluster.untilAnswers(outside, at(1, port));
+  using earlier = outside.hold(at(1, 9000), "tcp");
+  await earlier.say("before");
+
+  // Its minute passes while the others are looked at.
+  await firewall(3, "enable");
+  await machines.signalDaemon(3, "SIGKILL");
+  t.notOk(await isOpen(3, 9000), "rules that are tried hold without their daemon");
+
+  for (const number of [1, 2]) {
+    t.has(await firewall(number, "enable", "--allow=9100"), { state: "trial" });
+    t.has(await firewall(number, "confirm"), { state: "on", warnings: [] });
+  }
+  const ports = ["8080:7000", "8053:7000/udp", "7001"];
+  const services = {
+    web: probing("serve web 7000 7001", [1], { ports, "x-ingress": ["web.test:7000"] }),
+    db: probing("serve db 7000", [2]),
+  };
+  const said = await cluster.up("shop", { services });
+
+  await t.test(
+    "[F5] the published ports, the one port and SSH are open, no other",
+    { timeout },
+    async (t) => {
+      const [task] = await cluster.tasks("shop/web");
+      const chosen = Number(/(\d+)->7001/.exec(String(task?.ports))?.[1]);
+      for (const port of [8080, chosen, 2222, 9100]) t.ok(await isOpen(1, port), `${port} is open`);
+      t.ok((await isOpen(2, 8080)) && (await isOpen(2, 8053, "udp")), "by way of another machine");
+      const others = [isOpen(1, 9000), isOpen(1, 9100, "udp"), isOpen(1, 9200)];
+      t.strictSame(await Promise.all(others), [false, false, false]);
+      t.has(await earlier.say("after"), { text: "after" }, "an open connection stays");
+      const web = await cluster.inside("shop/web");
+      t.has(await web.call("db:7000"), { by: "db" }, "names work");
+      t.has(
+        await web.call(at(neighbour.number, outsidePort)),
+        { by: "outside" },
+        "and the way out",
+      );
+    },
+  );
+
+  await t.test("[F12] the hook is told the same ports, and where they answer", async (t) => {
+    t.match(said, "8080");
+    const last = told().at(-1);
+    t.strictSame(last?.ports, (await firewall(1, "status")).ports);
+    t.strictSame(
+      last?.nodes.map(({ address }) => address),
+      numbers.map((number) => machines.address(number)),
+    );
+    t.ok(told().some(({ open }) => open.some(({ first }) => first === 8080)));
+  });
+
+  await t.test("beside ufw, a port is open where both let it in", { timeout }, async (t) => {
+    await sh(2, "cp -a /etc/ufw /run/ufw; : >/run/ufw/sysctl.conf; mount --bind /run/ufw /etc/ufw");
+    await sh(2, "ufw logging off; ufw allow 7946,8080,9000/tcp; ufw --force enable");
+    const open = await Promise.all([8080, 9000, 9100].map((port) => isOpen(2, port)));
+    t.strictSame(open, [true, false, false]);
+    t.match((await firewall(2, "status")).warnings.join(), /^ufw denies/);
+    await sh(2, "ufw disable");
+    t.notOk(await isOpen(2, 9000), "ufw takes only its own rules along");
+  });
+
+  await t.test("rules that nobody confirms go, also without a daemon", { timeout }, async (t) => {
+    await watch.until("the port is open again", 60_000, () => isOpen(3, 9000));
+    machines.startDaemon(3);
+    await cluster.untilWhole();
+    t.match(await machines.skein(3, "firewall", "confirm"), { stderr: /No rules wait/ });
+    await watch.until(
+      "the table is gone",
+      10_000,
+      async () => !(await sh(3, "nft list tables")).includes("skein_firewall"),
+    );
+  });
+
+  await t.test(
+    "confirmed rules outlive the daemon, and come back with it",
+    { timeout },
+    async (t) => {
+      await machines.signalDaemon(2, "SIGTERM");
+      t.notOk(await isOpen(2, 9000));
+      await sh(2, "nft delete table inet skein_firewall");
+      machines.startDaemon(2);
+      await cluster.untilWhole();
+      await cluster.untilAnswers(outside, at(2, 8080));
+      t.strictSame([await isOpen(2, 9000), await isOpen(2, 9100)], [false, true]);
+    },
+  );
+
+  await t.test("[F5] a port closes with its service", { timeout }, async (t) => {
+    t.match(await rules(1), "8080");
+    await cluster.skein("rm", "shop/web");
+    await watch.until("the rule is gone", 10_000, async () => !(await rules(1)).includes("8080"));
+    await watch.until("the hook is told", 10_000, () =>
+      told().some(({ close }) => close.some(({ first }) => first === 8080)),
+    );
+    t.comment(await cluster.skein("firewall", "disable"));
+    t.ok(await isOpen(1, 9200), "without the firewall, all is as before");
+  });
+});

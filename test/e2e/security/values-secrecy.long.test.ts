@@ -1,0 +1,167 @@
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { openEnvelope } from "../../../src/features/secrets/io/envelope.ts";
+import { decodeCommand } from "../../../src/model/state/index.ts";
+import { decodeProposal } from "../../../src/raft/proposal.ts";
+import { clusterKeySeed, loadClusterKey } from "../../../src/transport/io/pki/cluster-key.ts";
+import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
+import { notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { Machines, machinesUnavailable } from "../machines.ts";
+import { filesHolding, holds, logEntries } from "../needles.ts";
+import { Watch } from "../watch.ts";
+
+const skip =
+  notLong ??
+  machinesUnavailable() ??
+  (spawnSync("which", ["tcpdump"]).status !== 0 && "needs tcpdump");
+const voters = [1, 2, 3];
+const numbers = [...voters, 4];
+const secret = "correct-horse-battery-4711";
+
+const manifestFor = (machine: number) => `name: shop
+services:
+  web:
+    image: skein-test/web:1
+    x-machines: [m${machine}]
+    secrets: [db]
+    configs: [url]
+    deploy: {update_config: {monitor: 0s}}
+secrets:
+  db: {file: ./password}
+configs:
+  url: {template_driver: golang, content: 'db://{{secret "db"}}'}
+`;
+
+t.test(
+  "[J4] A secret on four machines, of which three vote",
+  { skip, timeout: 300_000 },
+  async (t) => {
+    await using machines = await Machines.start(4);
+    const watch = new Watch(t, machines, numbers);
+    const directory = shortDirectory(t);
+    const at = (name: string) => join(directory, name);
+    writeFileSync(at("password"), secret);
+    writeFileSync(at("phrase"), "a b c");
+    for (const number of numbers) {
+      const logFile = at(`${number}.log`);
+      const flags = [
+        "--immediate-mode",
+        "-i",
+        "any",
+        "-Z",
+        "root",
+        "-U",
+        "-w",
+        at(`${number}.pcap`),
+      ];
+      machines.spawn(number, ["tcpdump", ...flags], { logFile });
+      await watch.until("it captures", 10_000, () =>
+        readFileSync(logFile).includes("listening on"),
+      );
+    }
+    machines.startDaemon(1);
+    await watch.until(
+      "the first daemon answers",
+      30_000,
+      async () => (await watch.voters(1)) === 1,
+    );
+    const token = (await machines.skein(1, "token", "create")).stdout.trim();
+    const joining = ["--join", `${machines.address(1)}:7946`, "--token", token];
+    for (const number of [2, 3]) machines.startDaemon(number, ...joining);
+    await watch.until("three vote", 60_000, async () => (await watch.voters(1)) === 3);
+    machines.startDaemon(4, ...joining);
+    await watch.until("the fourth follows", 60_000, () => watch.seesAllReady(4));
+
+    /** Always asked of the machine that does not vote. */
+    async function runOn(machine: number): Promise<string> {
+      writeFileSync(at("compose.yaml"), manifestFor(machine));
+      const { status, stdout, stderr } = await machines.skein(4, "up", "-f", at("compose.yaml"));
+      if (status !== 0) throw new Error(stderr);
+      await watch.until(`m${machine} has it`, 60_000, () => hasSecret(machine));
+      return stdout;
+    }
+    function hasSecret(machine: number): boolean {
+      const [id = "none"] = watch.allContainers([machine]);
+      const line = ["busybox", "cat", "/run/secrets/db", "/url"];
+      return machines.docker(machine, "exec", id, ...line).stdout === `${secret}db://${secret}`;
+    }
+    /** Whether any key in a machine's directory opens the envelope in its log. */
+    async function canOpen(machine: number): Promise<boolean> {
+      const data = machines.dataPath(machine);
+      const [envelope] = (await logEntries(t, data))
+        .map((entry) => decodeCommand(decodeProposal(entry)?.data ?? entry))
+        .flatMap((each) =>
+          each?.kind === "put_value" && each.body?.kind === "sealed" ? each.body : [],
+        );
+      if (envelope === undefined) throw new Error(`m${machine} has no envelope`);
+      const clusterKey = loadClusterKey(data);
+      const own = (await loadOrCreateIdentity(data)).privateKey.raw.subarray(0, 32);
+      const seeds = [own, ...(clusterKey ? [clusterKeySeed(clusterKey)] : [])];
+      const file = join(data, "value-keys.json");
+      const grants = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {};
+      const tries = [envelope, ...Object.values<{ key: string }>(grants)].flatMap(({ key }) =>
+        seeds.map(async (seed) =>
+          openEnvelope({ kind: "secret", name: "shop_db" }, { ...envelope, key }, seed),
+        ),
+      );
+      return (await Promise.any(tries).then(String, () => "")) === secret;
+    }
+
+    await t.test("a machine that neither votes nor runs a user cannot open it", async (t) => {
+      await runOn(2);
+      t.match(await runOn(2), "no changes", "and yet it can tell that it is the same");
+      t.strictSame(await Promise.all(numbers.map(canOpen)), [true, true, true, false]);
+      const backup = await machines.skein(4, "backup", "-", "--passphrase-file", at("phrase"));
+      t.match(backup.stderr, "Ask a voter");
+    });
+
+    await t.test("it can while it runs one, and no longer", async (t) => {
+      await runOn(4);
+      t.ok(await canOpen(4));
+      const memory = machines.pathOf(4, "/run/skein/values");
+      t.equal(filesHolding(memory, secret).length, 2);
+      await runOn(3);
+      await watch.until("its files are gone", 30_000, () => !existsSync(memory));
+      t.notOk(await canOpen(4));
+      await runOn(4);
+    });
+
+    await t.test("it is on no disk and no wire, and in nothing that is shown", async (t) => {
+      const backup = ["backup", "-", "--passphrase-file", at("phrase")];
+      for (const args of [["events"], ["export"], ["inspect", "web", "--json"], backup]) {
+        const { stdout } = await machines.skein(1, ...args);
+        t.ok(stdout.includes("shop_db") && !holds(stdout, secret), args.join(" "));
+      }
+      for (const number of numbers) {
+        const data = machines.dataPath(number);
+        const everyProcess = "cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ";
+        const places = {
+          log: Buffer.concat(await logEntries(t, data)),
+          traffic: readFileSync(at(`${number}.pcap`)),
+          output: machines.daemonLog(number),
+          processes: machines.exec(number, ["sh", "-c", everyProcess]).stdout,
+        };
+        for (const [name, bytes] of Object.entries(places)) {
+          t.ok(
+            bytes.length > 500 && !holds(bytes, secret),
+            `${name} of m${number}, ${bytes.length} bytes`,
+          );
+        }
+        // With the files of its engine.
+        t.strictSame(filesHolding(join(data, ".."), secret), []);
+      }
+    });
+
+    await t.test("its user starts after a loss of power, with no voter left", async (t) => {
+      for (const number of numbers) await machines.kill(number);
+      await machines.start(4);
+      t.notOk(existsSync(machines.pathOf(4, "/run/skein/values")));
+      machines.startDaemon(4);
+      await watch.until("it runs again", 60_000, () => hasSecret(4));
+      t.match((await machines.skein(4, "up", "-d", "-f", at("compose.yaml"))).stdout, "no changes");
+    });
+  },
+);

@@ -1,0 +1,216 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import t from "tap";
+import { request } from "../../../scripts/demo/cluster.ts";
+import type { EventView, TaskView } from "../../../src/api/contract/index.ts";
+import { buildBareImage, docker } from "../../agent/runtime/docker-fixture.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { shortDirectory } from "../directory.ts";
+import { OneNode, shell, whyNoNode } from "../one-node.ts";
+import { allowedMs } from "../watch.ts";
+
+/** What checks do to a service that people use, on the real engine. */
+
+const skip = await whyNoNode();
+const address = "127.0.79.1";
+const port = 8090;
+const early = "nobody has asked whether I am healthy";
+
+/**
+ * A web server that listens at once and is healthy once `/ready` is there, until `/sick` is.
+ * Its page is {@link early} up to the first check that passes, then its host name. It serves on
+ * when it is asked to end, so that who still sends requests to it is seen.
+ */
+const script = `mkdir -p /www/cgi-bin
+echo '${early}' > /www/index.html
+cat > /www/cgi-bin/healthz <<'END'
+#!/bin/sh
+if test -e /ready && test ! -e /sick; then
+  hostname > /www/page
+  mv /www/page /www/index.html
+  printf 'Status: 200 OK\\r\\n\\r\\n'
+else
+  printf 'Status: 500 Internal Server Error\\r\\n\\r\\n'
+fi
+END
+chmod +x /www/cgi-bin/healthz
+exec httpd -f -p 8080 -h /www`;
+
+const check = { interval: "1s", timeout: "5s", retries: 2, start_period: "300s" };
+
+type Answer = { readonly atMs: number; readonly body: string };
+
+/** Asks through the published port, one request after the other, and keeps what came back. */
+class Asking implements AsyncDisposable {
+  readonly answers: Answer[] = [];
+  readonly #stopping = new AbortController();
+  readonly #done = this.#run();
+
+  /** What was answered since then. */
+  since(atMs: number): ReadonlySet<string> {
+    return new Set(this.answers.filter((each) => each.atMs >= atMs).map(({ body }) => body));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopping.abort();
+    await this.#done;
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#stopping.signal.aborted) {
+      const atMs = performance.now();
+      const body = await request({ host: address, port }).catch((error: Error) => error.message);
+      this.answers.push({ atMs, body });
+      await sleep(10);
+    }
+  }
+}
+
+t.test("health on the real engine", { skip, timeout: 380_000 }, async (t) => {
+  const bare = await buildBareImage();
+  await using one = await OneNode.start(shortDirectory(t), address);
+  const { node } = one;
+  /** Without a process for each look. */
+  const running = async (name: string) =>
+    ((await node.get<TaskView[]>("/v1/tasks?namespace=kinds")) ?? []).filter(
+      ({ service, desired }) => service === name && desired === "running",
+    );
+
+  await t.test(
+    "[G1] a command, HTTP and TCP each tell who is healthy; the last two need nothing in the image",
+    async (t) => {
+      const http = { image: bare, expose: ["8080", "8081"] };
+      const once = { interval: "1s", timeout: "5s", retries: 1 };
+      const patient = { ...once, start_period: "300s" };
+      const waits = shell("exec sleep 1000");
+      const up = await one.up(
+        {
+          "good-command": { ...waits, healthcheck: { test: "test -e /bin/sh", ...patient } },
+          "good-http": { ...http, "x-healthcheck": { http: ":8080/", ...patient } },
+          "good-tcp": { ...http, "x-healthcheck": { tcp: ":8080", ...patient } },
+          "bad-command": { ...waits, healthcheck: { test: "echo no such file; exit 7", ...once } },
+          "bad-http": { ...http, "x-healthcheck": { http: ":8080/missing", ...once } },
+          "bad-tcp": { ...http, "x-healthcheck": { tcp: ":8081", ...once } },
+        },
+        "--detach",
+      );
+      t.equal(up.status, 0, up.stderr);
+      for (const name of ["good-command", "good-http", "good-tcp"]) {
+        await one.until(`${name} is healthy`, 30_000, async () => {
+          return (await running(name)).some(({ health }) => health === "healthy");
+        });
+      }
+      for (const [name, message] of [
+        ["bad-command", /exit code 7\. no such file/],
+        ["bad-http", /GET \/missing answered with status 404/],
+        ["bad-tcp", /ECONNREFUSED/],
+      ] as const) {
+        await one.until(`${name} is unhealthy`, 30_000, async () => {
+          const events = await node.json<EventView[]>("events", name);
+          return events.some((each) => each.reason === "Unhealthy" && message.test(each.message));
+        });
+      }
+      const [{ containerId = "" } = {}] = await running("good-http");
+      const shellCall = await docker("exec", containerId ?? "", "/bin/sh", "-c", "true").then(
+        () => "it ran",
+        (error: { readonly stdout?: string }) => error.stdout,
+      );
+      t.match(shellCall, /no such file/, "there is no shell");
+      t.equal((await node.skein("down", "-n", "kinds")).status, 0);
+    },
+  );
+
+  await using asking = new Asking();
+  const web = {
+    ...shell(script),
+    stop_grace_period: "4s",
+    ports: [`${port}:8080`],
+    "x-healthcheck": { http: ":8080/cgi-bin/healthz", ...check },
+  };
+  /** Its container, by the name that it answers with. */
+  const nameOf = async (slot: number) => {
+    const task = (await running("web")).find((each) => each.slot === slot);
+    return task?.status === "running" ? (task.containerId ?? "").slice(0, 12) : "";
+  };
+  const directly = async (container: string) => {
+    const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}";
+    return await request({ host: await docker("inspect", "-f", format, container), port: 8080 });
+  };
+  const answersBy = (...names: readonly string[]) =>
+    one.until(`${names.join(" and ")} answer`, 30_000, async () => {
+      const from = performance.now();
+      await one.until("some requests more", 10_000, async () => {
+        return asking.answers.filter(({ atMs }) => atMs >= from).length >= 10;
+      });
+      return [...asking.since(from)].toSorted().join() === names.toSorted().join();
+    });
+
+  await t.test("[G4] a slow starter gets no request before its first pass", async (t) => {
+    const up = await one.up({ web: { ...web, deploy: { replicas: 2 } } }, "--detach");
+    t.equal(up.status, 0, up.stderr);
+    await one.until("both listen", 30_000, async () => {
+      const names = [await nameOf(1), await nameOf(2)];
+      if (names.includes("")) return false;
+      const pages = await Promise.all(names.map(directly)).catch(() => []);
+      return pages.length === 2 && pages.every((page) => page === early);
+    });
+    const [first, second] = [await nameOf(1), await nameOf(2)];
+    const from = performance.now();
+    await one.until("asked while nobody is ready", 10_000, async () => {
+      return asking.answers.filter(({ atMs }) => atMs >= from).length >= 20;
+    });
+    t.match([...asking.since(from)], [/^status 503/], "there is nobody to send it to");
+    await docker("exec", first, "touch", "/ready");
+    await answersBy(first);
+    t.equal(await directly(second), early, "the other one listens all the time");
+    await docker("exec", second, "touch", "/ready");
+    await answersBy(first, second);
+    t.notOk(asking.since(0).has(early));
+  });
+
+  await t.test(
+    "[G2] a check that fails takes out of the routing, then restarts, then routes again",
+    async (t) => {
+      const [sick, well] = [await nameOf(1), await nameOf(2)];
+      const ended = docker("wait", sick).then(() => performance.now());
+      const fromMs = performance.now();
+      await docker("exec", sick, "touch", "/sick");
+      const endedMs = await ended;
+      const lastMs = asking.answers.findLast(({ body }) => body === sick)?.atMs ?? 0;
+      t.comment(
+        `asked for ${Math.round(lastMs - fromMs)} ms more, ended ${endedMs - lastMs} later`,
+      );
+      const checksMs = check.retries * 1_000;
+      t.ok(lastMs - fromMs < allowedMs(checksMs + 2_000), "out after as many checks as asked for");
+      const meanwhile = asking.answers.filter(({ atMs }) => atMs > lastMs && atMs < endedMs);
+      t.ok(meanwhile.length >= 10, "it was not asked any more while it still ran");
+
+      let again = "";
+      await one.until("it is started again", 30_000, async () => {
+        again = await nameOf(1);
+        return again !== "" && again !== sick;
+      });
+      matchWhole(t, await running("web"), [
+        { slot: 1, restarts: 1 },
+        { slot: 2, restarts: 0 },
+      ]);
+      await answersBy(well);
+      await docker("exec", again, "touch", "/ready");
+      await answersBy(again, well);
+      t.strictSame(
+        [...asking.since(fromMs)].toSorted(),
+        [sick, well, again].toSorted(),
+        "no request failed, and none came too early",
+      );
+    },
+  );
+
+  await t.test("[B5] of two replicas the one that is not healthy goes first", async (t) => {
+    const [old, well] = [await nameOf(1), await nameOf(2)];
+    await docker("exec", old, "rm", "/ready"); // It would start again with it.
+    await docker("kill", old);
+    await answersBy(well);
+    t.equal((await node.skein("scale", "web=1")).status, 0);
+    matchWhole(t, await running("web"), [{ slot: 2, health: "healthy" }]);
+    t.equal(await nameOf(2), well);
+  });
+});

@@ -1,0 +1,92 @@
+import { execFileSync } from "node:child_process";
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { notLong } from "../../long.ts";
+import { buildImage, imagesIn } from "../images/build.ts";
+import { Cluster, clusterUnavailable } from "../names/cluster.ts";
+import { balancer } from "./balancer.checks.ts";
+import { blog } from "./blog.checks.ts";
+import { database } from "./database.checks.ts";
+import { dns } from "./dns.checks.ts";
+import { files } from "./files.checks.ts";
+import { gateway } from "./gateway.checks.ts";
+import { git } from "./git.checks.ts";
+import { logs } from "./logs.checks.ts";
+import { mail } from "./mail.checks.ts";
+import { monitoring } from "./monitoring.checks.ts";
+import { queue } from "./queue.checks.ts";
+import { registry } from "./registry.checks.ts";
+import { sensors } from "./sensors.checks.ts";
+import { type Check, Stack } from "./stack.ts";
+import { webapp } from "./webapp.checks.ts";
+import { wiki } from "./wiki.checks.ts";
+
+/**
+ * The folders of stacks/ are projects for Docker Compose or Swarm, and know nothing of Skein: where
+ * one fails, mend Skein. `SKEIN_STACKS=blog,mail` runs only these.
+ */
+
+const skip = notLong ?? clusterUnavailable() ?? longPackagesMissing() ?? false;
+const timeout = 1_800_000;
+
+const stacks: Readonly<Record<string, readonly [Check, string]>> = {
+  blog: [blog, "WordPress keeps posts in MariaDB, and uploads in a directory"],
+  files: [files, "a WebDAV server has its users in Postgres, a cache, and cron on its files"],
+  monitoring: [monitoring, "Prometheus finds an agent on each machine, and raises an alert"],
+  webapp: [webapp, "an application is built from source, migrated, rebuilt and rolled back"],
+  mail: [mail, "Postfix and Dovecot take and hand out mail on seven ports, beside a name server"],
+  queue: [queue, "workers come and go with their hooks, and lose no job"],
+  git: [git, "what is pushed over SSH is shown by cgit"],
+  gateway: [gateway, "nginx has ports 80 and 443, before the site of another project"],
+  dns: [dns, "dnsmasq filters what Unbound answers"],
+  sensors: [sensors, "Mosquitto keeps users and messages for a client on a machine's network"],
+  wiki: [wiki, "DokuWiki's pages are changed by visitors and beside the Compose file"],
+  database: [database, "Postgres answers on loopback only, is pooled, backed up and moved"],
+  registry: [registry, "a registry has its certificate and changing users from secrets"],
+  logs: [logs, "rsyslog collects from engines and from outside"],
+  balancer: [balancer, "HAProxy on each machine finds the replicas, and outlives a bad config"],
+};
+
+t.setTimeout(timeout);
+
+t.test("[D10] [M12] whole stacks run unchanged on three machines", { skip, timeout }, async (t) => {
+  const chosen = (process.env["SKEIN_STACKS"]?.split(",") ?? Object.keys(stacks)).map((name) => {
+    const stack = stacks[name];
+    if (!stack) throw new Error(`SKEIN_STACKS: ${name} is none of ${Object.keys(stacks)}`);
+    return [name, ...stack] as const;
+  });
+  const cluster = await Cluster.start(t, { firstDaemon: [] });
+  await loadImages(
+    cluster,
+    chosen.map(([name]) => name),
+  );
+
+  for (const [name, check, job] of chosen) {
+    await t.test(`${name}: ${job}`, { timeout }, async (t) => {
+      const stack = Stack.copy(t, cluster, name);
+      try {
+        await check(t, stack);
+      } catch (error) {
+        t.comment(await stack.skein("ps").catch(String));
+        t.comment(await stack.skein("logs", "--tail=20").catch(String));
+        throw error;
+      } finally {
+        await stack.down();
+      }
+    });
+  }
+});
+
+/** On the first machine only; the others get them from there. */
+async function loadImages(cluster: Cluster, names: readonly string[]): Promise<void> {
+  const files = globSync(
+    names.map((name) => join(import.meta.dirname, name, "**/{*compose.*,Dockerfile}")),
+  );
+  const images = imagesIn(files.map((file) => readFileSync(file, "utf8")).join("\n"));
+  for (const image of images) buildImage(image, cluster.directory);
+  const archive = join(cluster.directory, "images.tar");
+  execFileSync("docker", ["save", "--output", archive, ...images]);
+  await cluster.run(1, "docker", "load", "--input", archive);
+}

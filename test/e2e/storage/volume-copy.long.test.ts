@@ -1,0 +1,138 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import type { TaskView, VolumeView } from "../../../src/api/contract/index.ts";
+import { notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { Machines, machinesUnavailable } from "../machines.ts";
+import { brief } from "../one-node.ts";
+import { Watch } from "../watch.ts";
+
+const skip = notLong ?? machinesUnavailable() ?? false;
+const socketPath = "/var/lib/skein/data/skein.sock";
+const megabytes = Number(process.env["SKEIN_VOLUME_MB"] ?? 2_048);
+
+t.test("volumes on three machines", { skip, timeout: 900_000 }, async (t) => {
+  await using machines = await Machines.start(3);
+  const watch = new Watch(t, machines, [1, 2, 3], { socketPath });
+  const start = (number: number, ...args: readonly string[]) =>
+    machines.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
+  const skein = async (...args: readonly string[]) => {
+    const { status, stdout, stderr } = await watch.skein(2, ...args);
+    if (status !== 0) throw new Error(`exit ${status}: ${stderr}`);
+    return stdout;
+  };
+  const until = (what: string, test: () => Promise<boolean>) => watch.until(what, 90_000, test);
+  const allReady = () =>
+    until("all are ready", async () =>
+      (await Promise.all([1, 2, 3].map((from) => watch.seesAllReady(from)))).every(Boolean),
+    );
+  const runsOn = (machine: string, service = "db") =>
+    until(`${service} runs on ${machine}`, async () => {
+      const tasks: TaskView[] = JSON.parse(await skein("ps", service, "--json"));
+      return tasks.some(({ status, node }) => status === "running" && node === machine);
+    });
+  const copies = async () => {
+    const views: VolumeView[] = JSON.parse(await skein("volume", "ls", "--json"));
+    return views
+      .filter(({ name }) => name === "big")
+      .map(({ node, status }) => `${node} ${status}`);
+  };
+  const inside = (line: string) => skein("exec", "db", "sh", "-ec", line);
+  const content = () => inside("md5sum /data/*; stat -c '%n %u %a %Y' /data /data/* /logs/*");
+  const underWay = () =>
+    until("bytes arrive", async () => {
+      const path = machines
+        .docker(3, "volume", "inspect", "-f", "{{.Mountpoint}}", "big")
+        .stdout.trim();
+      return machines.exec(3, ["test", "-s", `${path}/blob`]).status === 0;
+    });
+  const copy = (asked: number) => watch.skein(asked, "volume", "copy", "big", "--to", "m3");
+
+  start(1);
+  await until("the first daemon answers", async () => (await watch.nodes(1)).length === 1);
+  const token = (await watch.skein(1, "token", "create")).stdout.trim();
+  for (const number of [2, 3])
+    start(number, "--join", `${machines.address(1)}:7946`, "--token", token);
+  await until("all vote", async () => (await watch.voters(1)) === 3);
+  await allReady();
+
+  machines.docker(2, "volume", "create", "big");
+  const file = join(shortDirectory(t), "compose.yaml");
+  const idle = { ...brief, image: "skein-test/web:1", command: ["sleep", "10000"] };
+  const services = {
+    db: { ...idle, volumes: ["big:/data", "logs:/logs"] },
+    cron: { ...idle, volumes: ["logs:/logs"] },
+    site: { ...idle, volumes: ["/var/lib/skein/site:/site"] },
+  };
+  machines.exec(2, ["mkdir", "/var/lib/skein/site"]);
+  const volumes = { big: { external: true }, logs: { "x-export": "* * * * *" } };
+  writeFileSync(file, JSON.stringify({ name: "shop", services, volumes }));
+  await skein("up", "-f", file);
+
+  await t.test(
+    "[K2] tasks go to the machine that has their volume, or their directory",
+    async (t) => {
+      for (const service of Object.keys(services)) await runsOn("m2", service);
+      t.strictSame(await copies(), ["m2 used"]);
+    },
+  );
+  await inside(
+    `dd if=/dev/urandom of=/data/blob bs=1M count=${megabytes}; chown -R 70 /data; date > /logs/a`,
+  );
+  const original = await content();
+
+  await t.test("a cut line leaves the service where it was, and says so", async (t) => {
+    const copying = copy(2);
+    await underWay();
+    machines.cut(3);
+    const { status, stderr } = await copying;
+    t.equal(status, 9, stderr);
+    t.match(stderr, "tasks start again on m2");
+    await runsOn("m2");
+    machines.heal(3);
+    await allReady();
+    await until("the half copy is gone", async () => (await copies()).length === 1);
+  });
+
+  await t.test("so does the death of the daemon that was asked, and receives", async (t) => {
+    const copying = copy(3);
+    await underWay();
+    await machines.signalDaemon(3, "SIGKILL");
+    const { stderr } = await copying;
+    t.match(stderr, /the cluster starts .*shop\/db/, stderr);
+    await runsOn("m2");
+    start(3);
+    await allReady();
+    t.strictSame(await copies(), ["m2 used", "m3 incomplete"]);
+  });
+
+  await t.test("[K2] after a copy the services go on with the same content", async (t) => {
+    const beganMs = performance.now();
+    const { status, stderr } = await copy(1);
+    t.equal(status, 0, stderr);
+    t.comment(`${megabytes} MiB in ${Math.round(performance.now() - beganMs)} ms`);
+    await runsOn("m3");
+    await runsOn("m3", "cron");
+    t.equal(await content(), original);
+    t.strictSame(await copies(), ["m2 left", "m3 used"]);
+    await skein("volume", "rm", "big", "--node", "m2");
+  });
+
+  await t.test(
+    "[K1] which outlives a restart of their engine, and is exported on its schedule",
+    async (t) => {
+      await machines.restartEngine(3);
+      await until("db runs", () =>
+        inside("true").then(
+          () => true,
+          () => false,
+        ),
+      );
+      t.equal(await content(), original);
+      await until("an export", async () =>
+        (await skein("events", "--reason", "VolumeExported")).includes("shop_logs"),
+      );
+    },
+  );
+});

@@ -1,0 +1,233 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import t from "tap";
+import { capture, skein } from "../../../scripts/demo/cluster.ts";
+import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { testImage } from "../../agent/runtime/docker-fixture.ts";
+import { notLong } from "../../long.ts";
+import { MachineStage } from "../../printed/machine-stage.ts";
+import { Operator } from "../../printed/stage.ts";
+import { shortDirectory } from "../directory.ts";
+import { Machines, machinesUnavailable } from "../machines.ts";
+import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
+
+/** Compose's `run`, and the names of companions, on the real engine. */
+
+const skip = await whyNoNode();
+const timeout = 300_000;
+t.setTimeout(timeout);
+
+t.test("a service of the file is run once", { skip, timeout }, async (t) => {
+  const directory = shortDirectory(t);
+  await using one = await OneNode.start(directory, "127.0.242.1");
+  const folder = join(directory, "project");
+  mkdirSync(folder);
+  const service = { image: testImage, pull_policy: "never", ...brief };
+  const services = {
+    web: {
+      ...service,
+      ...shell("echo of web; echo row > /data/row; exec busybox httpd -f -p 80"),
+      environment: { A: "file", B: "file" },
+      ports: ["18242:80"],
+      volumes: ["once:/data"],
+      secrets: ["pin"],
+      depends_on: ["db"],
+    },
+    side: { ...service, ...shell("echo of side; sleep 999"), environment: { A: "side" } },
+    db: { ...service, ...shell("sleep 999"), container_name: "kinds-store" },
+    tool: { ...service, ...shell("echo of tool"), profiles: ["tools"] },
+  };
+  Object.assign(services.side, { network_mode: "service:web" });
+  const file = {
+    name: "kinds",
+    services,
+    volumes: { once: {} },
+    secrets: { pin: { file: "pin" } },
+  };
+  writeFileSync(join(folder, "compose.yaml"), JSON.stringify(file));
+  writeFileSync(join(folder, "pin"), "1234");
+  const env = {
+    SKEIN_HOST: one.node.socketPath,
+    HOME: folder,
+    PATH: `${dirname(skein)}:${process.env["PATH"]}`,
+  };
+  const typed = (line: string) =>
+    capture("sh", ["-c", `cd && exec </dev/null && ${line}`], { env });
+  const printed = async (line: string) => {
+    const { status, stdout, stderr } = await typed(line);
+    t.equal(status, 0, line, { stderr });
+    return stdout;
+  };
+
+  await t.test(
+    "one of a profile, with nothing deployed, leaves nothing behind",
+    { timeout },
+    async (t) => {
+      t.equal(await printed("skein compose run tool"), "of tool\n");
+      t.equal(await printed("skein ls -q"), "");
+    },
+  );
+
+  await t.test(
+    "what it depends on is started, and the service itself is not",
+    { timeout },
+    async (t) => {
+      const script = 'cat /run/secrets/pin; echo " $A $B"; cat; exit 42';
+      const line = `echo in | skein compose run --rm -e B=typed web sh -c '${script}'`;
+      t.match(await typed(line), { status: 42, stdout: "1234 file typed\nin\n" });
+      t.equal(await printed("skein ls -q"), "kinds/db\n");
+    },
+  );
+
+  await t.test(
+    "beside the service it has that one's volume, and changes nothing",
+    { timeout },
+    async (t) => {
+      await printed("skein up && echo 5678 > pin");
+      const before = await printed("skein ps --json web");
+      const flags = "-T --no-deps -w /data -u 7 --entrypoint 'sh -c'";
+      const line = `skein compose run ${flags} web 'cat row /run/secrets/pin; busybox id -u'`;
+      t.match(await typed(line), { stdout: "row\n12347\n", stderr: /taken as it is deployed/ });
+      t.equal(await printed("skein ps --json web"), before);
+      t.match(await printed("script -qec 'skein compose run side busybox tty' /dev/null"), "/pts/");
+    },
+  );
+
+  await t.test("a companion goes by its own name", { timeout }, async (t) => {
+    t.equal(await printed("skein compose exec side sh -c 'echo $A'"), "side\n");
+    t.equal(await printed("skein logs side"), "web.1/side (n1) | of side\n");
+    t.match(await printed("skein compose logs"), /web.1 \(n1\) \| of web\n.*\/side .* of side\n/s);
+    t.equal(await printed("skein exec kinds-store echo by name"), "by name\n");
+    t.match(await typed("skein stop side"), { status: 2, stderr: /: skein stop kinds\/web\n$/ });
+  });
+
+  await t.test(
+    "one in the background keeps its output, and goes with the project",
+    { timeout },
+    async (t) => {
+      const name = (await printed("skein compose run -d -v ./pin:/more:ro tool cat /more")).trim();
+      await one.until("its output", 60_000, async () =>
+        (await typed(`skein logs ${name}`)).stdout.includes("5678"),
+      );
+      await printed("skein compose down -v");
+      t.equal(await printed("skein ls -q"), "");
+    },
+  );
+
+  await t.test(
+    "a test waits for a long migration and for an update, and is told of a service that is not the file's",
+    { timeout },
+    async (t) => {
+      const migrated = { migrate: { condition: "service_completed_successfully" } };
+      const chain = {
+        // Longer than anything is waited for that has no place.
+        migrate: {
+          ...service,
+          ...shell('echo migrating; sleep 13; test -z "$BAD"'),
+          environment: ["BAD"],
+          restart: "no",
+        },
+        api: {
+          ...service,
+          ...shell("sleep 999"),
+          environment: ["V"],
+          depends_on: migrated,
+          // Its update is still under way when the next command has started.
+          post_start: [{ command: ["/bin/sh", "-c", "sleep 5"] }],
+        },
+        check: { ...service, ...shell("echo checked"), depends_on: ["api"] },
+      };
+      writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "ci", services: chain }));
+      const check = (version: number) => typed(`V=${version} skein once -f ci.yaml check`);
+      t.match(await check(1), { status: 0, stdout: "checked\n" });
+      t.notMatch((await check(1)).stderr, /warning/);
+      const { stderr } = await check(2);
+      t.match(stderr, /ci\/api is used as it is deployed, which is not what this folder has/);
+      t.notMatch(stderr, /ci\/migrate is used/);
+      await printed("skein rollout status ci/api");
+      await printed("V=2 skein up -d -f ci.yaml api");
+      t.match(await check(2), { status: 0, stderr: /of the old version.*api: 1\/1 running\n/s });
+      await printed("V=2 BAD=1 skein up -d -f ci.yaml migrate");
+      t.match(await check(2), { status: 125, stdout: /^$/, stderr: /Run 2 of migrate failed/ });
+      await printed("V=2 skein up -f ci.yaml migrate");
+      t.match(
+        (await typed("skein logs ci/migrate 2>&1")).stdout,
+        /run 3 of migrate, the newest, has.*migrating\n-- ci\/migrate.1, run 2 --\n.*run 3 --\n.*migrating\n$/s,
+      );
+      await printed("skein down -f ci.yaml");
+    },
+  );
+
+  await t.test("a test does not pass on what a failed update has left", { timeout }, async (t) => {
+    const update_config = { monitor: "2s", failure_action: "${ACTION:-rollback}" };
+    const api = { ...service, ...shell('test -z "$BAD" && sleep 999'), environment: ["BAD"] };
+    const check = { ...service, ...shell("echo checked"), depends_on: ["api"] };
+    const both = { api: { ...api, deploy: { update_config } }, check };
+    writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "back", services: both }));
+    await printed("skein up -f ci.yaml api");
+    t.match(await typed("BAD=1 skein up -f ci.yaml api"), { status: 1, stderr: /rolled back/ });
+    const refused = { status: 125, stdout: /^$/ };
+    const run = (variables: string) => typed(`${variables} skein once -f ci.yaml check`);
+    t.match(await run("BAD=1"), {
+      ...refused,
+      stderr: /back\/api has failed, and was rolled back/,
+    });
+    t.equal(await printed("BAD=1 skein once --no-deps -f ci.yaml check"), "checked\n");
+    t.match(await run(""), { status: 0, stdout: "checked\n" }, "the folder has what runs");
+    await typed("BAD=1 ACTION=pause skein up -f ci.yaml api");
+    t.match(await run("BAD=1 ACTION=pause"), { ...refused, stderr: /has failed, and is paused/ });
+    await printed("skein down -f ci.yaml");
+  });
+
+  await t.test("one that fails names what it needs and is not well", { timeout }, async (t) => {
+    const both = {
+      api: { ...service, ...shell("sleep 2; echo boom; exit 3") },
+      check: { ...service, ...shell("sleep 6; exit 9"), depends_on: ["api"] },
+    };
+    writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "ill", services: both }));
+    const stderr = /it depends on ill\/api, which is not well: .*boom/;
+    t.match(await typed("skein once -f ci.yaml check"), { status: 9, stderr });
+    await printed("skein down -f ci.yaml");
+  });
+});
+
+t.test(
+  "on several machines it has the built image, the data and the names of its service",
+  { skip: notLong ?? machinesUnavailable() ?? longPackagesMissing() ?? false, timeout },
+  async (t) => {
+    await using machines = await Machines.start(3);
+    const stage = new MachineStage(machines, shortDirectory(t));
+    const folder = join(stage.directory, "shop");
+    mkdirSync(join(folder, "site"), { recursive: true });
+    const operator = new Operator(stage, folder);
+    await operator.must("skein daemon");
+    await operator.join("n2", "n3");
+    const services = {
+      web: { ...brief, build: ".", volumes: ["data:/data"], depends_on: ["db"] },
+      cms: { ...brief, image: "example/web:1", volumes: ["./site:/site"] },
+      db: { ...brief, image: "example/web:1", "x-network": { allow: ["web"] } },
+    };
+    writeFileSync(
+      join(folder, "compose.yaml"),
+      JSON.stringify({ services, volumes: { data: {} } }),
+    );
+    writeFileSync(join(folder, "Dockerfile"), "FROM example/web:1\nENV BUILT=yes\n");
+    writeFileSync(join(folder, "site/index.html"), "delivered\n");
+    await operator.must("skein up");
+    await operator.must("skein exec web sh -c 'echo row > /data/row'");
+    const script = "echo $BUILT $(cat /data/row); wget -q -O /dev/null db && echo reached";
+    t.match(await operator.must(`skein compose run -T web sh -c '${script}'`), /yes row\s+reached/);
+    await operator.must("skein compose run -T cms sh -c 'echo written > /site/new'");
+    t.match(await operator.must("skein exec cms cat /site/new"), "written");
+    t.not((await operator.try("skein compose run -T cms wget -q -T 5 -O - db")).status, 0);
+
+    const tests = {
+      services: { check: { ...brief, image: "example/web:1", depends_on: ["web"] } },
+    };
+    writeFileSync(join(folder, "compose.override.yaml"), JSON.stringify(tests));
+    const check = () => operator.must("skein once -T --build check true 2>&1");
+    t.notMatch(await check(), /warning/);
+    writeFileSync(join(folder, "Dockerfile"), "FROM example/web:1\nENV BUILT=again\n");
+    t.match(await check(), /shop\/web is used as it is deployed/);
+  },
+);

@@ -1,0 +1,196 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
+import t, { type Test } from "tap";
+import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster.ts";
+import type { TaskView } from "../../../src/api/contract/index.ts";
+import { buildBareImage } from "../../agent/runtime/docker-fixture.ts";
+import { shortDirectory } from "../directory.ts";
+import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
+
+/** `cp` and `port-forward`, asked of one daemon, for containers of another on the real engine. */
+
+const skip = await whyNoNode();
+const on = (node: string) => ({
+  ...brief.deploy,
+  placement: { constraints: [`node.hostname == ${node}`] },
+});
+
+/** Says all that it has to say first, and then tells the next caller how much it was sent. */
+const speaksFirst = `let heard = 0;
+require("node:net").createServer({ allowHalfOpen: true }, (socket) => {
+  socket.end(String(heard));
+  socket.on("error", () => {}).on("data", (bytes) => { heard += bytes.length; });
+}).listen(process.env.PORT, "127.0.0.1");`;
+
+t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  const asked = new DemoNode({ name: "n2", address: "127.0.235.2", directory, runtime: "process" });
+  await using ending = new AsyncDisposableStack();
+  ending.defer(() => asked.remove());
+  const one = ending.use(await OneNode.start(directory, "127.0.235.1"));
+  const token = (await one.node.skein("token", "create")).stdout.trim();
+  await asked.start({ seed: "127.0.235.1:7946", token });
+  const serve = `mkdir /www; hostname >/www/index.html; httpd -p 127.0.0.1:81 -h /www
+    nc -ll -p 7 -e wc -c & exec httpd -f -p 80 -h /www`;
+  const up = await one.up({
+    web: { ...shell(serve), deploy: { ...on("n1"), replicas: 2 } },
+    pod: { ...shell("exec sleep 999"), read_only: true, tmpfs: "/scratch", deploy: on("n1") },
+    side: { ...shell("echo side >/mark; exec sleep 999"), network_mode: "service:pod" },
+    bare: { image: await buildBareImage(), deploy: on("n1") },
+    once: { ...shell("echo result >/report"), restart: "no", deploy: on("n1") },
+    plain: {
+      image: process.execPath,
+      command: ["-e", speaksFirst],
+      expose: ["80"],
+      deploy: on("n2"),
+    },
+  });
+  t.equal(up.status, 0, up.stderr);
+
+  const home = join(directory, "home");
+  mkdirSync(join(home, "site", "deep"), { recursive: true });
+  writeFileSync(join(home, "site", "deep", "large"), Buffer.alloc(8_000_000, "0123456"));
+  const env = { SKEIN_HOST: asked.socketPath, PATH: `${join(skein, "..")}:${process.env["PATH"]}` };
+  const typed = (line: string) => capture("sh", ["-ec", `cd ${home}; ${line}`], { env });
+  const printed = async (line: string) => {
+    const { status, stdout, stderr } = await typed(line);
+    t.equal(status, 0, line, { stderr });
+    return stdout;
+  };
+
+  await t.test(
+    "a folder goes into an image without a shell, and comes back as it was",
+    async (t) => {
+      await printed("cd site; echo 1 >run; chmod 750 run; ln -s deep/large link; ln run same");
+      t.equal(await printed("skein cp ./site bare:/srv"), "copied ./site to bare.1:/srv\n");
+      await printed("skein cp bare:/srv back && diff -r site back");
+      const listing = (folder: string) => printed(`cd ${folder}; stat -c '%N %a %h %Y' * deep/*`);
+      t.equal(await listing("back"), await listing("site"));
+      t.equal(
+        await printed("skein cp -L bare:/srv/link . -q; stat -c '%F %s' link"),
+        "regular file 8000000\n",
+      );
+      t.equal(await printed("mkdir all; skein cp -q bare:/www/. all; ls all"), "index.html\n");
+      await printed("tar c -C site run | skein cp - bare:/www");
+      t.equal(await printed("skein cp bare:/www - | tar t"), "www/\nwww/index.html\nwww/run\n");
+    },
+  );
+
+  await t.test("a replica, all of them, a companion, and a container that has ended", async (t) => {
+    await printed("echo '{name: kinds, services: {web: {image: web}}}' >compose.yaml");
+    await printed("skein cp --here --all site/. web:/www");
+    const hosts = await printed("skein cp web.2:/www - | tar xO www/run www/index.html");
+    const tasks = await asked.json<TaskView[]>("ps", "web");
+    t.equal(hosts, `${tasks.find(({ slot }) => slot === 2)?.containerId?.slice(0, 12)}\n1\n`);
+    t.equal(await printed("skein cp -c side pod:/mark - | tar xO"), "side\n");
+    await one.until("once has ended", 60_000, async () =>
+      (await asked.json<TaskView[]>("ps", "once")).some(({ status }) => status === "completed"),
+    );
+    t.equal(await printed("skein cp -q once:/report report; cat report"), "result\n");
+  });
+
+  await t.test(
+    "owners are kept only where that is asked for",
+    { skip: process.getuid?.() !== 0 && "needs root" },
+    async (t) => {
+      await printed("touch own; chown 1234567:7 own; skein cp own web:/a; skein cp -a own web:/b");
+      t.equal(await printed("skein exec web stat -c %u:%g /a /b"), "0:0\n1234567:7\n");
+      t.equal(
+        await printed("skein cp -q web:/b a; skein cp -qa web:/b b; stat -c %u a b"),
+        "0\n1234567\n",
+      );
+    },
+  );
+
+  await t.test("what cannot be copied is refused with why", async (t) => {
+    const refusals = {
+      "web:/nothing .": [6, /nothing at web\.1:\/nothing/],
+      "site web:/no/folder": [6, /no folder web\.1:\/no\n/],
+      "site web:/www/index.html": [7, /is a file, and the folder site cannot/],
+      "site web:/www/index.html/a": [1, /not a directory/],
+      "site web:/dev/shm": [2, /\/dev is in the container's memory/],
+      "pod:/scratch/a .": [2, /\/scratch is in the container's memory/],
+      "site pod:/": [1, /read-only/],
+      "plain:/etc/hosts .": [2, /plain process without files of its own/],
+      "web:/a bare:/a": [2, /has to be a path in a task/],
+    };
+    for (const [words, [status, stderr]] of Object.entries(refusals)) {
+      t.match(await typed(`skein cp ${words}`), { status, stderr }, words);
+    }
+  });
+
+  /** Forwards until the test ends; resolves with the ports that were chosen. */
+  async function forward(t: Test, line: string) {
+    const child = spawn(skein, [...line.split(" ").slice(1)], { env: { ...process.env, ...env } });
+    const ended = once(child, "close");
+    let noted = "";
+    child.stderr.on("data", (chunk) => {
+      noted += chunk;
+    });
+    const stop = async () => {
+      child.kill("SIGINT");
+      return { status: (await ended)[0], noted };
+    };
+    t.teardown(stop);
+    const ports: number[] = [];
+    for await (const said of createInterface(child.stdout)) {
+      const port = /^Forwarding from 127\.0\.0\.1:(\d+) -> \d+$/.exec(said)?.[1];
+      if (port !== undefined && ports.push(Number(port)) === line.split(" :").length - 1) break;
+    }
+    return { ports, stop };
+  }
+  const page = (port = 0) => request({ host: "127.0.0.1", port });
+
+  await t.test(
+    "any port is reached, by many at once, also after the task is replaced",
+    async (t) => {
+      const { ports, stop } = await forward(t, "skein port-forward web :80 :81 :7 :9");
+      const [open, inner, counting, closed] = ports;
+      const pages = await Promise.all(Array.from({ length: 20 }, () => page(open)));
+      const first = pages[0];
+      t.match([...new Set(pages)].join(), /^[0-9a-f]{12}$/);
+      if (process.getuid?.() === 0) t.equal(await page(inner), first, "on its own loopback");
+      const socket = connect({ port: counting ?? 0, host: "127.0.0.1", allowHalfOpen: true });
+      t.equal(
+        await text(socket.end(Buffer.alloc(5_000_000))),
+        "5000000\n",
+        "after the client's end",
+      );
+      await t.rejects(page(closed), { code: "ECONNRESET" });
+
+      await printed("skein restart web");
+      await one.until(
+        "another task answers",
+        60_000,
+        async () => (await page(open).catch(() => first)) !== first,
+      );
+      t.match(await stop(), {
+        status: 130,
+        noted: /Nothing listens on port 9 of web\.1\.\n(?:.*\n)*going on with web\.\d on n1\n/,
+      });
+    },
+  );
+
+  await t.test(
+    "of a plain process its own ports, and a server may end its half first",
+    async (t) => {
+      const { ports } = await forward(
+        t,
+        "skein port-forward --address 127.0.0.1 svc/plain :80 :7946",
+      );
+      const [own = 0, daemons] = ports;
+      const call = () => connect({ port: own, host: "127.0.0.1", allowHalfOpen: true });
+      const socket = call();
+      t.equal((await Array.fromAsync(socket.iterator({ destroyOnReturn: false }))).join(""), "0");
+      await once(socket.end("late"), "close");
+      await one.until("it has heard that", 30_000, async () => (await text(call())) === "4");
+      await t.rejects(page(daemons), { code: "ECONNRESET" }, "not those of its machine");
+      t.match(await typed(`skein port-forward plain ${own}:80`), { status: 7, stderr: /is taken/ });
+    },
+  );
+});

@@ -1,0 +1,492 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { DemoNode } from "../../../scripts/demo/cluster.ts";
+import { launchBrowser, startRelay, visit, whyNoBrowser } from "../../../scripts/page/browser.ts";
+import { ApiClient } from "../../../src/api/client/client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import type { ServiceView } from "../../../src/api/contract/index.ts";
+import { testImage } from "../../agent/runtime/docker-fixture.ts";
+import { shortDirectory } from "../directory.ts";
+import { eventually } from "../figures/pair.ts";
+import { shell, whyNoNode } from "../one-node.ts";
+import { Tab } from "./tab.ts";
+
+/** The main ways through the page, in a real browser, against two daemons with real containers. */
+
+const skip = whyNoBrowser || (await whyNoNode());
+const timeout = 240_000;
+
+const markup = `<img src=x onerror=alert(1)><b id="planted">`;
+const value = "for-no-screen";
+
+const web = {
+  ...shell(`echo "hello from $(hostname)"; echo '${markup}'; [ -z "$BAD" ] && exec sleep 1000`),
+  environment: { GREETING: value },
+  init: true,
+  deploy: {
+    replicas: 2,
+    placement: { max_replicas_per_node: 1 },
+    update_config: { monitor: "1s", failure_action: "pause" },
+  },
+};
+
+/** A host with a slow or a full disk needs somebody, whatever runs on it. */
+async function allRun(tab: Tab): Promise<void> {
+  await tab.page.getByText("2 of 2 tasks run").waitFor();
+  await tab.page.locator(".needs li", { hasText: "shop/web" }).waitFor({ state: "detached" });
+  await tab.at((await tab.page.locator(".needs").count()) === 0 ? "All is well" : /you$|well$/);
+}
+
+t.test("the page", { skip, timeout: 580_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  const nodes = [1, 2].map((number) => {
+    const place = { name: `n${number}`, address: `127.0.222.${number}`, directory };
+    return new DemoNode({ ...place, runtime: "docker", flags: ["--timing=wan"] });
+  });
+  const [n1, n2] = nodes as [DemoNode, DemoNode];
+  const opened = new AsyncDisposableStack();
+  t.teardown(async () => {
+    await opened.disposeAsync();
+    if ((await n1.get("/v1/status")) === undefined) await n1.start(undefined);
+    await n1.skein("down", "-n", "shop");
+    for (const node of nodes) await node.remove();
+  });
+  await n1.start(undefined);
+  const joining = (await n1.skein("token", "create")).stdout.trim();
+  await n2.start({ seed: `${n1.address}:7946`, token: joining });
+  const up = async (service: object, ...flags: readonly string[]) => {
+    const file = join(directory, "compose.yaml");
+    const services = { web: { image: testImage, stop_grace_period: "1s", ...service } };
+    writeFileSync(file, JSON.stringify({ name: "shop", services }));
+    const { status, stderr } = await n1.skein("up", "-f", file, ...flags);
+    if (status !== 0) throw new Error(stderr);
+  };
+  const service = async () => (await n1.get<ServiceView>("/v1/services/shop/web")) as ServiceView;
+
+  const browser = opened.use(await launchBrowser());
+  const relay = opened.use(startRelay(n1.socketPath));
+  const firstAddress = await relay.address();
+  const tab = await Tab.open(browser, firstAddress);
+  const { page } = tab;
+  const needs = page.getByRole("region", { name: "What needs you" });
+  const lines = page.getByRole("log").getByRole("listitem");
+  const go = async (typed: string) => {
+    await tab.press(":");
+    await page.getByRole("combobox", { name: /^A view/ }).fill(typed);
+    await tab.press("Enter");
+  };
+
+  await t.test("an empty cluster says how to begin, in under 60 kB", { timeout }, async (t) => {
+    await page.getByText("skein up", { exact: true }).waitFor();
+    await tab.at(/^(Nothing runs yet|\d things? needs? you)$/);
+    t.notMatch(page.url(), "ticket", "the address keeps no key");
+    const files = await page.evaluate<readonly number[]>(
+      `performance.getEntries().filter((it) => /\\/assets\\/|#/.test(it.name)).map((it) => it.encodedBodySize)`,
+    );
+    const bytes = files.reduce((sum, size) => sum + size, 0);
+    t.ok(files.length >= 2 && bytes > 30_000 && bytes < 60_000, `${bytes} bytes`);
+    await using late = await Tab.open(browser, firstAddress);
+    await late.page.getByText("This address was used already").waitFor();
+  });
+
+  await t.test("the cluster is asked while the script is on its way", { timeout }, async (t) => {
+    await using own = await Tab.open(browser, await relay.address());
+    await own.page.getByText("live from n1").waitFor();
+    const asked: string[] = [];
+    own.page.on("request", (request) => asked.push(new URL(request.url()).pathname));
+    const whoami = own.page.waitForResponse("**/v1/whoami");
+    await own.page.route("**/assets/page-*.js", (route) => whoami.then(() => route.continue()));
+    await own.page.reload();
+    await own.page.getByText("live from n1").waitFor();
+    const first = ["/session", "/v1/watch", "/v1/whoami"];
+    t.strictSame(asked.filter((path) => first.includes(path)).sort(), first, "each thing once");
+    t.strictSame(own.faults, []);
+  });
+
+  await t.test("the command says what is wrong with its port", { timeout }, async (t) => {
+    const { port } = new URL(firstAddress);
+    const skein = n1.skein.bind(n1);
+    const taken = await skein("ui", "--web", "--port", port);
+    t.match(taken, { status: 2, stdout: /^$/, stderr: `--port: ${port} is in use` });
+    t.match(await skein("ui", "--web", "--port", "65536"), { status: 2, stderr: /is no port/ });
+  });
+
+  await t.test("[A8] find out why a task waits, and mend it", { timeout }, async (t) => {
+    await up(web);
+    await allRun(tab);
+    await go("n2");
+    await tab.at("n2");
+    await tab.press("r");
+    t.match(await tab.agree("Drain"), /1 task would have no place.*skein node drain n2/s);
+    await n1.skein("restart", "shop/web", "-d");
+    await n1.skein("scale", "shop/web=3", "-d");
+
+    await tab.press("1");
+    const thing = needs.getByRole("listitem").filter({ hasText: /of 3 tasks ha(s|ve) no place/ });
+    await thing.waitFor();
+    // While the restart goes on, what is so may change between the two readings.
+    const { words } = await eventually(
+      async () => ({
+        words: await thing.locator(".cause, .remedy").allInnerTexts(),
+        status: (await n1.skein("status")).stdout,
+      }),
+      ({ words, status }) => words.length > 0 && words.every((each) => status.includes(each)),
+    );
+    t.equal(words.length, 2, "cause and remedy are as skein status says them");
+    t.strictSame(await tab.barriers(), []);
+
+    await tab.press("3");
+    await page.getByText(/^\d tasks?, \d without a place$/).waitFor();
+    await page.getByRole("link", { name: /shop\/web.*no place.*Why/ }).waitFor();
+    t.strictSame(await tab.barriers(), []);
+    await tab.press("1");
+
+    await thing.getByRole("link", { name: "Why" }).click();
+    const verdict = page.locator(".verdicts li", { hasText: /n2.*drain/ }).first();
+    await verdict.waitFor();
+    t.strictSame(await tab.barriers(), []);
+    await tab.press("=");
+    await page.getByLabel("Replicas").fill("2");
+    t.match(await tab.agree("Scale"), "skein scale shop/web=2");
+    await verdict.getByRole("link").click();
+    await page.getByRole("button", { name: "Resume…" }).first().click();
+    t.match(await tab.agree("Resume"), "skein node resume n2");
+    await tab.press("1");
+    await allRun(tab);
+    // The restart may still have an old task beside the new ones.
+    const settled = await eventually(service, ({ running }) => running === 2);
+    t.match(settled, { running: 2, desired: 2 });
+  });
+
+  await t.test("roll back a bad update", { timeout }, async (t) => {
+    const { revision: good } = await service();
+    await up({ ...web, environment: { GREETING: value, BAD: "1" } }, "-d");
+    await needs.getByRole("link", { name: "shop/web" }).first().click();
+    await needs.getByText("environment BAD added").waitFor();
+    await needs.getByRole("button", { name: "Roll back…" }).first().click();
+    await tab.dialog.getByText("environment BAD removed").waitFor();
+    t.strictSame(await tab.barriers(), []);
+    t.equal((await service()).revision, good + 1, "nothing is done before the yes");
+    t.match(await tab.agree("Roll back"), `skein rollback shop/web --to ${good}`);
+    await needs.waitFor({ state: "detached" });
+    t.equal(await page.locator("main:focus").count(), 1, "the focus does not go with the button");
+    await page.getByRole("img", { name: "runs: 2", exact: true }).waitFor();
+    t.strictSame((await service()).spec.template.environment, web.environment);
+  });
+
+  await t.test(
+    "[M4] follow logs through a replacement, and search them",
+    { timeout },
+    async (t) => {
+      await tab.press("l");
+      await tab.at("Logs");
+      const hello = lines.filter({ hasText: "hello from" });
+      await hello.nth(1).waitFor();
+      await up({ ...web, ...shell("echo the new one; seq 1500; exec sleep 1000") }, "-d");
+      await lines.getByText("1500", { exact: true }).first().waitFor();
+      t.ok((await lines.count()) < 200, "only the rows in the window are in the page");
+      await tab.press("g");
+      await hello.first().waitFor();
+      await lines.getByText(markup).first().waitFor();
+      t.equal(await page.locator("#planted, main img").count(), 0, "markup stays text");
+
+      const asked = page.waitForRequest(/\/v1\/logs.*match=THE%20NEW/);
+      await tab.press("/");
+      await page.keyboard.type("THE NEW");
+      await asked;
+      await lines.locator("mark").nth(1).waitFor();
+      t.strictSame((await lines.locator(".source").allInnerTexts()).sort(), ["web.1", "web.2"]);
+      await tab.press("Escape");
+    },
+  );
+
+  await t.test("a task's charts mark where its predecessor's end", { timeout }, async (t) => {
+    await visit(page, "#/task/shop/web?name=web.2");
+    const chart = page.getByRole("img", { name: /^Memory since/ });
+    t.match(await chart.getAttribute("aria-label"), /; created$/);
+  });
+
+  await t.test("values are hidden until they are asked for", { timeout }, async (t) => {
+    await visit(page, "#/history/shop/web");
+    await page.getByText("command changed").waitFor();
+    await tab.press("d");
+    await tab.dialog.getByText("environment GREETING").waitFor();
+    t.notMatch(await page.content(), new RegExp(`${value}|seq 1500`));
+    await tab.dialog.getByRole("button", { name: "Show values" }).click();
+    await tab.dialog.getByText(value).waitFor();
+    await tab.press("Escape");
+    await page.getByRole("button", { name: "Show values" }).click();
+    await page
+      .getByText(/^command .*->.*the new one/)
+      .or(page.locator("ins"))
+      .first()
+      .waitFor();
+  });
+
+  /** Types into a shell of `web.2`, and makes it larger. */
+  async function useShell(of: Tab): Promise<readonly number[]> {
+    await visit(of.page, "#/");
+    await of.page.getByRole("img", { name: "runs: 2", exact: true }).waitFor();
+    await visit(of.page, "#/task/shop/web?name=web.2");
+    await of.page.getByRole("button", { name: "Shell" }).click();
+    const rows = of.page.locator(".xterm-rows > div");
+    await rows.getByText("#").first().waitFor();
+    const heights: number[] = [];
+    for (const mark of ["small", "large"]) {
+      // Until the size has come all the way to the container.
+      const wanted = await rows.count();
+      await of.page.keyboard.insertText(
+        `until stty size | grep -q '^${wanted} '; do sleep .1; done; echo ${mark}-$((6*7))`,
+      );
+      await of.press("Enter");
+      await rows.getByText(`${mark}-42`).waitFor();
+      heights.push(wanted);
+      if (mark === "large") break;
+      await of.page.getByRole("button", { name: "Larger" }).click();
+      await rows.nth(wanted).waitFor({ state: "attached" });
+      await of.page.locator(".xterm").click();
+    }
+    return heights;
+  }
+
+  await t.test("[M3] a shell, with resize", { timeout }, async (t) => {
+    const isLoaded = `performance.getEntries().some((it) => it.name.includes("/terminal-"))`;
+    t.notOk(await page.evaluate(isLoaded), "its code comes with the first");
+    const [small = 0, large = 0] = await useShell(tab);
+    t.ok(small > 5 && large > small, `${small} rows, then ${large}`);
+    const colour = `getComputedStyle(document.querySelector(".xterm-rows")).color`;
+    t.equal(await page.evaluate(colour), "rgb(232, 234, 237)", "its style passes the policy");
+    t.strictSame(await tab.barriers(), []);
+    await page.getByLabel("Screen reader").check();
+    await page.locator(".xterm").click();
+    await page.keyboard.type("echo spoken-$((6*7))\n");
+    await page
+      .locator(".xterm-accessibility-tree")
+      .getByText("spoken-42")
+      .waitFor({ state: "attached" });
+    await page.keyboard.type("exit 3\n");
+    await page.getByText("The shell has ended with code 3.").waitFor();
+    t.ok(await page.locator(".xterm").isVisible(), "what it has printed stays");
+    await page.getByRole("button", { name: "Close" }).click();
+  });
+
+  await t.test(
+    "a shell that cannot open says why, and shows no terminal",
+    { timeout },
+    async (t) => {
+      await using own = await Tab.open(browser, await relay.address());
+      await own.page.routeWebSocket(/./, (socket) => socket.close());
+      await allRun(own);
+      await own.page.reload();
+      await visit(own.page, "#/task/shop/web?name=web.9");
+      await own.press("s");
+      await own.page.getByText("No shell: web.9 is not known to run.").waitFor();
+      await visit(own.page, "#/service/shop/web");
+      await own.press("s");
+      await own.page.getByText("The connection was refused, or broke.").waitFor();
+      t.notOk(await own.page.locator(".xterm").isVisible());
+    },
+  );
+
+  await t.test("a namespace has the sums of its services", { timeout }, async (t) => {
+    await visit(page, "#/namespaces");
+    const row = page.getByRole("row", { name: /^shop .*\d[KM]$/ });
+    t.match(await row.innerText(), /^shop\s+1\s+2 of 2\s/);
+  });
+
+  await t.test("going back, the keys go on from the row that was left", { timeout }, async (t) => {
+    await visit(page, "#/machines");
+    await tab.press("j", "j", "Enter");
+    await tab.at("n2");
+    await tab.press("Escape");
+    await tab.at("Machines");
+    t.equal(await page.locator("tr a:focus").innerText(), "n2");
+  });
+
+  await t.test("going back, the overview is scrolled as it was", { timeout }, async (t) => {
+    await using own = await Tab.open(browser, await relay.address());
+    await own.page.setViewportSize({ width: 390, height: 300 });
+    await own.page.locator(".room").waitFor();
+    const link = own.page.locator(".brief .object").first();
+    await link.focus();
+    const before = await own.page.evaluate<number>("scrollY");
+    await link.press("Enter");
+    await own.page.locator(".room").waitFor({ state: "detached" });
+    await own.page.goBack();
+    await own.page.locator(".room").waitFor();
+    const after = await own.page.evaluate<number>("scrollY");
+    t.ok(before > 300 && Math.abs(after - before) < 60, `from ${before} to ${after}`);
+  });
+
+  await t.test("End goes to the last row of a list", { timeout }, async (t) => {
+    await visit(page, "#/events");
+    await tab.press("End");
+    await page.locator(".events li:last-child:focus-within").waitFor();
+    const below = "document.body.scrollHeight - scrollY - innerHeight";
+    t.ok((await page.evaluate<number>(below)) < 50);
+  });
+
+  await t.test("a new row has no other styled anew", { timeout }, async (t) => {
+    await visit(page, "#/");
+    await page.mouse.move(0, 0);
+    for (const row of [".brief li", "tr[data-row]"]) {
+      const { added, styled } = await tab.styledForCopyOf(row);
+      t.ok(styled > 0 && styled <= added + 2, `${row}: ${styled} elements for ${added} new ones`);
+    }
+  });
+
+  await t.test("a screen reader hears which events are warnings", { timeout }, async (t) => {
+    await visit(page, "#/events");
+    await page.getByLabel("Only trouble").check();
+    await page.locator(".reason.warning").first().waitFor();
+    const inside = await page.context().newCDPSession(page);
+    const { nodes } = await inside.send("Accessibility.getFullAXTree");
+    await inside.detach();
+    t.ok(nodes.some(({ ignored, name }) => !ignored && /^Warning:/.test(name?.value)));
+  });
+
+  await t.test("axe finds nothing in any view, by day or by night", { timeout }, async (t) => {
+    await n1.skein("node", "label", "n1", `note=${markup}`);
+    const at = encodeURIComponent(new Date().toISOString());
+    const views = [
+      ...["", "services", "namespaces", "tasks", "machines", "machine/n1", "events", "logs"],
+      ...["service/shop/web", "history/shop/web", `why/shop/web?at=${at}`, "waiting", "doctor"],
+      `service/shop/${encodeURIComponent(markup)}`,
+    ];
+    for (const view of views) {
+      await visit(page, `#/${view}`);
+      t.strictSame(await tab.barriers(), [], view);
+      if (!/^machine\/|img/.test(view)) continue;
+      await page.getByText(markup).first().waitFor();
+      t.equal(await page.locator("#planted, main img").count(), 0, "markup stays text");
+    }
+    await page.setViewportSize({ width: 360, height: 740 });
+    for (const view of ["", "service/shop/web", "tasks", "machines"]) {
+      await visit(page, `#/${view}`);
+      t.equal(await page.evaluate("document.documentElement.scrollWidth"), 360, `${view} fits`);
+    }
+    for (const key of ["?", ":"]) {
+      await tab.press(key);
+      await tab.dialog.waitFor();
+      t.strictSame(await tab.barriers(), [], key);
+      await tab.press("Escape");
+      await tab.dialog.waitFor({ state: "detached" });
+    }
+    await page.setViewportSize({ width: 1280, height: 720 });
+  });
+
+  await t.test("keys choose a row, and are about it", { timeout }, async (t) => {
+    await visit(page, "#/tasks");
+    await tab.press("/");
+    await page.keyboard.type("running web.2");
+    await page.locator("table[aria-rowcount='2']").waitFor();
+    await tab.press("ArrowDown", "Space");
+    await page.getByText("Logs of 1 chosen").waitFor();
+    await tab.press("l");
+    await page.waitForURL(/#\/logs\/shop\/web\/2$/);
+    await tab.at("Logs");
+    await tab.press("Escape");
+    await tab.at("Tasks");
+    await tab.press("2");
+    await tab.at("Services");
+    await tab.press("j", "Control+d");
+    await tab.dialog.getByLabel("To go on, type web").waitFor();
+    t.ok(await tab.dialog.getByRole("button", { name: "Remove" }).isDisabled());
+    await tab.press("Escape");
+  });
+
+  await t.test(
+    "a hidden tab has no stream open, and goes on where it was",
+    { timeout },
+    async (t) => {
+      await visit(page, "#/");
+      const setHidden = (value: boolean) =>
+        page.evaluate(`Object.defineProperty(document, "hidden", { value: ${value}, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"))`);
+      const isWatch = (request: { url(): string }) => /\/v1\/watch($|\?)/.test(request.url());
+      await Promise.all([page.waitForEvent("requestfailed", isWatch), setHidden(true)]);
+      const [again] = await Promise.all([page.waitForRequest(isWatch), setHidden(false)]);
+      t.match(again.url(), /after=/);
+    },
+  );
+
+  const client = new ApiClient(socketTransport(n1.socketPath));
+  const tokenOf = (role: "admin" | "viewer") =>
+    client.call("createToken", {
+      body: { role, ttlMs: 3_600_000 },
+      signal: AbortSignal.timeout(timeout),
+    });
+  const door = `https://${n1.address}:7946/`;
+
+  await t.test("at a daemon one signs in by a token that is not sent", { timeout }, async (t) => {
+    const { token } = await tokenOf("admin");
+    const secret = String(JSON.parse(Buffer.from(token.slice(7), "base64url").toString())[3]);
+    await using own = await Tab.open(browser, door);
+    const sent: Promise<string>[] = [];
+    own.page.on("request", (request) => {
+      sent.push(request.allHeaders().then((all) => JSON.stringify([request.url(), all])));
+    });
+    await own.signIn(token.slice(0, -9));
+    await own.page.getByText("This is not a whole token").waitFor();
+    t.strictSame(await own.barriers(), []);
+    await own.signIn(` ${token} `);
+    await allRun(own);
+    const kept = JSON.stringify(await own.page.context().storageState());
+    t.match(kept, /"httpOnly":true,"secure":true,"sameSite":"Strict"/);
+    const all = [kept, ...(await Promise.all(sent))].join("\n");
+    t.notOk(all.includes(secret) || all.includes(token), "nor kept");
+    await useShell(own);
+    await own.page.getByText("admin", { exact: true }).click();
+    await own.page.getByRole("button", { name: "Sign out" }).click();
+    await own.at("Sign in to Skein");
+    t.strictSame(await own.page.context().cookies(), []);
+    t.strictSame(own.faults, []);
+  });
+
+  await t.test(
+    "a viewer is offered no change, until the token is revoked",
+    { timeout },
+    async (t) => {
+      const { token, id } = await tokenOf("viewer");
+      await using own = await Tab.open(browser, door);
+      await own.signIn(token);
+      await allRun(own);
+      for (const view of ["service/shop/web", "history/shop/web", "machine/n2"]) {
+        await visit(own.page, `#/${view}`);
+        await own.press("=", "r", "u", "s", "Control+d", "?");
+        await own.page.getByRole("dialog", { name: "Keys" }).getByText("Close").click();
+        const buttons = await own.page.getByRole("main").locator("button, summary").allInnerTexts();
+        t.notMatch(buttons.join(), /…|Shell|More|values/, view);
+        t.equal(await own.page.locator(".shell").count(), 0);
+      }
+      await n1.skein("token", "revoke", id);
+      await own.at("Sign in to Skein");
+      t.notMatch(await own.page.content(), "shop");
+      await own.signIn(token);
+      const refusal = own.page.getByRole("alert").filter({ hasText: "revoked" });
+      t.notMatch(await refusal.textContent(), "SKEIN_TOKEN", "which no browser goes by");
+      t.strictSame(own.faults, []);
+    },
+  );
+
+  await t.test("without its daemon the page says so, and comes back", { timeout }, async (t) => {
+    await n1.stop("SIGKILL");
+    await tab.at("Cut off");
+    t.match(await page.getByRole("alert").textContent(), /as of \d\d:\d\d:\d\d, trying again/);
+    t.strictSame(await tab.barriers(), []);
+    await n1.start(undefined);
+    await page.getByText("live from n1").waitFor();
+  });
+
+  t.strictSame(tab.faults, [], "no script has failed, and the policy has refused nothing");
+
+  await t.test("a barrier and markup that are planted are found", { timeout }, async (t) => {
+    await page.evaluate(`document.querySelector("main").append(document.createElement("button"))`);
+    t.match((await tab.barriers()).join(), "button-name");
+    const refused = page.waitForEvent("console", (said) => said.text().startsWith("refused:"));
+    await t.rejects(page.evaluate(`document.body.innerHTML = "<i>"`), /TrustedHTML/);
+    await refused;
+    t.match(tab.faults.join(), "require-trusted-types-for");
+  });
+});

@@ -1,0 +1,85 @@
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { capture, skein } from "../../../scripts/demo/cluster.ts";
+
+export const whyNoTmux = existsSync("/usr/bin/tmux") ? false : "needs Debian's tmux";
+
+const patienceMs = 90_000;
+
+/** A terminal of 80 by 24 with a shell in it, in a server of its own. */
+export class Tmux implements AsyncDisposable {
+  readonly #socket: string;
+
+  private constructor(directory: string) {
+    this.#socket = join(directory, "tmux.sock");
+  }
+
+  /** The shell is one that repairs nothing after a program. */
+  static async start(directory: string, host: string): Promise<Tmux> {
+    const tmux = new Tmux(directory);
+    const environment = [`SKEIN_HOST=${host}`, `PATH=${dirname(skein)}:${process.env["PATH"]}`];
+    await tmux.#run(
+      ...["new-session", "-d", "-c", directory, "env", "-u", "LC_ALL", "-u", "NO_COLOR"],
+      ...[...environment, "LC_CTYPE=C.UTF-8", "PS1=ready> ", "/bin/sh"],
+      ...[";", "set", "status", "off"],
+    );
+    await tmux.resize(80, 24);
+    await tmux.shows("ready>");
+    return tmux;
+  }
+
+  /** By tmux's names: `j`, `Enter`, `C-d`; any other word is typed. */
+  async press(...keys: readonly string[]): Promise<void> {
+    await this.#run("send-keys", ...keys);
+  }
+
+  async resize(columns: number, rows: number): Promise<void> {
+    await this.#run("resize-window", "-x", String(columns), "-y", String(rows));
+  }
+
+  /** Resolves with the first screen that has it. A text may be broken over lines. */
+  async shows(wanted: RegExp | string): Promise<string> {
+    const words = (text: string) => text.replace(/\s+/g, " ");
+    return await this.until(`the screen shows ${wanted}`, (screen) =>
+      typeof wanted === "string" ? words(screen).includes(words(wanted)) : wanted.test(screen),
+    );
+  }
+
+  async until(what: string, test: (screen: string) => boolean | Promise<boolean>): Promise<string> {
+    const deadline = performance.now() + patienceMs;
+    for (;;) {
+      const screen = await this.#run("capture-pane", "-p");
+      if (await test(screen)) return screen;
+      if (performance.now() > deadline) throw new Error(`still not: ${what}\n${screen}`);
+      await sleep(50);
+    }
+  }
+
+  /** All that a program may have changed of the terminal. */
+  async modes(): Promise<string> {
+    const flags =
+      "other #{alternate_on} cursor #{cursor_flag} wrap #{wrap_flag} mouse #{mouse_any_flag}";
+    const [device = "", modes] = (
+      await this.#run("display", "-p", `#{pane_tty}|${flags} title #{pane_title}`)
+    ).split("|");
+    return `${modes}${(await capture("stty", ["-g", "-F", device])).stdout}`;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#run("kill-server");
+  }
+
+  async #run(...args: readonly string[]): Promise<string> {
+    const { status, stdout, stderr } = await capture("tmux", [
+      "-u",
+      "-f",
+      "/dev/null",
+      "-S",
+      this.#socket,
+      ...args,
+    ]);
+    if (status !== 0) throw new Error(`tmux ${args.join(" ")}: ${stderr}`);
+    return stdout;
+  }
+}

@@ -1,0 +1,158 @@
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
+import type { Attention } from "../../../src/api/contract/index.ts";
+import { shortDirectory } from "../directory.ts";
+import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
+import { Tmux, whyNoTmux } from "./tmux.ts";
+
+/** The terminal view as a person uses it: in a real terminal, on one machine, about another. */
+
+const skip = whyNoTmux || (await whyNoNode());
+const onOther = { placement: { constraints: ["node.hostname == n2"] } };
+
+function web(line: string) {
+  const update_config = { ...brief.deploy.update_config, failure_action: "pause" };
+  return { web: { ...shell(line), deploy: { ...onOther, replicas: 2, update_config } } };
+}
+
+t.test("the terminal view of two machines", { skip, bail: true, timeout: 600_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  await using one = await OneNode.start(join(directory, "n1"), "127.0.215.1");
+  const { node } = one;
+  mkdirSync(join(directory, "n2"));
+  const other = new DemoNode({
+    ...{ name: "n2", address: "127.0.215.2", directory: join(directory, "n2"), runtime: "docker" },
+  });
+  t.teardown(async () => await other.remove());
+  const token = (await node.skein("token", "create")).stdout.trim();
+  await other.start({ seed: "127.0.215.1:7946", token });
+  await using tmux = await Tmux.start(directory, node.socketPath);
+  const before = await tmux.modes();
+  await tmux.press("skein ui", "Enter");
+  await tmux.shows("In a folder with a Compose file: skein up");
+  // With what would clear the screen and set the title.
+  const good = web("printf 'I am %s 注文\\033c\\033]2;mine\\007\\n' $(hostname); exec sleep 1000");
+
+  await t.test(
+    "[M7] it tells why a task waits, in the words of status, and mends it",
+    async (t) => {
+      await tmux.shows("n2 ready");
+      await tmux.press(":n2", "Enter", "r");
+      await tmux.shows("The same: skein node drain n2");
+      await tmux.press("y");
+      await tmux.shows("Draining n2.");
+      // The engine is shared: what other tests leave on it may need a person, too.
+      await tmux.press("1", "/kinds/", "Enter");
+      t.equal((await one.up(good, "-d")).status, 0);
+      await tmux.shows(/needs? you.*✗ kinds\/web +for/s);
+      const all = (await node.get<Attention[]>("/v1/attention")) ?? [];
+      const needs = all.filter(({ object }) => object === "service/kinds/web");
+      const status = (await node.skein("status")).stdout.replace(/\s+/g, " ");
+      t.not(needs.length, 0);
+      for (const sentence of needs.flatMap(({ cause, remedy }) => [cause, remedy])) {
+        t.match(status, sentence);
+        await tmux.shows(sentence);
+      }
+      await tmux.press("w");
+      await tmux.shows(/web\.1 and 1 more wait\n {2}n1 +no .*\n {2}n2 +no +.*drain/);
+      await tmux.press(":no", "Enter", "G", "u");
+      await tmux.shows("Resume machine n2? kinds/web: 2 tasks start on n2.");
+      await tmux.press("y");
+      t.match(await tmux.shows(/2 of 2 tasks run.*n2 +ready +2 /s), "live from n1");
+      await tmux.press("1");
+      await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
+    },
+  );
+
+  await t.test("[M4] [M7] logs of all replicas go on through their replacement", async (t) => {
+    const speakers = (screen: string) => new Set(screen.match(/web\.[12] n2 +I am \w+ 注文/g)).size;
+    await tmux.press(":web", "Enter", "L");
+    await tmux.until(
+      "both have spoken",
+      (screen) => screen.includes("following") && speakers(screen) === 2,
+    );
+    t.equal((await node.skein("restart", "kinds/web")).status, 0);
+    const screen = await tmux.until("their successors have", (screen) => speakers(screen) === 4);
+    t.match(screen, "注文\\u001bc\n", "what would steer the terminal is shown, or left out");
+    const name = /I am (\w+)/.exec(screen.slice(screen.lastIndexOf("I am")))?.[1] ?? "";
+    await tmux.press("/", name.toUpperCase(), "Enter");
+    t.match(await tmux.until("one is found", (found) => speakers(found) === 1), `I am ${name}`);
+  });
+
+  await t.test(
+    "[M3] [M7] a shell on another machine is resized, and the view comes back",
+    async (t) => {
+      await tmux.press(":web.2", "Enter", "S");
+      await tmux.shows(/A shell in kinds\/web\.2 on n2.*#\s*$/s);
+      await tmux.press("while sleep 0.1; do stty size; done", "Enter");
+      await tmux.shows("24 80");
+      await tmux.resize(132, 40);
+      await tmux.shows("40 132");
+      await tmux.press("C-c");
+      await tmux.shows(/#\s*$/);
+      await tmux.press("exit", "Enter");
+      const screen = await tmux.shows(/kinds\/web › web\.2.*\? keys/s);
+      t.equal(screen.split("\n")[39]?.length, 132);
+    },
+  );
+
+  await t.test("[M7] a bad update is rolled back, after its difference was shown", async (t) => {
+    t.equal((await one.up(web("echo no database; exit 1"), "-d")).status, 0);
+    await tmux.press("1");
+    await tmux.shows(/kinds\/web .*u roll back.*\n.*The update to revision 3 is paused/);
+    await tmux.press("h");
+    await tmux.shows(/3 .*current\n +command changed/);
+    await tmux.press("u");
+    await tmux.shows("Roll kinds/web back from revision 3 to 2? command changed");
+    await tmux.press("y");
+    t.match(await tmux.shows(/ 4 .*roll-back {2}current/), "2 of 2 tasks run");
+    await tmux.press("1");
+    await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
+  });
+
+  await t.test("a view that only reads begins where it is told to, and asks nothing", async (t) => {
+    await tmux.press("q");
+    await tmux.shows(/ready>\s*$/);
+    await tmux.press("LC_ALL=C NO_COLOR=1 skein ui --read-only -n kinds tasks", "Enter");
+    await tmux.shows(/^# kinds\/web\.1 +running +n2/m);
+    await tmux.press("x");
+    t.match(await tmux.shows("This view is read-only."), /^[ -~\n]*$/);
+    await tmux.press("q");
+    await tmux.shows(/ready>\s*$/);
+    t.equal(await tmux.modes(), before);
+  });
+});
+
+t.test("the terminal is left as it was", { skip: whyNoTmux, timeout: 600_000 }, async (t) => {
+  const directory = shortDirectory(t);
+  writeFileSync(
+    join(directory, "fault.mjs"),
+    'process.on("SIGUSR2", () => { throw new Error("a fault"); });',
+  );
+  writeFileSync(
+    join(directory, "view"),
+    "echo $$ >pid; NODE_OPTIONS=--import=./fault.mjs exec skein ui",
+  );
+  await using tmux = await Tmux.start(directory, join(directory, "none.sock"));
+  const before = await tmux.modes();
+  const ends = { "C-c": 0, SIGTERM: 143, SIGHUP: 129, SIGUSR2: 1, SIGKILL: 137 };
+  for (const [end, status] of Object.entries(ends)) {
+    await tmux.press(`clear; sh view; echo $? >${end}.status`, "Enter");
+    await tmux.shows(/No answer.*No daemon answers/s);
+    t.not(await tmux.modes(), before);
+    if (end === "C-c") await tmux.press(end);
+    else process.kill(Number(readFileSync(join(directory, "pid"), "utf8")), end);
+    await tmux.until(`it is so after ${end}`, async () => (await tmux.modes()) === before);
+    // After a kill, the shell may have been quicker than the screen's way back.
+    await tmux.press(`echo ${end} $(cat ${end}.status)`, "Enter");
+    const screen = await tmux.shows(new RegExp(`${end} \\d+`));
+    t.match(screen, `${end} ${status}`);
+    if (end === "SIGUSR2") t.match(screen, "Error: a fault", "a crash can be read");
+  }
+});
+
+t.test("without a terminal it says what to type", async (t) => {
+  t.match(await capture(skein, ["ui"]), { status: 2, stderr: /no terminal here.*skein status\n$/ });
+});

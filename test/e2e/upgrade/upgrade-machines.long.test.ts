@@ -1,0 +1,178 @@
+import { join } from "node:path";
+import t from "tap";
+import { notLong } from "../../long.ts";
+import { shortDirectory } from "../directory.ts";
+import { machinesUnavailable } from "../machines.ts";
+import { Cluster, clusterUnavailable } from "../names/cluster.ts";
+import { failures, probing } from "../names/probe.ts";
+import { Fleet, numbers } from "./fleet.ts";
+import { build, buildOlder, faults, install, olderCommit, pack } from "./packages.ts";
+
+const options = { skip: notLong ?? machinesUnavailable() ?? false, timeout: 900_000 };
+t.setTimeout(4 * options.timeout);
+
+const all = (version: string) => numbers.map(() => version);
+const tried = (stderr: string) => [...stderr.matchAll(/^(m\d): trying/gm)].map(([, name]) => name);
+const crashed =
+  /has failed on (m\d): it ended with status 1 \(Error: planted\)\. \1 is back on 0\.2\.0/;
+
+async function untilOnly(fleet: Fleet, version: string): Promise<void> {
+  for (const number of numbers) {
+    await fleet.watch.until(
+      `m${number} has one daemon and one proxy, of ${version}`,
+      120_000,
+      async () => (await fleet.processes(number)).join() === `daemon ${version},proxy ${version}`,
+    );
+  }
+}
+
+t.test("five machines under load are upgraded, and taken back", { ...options }, async (t) => {
+  const built = await build(join(shortDirectory(t), "new"));
+  const fleet = await Fleet.start(t, built);
+  const good = pack(built, "0.3.0");
+  const leader = (await fleet.watch.nodes(1)).find(({ role }) => role === "leader")?.name;
+  t.match(
+    (await fleet.upgrade(good, "--dry-run")).stdout,
+    new RegExp(`\n${leader} +0.2.0 +0.3.0\\S+ +cluster\n$`),
+    "the leader is last",
+  );
+
+  await fleet.unnoticed(t, async () => {
+    const first = fleet.upgrade(good);
+    await fleet.watch.until("one is on trial", 120_000, async () =>
+      (await fleet.versions()).includes("0.3.0,trial"),
+    );
+    t.match(await fleet.upgrade(good), { status: 7, stderr: /Another upgrade is under way/ });
+    first.child.kill("SIGINT");
+    t.match(await first, { status: 130, stderr: /The same command goes on/ });
+    const { status, stderr } = await fleet.upgrade(good);
+    t.equal(status, 0, stderr);
+    t.strictSame(await fleet.versions(), all("0.3.0"));
+    await untilOnly(fleet, "0.3.0");
+  });
+  t.match((await fleet.machines.skein(3, "--version")).stdout, /^0\.3\.0\+/, "the command follows");
+
+  await fleet.unnoticed(t, async () => {
+    const { status, stderr } = await fleet.upgrade("--rollback");
+    t.equal(status, 0, stderr);
+    t.strictSame(await fleet.versions(), all("0.2.0"));
+    await untilOnly(fleet, "installed");
+  });
+  t.equal((await fleet.machines.skein(3, "--version")).stdout, "0.2.0\n");
+});
+
+t.test(
+  "a bad package reaches one machine, which comes back by itself",
+  { ...options },
+  async (t) => {
+    const built = await build(join(shortDirectory(t), "new"));
+    const fleet = await Fleet.start(t, built);
+    const { machines, watch } = fleet;
+    const hanging = pack(built, "0.3.3", { fault: faults.hangs });
+    /** Resolves with the machine on which it hangs. */
+    async function leaveHanging(signal: NodeJS.Signals): Promise<number> {
+      const run = fleet.upgrade(hanging);
+      let found = 0;
+      await watch.until("it is tried", 120_000, async () => {
+        found = 1 + (await watch.nodes(1)).findIndex(({ status }) => status === "failed");
+        return found > 0 && (await fleet.processes(found)).includes("daemon 0.3.3");
+      });
+      run.child.kill(signal);
+      await run;
+      return found;
+    }
+
+    await fleet.unnoticed(t, async () => {
+      const crash = await fleet.upgrade(pack(built, "0.3.1", { fault: faults.crashes }));
+      t.match(crash, { status: 1, stderr: crashed });
+      t.equal(tried(crash.stderr).length, 1);
+      t.match(await fleet.upgrade(pack(built, "0.3.2", { fault: faults.hasNoProxy })), {
+        status: 1,
+        stderr: /its proxy did not take over: it ended with status 3/,
+      });
+      t.match(await fleet.upgrade(pack(built, "0.3.4", { fault: faults.hangsLater })), {
+        status: 1,
+        stderr: /it stopped answering\. m\d is back on 0\.2\.0/,
+      });
+      await leaveHanging("SIGINT");
+      await fleet.untilWhole();
+      await untilOnly(fleet, "installed");
+    });
+
+    const victim = await leaveHanging("SIGKILL");
+    await machines.kill(victim);
+    await machines.start(victim);
+    machines.startDaemon(victim);
+    await fleet.untilWhole();
+    t.strictSame(await fleet.versions(), all("0.2.0"), "also after a power loss");
+    t.match(machines.daemonLog(victim), /went down during the trial/);
+  },
+);
+
+t.test(
+  `daemons of ${olderCommit} are upgraded through a remote shell`,
+  { ...options },
+  async (t) => {
+    const directory = shortDirectory(t);
+    const older = await buildOlder(join(directory, "old"));
+    if (older === undefined) {
+      t.pass("skipped", { skip: `git has no ${olderCommit} here: the clone is shallow` });
+      return;
+    }
+    const built = await build(join(directory, "new"));
+    const fleet = await Fleet.start(t, older);
+    const good = pack(built, "0.3.0");
+    const rsh = `--rsh=${fleet.remoteShell()}`;
+    t.match(await fleet.upgrade(good), { status: 7, stderr: /m1, m2, m3, m4, m5: .* Add --ssh/ });
+
+    await fleet.unnoticed(t, async () => {
+      const crash = await fleet.upgrade(pack(built, "0.3.1", { fault: faults.crashes }), rsh);
+      t.match(crash, { status: 1, stderr: crashed });
+      t.equal(tried(crash.stderr).length, 1);
+      const { status, stderr } = await fleet.upgrade(good, rsh);
+      t.equal(status, 0, stderr);
+      t.strictSame(await fleet.versions(), all("0.3.0"));
+      await untilOnly(fleet, "0.3.0");
+    });
+    await fleet.watch.until("the new rules are in force", 30_000, async () =>
+      (await fleet.machines.skein(1, "ls")).stdout.includes("198.18."),
+    );
+    t.match(await fleet.upgrade("--rollback"), {
+      status: 7,
+      stderr: /no way back to 0\.2\.0: it knows rules up to 2/,
+    });
+
+    await fleet.machines.kill(2);
+    await fleet.machines.start(2);
+    fleet.machines.startDaemon(2);
+    await t.resolves(untilOnly(fleet, "0.3.0"), "the installed command starts the new version");
+  },
+);
+
+t.test(
+  "names and calls between services go on",
+  { ...options, skip: options.skip || (clusterUnavailable() ?? false) },
+  async (t) => {
+    const directory = shortDirectory(t);
+    const built = await build(join(directory, "new"));
+    install(built, join(directory, "installed"));
+    const cluster = await Cluster.start(t, { skein: join(directory, "installed", "bin", "skein") });
+    await cluster.up("shop", {
+      services: { db: probing("serve db 5432", [2]), web: probing("serve web 80", [1]) },
+    });
+    const web = await cluster.inside("shop/web");
+    using held = web.hold("db:5432", "tcp");
+    t.has(await held.say("before"), { by: "db" });
+    const upgrade = [
+      "env",
+      `HOME=${directory}`,
+      join(directory, "installed", "bin", "skein"),
+      "upgrade",
+      pack(built, "0.3.0"),
+      "--watch=2s",
+    ];
+    const calls = await web.callsDuring("db:5432", () => cluster.run(1, ...upgrade));
+    t.strictSame(failures(calls), [], `none of ${calls.length} calls fails`);
+    t.has(await held.say("after"), { by: "db" }, "an open connection stays open");
+  },
+);

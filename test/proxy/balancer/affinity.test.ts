@@ -1,0 +1,138 @@
+import { Agent } from "node:http";
+import t, { type Test } from "tap";
+import { serviceKey } from "../../../src/lib/index.ts";
+import type { Balancing, Endpoint, HostRoute } from "../../../src/proxy/route-table.ts";
+import { askOver, openSession } from "../fixtures/http2.ts";
+import {
+  type AskOptions,
+  ask,
+  backend,
+  freePort,
+  type HttpBackend,
+  local,
+  startBackend,
+  startRig,
+} from "../fixtures/rig.ts";
+import { hostRoute, startSecureRig } from "../fixtures/secure-rig.ts";
+
+const names = ["a", "b", "c"];
+const replicas = (t: Test) =>
+  Promise.all(names.map(async (name) => local(name, (await startBackend(t, name)).port)));
+
+function route(endpoints: readonly Endpoint[], balancing?: Balancing): HostRoute {
+  return { host: "a.example", path: "/", backend: { ...backend(...endpoints), balancing } };
+}
+
+async function proxyWith(t: Test, ...hostRoutes: readonly HostRoute[]) {
+  const rig = await startRig(t);
+  await rig.route({ hostRoutes });
+  return { ...rig, port: rig.configuration.httpPort };
+}
+
+/** The names of those who answer, one request after the other. */
+async function answers(port: number, count: number, options?: AskOptions): Promise<string> {
+  let all = "";
+  for (let i = 0; i < count; i += 1) all += (await ask(port, options)).body;
+  return all;
+}
+
+async function session(port: number, options?: AskOptions) {
+  const { body, headers } = await ask(port, options);
+  return { name: `${body}`, headers: { cookie: headers["set-cookie"]?.[0]?.split(";")[0] ?? "" } };
+}
+
+t.test(
+  "a cookie leads to its replica at every proxy, and is replaced when that goes",
+  async (t) => {
+    const all = await replicas(t);
+    const sticky = { affinity: "cookie" } as const;
+    const one = await proxyWith(t, route(all, sticky));
+    const other = await proxyWith(t, route(all.toReversed(), sticky));
+    const first = await session(one.port);
+    t.equal(await answers(other.port, 4, first), first.name.repeat(4));
+    t.equal((await session(other.port, first)).headers.cookie, "", "it is set once");
+    await other.route({
+      hostRoutes: [
+        route(
+          all.filter(({ taskId }) => taskId !== first.name),
+          sticky,
+        ),
+      ],
+    });
+    const second = await session(other.port, first);
+    t.not(second.name, first.name);
+    t.equal(await answers(one.port, 4, second), second.name.repeat(4));
+  },
+);
+
+t.test("an address has one replica, whether its connections are read or not", async (t) => {
+  const rig = await startRig(t);
+  const sticky = route(await replicas(t), { affinity: "address" }).backend;
+  let all = "";
+  for (const appProtocol of ["tcp", "http", "auto"] as const) {
+    const port = await freePort();
+    await rig.route({ publishedPorts: [{ port, appProtocol, backend: sticky }] });
+    all += await answers(port, 3);
+  }
+  t.match(all, /^(.)\1{8}$/);
+});
+
+t.test(
+  "services share a route by weight; a cookie counts more, and weight 0 stands by",
+  async (t) => {
+    const all = await replicas(t);
+    const routes = (serving: string) =>
+      all.map((endpoint, i) => {
+        const plain = route(serving.includes(endpoint.taskId) ? [endpoint] : [], {
+          affinity: "cookie",
+        });
+        const service = serviceKey("shop", endpoint.taskId);
+        return {
+          ...plain,
+          backend: { ...plain.backend, service },
+          options: { weight: [3, 1, 0][i] },
+        };
+      });
+    const proxy = await proxyWith(t, ...routes("abc"));
+    const agent = new Agent({ keepAlive: true });
+    t.teardown(() => agent.destroy());
+    t.match([...(await answers(proxy.port, 40, { agent }))].sort().join(""), /^a+b{9,11}$/);
+    await proxy.route({ hostRoutes: routes("c") });
+    const late = await session(proxy.port);
+    await proxy.route({ hostRoutes: routes("abc") });
+    t.equal(await answers(proxy.port, 3, late), "ccc");
+  },
+);
+
+t.test(
+  "with no budget, a request outlives replicas that die, not those that drop it",
+  async (t) => {
+    for (const [dies, status, attempts] of [
+      [true, 200, 3],
+      [false, 502, 2],
+    ] as const) {
+      let count = 0;
+      const endpoints = names.map(async (name) => {
+        const server: HttpBackend = await startBackend(t, name, (request, response) => {
+          count += 1;
+          if (count > 2) response.end();
+          else if (dies) server.close();
+          else request.socket.destroy();
+        });
+        return local(name, server.port);
+      });
+      const { port } = await proxyWith(t, route(await Promise.all(endpoints), { retryBudget: 0 }));
+      t.strictSame([(await ask(port)).status, count], [status, attempts]);
+    }
+  },
+);
+
+t.test("a connection of HTTP/2 stays with its replica, but for what is too much", async (t) => {
+  const { port } = await startSecureRig(t, [hostRoute("a.test", ...(await replicas(t)))]);
+  const connection = await openSession(t, port);
+  const reached = async (length: number) => {
+    const all = await Promise.all(Array.from({ length }, () => askOver(connection, {})));
+    return new Set(all.map(({ body }) => body)).size;
+  };
+  t.strictSame([await reached(6), await reached(40)], [1, 3]);
+});

@@ -1,0 +1,188 @@
+import t from "tap";
+import { serviceKey } from "../../../src/lib/index.ts";
+import { StickyCookie, tokenOf } from "../../../src/proxy/balancer/affinity.ts";
+import { Balancer } from "../../../src/proxy/balancer/balancer.ts";
+import { EndpointHealth } from "../../../src/proxy/balancer/endpoint-health.ts";
+import { Stays } from "../../../src/proxy/balancer/stays.ts";
+import type { Balancing } from "../../../src/proxy/route-table.ts";
+
+const now = 1_000_000;
+const replica = (taskId: string, sinceMs = 0) => ({
+  taskId,
+  isLocal: false,
+  load: 0,
+  health: new EndpointHealth(sinceMs),
+});
+type Fake = ReturnType<typeof replica>;
+const three = () => [replica("a"), replica("b"), replica("c")] as const;
+const connection = (address = "10.0.0.1") => ({ address, stays: new Stays() });
+const times = <T>(length: number, make: (i: number) => T) =>
+  Array.from({ length }, (_, i) => make(i));
+const share = (all: readonly unknown[], one: Fake) =>
+  all.filter((each) => each === one).length / all.length;
+const isNear = (value: number, wanted: number) => Math.abs(value - wanted) <= 0.02;
+
+function balancerOf(replicas: readonly Fake[], balancing: Balancing = {}, start = 0) {
+  const balancer = new Balancer<Fake>([], start);
+  balancer.replace(replicas, { service: serviceKey("shop", "web"), balancing });
+  return balancer;
+}
+
+const picks = (balancer: Balancer<Fake>, nowMs = now) => times(3_000, () => balancer.next(nowMs));
+
+/** The loads after so many requests that do not end. */
+function pileUp(replicas: readonly Fake[], count: number, balancing?: Balancing) {
+  const balancer = balancerOf(replicas, balancing);
+  for (let i = 0; i < count; i += 1) (balancer.next(now) ?? replica("")).load += 1;
+  return replicas.map(({ load }) => load);
+}
+
+t.test("a replica that is behind gets nothing, but by round robin", async (t) => {
+  const all = three();
+  all[1].load = 3;
+  t.equal(share(picks(balancerOf(all)), all[1]), 0);
+  t.equal(share(picks(balancerOf(all, { strategy: "round-robin" })), all[1]), 1 / 3);
+});
+
+t.test("the same machine is preferred under load only, and within a bound", async (t) => {
+  const pair = () => [{ ...replica("near"), isLocal: true }, replica("far")] as const;
+  const idle = pair();
+  t.equal(share(picks(balancerOf(idle)), idle[0]), 0.5);
+  t.strictSame(pileUp(pair(), 90), [50, 40]);
+  t.strictSame(pileUp(pair(), 90, { preferLocal: 1 }), [60, 30]);
+});
+
+t.test("a new replica starts slowly: under load, and on request without", async (t) => {
+  const pair = (ageMs: number) => [replica("old"), replica("new", now - ageMs)] as const;
+  t.strictSame(pileUp(pair(0), 110), [100, 10]);
+  t.strictSame(pileUp(pair(5_000), 90), [60, 30]);
+  t.strictSame(pileUp(pair(0), 90, { slowStartMs: 0 }), [45, 45]);
+  const idle = pair(0);
+  t.equal(share(picks(balancerOf(idle)), idle[1]), 0.5);
+  const slow = balancerOf(idle, { slowStartMs: 60_000 });
+  t.ok(isNear(share(picks(slow), idle[1]), 0.05));
+  t.equal(share(picks(slow, now + 60_000), idle[1]), 0.5);
+});
+
+t.test("five errors in a row set a replica aside, but never most of them", async (t) => {
+  const [a, b, c] = three();
+  const balancer = balancerOf([a, b, c]);
+  const answer = (from: Fake, statuses: readonly number[], atMs = now) => {
+    for (const status of statuses) balancer.answered(from, status, { nowMs: () => atMs });
+    return picks(balancer, atMs).includes(from);
+  };
+  t.ok(answer(a, [500, 502, 503, 504, 404, 500, 502, 503, 504]));
+  t.notOk(answer(a, [500]));
+  t.ok(
+    answer(
+      b,
+      times(9, () => 500),
+    ),
+    "the second of three stays",
+  );
+  t.ok(answer(a, [], now + 1_000));
+  t.notOk(answer(a, [500], now + 1_000), "now one is enough");
+  t.notOk(answer(a, [], now + 2_999), "for twice as long");
+  t.ok(answer(a, [200, 500], now + 3_000));
+});
+
+t.test("requests fill the budget for retries, up to a bound", async (t) => {
+  const balancer = balancerOf(three());
+  const retriesAfter = (requests: number) => {
+    times(requests, () => balancer.first(now, connection()));
+    return times(99, () => balancer.spendRetry()).filter(Boolean).length;
+  };
+  t.strictSame([0, 0, 10, 1_000].map(retriesAfter), [20, 0, 2, 20]);
+});
+
+t.test("a kept connection stays with its replica of each service, whatever the load", async (t) => {
+  const all = three();
+  const [web, api, client] = [balancerOf(all), balancerOf(three()), connection()];
+  const seen = times(1_000, (i) => {
+    all[0].load = i;
+    return (i % 2 === 0 ? web : api).first(now + i * 50, client);
+  });
+  t.equal(new Set(seen).size, 2);
+  all[0].health.failed(now);
+  t.equal(web.first(now, client), all[0], "one dropped connection ends no session");
+  all[0].health.failed(now);
+  t.not(web.first(now, client), all[0]);
+  const each = balancerOf(three(), { isPerRequest: true });
+  t.equal(new Set(times(3, () => each.first(now, client))).size, 3);
+});
+
+t.test(
+  "busy connections spread over new replicas and then stay; a quiet one never moves",
+  async (t) => {
+    const all = [replica("a"), replica("b", now + 1), replica("c", now + 1)] as const;
+    const balancer = balancerOf([all[0]]);
+    const quiet = connection();
+    balancer.first(now, quiet);
+    const clients = times(60, () => ({ ...connection(), at: replica("") }));
+    const askAll = (second: number) =>
+      clients.map((client) => {
+        client.at.load -= 1;
+        client.at = balancer.first(now + second * 1_000, client) ?? client.at;
+        client.at.load += 1;
+        return client.at.taskId;
+      });
+    askAll(0);
+    balancer.replace(all);
+    const rounds = times(30, (i) => askAll(i + 1));
+    for (const { load } of all) t.ok(Math.abs(load - 20) <= 2, `${load} of 60`);
+    t.strictSame(rounds[29], rounds[11]);
+    for (const each of all) each.load = 0;
+    t.equal(
+      share(
+        times(9, (i) => balancer.first(now + (31 + i) * 1_000, quiet)),
+        all[0],
+      ),
+      1,
+    );
+  },
+);
+
+t.test("a canary has its share of one kept connection too, whatever the load", async (t) => {
+  const [a, b, c] = three();
+  [a.load, b.load] = [9, 9];
+  const balancer = balancerOf([a, b, c], { canary: { taskIds: ["c"], share: 0.05 } });
+  const client = connection();
+  t.ok(
+    isNear(
+      share(
+        times(100, () => balancer.first(now, client)),
+        c,
+      ),
+      0.05,
+    ),
+  );
+  t.equal(balancer.next(now, new Set([a, b])), c, "and all, when no other is left");
+});
+
+t.test(
+  "addresses spread evenly, alike everywhere, and only those of a lost replica move",
+  async (t) => {
+    const [a, b, c] = three();
+    const choices = (replicas: readonly Fake[], start: number) => {
+      const balancer = balancerOf(replicas, { affinity: "address" }, start);
+      return times(6_000, (i) => balancer.first(now, connection(`10.0.${i >> 8}.${i & 255}`)));
+    };
+    const before = choices([a, b, c], 0);
+    for (const each of [a, b, c]) t.ok(isNear(share(before, each), 1 / 3));
+    t.ok(choices([c, a, b], 7).every((each, i) => each === before[i]));
+    t.ok(choices([a, b], 0).every((each, i) => each === before[i] || before[i] === c));
+  },
+);
+
+t.test("a cookie is the same in every version, and is read from its field only", async (t) => {
+  const cookie = new StickyCookie("shop/web");
+  const pair = "skein_409aba7e=1a80b1b350418d25";
+  t.equal(
+    cookie.field(tokenOf("a"), true),
+    `Set-Cookie: ${pair}; Path=/; HttpOnly; Secure; SameSite=None\r\n`,
+  );
+  const read = (fields: string) => cookie.tokenIn(`GET / HTTP/1.1\r\n${fields}\r\n\r\n`);
+  t.equal(read(`Cookie: a=b\r\ncookie: c=d; ${pair}; e=f`), tokenOf("a"));
+  for (const other of [`Cookie: x${pair}`, `X-Cookie: ${pair}`, `A: b\r\n\r\nCookie: ${pair}`])
+    t.equal(read(other), undefined);
+});

@@ -1,0 +1,171 @@
+import { writeFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import packet from "dns-packet";
+import t, { type Test } from "tap";
+import type { DnsServerOptions } from "../../../../src/proxy/discovery/io/dns/dns-server.ts";
+import {
+  addresses,
+  type Behaviour,
+  dataOf,
+  edns,
+  query,
+  records,
+  serve,
+  upstream,
+} from "../dns-fixtures.ts";
+
+const far = query("far.test");
+const [one, two] = ["192.0.2.1", "192.0.2.2"];
+const [formErr, nxDomain, refused] = [{ flags: 1 }, { flags: 3 }, { flags: 5 }];
+
+/** A server with two upstreams, of which the second always answers. */
+async function forwarding(t: Test, behave: Behaviour, options: Partial<DnsServerOptions> = {}) {
+  const first = await upstream(t, behave);
+  const second = await upstream(t, () => [records(two)], "127.0.53.2", first.port);
+  const servers = [first.host, second.host];
+  const served = await serve(t, {
+    upstreamPort: first.port,
+    patienceMs: 1e6,
+    timeoutMs: 1e6,
+    resolve: async (name) => {
+      if (name === "web") return { kind: "addresses", addresses: [one], ttlSeconds: 5 };
+      if (name === "db") return { kind: "alias", name: "near.test", ttlSeconds: 5, servers };
+      return { kind: "outside", servers };
+    },
+    ...options,
+  });
+  return { ...served, first, second };
+}
+
+t.test("the first server is asked, with ids and from ports that differ", async (t) => {
+  const { ask, first, second } = await forwarding(t, () => [
+    { ...records(one), questions: far.questions },
+  ]);
+  const asked = query("fAr.test", "A", edns(4096, { flags: packet.DNSSEC_OK }));
+  for (const reply of await Promise.all([1, 2, 3, 4].map(() => ask(asked)))) {
+    t.hasStrict(reply, {
+      id: 7,
+      flag_aa: false,
+      questions: [{ name: "fAr.test" }],
+      ...records(one),
+    });
+  }
+  for (const key of ["id", "port"] as const)
+    t.ok(new Set(first.heard.map((each) => each[key])).size > 1, key);
+  t.hasStrict(first.heard[0], {
+    flag_rd: true,
+    additionals: [{ udpPayloadSize: 1232, flag_do: true }],
+  });
+  t.same(second.heard, []);
+});
+
+t.test("replies to other questions are passed over", async (t) => {
+  const { ask } = await forwarding(t, ({ id = 0 }) => [
+    { ...records(two), id: id ^ 1 },
+    { ...records(two), type: "query" },
+    { ...records(two), questions: [] },
+    { ...records(two), questions: query("other.test").questions },
+    { ...records(two), questions: query("far.test", "MX").questions },
+    records(one),
+  ]);
+  t.same(dataOf(await ask(far)), [one]);
+});
+
+t.test("that a name is missing is an answer; a refusal and a closed port are none", async (t) => {
+  const replies = [nxDomain, { ...refused, questions: [] }];
+  const { ask } = await forwarding(t, () => replies.splice(0, 1));
+  t.equal((await ask(far)).rcode, "NXDOMAIN");
+  t.same(dataOf(await ask(far)), [two]);
+  const resolve = async () => ({ kind: "outside", servers: ["127.0.53.3", "127.0.53.2"] }) as const;
+  t.same(dataOf(await (await forwarding(t, () => [], { resolve })).ask(far)), [two]);
+});
+
+t.test("a server that does not know EDNS is asked without", async (t) => {
+  const { ask } = await forwarding(t, ({ additionals }) => [
+    additionals?.length ? formErr : records(one),
+  ]);
+  t.same(dataOf(await ask(query("far.test", "A", edns(1232)))), [one]);
+});
+
+t.test("a silent server is not waited for again until it has answered", async (t) => {
+  const back = Promise.withResolvers<void>();
+  const behave = () => back.promise.then(() => delay(50, [records(one)]));
+  const { ask, first } = await forwarding(t, behave, { patienceMs: 300 });
+  t.same(dataOf(await ask(far)), [two]);
+  t.same(dataOf(await ask(query("next.test"))), [two]);
+  const repeats = first.heard.filter(({ questions }) => questions?.[0]?.name === "next.test");
+  t.equal(repeats.length, 1, "the answer came before it was time to ask once more");
+  back.resolve();
+  await behave();
+  t.same(dataOf(await ask(far)), [one]);
+});
+
+t.test("a lost question is sent again, and silence ends in a failure", async (t) => {
+  const isOwn = (address: string) => address === "127.0.53.2";
+  const replies = [[], [records(one)]];
+  const lossy = await forwarding(t, () => replies.shift() ?? [], { isOwn, patienceMs: 5 });
+  t.same(dataOf(await lossy.ask(far)), [one]);
+  const dead = await forwarding(t, () => [], { isOwn, timeoutMs: 20 });
+  t.equal((await dead.ask(far)).rcode, "SERVFAIL");
+  t.equal((await dead.ask(query("db"))).rcode, "SERVFAIL");
+});
+
+t.test("questions that wait for the outside leave room for names of the cluster", async (t) => {
+  const { ask } = await forwarding(t, () => [], { questions: { each: 2, all: 2 } });
+  t.equal((await ask(far, far, far)).rcode, "SERVFAIL");
+  t.same(dataOf(await ask(query("web"))), [one]);
+});
+
+t.test(
+  "an answer that is cut off is fetched by TCP, and passed on as far as it fits",
+  async (t) => {
+    const cut = { flags: packet.TRUNCATED_RESPONSE };
+    const { ask, askByTcp } = await forwarding(t, (_, by) => [
+      by === "udp" ? cut : records(...addresses(100)),
+    ]);
+    const reply = await ask(far);
+    t.same([reply.flag_tc, dataOf(reply)], [true, addresses(20)]);
+    t.same((await askByTcp(far)).map(dataOf), [addresses(100)]);
+    const noTcp = await forwarding(t, (_, by) =>
+      by === "udp" ? [{ ...cut, ...records(one) }] : [],
+    );
+    t.hasStrict(await noTcp.ask(far), { flag_tc: true, ...records(one) });
+  },
+);
+
+t.test("an alias is followed by the records of its target", async (t) => {
+  const onward = { type: "CNAME", name: "near.test", data: "far.test" } as const;
+  const answers = [onward, ...(records(one, two).answers ?? [])];
+  const replies = [{ answers }, nxDomain];
+  const { ask, first } = await forwarding(t, () => replies.splice(0, 1));
+  const alias = { type: "CNAME", name: "db", ttl: 5, data: "near.test" };
+  t.hasStrict((await ask(query("db"))).answers, [alias, ...answers]);
+  t.hasStrict(await ask(query("db", "AAAA")), { rcode: "NXDOMAIN", answers: [alias] });
+  t.hasStrict(first.heard[1]?.questions, [{ name: "near.test", type: "AAAA" }]);
+  t.same(dataOf(await ask(query("db", "CNAME"))), ["near.test"]);
+});
+
+t.test("the machine's servers are those that its file names now", async (t) => {
+  const resolvConf = join(t.testdir(), "resolv.conf");
+  const { ask } = await forwarding(t, () => [records(one)], {
+    resolvConf,
+    resolve: async () => ({ kind: "outside" }),
+  });
+  writeFileSync(resolvConf, "#nameserver 127.0.53.2\nnameserver\t127.0.53.1 # ours\n");
+  t.same(dataOf(await ask(far)), [one]);
+  writeFileSync(resolvConf, "search corp.test\nnameserver 127.0.53.2");
+  t.same(dataOf(await ask(far)), [two]);
+});
+
+const hasIpv6 = networkInterfaces()["lo"]?.some(({ address }) => address === "::1");
+
+t.test("a server is reached by IPv6", { skip: hasIpv6 ? false : "needs ::1" }, async (t) => {
+  const { port, host } = await upstream(t, () => [records(one)], "::1");
+  const { ask } = await serve(t, {
+    upstreamPort: port,
+    resolve: async () => ({ kind: "outside", servers: [host] }),
+  });
+  t.same(dataOf(await ask(far)), [one]);
+});

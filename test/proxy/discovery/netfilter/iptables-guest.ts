@@ -1,0 +1,73 @@
+import { execFileSync } from "node:child_process";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import type { Firewall } from "../../../../src/proxy/discovery/io/netfilter/firewall.ts";
+import { openIptables } from "../../../../src/proxy/discovery/io/netfilter/iptables.ts";
+import type { Wiring } from "../../../../src/proxy/discovery/wiring.ts";
+
+/** A program that does what a test tells it, in a network namespace of its own. */
+
+const firewalls = new Map<string, Firewall>();
+
+async function firewallOf(resolver: string): Promise<Firewall> {
+  const firewall = firewalls.get(resolver) ?? (await openIptables(resolver));
+  firewalls.set(resolver, firewall);
+  return firewall;
+}
+
+const orders = {
+  sh: async (script: string) => execFileSync("sh", ["-ec", script], { encoding: "utf8" }),
+  apply: async (wiring: Wiring) => (await firewallOf(wiring.resolver)).apply(wiring),
+  restart: async () => firewalls.clear(),
+  remove: async (by: string, resolver: string) => (await firewallOf(by)).remove(resolver),
+
+  async examine(resolver: string) {
+    const firewall = await firewallOf(resolver);
+    const isWhole = await firewall.isWhole();
+    if (!isWhole) firewall.forget();
+    return { isWhole, problems: firewall.problems, resolvers: await firewall.resolvers() };
+  },
+
+  /** Each caller is told where it has arrived. */
+  async listen(port: number, host = "0.0.0.0") {
+    const tcp = createServer((socket) =>
+      socket.on("error", () => undefined).end(`${socket.localAddress}:${port}`),
+    );
+    const udp = createSocket("udp4", (_, from) =>
+      udp.send(`${host}:${port}`, from.port, from.address),
+    );
+    await Promise.all([
+      once(tcp.listen(port, host), "listening"),
+      once(udp.bind(port, host), "listening"),
+    ]);
+  },
+
+  /** `SOURCE HOST:PORT`, or with `/udp`. Gives the answer, `refused` or `dropped`. */
+  async call(what: string, waitMs: number): Promise<string> {
+    const [source = "", host = "", port, protocol] = what.split(/[ :/]/);
+    const signal = AbortSignal.timeout(waitMs);
+    try {
+      if (protocol === undefined) {
+        const socket = connect({ host, port: Number(port), localAddress: source });
+        return String(await once(socket, "data", { signal }).finally(() => socket.destroy()));
+      }
+      await using socket = createSocket("udp4").bind(0, source);
+      socket.connect(Number(port), host, () => socket.send("?"));
+      return String((await once(socket, "message", { signal }))[0]);
+    } catch (error) {
+      if (signal.aborted) return "dropped";
+      return /ECONNREFUSED/.test(String(error)) ? "refused" : String(error);
+    }
+  },
+};
+
+export type Orders = typeof orders;
+
+process.on("disconnect", () => process.exit());
+process.on("message", ([id, name, args]: [number, keyof Orders, unknown[]]) => {
+  Reflect.apply(orders[name], undefined, args).then(
+    (value: unknown) => process.send?.({ id, value }),
+    (error: unknown) => process.send?.({ id, error: String(error) }),
+  );
+});

@@ -1,0 +1,137 @@
+import { execFileSync, spawnSync } from "node:child_process";
+import { join } from "node:path";
+import t from "tap";
+import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
+import {
+  bridgeTable,
+  ipTable,
+  resolverOfTable,
+  tableNameOf,
+} from "../../../../src/proxy/discovery/nft-rules.ts";
+import { type NftTable, scriptOf } from "../../../../src/proxy/discovery/nft-script.ts";
+import { planDoors, planWiring } from "../../../../src/proxy/discovery/plan-wiring.ts";
+import type { Wiring } from "../../../../src/proxy/discovery/wiring.ts";
+import { on, Town } from "../town.ts";
+
+const resolver = "198.18.0.1";
+const skip =
+  spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";
+
+function tablesOf(town: Town, expects?: Wiring["expects"]): readonly NftTable[] {
+  const directory = town.directory();
+  const doors = planDoors(directory, resolver).map((door) => ({
+    ...door,
+    listener: 61_000 + door.port + (door.protocol === "udp" ? 1 : 0),
+  }));
+  const machine = { resolver, bridges: ["docker0"], subnets: ["172.17.0.0/16"], doors };
+  const wiring = { ...planWiring(directory, machine), expects };
+  return [ipTable(wiring), bridgeTable(wiring)];
+}
+
+/** What the kernel lists, without what depends on the order in which it was made. */
+function contentOf(listed: string) {
+  const items: { rule?: { family: string; chain: string } }[] = JSON.parse(listed, (key, value) => {
+    if (key === "handle") return undefined;
+    return key === "elem" && Array.isArray(value)
+      ? value.map((each: unknown) => JSON.stringify(each)).sort()
+      : value;
+  }).nftables;
+  return Object.groupBy(items, (item) =>
+    item.rule ? `${item.rule.family} ${item.rule.chain}` : JSON.stringify(item),
+  );
+}
+
+t.test(
+  "rules that were changed step by step are those that would be written anew",
+  { skip },
+  async (t) => {
+    const random = seededRandom(19);
+    const pick = <T>(...all: readonly T[]) => all[randomBelow(random, all.length)] as T;
+    const steps = Array.from({ length: 12 }, () => {
+      const town = new Town();
+      for (const name of ["a", "b", "c", "d"]) {
+        const where = Array.from({ length: pick(0, 1, 2, 3) }, () => pick("n1", "n1", "n2"));
+        town.add(
+          name,
+          where,
+          pick<object>({}, on("x"), on("x", "default"), { network: { allow: ["a"] } }),
+        );
+      }
+      return tablesOf(town, pick(undefined, "apart", "internal"));
+    });
+    const scripts = steps.flatMap((tables, i) =>
+      [steps[i - 1], undefined].map((before) =>
+        tables.flatMap((table, k) => scriptOf(before?.[k], table)).join("\n"),
+      ),
+    );
+    const directory = t.testdir(Object.fromEntries(scripts.map((script, i) => [i, `${script}\n`])));
+    const loop = 'for file; do nft -f "$file"; nft -j list ruleset; done';
+    const files = scripts.map((_, i) => join(directory, `${i}`));
+    const listed = execFileSync("unshare", ["--net", "sh", "-ec", loop, "sh", ...files], {
+      encoding: "utf8",
+    });
+    const contents = listed.trim().split("\n").map(contentOf);
+    t.equal(contents.length, 24);
+    for (const i of steps.keys()) t.strictSame(contents[2 * i], contents[2 * i + 1], `step ${i}`);
+  },
+);
+
+t.test("a change on another machine writes only its own elements", async (t) => {
+  const town = new Town().add("web").add("db", ["n2"]);
+  const before = tablesOf(town);
+  const changes = () => tablesOf(town).flatMap((table, i) => scriptOf(before[i], table));
+  t.strictSame(changes(), []);
+  town.listen("db1", { tcp: [81] });
+  t.strictSame(changes(), [
+    "delete element ip skein tcp_doors { 198.18.1.2 . 80, 198.18.1.3 . 80 }",
+    "add element ip skein tcp_doors { 198.18.1.2 . 81 : 61081, 198.18.1.3 . 81 : 61081 }",
+    "add element ip skein listeners { 61081 }",
+  ]);
+});
+
+t.test("to expect a container removes no rule, for which its start would wait", async (t) => {
+  const town = new Town().add("web");
+  const before = tablesOf(town);
+  t.strictSame(
+    tablesOf(town, "apart").flatMap((table, i) => scriptOf(before[i], table)),
+    [
+      "add rule ip skein between drop",
+      "add rule ip skein forwarding ip daddr 172.17.0.0/16 ct status & dnat == 0 drop",
+      "add rule bridge skein between drop",
+      "add rule bridge skein forwarding ip daddr 172.17.0.0/16 drop",
+    ],
+  );
+});
+
+t.test("sets say who takes the kernel's way, and who has no way out", async (t) => {
+  const town = new Town()
+    .add("web", ["n1", "n2"])
+    .add("db", ["n1"], { network: { attachments: [{ key: "x", isInternal: true }] } });
+  const [table] = tablesOf(town);
+  const elements = (name: string) => table?.sets.get(name)?.elements;
+  t.strictSame(elements("internal"), ["172.17.0.4"]);
+  t.strictSame(elements("containers"), ["172.17.0.4", "172.17.0.2"]);
+  t.strictSame(elements("shared"), ["198.18.1.0 . 80 : jump share_198_18_1_0_80"]);
+  t.strictSame(table?.chains.get("share_198_18_1_0_80")?.rules, [
+    "dnat to numgen inc mod 2 map { 0 : 172.17.0.2 }",
+  ]);
+  t.strictSame(new Set(elements("listeners")), new Set(["61053", "61080"]));
+  const dropping = (expects?: Wiring["expects"]) =>
+    ["between", "forwarding", "guard"].flatMap((name) =>
+      tablesOf(town, expects)[0]
+        ?.chains.get(name)
+        ?.rules.filter((rule) => rule.endsWith("drop")),
+    );
+  const apart = ["drop", "ip daddr 172.17.0.0/16 ct status & dnat == 0 drop"];
+  const sealed = "iifname @bridges ip saddr 172.17.0.0/16 ip saddr != @containers drop";
+  t.strictSame(
+    [dropping(), dropping("apart"), dropping("internal")],
+    [[], apart, [...apart, sealed, sealed]],
+  );
+});
+
+t.test("a table's name tells its resolver, and nobody else's table is taken for one", async (t) => {
+  for (const each of [resolver, "10.9.0.17"]) t.equal(resolverOfTable(tableNameOf(each)), each);
+  for (const name of ["nat", "skein_mine", "my_skein_1_2_3_4", "skein_1_2_3_4_old"])
+    t.equal(resolverOfTable(name), undefined);
+});

@@ -1,0 +1,70 @@
+import t from "tap";
+import {
+  FirstLineWatch,
+  type FirstWords,
+  readFirstWords,
+} from "../../../src/proxy/http/first-words.ts";
+
+t.test("the first octets of a connection tell HTTP from the rest", async (t) => {
+  const cases: readonly (readonly [string, FirstWords])[] = [
+    ["GET / HTTP/1.1\r\n", "http"],
+    ["PROPFIND /dav HTTP/1.1\r\n", "http"],
+    ["PURGE / HTTP/1.1\r\n", "http"],
+    ["purge / HTTP/1.0\r\n", "http"],
+    ["PURGE\t/\tHTTP/1.1\r\n", "http"],
+    [`${"X".repeat(99)} / HTTP/1.1\r\n`, "http"],
+    ["PURGE /a-long-path-that-", "http"],
+    ["ACL http://a.example/", "http"],
+    ["G", "http"],
+    ["POS", "http"],
+    ["\r\n\r\nGET / HTTP/1.1", "http"],
+    ["\n\nPURGE / HTTP/1.1", "http"],
+    ["\r\n", "http"],
+    ["GET key", "http"],
+    ["MKCOL", "http"],
+    ["PURGE \t *", "http"],
+    ["ACL HTTPS://a.example/", "http"],
+    ["SAY hello /a", "unclear"],
+    ["SAY GET ", "unclear"],
+    ["\r\nhonk", "unclear"],
+    ["SAY hello\nHTTP/1.1", "other"],
+    ["PURG", "unclear"],
+    ["honk", "unclear"],
+    ["PRI * HT", "unclear"],
+    ["GETTING STARTED\n", "other"],
+    ["PRI * HTTP/2.0\r\n\r\n", "other"],
+    ["SSH-2.0-OpenSSH\r\n", "other"],
+    ["SET /a 1\r\n", "other"],
+    ["*1\r\n$4\r\nPING\r\n", "other"],
+    ["\x16\x03\x01\x02", "other"],
+    ["\x00\x00\x00\x08", "other"],
+    ["", "other"],
+  ];
+  for (const [text, wanted] of cases) {
+    t.equal(readFirstWords(Buffer.from(text, "latin1")), wanted, JSON.stringify(text));
+  }
+});
+
+t.test("a line is found to be that of a request wherever it is cut", async (t) => {
+  const line = "PURGE / HTTP/1.1\r\n";
+  for (let cut = 1; cut < line.indexOf("/1.1") + 2; cut += 1) {
+    const watch = new FirstLineWatch();
+    t.notOk(watch.becomesRequest(Buffer.from(line.slice(0, cut))), `before ${cut}`);
+    t.ok(watch.becomesRequest(Buffer.from(line.slice(cut))), `behind ${cut}`);
+  }
+  const octets = new FirstLineWatch();
+  const found = [...line].map((octet) => octets.becomesRequest(Buffer.from(octet)));
+  t.equal(found.indexOf(true), line.indexOf("1.1"), "octet by octet");
+  const other = new FirstLineWatch();
+  t.notOk(other.becomesRequest(Buffer.from("SAY ")));
+  t.notOk(other.isOver);
+  t.notOk(other.becomesRequest(Buffer.from("hello\nHTTP/1.1")), "a later line says nothing");
+  t.ok(other.isOver);
+});
+
+t.test("a line is over with its LF, also where that comes first in a piece", async (t) => {
+  const watch = new FirstLineWatch();
+  t.equal(watch.isOver, false);
+  t.equal(watch.becomesRequest(Buffer.from("\nGET / HTTP/1.1")), false);
+  t.equal(watch.isOver, true);
+});

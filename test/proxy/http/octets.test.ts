@@ -1,0 +1,43 @@
+import t from "tap";
+import {
+  bytesOf,
+  equalsFolded,
+  equalsIgnoringCase,
+  isFieldText,
+  isHostText,
+  isTargetText,
+  isToken,
+} from "../../../src/proxy/http/octets.ts";
+
+const octets = Array.from({ length: 256 }, (_, octet) => String.fromCharCode(octet));
+
+t.test("each table allows the octets of its grammar, and no other", async (t) => {
+  for (const [name, table, grammar] of [
+    ["tokens", isToken, /[\w!#$%&'*+.^`|~-]/],
+    ["hosts", isHostText, /[\w.~!$&'()*+,;=:[\]%-]/],
+    ["values", isFieldText, /[\t -~\x80-\xff]/],
+    ["targets", isTargetText, /[!"$-~]/],
+  ] as const) {
+    t.equal(table.join(""), octets.map((octet) => Number(grammar.test(octet))).join(""), name);
+  }
+});
+
+t.test("names are the same in any case, and when folded with any separator", async (t) => {
+  const name = bytesOf("x-ip6");
+  for (const [text, isSame, isSameFolded] of [
+    ["x-ip6", true, true],
+    ["X-IP6", true, true],
+    ["X_Ip6", false, true],
+    ["x.ip6", false, true],
+    ["x0ip6", false, false],
+    ["y-ip6", false, false],
+    ["x-ip4", false, false],
+  ] as const) {
+    const bytes = bytesOf(`\r\n${text}:`);
+    t.strictSame(
+      [equalsIgnoringCase(bytes, 2, name), equalsFolded(bytes, 2, name)],
+      [isSame, isSameFolded],
+      text,
+    );
+  }
+});

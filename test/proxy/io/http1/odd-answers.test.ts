@@ -1,0 +1,127 @@
+import t, { type Test } from "tap";
+import { randomBelow, seededRandom, silentLogger } from "../../../../src/lib/index.ts";
+import { mendAnswer } from "../../../../src/proxy/http/mend-answer.ts";
+import { FailureLog } from "../../../../src/proxy/io/failure-log.ts";
+import { get, startEnds } from "../../fixtures/ends.ts";
+
+const ok = "HTTP/1.1 200 OK\r\n";
+const chunked = `${ok}Transfer-Encoding: chunked\r\n\r\n`;
+
+async function startAnswering(t: Test) {
+  const { open, logged } = await startEnds(t);
+  const passed = async (answer: string, request = get("Connection: close\r\n")) => {
+    const { client, replica } = await open(request);
+    await Promise.all([replica.socket.end(answer, "latin1"), replica.ended, client.ended]);
+    return client.text.replace("Connection: close\r\n", "");
+  };
+  return { passed, logged };
+}
+
+t.test("an answer that can mean one thing only goes on, as a proper one", async (t) => {
+  const { passed, logged } = await startAnswering(t);
+  const sized = `${ok}A: b c\r\nContent-Length: 2\r\n\r\nok`;
+  for (const odd of [
+    sized.replace("2\r\n", "2\r\ncontent-length: 2\r\n"),
+    sized.replace("2\r\n", "2, 2\r\n"),
+    sized.replace("A:", "Transfer-Encoding: identity\r\nA:"),
+    sized.replace("A:", "Connection: Content-Length\r\nA:"),
+    sized.replace("A:", "A :"),
+    sized.replace("b c", "b\r\n\tc"),
+    sized.replaceAll("\r", ""),
+    `\r\n${sized}`,
+  ]) {
+    t.equal(await passed(odd), sized, JSON.stringify(odd));
+  }
+  const padded = `${chunked}1  \r\no\r\n1 ;x\r\nk\r\n0\r\n\r\n`;
+  t.equal(await passed(padded), `${chunked}2\r\nok\r\n0\r\n\r\n`);
+  t.equal(await passed(padded, "GET / HTTP/1.0\r\n\r\n"), `${ok}\r\nok`);
+  t.strictSame(logged, []);
+});
+
+t.test("any other is a 502 that says what is wrong, as the log does", async (t) => {
+  const { passed, logged } = await startAnswering(t);
+  for (const [fault, answer] of Object.entries({
+    "does not begin with HTTP": "SSH-2.0-OpenSSH_9\r\n",
+    "status line": "HTTP/1.1 OK then\r\n\r\n",
+    "different values": `${ok}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`,
+    "no number": `${ok}Content-Length: -1\r\n\r\n`,
+    "both Content-Length and": chunked.replace(ok, `${ok}Content-Length: 1\r\n`),
+    "header 1 has no valid name": `${ok}secret\r\n\r\n`,
+    "Set-Cookie holds a control": `${ok}Set-Cookie: secret\0\r\n\r\n`,
+    "longer than 65536": `${ok}A: ${"a".repeat(70_000)}\r\n\r\n`,
+    "a chunk of its body": `${chunked}zz\r\n`,
+  })) {
+    t.match(
+      await passed(answer),
+      new RegExp(`^HTTP/1.1 502 (?!.*secret).*shop/web.*${fault}`, "s"),
+    );
+    t.match(logged.pop(), { reason: fault, task: "a" });
+  }
+});
+
+t.test(
+  "a replica that dies after an interim answer, or within its head, gives a 502",
+  async (t) => {
+    const { passed } = await startAnswering(t);
+    const post = "POST / HTTP/1.1\r\nHost: a\r\n\r\n";
+    t.match(
+      await passed("HTTP/1.1 100 Continue\r\n\r\n", post),
+      /^HTTP\/1.1 100 Continue\r\n\r\nHTTP\/1.1 502 /,
+    );
+    t.match(await passed(`${ok}Content-Le`, post), /^HTTP\/1.1 502 /);
+  },
+);
+
+t.test("an answer that has begun is cut, whichever side breaks a chunk", async (t) => {
+  const { open } = await startEnds(t);
+  for (const side of ["replica", "client"] as const) {
+    const ends = await open(get("Transfer-Encoding: chunked\r\n"));
+    ends.replica.socket.write(`${chunked}2\r\nok\r\n`);
+    await ends.client.hears("ok\r\n");
+    ends[side].socket.write("zz\r\n");
+    await ends.client.ended;
+    t.ok(ends.client.text.endsWith("\r\n2\r\nok\r\n"), side);
+  }
+});
+
+t.test("a POST with a body may switch protocols", async (t) => {
+  const upgrade = "Connection: Upgrade\r\nUpgrade: tcp\r\n";
+  const { open } = await startEnds(t);
+  const { client, replica } = await open(
+    `POST / HTTP/1.1\r\nHost: a\r\n${upgrade}Content-Length: 2\r\n\r\n{}ping`,
+  );
+  replica.socket.write(`HTTP/1.1 101 UPGRADED\r\n${upgrade}\r\npong`);
+  await Promise.all([client.hears("pong"), replica.hears("{}ping")]);
+  t.match(replica.text, upgrade);
+});
+
+t.test(
+  "however a head is damaged, what is mended has proper lines and the same body",
+  async (t) => {
+    const random = seededRandom(21);
+    const head = `${ok}A: b\r\nContent-Length: 4\r\nConnection: x`;
+    const mended = Array.from({ length: 2_000 }, () => {
+      const at = randomBelow(random, head.length);
+      const damage = "\r \t:,\0x"[randomBelow(random, 7)];
+      return mendAnswer(Buffer.from(`${head.slice(0, at)}${damage}${head.slice(at)}\n\nb\n\ny`));
+    }).flatMap((each) => (each.kind === "mended" ? String(each.bytes) : []));
+    t.ok(mended.length > 100);
+    t.strictSame(
+      mended.filter((text) => !/^([\t -~]+\r\n)+\r\nb\n\ny$/.test(text)),
+      [],
+    );
+  },
+);
+
+t.test("a flood of failures is a few lines of the log, which count all of them", async (t) => {
+  const lines: { repeats?: number }[] = [];
+  const log = new FailureLog({ ...silentLogger, warn: (line) => void lines.push(line) });
+  for (let i = 0; i < 1_000; i += 1) log.note(`reason ${i % 50}`, i);
+  log.sweep(59_000);
+  t.equal(lines.length, 11);
+  log.sweep(61_000);
+  t.equal(
+    lines.reduce((sum, { repeats = 1 }) => sum + repeats, 0),
+    1_000,
+  );
+});

@@ -1,0 +1,164 @@
+import { createHash } from "node:crypto";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { Socket } from "node:net";
+import t from "tap";
+import { taskId } from "../../../../src/lib/index.ts";
+import { type End, get, startEnds } from "../../fixtures/ends.ts";
+import {
+  ask,
+  freePort,
+  local,
+  published,
+  remote,
+  startBackend,
+  startRig,
+  until,
+} from "../../fixtures/rig.ts";
+
+const task = taskId("a");
+const done = "HTTP/1.1 200 OK\r\nContent-Length: 4\r\nConnection: close\r\n\r\ndone";
+const events = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n";
+
+t.test(
+  "300 abandoned event streams and long polls end, and who stays may wait for ever",
+  async (t) => {
+    const { engine, open, sweepIn } = await startEnds(t);
+    const staying = await open(get());
+    const replicas: End[] = [];
+    for (let i = 0; i < 300; i += 1) {
+      const { client, replica } = await open(get());
+      replicas.push(replica);
+      if (i % 2 === 0) client.socket.destroy();
+      else {
+        client.socket.once("data", () => client.socket.destroy());
+        replica.socket.write(events);
+      }
+    }
+    await until(() => {
+      sweepIn(1_000);
+      return engine.inUse(task) === 1;
+    }, "they hold up no update");
+    await Promise.all(replicas.map(({ ended }) => ended));
+    sweepIn(86_400_000);
+    staying.replica.socket.write(done);
+    await t.resolves(staying.client.hears("done"));
+  },
+);
+
+t.test("a replica on another node is let go too, though it never closes", async (t) => {
+  const { engine, settings, open } = await startEnds(t);
+  const [front, port] = [await startRig(t, "n2"), await freePort()];
+  await front.route({ publishedPorts: [published(port, [remote("a", "n1", settings.edgePort)])] });
+  const { client } = await open(get(), port);
+  t.equal(engine.inUse(task), 1);
+  client.socket.destroy();
+  await until(() => {
+    front.engine.sweep();
+    return engine.inUse(task) === 0;
+  }, "it is free");
+});
+
+t.test(
+  "a client that has only ended its request is answered, however late and large",
+  async (t) => {
+    const { open, sweepIn } = await startEnds(t);
+    for (const length of [1, 2_000, 13_000, 70_000, 300_000]) {
+      const { client, replica } = await open(get(`Content-Length: ${length}\r\n`));
+      client.socket.end("!".padStart(length));
+      await replica.hears("!");
+      await until(() => {
+        sweepIn(3_600_000);
+        return client.text !== "";
+      }, "the proxy asks whether it is there");
+      sweepIn(3_600_000);
+      replica.socket.write(done);
+      await client.ended;
+      t.match(client.text, /^HTTP\/1.1 200 .*done$/s);
+    }
+  },
+);
+
+t.test("all requests that were sent ahead of the client's end are answered", async (t) => {
+  const { send, settings } = await startEnds(t);
+  const client = send(get().repeat(3_000), settings.httpPort);
+  client.socket.end();
+  await client.ended;
+  t.equal(client.text.match(/HTTP\/1.1 404/g)?.length, 3_000);
+});
+
+t.test("a body that stalls is a 408 where the client is waited for, else a 504", async (t) => {
+  const { open, sweepIn, logged } = await startEnds(t);
+  const long = "Content-Length: 99000000\r\n";
+  const slow = await open(get(long));
+  const unasked = await open(get(`${long}Expect: 100-continue\r\n`));
+  const accepted: Socket[] = [];
+  const onAccepted = (message: unknown) => accepted.push((message as { socket: Socket }).socket);
+  subscribe("net.server.socket", onAccepted);
+  const unread = await open(get(long));
+  unsubscribe("net.server.socket", onAccepted);
+  const isStopped = () => accepted[0]?.isPaused() === true;
+  unread.replica.socket.pause();
+  const piece = Buffer.alloc(65_536);
+  const sendOn = (error?: Error | null) => {
+    if (!error && unread.client.text === "") unread.client.socket.write(piece, sendOn);
+  };
+  sendOn();
+  await until(isStopped, "the proxy makes the client wait");
+  sweepIn(61_000);
+  await slow.client.ended;
+  t.match(slow.client.text, /^HTTP\/1.1 408 /);
+  t.equal(unasked.client.text + unread.client.text, "");
+  await until(isStopped, "it still does");
+  sweepIn(301_000);
+  await Promise.all([unasked.client.hears(" 504 "), unread.client.hears(" 504 ")]);
+  t.match(logged[0], { reason: "took nothing" });
+});
+
+t.test("a head without an end is refused by its size, or by its time", async (t) => {
+  const { send, open, sweepIn } = await startEnds(t);
+  const begun = get().slice(0, -2);
+  const dripping = send(begun);
+  for (const [status, text] of [
+    [414, `GET /${"a".repeat(200_000)}`],
+    [431, `${begun}A: ${"a".repeat(200_000)}`],
+    [431, begun + "A: b\r\n".repeat(30_000)],
+    [400, "\r\n".repeat(100_000)],
+  ] as const) {
+    await t.resolves(send(text).hears(`HTTP/1.1 ${status} `));
+  }
+  dripping.socket.write("A");
+  await open(get());
+  sweepIn(10_000);
+  await t.resolves(dripping.hears("HTTP/1.1 408 "));
+});
+
+t.test("at the limit of connections an idle one makes room, and never a busy one", async (t) => {
+  const { engine, send, open } = await startEnds(t, { connectionsMax: 3 });
+  const busy = await open(get());
+  const idle = [send(""), send("GET / HT")];
+  await until(() => engine.stats().connections === 3, "it is full");
+  for (const { ended } of idle) await Promise.all([open(get()), ended]);
+  await send(get()).ended;
+  t.equal(engine.inUse(task), 3);
+  busy.replica.socket.write(done);
+  await t.resolves(busy.client.hears("done"));
+});
+
+t.test(
+  "bodies that share the proxy's one buffer do not mix, also where they must wait",
+  async (t) => {
+    const [rig, port] = [await startRig(t), await freePort()];
+    const echo = await startBackend(t, "echo", async (request, response) => {
+      response.write(Buffer.concat(await request.toArray()));
+      response.end();
+    });
+    await rig.route({ publishedPorts: [published(port, [local("a", echo.port)])] });
+    const sizes = [1, 12_000, 12_300, 131_073, 6_000_000, 7_000_000];
+    await Promise.all(
+      sizes.map(async (outputLength) => {
+        const body = createHash("shake128", { outputLength }).update(String(outputLength)).digest();
+        t.ok((await ask(port, { method: "POST", body })).body.equals(body));
+      }),
+    );
+  },
+);

@@ -1,0 +1,142 @@
+import { randomBytes } from "node:crypto";
+import { EventEmitter, once } from "node:events";
+import { promisify } from "node:util";
+import grpc from "@grpc/grpc-js";
+import t from "tap";
+import { authority, lend, local, remote, startRig } from "../../fixtures/rig.ts";
+import { hostRoute, startSecureRig } from "../../fixtures/secure-rig.ts";
+
+type Call = grpc.ServerDuplexStream<Buffer, Buffer>;
+
+const same = (bytes: Buffer) => bytes;
+const calls = new EventEmitter();
+const nextCall = async (): Promise<Call> => (await once(calls, "call"))[0];
+
+async function startServer(name: string) {
+  const server = new grpc.Server();
+  const unary: grpc.handleUnaryCall<Buffer, Buffer> = ({ request, metadata }, answer) => {
+    if (`${request}` === "fail") answer({ code: grpc.status.NOT_FOUND, details: "não há\n☺" });
+    else answer(null, request.length > 0 ? request : Buffer.from(name), metadata);
+  };
+  server.register("/t.T/Unary", unary, same, same, "unary");
+  server.register("/t.T/Stream", (call: Call) => calls.emit("call", call), same, same, "bidi");
+  const port = await promisify(server.bindAsync).call(
+    server,
+    "127.0.0.1:0",
+    grpc.ServerCredentials.createInsecure(),
+  );
+  t.teardown(() => server.forceShutdown());
+  return { server, port };
+}
+
+const [near, far] = [await startServer("near"), await startServer("far")];
+const owner = await startRig(t, "n2");
+await owner.route({ local: [lend("far", far.port)] });
+const elsewhere = hostRoute("a.test", remote("far", "n2", owner.configuration.edgePort));
+// No rule says what the replicas speak.
+const rig = await startSecureRig(t, [elsewhere]);
+
+function clientOf(port: number, credentials: grpc.ChannelCredentials): grpc.Client {
+  const client = new grpc.Client(`ipv4:127.0.0.1:${port}`, credentials, {
+    "grpc.default_authority": "a.test",
+    "grpc.ssl_target_name_override": "a.test",
+    "grpc.enable_http_proxy": 0,
+    "grpc.enable_retries": 0,
+  });
+  t.teardown(() => client.close());
+  return client;
+}
+
+const secure = clientOf(rig.port, grpc.credentials.createSsl(Buffer.from(authority.pem)));
+const plain = clientOf(rig.configuration.httpPort, grpc.credentials.createInsecure());
+
+async function unary(
+  request: string | Buffer,
+  { client = secure, path = "/t.T/Unary", metadata = new grpc.Metadata() } = {},
+) {
+  const { promise, resolve } = Promise.withResolvers<Buffer | undefined>();
+  const call = client.makeUnaryRequest(
+    path,
+    same,
+    same,
+    Buffer.from(request),
+    metadata,
+    (_error, answer) => resolve(answer),
+  );
+  const status: grpc.StatusObject = (await once(call, "status"))[0];
+  return { ...status, answer: await promise };
+}
+
+function stream(options: grpc.CallOptions = {}) {
+  const call = secure.makeBidiStreamRequest("/t.T/Stream", same, same, options);
+  call.on("error", () => undefined);
+  return { call, status: new Promise<grpc.StatusObject>((resolve) => call.on("status", resolve)) };
+}
+
+t.test("unary calls, their metadata and their errors pass, with TLS and without", async (t) => {
+  const large = randomBytes(1_000_000);
+  const metadata = new grpc.Metadata();
+  metadata.add("mark-bin", Buffer.of(0, 255));
+  for (const client of [secure, plain]) {
+    const result = await unary(large, { client, metadata });
+    t.ok(result.answer?.equals(large));
+    t.strictSame(result.metadata.get("mark-bin"), [Buffer.of(0, 255)], "back as a trailer");
+    t.has(await unary("fail", { client }), { code: grpc.status.NOT_FOUND, details: "não há\n☺" });
+    t.has(await unary("", { client, path: "/t.T/None" }), { code: grpc.status.UNIMPLEMENTED });
+  }
+});
+
+t.test("each side of a stream speaks when it likes, and ends by itself", async (t) => {
+  const { call, status } = stream();
+  const served = await nextCall();
+  served.write(Buffer.from("first"));
+  t.equal(`${await once(call, "data")}`, "first");
+  call.end(Buffer.from("second"));
+  t.equal(`${await Promise.all([once(served, "data"), once(served, "end")])}`, "second,");
+  const words = Array.from({ length: 200 }, (_, i) => `${i}`);
+  for (const word of words) served.write(Buffer.from(word));
+  served.end();
+  t.strictSame((await call.toArray()).map(String), words);
+  t.has(await status, { code: grpc.status.OK });
+
+  const unfinished = stream();
+  (await nextCall()).end();
+  t.has(await unfinished.status, { code: grpc.status.OK }, "also the server before the client");
+});
+
+t.test("a cancel and a deadline reach the replica", async (t) => {
+  const { call } = stream({ deadline: Date.now() + 3_600_000 });
+  const served = await nextCall();
+  t.ok(Number.isFinite(Number(served.getDeadline())));
+  call.cancel();
+  await once(served, "cancelled");
+  t.has(await stream({ deadline: Date.now() + 100 }).status, {
+    code: grpc.status.DEADLINE_EXCEEDED,
+  });
+  t.has(await unary(""), { code: grpc.status.OK });
+});
+
+t.test("the calls of one channel are balanced, and a stream outlives its route", async (t) => {
+  const { call } = stream();
+  const served = await nextCall();
+  await rig.route({
+    hostRoutes: [hostRoute("a.test", local("a", near.port), local("b", far.port))],
+  });
+  const names = new Set<string>();
+  for (let i = 0; i < 20; i += 1) names.add(`${(await unary("")).answer}`);
+  t.strictSame([...names].sort(), ["far", "near"]);
+  served.write(Buffer.from("still"));
+  served.end();
+  t.equal(`${await call.toArray()}`, "still");
+});
+
+t.test("a replica that dies, and one that is not there, are UNAVAILABLE", async (t) => {
+  await rig.route({ hostRoutes: [elsewhere] });
+  const { call, status } = stream();
+  (await nextCall()).write(Buffer.from("begun"));
+  await once(call, "data");
+  far.server.forceShutdown();
+  t.match(await status, { code: grpc.status.UNAVAILABLE, details: /shop\/web/ });
+  await rig.route({ hostRoutes: [hostRoute("a.test")] });
+  t.has(await unary(""), { code: grpc.status.UNAVAILABLE });
+});

@@ -1,0 +1,110 @@
+import { connect, type Socket } from "node:net";
+import { setImmediate as turn } from "node:timers/promises";
+import t from "tap";
+import { randomBelow, seededRandom, taskId } from "../../../../src/lib/index.ts";
+import { isLong } from "../../../long.ts";
+import {
+  fieldsFrame,
+  flags,
+  frame,
+  head,
+  preface,
+  setting,
+  uint32,
+} from "../../fixtures/frames.ts";
+import { h2cRoute, hurry } from "../../fixtures/http2.ts";
+import { local, startTcpServer, until } from "../../fixtures/rig.ts";
+import { hostRoute, shakeHands, startSecureRig } from "../../fixtures/secure-rig.ts";
+
+const random = seededRandom(1);
+const pick = <T>(...choices: T[]) => choices[randomBelow(random, choices.length)] as T;
+const body = Buffer.from("body");
+
+/** Frames that are well formed, at moments when nobody expects them. */
+function anyFrame(): Buffer {
+  const stream = pick(1, 1, 3);
+  return pick(
+    frame("data", stream, body),
+    frame("data", stream, pick(body, undefined), flags.endStream),
+    fieldsFrame(stream, { sum: "1" }, flags.whole),
+    frame("window", stream, uint32(pick(4, 100))),
+    frame("window", stream, uint32(pick(0, 100, 2 ** 31 - 1))),
+    setting(4, pick(0, 4, 100)),
+    frame("reset", stream, uint32(pick(0, 2, 7, 8))),
+    frame("goAway", 0, Buffer.concat([uint32(pick(0, 0, 1)), uint32(pick(0, 2))])),
+  );
+}
+
+async function pause(): Promise<void> {
+  for (let left = pick(0, 1, 3, 12); left > 0; left -= 1) await turn();
+}
+
+async function ramble(socket: Socket, ...opening: readonly Buffer[][]): Promise<void> {
+  const rest = Array.from({ length: 3 }, () => Array.from({ length: pick(0, 1, 2, 3) }, anyFrame));
+  socket
+    .on("error", () => undefined)
+    .setNoDelay()
+    .resume();
+  for (const frames of [...opening, ...rest]) {
+    socket.write(Buffer.concat(frames));
+    await pause();
+  }
+  socket.destroy();
+}
+
+function anyRequest(stream: number): Buffer {
+  const kind = pick(
+    {},
+    { ":method": "HEAD" },
+    { ":method": "POST", "content-length": "4" },
+    { ":method": "POST", "content-type": "application/grpc" },
+    { ":method": "CONNECT", ":protocol": "websocket" },
+  );
+  const flag = ":method" in kind ? flags.endHeaders : pick(flags.whole, flags.endHeaders);
+  return head(stream, { ":authority": pick("a.test", "old.test"), ...kind }, flag);
+}
+
+function answerAnyhow(socket: Socket): void {
+  const status = pick("200", "200", "200", "101", "103", "204", "205", "999");
+  const framing = pick(
+    "Transfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n0\r\nSum: 1",
+    "Content-Length: 4\r\n\r\n",
+    "Connection: upgrade\r\nUpgrade: websocket",
+  );
+  socket.once("data", (first: Buffer) => {
+    const answer = fieldsFrame(1, { ":status": status }, pick(flags.endHeaders, flags.whole));
+    if (first.includes("PRI"))
+      void ramble(socket, [setting(4, pick(0, 4, 100))], pick([answer], []));
+    else socket.end(`HTTP/1.1 ${status} X\r\n${framing}\r\n\r\n`);
+  });
+}
+
+// `node:http2` ends the process, by an exception or an assertion, when it is called at a wrong moment.
+t.test(
+  "whatever clients and replicas do in whatever order, the proxy lives and forgets them",
+  async (t) => {
+    const port = await startTcpServer(t, answerAnyhow);
+    const rig = await startSecureRig(t, [
+      h2cRoute(local("a", port)),
+      hostRoute("old.test", local("a", port)),
+    ]);
+    const rounds = isLong ? 2_000 : 100;
+    for (let round = 0; round < rounds; round += 1) {
+      const socket =
+        round % 4 === 0
+          ? await shakeHands(rig.port, { ALPNProtocols: ["h2"] })
+          : connect(rig.configuration.httpPort, "127.0.0.1");
+      await ramble(
+        socket,
+        [preface, setting(4, pick(0, 4, 100)), anyRequest(1), anyRequest(3)],
+        [],
+      );
+    }
+    hurry(t);
+    await until(
+      () => rig.engine.stats().connections + rig.engine.inUse(taskId("a")) === 0,
+      "nothing is left",
+    );
+    t.ok(rig.engine.stats().requests > rounds / 2, "many have got as far as a replica");
+  },
+);

@@ -1,0 +1,183 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { PassThrough } from "node:stream";
+import { connect as connectTls } from "node:tls";
+import t from "tap";
+import { Conduct } from "../../../../src/proxy/http/http2-conduct.ts";
+import { gatherSmallFrames } from "../../../../src/proxy/io/http2/small-frames.ts";
+import { flags, frame, head, preface, setting, uint32, verdict } from "../../fixtures/frames.ts";
+import { askOver, hurry, openSession, resultOf } from "../../fixtures/http2.ts";
+import { local, startBackend, until } from "../../fixtures/rig.ts";
+import { hostRoute, startSecureRig, trusting } from "../../fixtures/secure-rig.ts";
+
+const replica = await startBackend(t, "a", (request, response) => {
+  request.resume().on("end", () => response.end(`ok${request.headers["evil"] ?? ""}`));
+});
+const rig = await startSecureRig(t, [hostRoute("a.test", local("a", replica.port))]);
+
+function send(frames: readonly Buffer[]) {
+  const socket = connect(rig.configuration.httpPort, "127.0.0.1").on("error", () => undefined);
+  socket.write(Buffer.concat([preface, ...frames]));
+  return socket;
+}
+
+const open = (stream: number, fields = {}) =>
+  head(stream, { ":method": "POST", ...fields }, flags.endHeaders);
+const times = (count: number, make: (stream: number) => Buffer[]) =>
+  Array.from({ length: count }, (_, i) => make(2 * i + 1)).flat();
+const x = Buffer.from("x");
+/** RFC 9113 §5.4.1 lets the error of a stream be treated as one of the connection. */
+const malformed = /^(reset|goaway) 1$/;
+
+const cases: readonly (readonly [string, Buffer[], RegExp])[] = [
+  ["an unknown frame and setting", [frame("unknown", 0, x), setting(99, 1), head(1)], /^data ok$/],
+  [
+    "a continued head",
+    [head(1, {}, flags.endStream), frame("continuation", 1, undefined, flags.endHeaders)],
+    /^data ok$/,
+  ],
+  ["a window of one octet", [setting(4, 1), head(1)], /^data o$/],
+  ["a frame that is too large", [frame("headers", 1, Buffer.alloc(16_385))], /^goaway 6$/],
+  [
+    "a head that cannot be unpacked",
+    [frame("headers", 1, Buffer.of(0x80), flags.whole)],
+    /^goaway 9$/,
+  ],
+  ["a frame within a head", [head(1, {}, 0), frame("data", 1, x)], /^goaway 1$/],
+  ["data on stream 0", [frame("data", 0, x)], /^goaway 1$/],
+  ["an even stream", [head(2)], /^goaway 1$/],
+  ["a reset of an idle stream", [frame("reset", 1, uint32(8))], /^goaway 1$/],
+  ["data after the end", [head(1), frame("data", 1, x)], /^(reset|goaway) 5$/],
+  ["a short ping", [frame("ping", 0, x)], /^goaway 6$/],
+  ["a setting out of range", [setting(2, 2)], /^goaway 1$/],
+  ["a window that overflows", [frame("window", 0, uint32(2 ** 31 - 1))], /^goaway 3$/],
+  ["a push", [open(1), frame("push", 1, uint32(2), flags.endHeaders)], /^goaway 1$/],
+  ["too many streams", times(129, (stream) => [open(stream)]), /^reset 7$/],
+  ["no path", [head(1, { ":path": undefined })], malformed],
+  ["a line within the path", [head(1, { ":path": "/ HTTP/1.1\r\nevil: 1\r\nx: " })], malformed],
+  ["a blank within the method", [head(1, { ":method": "GET /x" })], malformed],
+  ["a line within the host", [head(1, { ":authority": "a.test\r\nevil: 1" })], malformed],
+  ["a line within a value, which is dropped", [head(1, { a: "b\r\nevil: 1" })], /^data ok$/],
+  ["a colon within a name, which is dropped", [head(1, { "evil:a": "1" })], /^data ok$/],
+  ["a capital letter", [head(1, { Evil: "1" })], malformed],
+  ["chunks", [open(1, { "transfer-encoding": "chunked" })], malformed],
+  ["an upgrade", [head(1, { connection: "upgrade", upgrade: "h2c" })], malformed],
+  [
+    "more than its length",
+    [open(1, { "content-length": "0" }), frame("data", 1, x, flags.endStream)],
+    /^(reset|goaway) [12]$/,
+  ],
+  ["less than its length", [head(1, { "content-length": "5" })], malformed],
+];
+
+t.test("frames are judged as RFC 9113 says, and none smuggles a line into HTTP/1", async (t) => {
+  for (const [name, frames, expected] of cases) {
+    const socket = send(frames);
+    t.match(await verdict(socket), expected, name);
+    socket.destroy();
+  }
+  await until(() => rig.engine.stats().connections === 0, "nothing is left of them");
+});
+
+t.test("who floods is sent away, and another client stays", async (t) => {
+  const other = await openSession(t, rig.port);
+  const floods = {
+    resets: times(1_500, (stream) => [head(stream), frame("reset", stream, uint32(8))]),
+    provoked: times(1_500, (stream) => [open(stream), frame("window", stream, uint32(0))]),
+    settings: times(500, () => [setting(4, 100)]),
+    pings: times(30_000, () => [frame("ping", 0, Buffer.alloc(8))]),
+    unknown: times(50, () => [frame("unknown", 0, Buffer.alloc(16_000))]),
+    crumbs: [open(1), ...times(2_000, () => [frame("data", 1, x)])],
+    endless: [head(1, {}, 0), ...times(100, () => [frame("continuation", 1)])],
+  };
+  const before = rig.engine.stats().requests;
+  const sockets = Object.values(floods).flatMap((frames) => {
+    const greeted = connectTls({
+      ...trusting,
+      host: "127.0.0.1",
+      port: rig.port,
+      ALPNProtocols: ["h2"],
+    });
+    greeted.on("error", () => undefined).write(preface);
+    greeted.once("data", () => greeted.write(Buffer.concat(frames)));
+    return [send(frames).resume(), greeted];
+  });
+  await until(() => sockets.every((socket) => socket.destroyed), "all are closed");
+  t.ok(rig.engine.stats().requests - before < 100, "replicas are spared");
+  t.has(await askOver(other), { body: "ok" });
+});
+
+t.test("a client may give up all that it has asked, but not each as it asks", async (t) => {
+  const cancel = (stream: number) => frame("reset", stream, uint32(8));
+  const verdictOn = async (frames: readonly Buffer[]) => {
+    const socket = send([]);
+    t.teardown(() => socket.destroy());
+    await once(socket, "data");
+    socket.write(Buffer.concat([...frames, head(201)]));
+    return await verdict(socket);
+  };
+  const asked = times(100, (stream) => [head(stream)]);
+  t.equal(await verdictOn([...asked, ...times(100, (stream) => [cancel(stream)])]), "data ok");
+  t.match(
+    await verdictOn(times(40, (stream) => [head(stream), cancel(stream)])),
+    /^(goaway 11|closed)$/,
+  );
+});
+
+t.test("small frames are gathered, in their order", async (t) => {
+  const stream = new PassThrough();
+  const pieces: string[] = [];
+  gatherSmallFrames(
+    stream.on("data", (piece) => pieces.push(`${piece}`)),
+    () => true,
+  );
+  await once(stream, "resume");
+  const sent = Array.from({ length: 100 }, (_, i) => `${i},`.repeat(i === 50 ? 1_000 : 1));
+  for (const text of sent) stream.push(Buffer.from(text));
+  stream.push(null);
+  await once(stream, "end");
+  t.equal(pieces.join(""), sent.join(""));
+  t.equal(pieces.length, 11);
+});
+
+t.test("a body of small frames that exceeds every window arrives", async (t) => {
+  const stream = (await openSession(t, rig.port)).request({
+    ":method": "POST",
+    ":authority": "a.test",
+  });
+  const result = resultOf(stream);
+  for (let i = 0; i < 1_200; i += 1)
+    await new Promise((sent) => stream.write("x".repeat(1_000), sent));
+  stream.end();
+  t.has(await result, { body: "ok" });
+});
+
+t.test("a client that cancels and uploads much is no flood", async (t) => {
+  const conduct = new Conduct(0);
+  for (let second = 1; second <= 60; second += 1) {
+    for (let i = 0; i < 200; i += 1) conduct.streamWasVain();
+    conduct.carried(1e6);
+    conduct.look(second * 1000, { readBytes: second * 1e6 + 5e6, heldBytes: 5e6 });
+  }
+  t.notOk(conduct.isFlooding);
+  conduct.look(61_000, { readBytes: 66e6, heldBytes: 0 });
+  t.ok(conduct.isFlooding);
+});
+
+t.test(
+  "who stalls is given up: in the handshake, between requests, sending or reading",
+  async (t) => {
+    const before = replica.seen.requests;
+    const hello = connect(rig.port, "127.0.0.1").resume();
+    hello.write(Buffer.of(0x16, 3, 1));
+    const verdicts = Promise.all([
+      once(hello, "close").then(() => "closed"),
+      verdict(send([])),
+      verdict(send([open(1)])).then((words) => words.slice(0, 8)),
+      verdict(send([setting(4, 0), head(1)])),
+    ]);
+    await until(() => replica.seen.requests === before + 2, "both requests have arrived");
+    hurry(t);
+    t.strictSame(await verdicts, ["closed", "goaway 0", "data 408", "reset 2"]);
+  },
+);

@@ -1,0 +1,342 @@
+import { randomBytes } from "node:crypto";
+import { EventEmitter, once } from "node:events";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { constants } from "node:http2";
+import { createServer } from "node:net";
+import { text } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
+import t, { type Test } from "tap";
+import { taskId } from "../../../../src/lib/index.ts";
+import { fieldsFrame, flags, frame } from "../../fixtures/frames.ts";
+import { askOver, h2cRoute, openSession, resultOf, startH2cServer } from "../../fixtures/http2.ts";
+import {
+  ask,
+  exchangeRaw,
+  freePort,
+  lend,
+  listen,
+  local,
+  published,
+  remote,
+  startBackend,
+  startRig,
+  startTcpServer,
+  until,
+} from "../../fixtures/rig.ts";
+import { hostRoute, startSecureRig } from "../../fixtures/secure-rig.ts";
+
+const large = randomBytes(1_200_000).toString("latin1");
+const post = { ":authority": "a.test", ":method": "POST" };
+
+async function before(t: Test, replicaPort: number) {
+  const rig = await startSecureRig(t, [hostRoute("a.test", local("a", replicaPort))]);
+  return { ...rig, session: await openSession(t, rig.port) };
+}
+
+const beforeHttp1 = async (t: Test, handler: RequestListener) =>
+  await before(t, (await startBackend(t, "a", handler)).port);
+
+/** A replica whose requests the test answers. */
+async function byHand(t: Test) {
+  const events = new EventEmitter();
+  const rig = await beforeHttp1(t, (...both) => events.emit("request", ...both));
+  return {
+    ...rig,
+    next: async () => (await once(events, "request")) as [IncomingMessage, ServerResponse],
+  };
+}
+
+t.test("a stream reaches a replica of HTTP/1 as any request does", async (t) => {
+  const { session, configuration } = await beforeHttp1(t, ({ headers, url }, response) => {
+    response.writeHead(url === "/none" ? 204 : 200, {
+      "Set-Cookie": ["a=1", "b=2"],
+      ETag: ["1", "2"],
+      "X-Word": "\xc3\xa0",
+    });
+    response.end(Buffer.from(JSON.stringify({ url, ...headers })));
+  });
+  const { headers, body } = await askOver(session, {
+    ":path": "/p?q",
+    cookie: ["c=1", "d=2"],
+    "x-forwarded-for": "192.0.2.1",
+  });
+  t.has(headers, { ":status": 200, "set-cookie": ["a=1", "b=2"], "x-word": "\xc3\xa0" });
+  t.has(JSON.parse(body), {
+    url: "/p?q",
+    host: "a.test",
+    cookie: "c=1; d=2",
+    "x-forwarded-for": "127.0.0.1",
+    "x-forwarded-proto": "https",
+  });
+  for (const [asked, status] of [
+    [{ ":method": "HEAD" }, 200],
+    [{ ":path": "/none" }, 204],
+    [{ ":authority": "b.test" }, 404],
+    [{ host: "b.test" }, 400],
+    [{ long: "x".repeat(40_000) }, 431],
+  ] as const)
+    t.has(await askOver(session, asked), { headers: { ":status": status }, code: 0 });
+  const plain = await openSession(t, configuration.httpPort, "http");
+  t.match((await askOver(plain)).body, '"x-forwarded-proto":"http"', "also by prior knowledge");
+});
+
+t.test("bodies of any size pass both ways, with a length and without", async (t) => {
+  const { session } = await beforeHttp1(t, (request, response) => request.pipe(response));
+  for (const body of ["", "short", large]) {
+    const both = await Promise.all(
+      [{}, { "content-length": body.length }].map((fields) => askOver(session, fields, body)),
+    );
+    t.ok(
+      both.every((each) => each.body === body && each.code === 0),
+      `${body.length} octets`,
+    );
+  }
+});
+
+t.test("trailers pass between all versions, but none that says what a head may not", async (t) => {
+  const old = await startBackend(t, "a", async (request, response) => {
+    response.write(await text(request));
+    response.addTrailers({ seen: Object.keys(request.trailers).join() });
+    response.end();
+  });
+  const h2c = await startH2cServer(t, (stream) => {
+    stream.on("trailers", (trailers) =>
+      stream.on("wantTrailers", () => stream.sendTrailers({ seen: Object.keys(trailers).join() })),
+    );
+    stream.respond({}, { waitForTrailers: true });
+    stream.pipe(stream);
+  });
+  const { session, route, configuration } = await before(t, old.port);
+  for (const each of [hostRoute("a.test", local("a", old.port)), h2cRoute(local("b", h2c))]) {
+    await route({ hostRoutes: [each] });
+    const stream = session.request(post, { waitForTrailers: true }).end("body");
+    stream.on("wantTrailers", () => stream.sendTrailers({ sum: "1", "x-real-ip": "192.0.2.1" }));
+    t.has(await resultOf(stream), { body: "body", trailers: { seen: "sum" } });
+    const request =
+      "POST / HTTP/1.1\r\nHost: a.test\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n0\r\nX_Real_IP: 1\r\nSum: 1\r\nHost: b\r\n\r\n";
+    t.match(
+      await exchangeRaw(configuration.httpPort, request),
+      /\r\nbody\r\n0\r\nseen: sum\r\n\r\n$/,
+    );
+  }
+});
+
+t.test("half a message never looks whole, and who leaves is missed at once", async (t) => {
+  const { session, next, engine } = await byHand(t);
+  const broken = session.request({ ":authority": "a.test" });
+  const result = resultOf(broken);
+  const [, response] = await next();
+  response.write("half");
+  await once(broken, "data");
+  response.destroy();
+  t.has(await result, { code: constants.NGHTTP2_INTERNAL_ERROR });
+  for (const code of [constants.NGHTTP2_CANCEL, constants.NGHTTP2_NO_ERROR, undefined]) {
+    const upload = session.request(post, { waitForTrailers: true }).on("error", () => undefined);
+    upload.write("half");
+    const [request] = await next();
+    if (code === undefined) session.destroy();
+    else upload.close(code);
+    await t.rejects(text(request), { code: "ECONNRESET" }, `reset with ${code}`);
+  }
+  t.equal(engine.inUse(taskId("a")), 0);
+  await until(() => engine.stats().connections === 0, "the connection is closed");
+});
+
+t.test("a proxy that stops says so, and finishes its streams", async (t) => {
+  const { session, next, engine } = await byHand(t);
+  const result = askOver(session);
+  const [, response] = await next();
+  const [[code], { ended }] = await Promise.all([once(session, "goaway"), engine.close()]);
+  t.equal(code, 0);
+  response.end("last");
+  t.has(await result, { body: "last", code: 0 });
+  await ended;
+  t.equal(engine.stats().connections, 0);
+});
+
+t.test("a WebSocket within a stream is an upgrade to the replica", async (t) => {
+  const port = await startTcpServer(t, (socket) =>
+    socket.once("data", (head) => {
+      const isAsked = /^GET \/ws .*sec-websocket-key: \S{22}==\r.*upgrade: websocket/is.test(
+        `${head}`,
+      );
+      socket.write(
+        isAsked
+          ? "HTTP/1.1 101 Yes\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nhello "
+          : "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
+      );
+      socket.pipe(socket);
+    }),
+  );
+  const { session } = await before(t, port);
+  const connect = { ":method": "CONNECT", ":protocol": "websocket", ":path": "/ws" };
+  const { headers, body, code } = await askOver(session, connect, large);
+  t.strictSame([headers[":status"], body === `hello ${large}`, code], [200, true, 0]);
+  t.has(await askOver(session, { ...connect, ":path": "/" }, ""), { headers: { ":status": 502 } });
+  t.has(await askOver(session, { ":method": "CONNECT" }, ""), { headers: { ":status": 405 } });
+});
+
+t.test(
+  "a replica of h2c on another machine is asked over one connection, by any client",
+  async (t) => {
+    const sessions = new Set<unknown>();
+    const port = await startH2cServer(t, (stream) => {
+      sessions.add(stream.session);
+      stream.respond();
+      stream.pipe(stream);
+    });
+    const owner = await startRig(t, "n2");
+    await owner.route({ local: [lend("a", port)] });
+    const rig = await startSecureRig(t, [
+      h2cRoute(remote("a", "n2", owner.configuration.edgePort)),
+    ]);
+    const { httpPort } = rig.configuration;
+    const session = await openSession(t, rig.port);
+    const answers = await Promise.all(
+      ["a", "b", large].map(async (body) => (await askOver(session, {}, body)).body === body),
+    );
+    t.strictSame(answers, [true, true, true]);
+    const { body } = await ask(httpPort, {
+      host: "a.test",
+      method: "PUT",
+      body: Buffer.from(large),
+    });
+    t.ok(`${body}` === large);
+    t.match(
+      await exchangeRaw(
+        httpPort,
+        "POST / HTTP/1.0\r\nHost: a.test\r\nContent-Length: 3\r\n\r\nold",
+      ),
+      /\r\n\r\nold$/,
+    );
+    t.equal(sessions.size, 1);
+    await rig.route({});
+    await until(() => owner.engine.inUse(taskId("a")) === 0, "the replica may be stopped");
+  },
+);
+
+t.test("what a replica refuses as it takes leave of a connection is sent again", async (t) => {
+  const bodies: string[] = [];
+  const port = await startH2cServer(t, (stream) => {
+    stream.session?.close();
+    stream.on("data", (data) => bodies.push(`${data}`)).pipe(stream);
+  });
+  const session = await openSession(
+    t,
+    (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
+  );
+  const answers = await Promise.all(["a", "b"].map((body) => askOver(session, {}, body)));
+  t.strictSame(
+    answers.map(({ body }) => body),
+    ["a", "b"],
+  );
+  t.strictSame(bodies.sort(), ["a", "b"], "each once");
+});
+
+t.test("a replica that was said to speak h2c and does not is named", async (t) => {
+  const { port } = await startBackend(t, "a");
+  const session = await openSession(
+    t,
+    (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
+  );
+  t.match(await askOver(session), {
+    headers: { ":status": 502 },
+    body: /shop\/web.*does not speak HTTP\/2/,
+  });
+});
+
+t.test(
+  "published ports: h2c is read on request, and host names take nothing from a service",
+  async (t) => {
+    const replica = local(
+      "s",
+      await startH2cServer(t, (stream, headers) => stream.end(`${headers["x-forwarded-for"]}`)),
+    );
+    const { port, route, configuration } = await startSecureRig(t, []);
+    const [read, unread] = [await freePort(), await freePort()];
+    await route({
+      hostRoutes: [hostRoute("a.test")],
+      publishedPorts: [
+        ...[unread, port, configuration.httpPort].map((each) => published(each, [replica], "tcp")),
+        { port: read, appProtocol: "tcp", readsHttp2: true, backend: h2cRoute(replica).backend },
+      ],
+    });
+    const other = async (at: number, scheme = "http") =>
+      await askOver(await openSession(t, at, scheme), { ":authority": "unrouted.test" });
+    t.has(await other(unread), { body: "undefined" });
+    t.has(await other(read), { body: "127.0.0.1" });
+    t.has(await other(configuration.httpPort), { body: "127.0.0.1" });
+    t.has(await other(port, "https"), { headers: { ":status": 421 } });
+  },
+);
+
+t.test("a slow client gets all of an answer whose replica has hung up behind it", async (t) => {
+  const answer = Buffer.concat([
+    frame("settings", 0),
+    frame("settings", 0, undefined, flags.acknowledged),
+    fieldsFrame(1, { ":status": "200" }, flags.endHeaders),
+    ...Array.from({ length: 25 }, () => frame("data", 1, Buffer.alloc(10_000))),
+    frame("data", 1, undefined, flags.endStream),
+  ]);
+  const gone = Promise.withResolvers();
+  const port = await startTcpServer(t, (socket) =>
+    socket.once("data", () => socket.end(answer)).on("close", gone.resolve),
+  );
+  const session = await openSession(
+    t,
+    (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
+  );
+  const stream = session.request({ ":authority": "a.test" }).pause();
+  const result = resultOf(stream);
+  await gone.promise;
+  stream.resume();
+  const { body, code } = await result;
+  t.strictSame([body.length, code], [250_000, 0]);
+});
+
+t.test("the rules of a route hold for streams, and for answers by h2c", async (t) => {
+  const port = await startH2cServer(t, (stream, headers) => {
+    stream.resume().on("end", () => {
+      if (stream.destroyed) return;
+      stream.respond({ "content-type": "text/plain" });
+      stream.end(headers[":path"]?.repeat(1_000));
+    });
+  });
+  const options = { stripsPrefix: true, compresses: true, maxBodyBytes: 10 } as const;
+  const rig = await startSecureRig(t, [{ ...h2cRoute(local("a", port)), path: "/api", options }]);
+  const session = await openSession(t, rig.port);
+  const { body } = await askOver(session, { ":path": "/api/x", "accept-encoding": "gzip" });
+  t.equal(`${gunzipSync(Buffer.from(body, "latin1"))}`, "/x".repeat(1_000));
+  t.has(await askOver(session, { ":path": "/api" }, "more than ten"), {
+    headers: { ":status": 413 },
+  });
+});
+
+t.test("no odd line of a replica's answer breaks a client's connection", async (t) => {
+  const lines = ["A B: 1", "A : 1", "A: 1\r\n b", "none", ":status: 1", "A: \0", "Ä: 1", "TE: a"];
+  const left = [...lines];
+  const port = await startTcpServer(t, (socket) =>
+    socket.once("data", () => socket.end(`HTTP/1.0 200 OK\r\n${left.shift()}\r\n\r\nbody`)),
+  );
+  const { session } = await before(t, port);
+  for (const line of lines)
+    t.match(await askOver(session), { body: /^(body$|502)/, code: 0 }, JSON.stringify(line));
+});
+
+t.test("a replica of h2c that is silent and accepts nobody gets no more streams", async (t) => {
+  const server = createServer();
+  const silent = local("a", await listen(server));
+  const rig = await startSecureRig(t, [h2cRoute(silent)]);
+  const session = await openSession(t, rig.port);
+  void askOver(session, {}, "lost");
+  const [socket] = await once(server, "connection");
+  t.teardown(() => socket.destroy());
+  await once(
+    socket.on("error", () => undefined),
+    "data",
+  );
+  server.close();
+  const now = performance.now.bind(performance);
+  t.capture(performance, "now", () => now() + 1_000);
+  t.match(await askOver(session, {}, "unsent"), { body: /No replica .* accepted a connection/ });
+});

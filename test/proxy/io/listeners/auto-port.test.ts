@@ -1,0 +1,266 @@
+import { connect, createServer, type Socket } from "node:net";
+import t, { type Test } from "tap";
+import { taskId } from "../../../../src/lib/index.ts";
+import { Tally } from "../../../../src/lib/stats/index.ts";
+import { Balancer } from "../../../../src/proxy/balancer/balancer.ts";
+import type { Endpoint } from "../../../../src/proxy/index.ts";
+import { UndecidedConnection } from "../../../../src/proxy/io/listeners/published-port.ts";
+import { LocalUsage } from "../../../../src/proxy/io/upstream/local-usage.ts";
+import { UpstreamEndpoint } from "../../../../src/proxy/io/upstream/upstream-endpoint.ts";
+import { contextWith } from "../../fixtures/context.ts";
+import {
+  freePort,
+  lend,
+  listen,
+  local,
+  published,
+  remote,
+  startBackend,
+  startRig,
+  startTcpServer,
+  until,
+  web,
+} from "../../fixtures/rig.ts";
+
+type Client = { readonly socket: Socket; received: string; isEnded: boolean };
+
+/** A client that connects and says nothing yet. */
+function connectSilently(t: Test, port: number): Client {
+  const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+  t.teardown(() => socket.destroy());
+  const client: Client = { socket, received: "", isEnded: false };
+  socket.on("error", () => undefined);
+  socket.on("data", (chunk: Buffer) => {
+    client.received += chunk.toString("latin1");
+  });
+  socket.on("end", () => {
+    client.isEnded = true;
+  });
+  return client;
+}
+
+/** A silent client of a port whose clock the test moves. */
+async function serveUndecided(
+  t: Test,
+  { endpoints, nowMs }: { readonly endpoints: readonly Endpoint[]; readonly nowMs: () => number },
+) {
+  const { promise: accepted, resolve: accept } = Promise.withResolvers<Socket>();
+  const server = createServer({ allowHalfOpen: true }, accept);
+  t.teardown(() => server.close());
+  const client = connectSilently(t, await listen(server));
+  const socket = await accepted;
+  const usage = new LocalUsage();
+  const balancer = new Balancer(
+    endpoints.map((endpoint) => new UpstreamEndpoint(endpoint, usage)),
+    0,
+  );
+  const backend = { service: web, balancer, listenBalancer: balancer, tally: new Tally() };
+  const context = contextWith({ nowMs, usage });
+  return { client, socket, connection: new UndecidedConnection(socket, () => backend, context) };
+}
+
+/** One request on a connection that stays open; resolves with the body, the replica's name. */
+async function askOn(client: Client): Promise<string> {
+  client.received = "";
+  client.socket.write("GET / HTTP/1.1\r\nHost: a.example\r\n\r\n");
+  await until(() => /\r\n\r\n\w+$/.test(client.received) || client.isEnded, "an answer comes");
+  return client.received.split("\r\n\r\n")[1] ?? "";
+}
+
+t.test(
+  "a client that connects early stays with a replica only for as long as that is there",
+  async (t) => {
+    const rig = await startRig(t);
+    const [a, b] = [await startBackend(t, "a"), await startBackend(t, "b")];
+    const port = await freePort();
+    const [atA, atB] = [local("a", a.port), local("b", b.port)];
+    await rig.route({ publishedPorts: [published(port, [atA, atB])] });
+    const client = connectSilently(t, port);
+    await until(() => a.seen.connections + b.seen.connections === 1, "a replica may speak first");
+    t.equal(rig.engine.inUse(taskId("a")) + rig.engine.inUse(taskId("b")), 0, "none is in use");
+    const answers = [await askOn(client), await askOn(client), await askOn(client)];
+    t.equal(new Set(answers).size, 1);
+    const [old, next] = answers[0] === "a" ? [a, atB] : [b, atA];
+    await rig.route({ publishedPorts: [published(port, [next])] });
+    old.close();
+    for (let i = 0; i < 3; i += 1)
+      t.equal(await askOn(client), next.taskId, "an update goes unnoticed");
+  },
+);
+
+t.test("one request each of clients that connect early reaches all replicas", async (t) => {
+  const rig = await startRig(t);
+  const backends = [await startBackend(t, "a"), await startBackend(t, "b")];
+  const port = await freePort();
+  const endpoints = backends.map((each, i) => local(`${i}`, each.port));
+  await rig.route({ publishedPorts: [published(port, endpoints)] });
+  const connections = () => backends.reduce((sum, { seen }) => sum + seen.connections, 0);
+  const answers = new Set<string>();
+  for (let i = 0; i < 4; i += 1) {
+    const before = connections();
+    const client = connectSilently(t, port);
+    await until(() => connections() > before, "a replica may speak first");
+    answers.add(await askOn(client));
+  }
+  t.strictSame(answers, new Set(["a", "b"]));
+});
+
+t.test("a silent client does not notice that replicas come and go", async (t) => {
+  const rig = await startRig(t);
+  const open = new Map<string, number>();
+  const start = (name: string) =>
+    startTcpServer(t, (socket) => {
+      open.set(name, (open.get(name) ?? 0) + 1);
+      socket.on("close", () => open.set(name, (open.get(name) ?? 0) - 1));
+      socket.on("end", () => socket.end());
+      socket.on("data", (chunk: Buffer) => socket.write(`${name} heard ${chunk}`));
+    });
+  const [a, b] = [local("a", await start("a")), local("b", await start("b"))];
+  const port = await freePort();
+  await rig.route({ publishedPorts: [published(port, [a])] });
+  const client = connectSilently(t, port);
+  await until(() => open.get("a") === 1, "it may hear the first replica");
+  await rig.route({ publishedPorts: [published(port, [b])] });
+  await until(() => open.get("a") === 0 && open.get("b") === 1, "and then its successor");
+  await rig.route({ publishedPorts: [published(port, [])] });
+  await until(() => open.get("b") === 0, "and nobody while there is none");
+  await rig.route({ publishedPorts: [published(port, [a])] });
+  client.socket.write("honk");
+  await until(() => client.received === "a heard honk", "it is served when it speaks");
+  t.notOk(client.isEnded);
+});
+
+t.test("what is not HTTP goes on over the connection that was there", async (t) => {
+  const rig = await startRig(t);
+  let connections = 0;
+  const echo = await startTcpServer(t, (socket) => {
+    connections += 1;
+    socket.pipe(socket);
+  });
+  const port = await freePort();
+  await rig.route({ publishedPorts: [published(port, [local("a", echo)])] });
+  const client = connectSilently(t, port);
+  await until(() => connections === 1, "the server may speak first");
+  client.socket.write("honk");
+  await until(() => client.received === "honk", "it is echoed");
+  t.equal(connections, 1);
+  t.equal(rig.engine.inUse(taskId("a")), 1, "now it is in use");
+  client.socket.end();
+  await until(() => client.isEnded && rig.engine.inUse(taskId("a")) === 0, "it ends by itself");
+});
+
+t.test("a server that takes its time is still the first to speak", async (t) => {
+  const rig = await startRig(t);
+  const { promise: accepted, resolve: accept } = Promise.withResolvers<Socket>();
+  const mail = await startTcpServer(t, accept);
+  const port = await freePort();
+  await rig.route({ publishedPorts: [published(port, [local("a", mail)])] });
+  const client = connectSilently(t, port);
+  (await accepted).write("220 mail.example ESMTP\r\n");
+  await until(() => client.received === "220 mail.example ESMTP\r\n", "the client hears it");
+  t.equal(rig.engine.inUse(taskId("a")), 1, "from then on it is in use");
+  client.socket.write("GET / HTTP/1.1\r\n\r\n");
+  const heard = await new Promise<Buffer>((resolve) =>
+    accepted.then((s) => s.once("data", resolve)),
+  );
+  t.equal(heard.toString(), "GET / HTTP/1.1\r\n\r\n", "and relayed, whatever the client says");
+});
+
+t.test(
+  "a server of another node may speak first, and is not kept by those that wait for it",
+  async (t) => {
+    const near = await startRig(t, "n1");
+    const far = await startRig(t, "n2");
+    const greeters: Socket[] = [];
+    const replica = await startTcpServer(t, (socket) => {
+      greeters.push(socket);
+      socket.on("end", () => socket.end()).resume();
+    });
+    await far.route({ local: [lend("a", replica)] });
+    const port = await freePort();
+    const endpoint = remote("a", "n2", far.configuration.edgePort);
+    await near.route({ publishedPorts: [published(port, [endpoint])] });
+    const [first, second] = [connectSilently(t, port), connectSilently(t, port)];
+    await until(() => greeters.length === 2, "it may speak first to both");
+    greeters[0]?.write("hello");
+    await until(() => first.received + second.received === "hello", "one of them hears it");
+    await near.route({ publishedPorts: [published(port, [])] });
+    await until(() => far.engine.inUse(taskId("a")) === 1, "the other one does not keep it");
+    t.notOk(first.isEnded || second.isEnded);
+  },
+);
+
+t.test("no request passes unread, whatever its method and however it is cut", async (t) => {
+  const rig = await startRig(t);
+  let heard = "";
+  const replica = await startTcpServer(t, (socket) => {
+    socket.on("end", () => socket.end());
+    socket.on("data", (chunk: Buffer) => {
+      heard += chunk.toString("latin1");
+      socket.write("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+    });
+  });
+  const port = await freePort();
+  await rig.route({ publishedPorts: [published(port, [local("a", replica)])] });
+  const rest = " HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 6.6.6.6\r\nConnection: close\r\n\r\n";
+  for (const start of ["PURGE /", "purge\t/", "\n\nGET /", `${"X".repeat(30)} /`]) {
+    const client = connectSilently(t, port);
+    client.socket.write(start + rest);
+    await until(() => client.isEnded || client.socket.destroyed, "it is answered");
+  }
+  const before = heard;
+  const client = connectSilently(t, port);
+  client.socket.write("PURG");
+  await until(() => heard !== before, "what may be no request is relayed");
+  client.socket.write(`E /${rest}`);
+  await until(() => client.socket.destroyed || client.isEnded, "it is hung up on");
+  t.match(heard, /^PURGE \/ HTTP\/1\.1\r\n/, "methods of all kinds are served");
+  t.notMatch(heard, /6\.6\.6\.6/);
+});
+
+t.test("a client that ends its side without a word is answered", async (t) => {
+  const rig = await startRig(t);
+  const counter = await startTcpServer(t, (socket) => {
+    socket.resume();
+    socket.on("end", () => socket.end("0 octets"));
+  });
+  const port = await freePort();
+  await rig.route({ publishedPorts: [published(port, [local("a", counter)])] });
+  const client = connectSilently(t, port);
+  client.socket.end();
+  await until(() => client.isEnded, "the server has heard of the end");
+  t.equal(client.received, "0 octets");
+});
+
+t.test("a removed port ends its silent connections", async (t) => {
+  const rig = await startRig(t);
+  const web = await startBackend(t, "web");
+  const port = await freePort();
+  await rig.route({ publishedPorts: [published(port, [local("a", web.port)])] });
+  const client = connectSilently(t, port);
+  await until(() => web.seen.connections === 1, "the server may speak first");
+  await rig.route({});
+  await until(() => client.isEnded, "it is closed in order");
+});
+
+t.test("a server that closes at once refuses; one that closes later has stopped", async (t) => {
+  const accepted: Socket[] = [];
+  const port = await startTcpServer(t, (socket) => accepted.push(socket));
+  let nowMs = 0;
+  const { client } = await serveUndecided(t, { endpoints: [local("a", port)], nowMs: () => nowMs });
+  await until(() => accepted.length === 1, "the server may speak first");
+  nowMs = 5_000;
+  accepted[0]?.destroy();
+  await until(() => accepted.length === 2, "the next one may, too");
+  t.notOk(client.isEnded);
+  accepted[1]?.end();
+  await until(() => client.isEnded, "the client is refused as by the server itself");
+});
+
+t.test("a connection on which nobody speaks is closed after a minute", async (t) => {
+  const { connection, socket } = await serveUndecided(t, { endpoints: [], nowMs: () => 0 });
+  connection.checkDeadline(59_999);
+  t.notOk(socket.destroyed);
+  connection.checkDeadline(60_000);
+  t.ok(socket.destroyed);
+});

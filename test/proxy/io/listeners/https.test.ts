@@ -1,0 +1,188 @@
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import { networkInterfaces } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { type ConnectionOptions, connect as connectTls, TLSSocket } from "node:tls";
+import t from "tap";
+import { clientHandshakesMax } from "../../../../src/proxy/io/limits.ts";
+import { notLong } from "../../../long.ts";
+import { matchWhole } from "../../../match-whole.ts";
+import {
+  ask,
+  authority,
+  exchangeRaw,
+  freePort,
+  listen,
+  local,
+  published,
+  shortDirectory,
+  startBackend,
+  startTcpServer,
+  web,
+} from "../../fixtures/rig.ts";
+import {
+  hostRoute,
+  keys,
+  shakeHands,
+  startSecureRig,
+  trusting,
+} from "../../fixtures/secure-rig.ts";
+
+const replica = await startBackend(t, "a", ({ headers }, response) =>
+  response.end(`${headers["x-forwarded-proto"]} ${headers["x-forwarded-for"]}`),
+);
+const hostRoutes = ["a.test", "*.w.test", "bare.test"].map((host) =>
+  hostRoute(host, local("a", replica.port)),
+);
+const page = "https 127.0.0.1";
+
+async function getOver(socket: TLSSocket): Promise<string | undefined> {
+  socket.write("GET / HTTP/1.1\r\nHost: a.test\r\nConnection: close\r\n\r\n");
+  return (await text(socket)).split("\r\n\r\n").at(-1);
+}
+
+/** The body, or the code of the error. */
+const get = (port: number, options?: ConnectionOptions) =>
+  shakeHands(port, options).then(getOver, ({ code }) => code);
+const shows = (socket: TLSSocket, { chainPem }: { readonly chainPem: string }) =>
+  socket.getPeerCertificate().fingerprint === new X509Certificate(chainPem).fingerprint;
+
+t.test("a routed name with a certificate is served by TLS 1.2 and 1.3, and no other", async (t) => {
+  const { port } = await startSecureRig(t, hostRoutes);
+  t.equal(await get(port, { minVersion: "TLSv1.3" }), page);
+  t.equal(await get(port, { maxVersion: "TLSv1.2", servername: "X.w.test" }), page);
+  t.match(
+    await get(port, { maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-SHA" }),
+    /HANDSHAKE_FAILURE/,
+  );
+  for (const servername of ["", "x.y.w.test", "bare.test", "unrouted.test"])
+    t.match(await get(port, { servername }), /UNRECOGNIZED_NAME/, servername);
+  t.match(await exchangeRaw(port, "GET / HTTP/1.1\r\n\r\n"), /^HTTP\/1.1 400.*https:/s);
+});
+
+const hasIpv6 = networkInterfaces()["lo"]?.some(({ address }) => address === "::1");
+t.test("it answers on IPv6", { skip: !hasIpv6 && "no IPv6 here" }, async (t) => {
+  const { port } = await startSecureRig(t, hostRoutes, { isEverywhere: true });
+  t.equal(await get(port, { host: "::1" }), "https ::1");
+});
+
+t.test("a session of one machine is resumed by another with the same ticket keys", async (t) => {
+  const [one, other] = [await startSecureRig(t, hostRoutes), await startSecureRig(t, hostRoutes)];
+  for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+    const first = connectTls({ ...trusting, port: one.port, maxVersion });
+    const [[session]] = await Promise.all([once(first, "session"), getOver(first)]);
+    for (const ticketKeys of [keys.ticketKeys, Buffer.alloc(48, 8)]) {
+      other.engine.setKeys({ ...keys, ticketKeys });
+      const second = await shakeHands(other.port, { session, maxVersion });
+      t.equal(second.isSessionReused(), ticketKeys === keys.ticketKeys, maxVersion);
+      t.equal(await getOver(second), page);
+    }
+  }
+});
+
+t.test("a new certificate counts at once, cuts nobody, and a bad one harms no other", async (t) => {
+  const { port, engine } = await startSecureRig(t, hostRoutes);
+  const open = await shakeHands(port);
+  const renewed = await authority.issueFor("a.test");
+  engine.setKeys({
+    ...keys,
+    certificates: [renewed, { ...renewed, names: ["bare.test"], keyPem: "none" }],
+  });
+  t.match(await get(port, { servername: "bare.test" }), /UNRECOGNIZED_NAME/);
+  t.ok(shows(await shakeHands(port), renewed));
+  t.equal(await getOver(open), page);
+});
+
+t.test("an issuer gets its proofs, and nobody else does", async (t) => {
+  const { port, engine, configuration } = await startSecureRig(t, hostRoutes);
+  const proof = { ...(await authority.issueFor("a.test")), name: "a.test" };
+  engine.setKeys({ ...keys, challenges: { http: [{ token: "t", answer: "t.k" }], alpn: [proof] } });
+  const issuer = await shakeHands(port, { ALPNProtocols: ["acme-tls/1"] });
+  t.ok(shows(issuer, proof));
+  t.equal(issuer.alpnProtocol, "acme-tls/1");
+  t.notOk(shows(await shakeHands(port), proof));
+  const answer = async (token: string) =>
+    `${(await ask(configuration.httpPort, { host: "a.test", path: `/.well-known/acme-challenge/${token}` })).body}`;
+  t.equal(await answer("t"), "t.k");
+  t.equal(await answer("u"), "http 127.0.0.1", "the service may have an order of its own");
+});
+
+t.test("who publishes the port gets all other names unread", async (t) => {
+  const { chainPem: cert, keyPem: key } = await authority.issueFor(
+    "b.test",
+    "unrouted.test",
+    "bare.test",
+  );
+  const service = await startTcpServer(t, (socket) => {
+    const secure = new TLSSocket(socket, { cert, key, isServer: true });
+    secure.once("data", () => secure.end("service"));
+  });
+  const { port, route, engine } = await startSecureRig(t, []);
+  for (const protocol of ["auto", "tcp"] as const) {
+    const own = published(port, [local("s", service)], protocol);
+    await route({ publishedPorts: [own] });
+    const early = connect(port, "127.0.0.1");
+    await get(port, { servername: "b.test" });
+    await route({ hostRoutes, publishedPorts: [own] });
+    t.equal(await get(port, { socket: early, servername: "b.test" }), "service", "nobody is cut");
+    t.equal(await get(port), page);
+    for (const servername of ["b.test", "unrouted.test", "bare.test"])
+      t.equal(await get(port, { servername }), "service");
+    await route({ hostRoutes, narrowPorts: [{ ...own, address: "127.0.0.1" }] });
+    t.equal(await get(port, { servername: "b.test" }), "service");
+    t.strictSame(engine.problems, []);
+  }
+});
+
+t.test("the port is free without host names, and for a task in mode host", async (t) => {
+  const { port, route, engine } = await startSecureRig(t, []);
+  t.equal(await get(port), "ECONNREFUSED");
+  await route({ hostRoutes });
+  t.equal(await get(port), page);
+  await route({ hostRoutes: hostRoutes.map((each) => ({ ...each, hasNoTls: true })) });
+  t.equal(await get(port), "ECONNREFUSED");
+  await route({ hostRoutes, httpsPortHolder: web });
+  t.equal(await get(port), "ECONNREFUSED");
+  matchWhole(t, engine.problems, [{ port, message: /belongs to service shop\/web/ }]);
+});
+
+t.test("a port that another program had stays that program's, until it is asked for", async (t) => {
+  const other = createServer();
+  const httpsPort = await listen(other, "127.0.0.1", await freePort());
+  const unasked = { httpsPort, httpsLeftPath: join(shortDirectory(t), "left") };
+  const first = await startSecureRig(t, hostRoutes, unasked);
+  matchWhole(t, first.engine.problems, [{ message: /left to it.*--https-port/ }]);
+  await once(other.close(), "close");
+  await first.route({ hostRoutes });
+  await startSecureRig(t, hostRoutes, unasked);
+  t.equal(await get(httpsPort), "ECONNREFUSED", "neither by that proxy nor by the next");
+  await startSecureRig(t, hostRoutes, { httpsPort });
+  t.equal(await get(httpsPort), page);
+});
+
+t.test("who names nobody gets the certificate of the address, if that is routed", async (t) => {
+  const { port, engine } = await startSecureRig(t, [hostRoute("127.0.0.1")]);
+  const own = await authority.issueFor("127.0.0.1");
+  engine.setKeys({ ...keys, certificates: [own] });
+  t.ok(shows(await shakeHands(port, { servername: "", rejectUnauthorized: false }), own));
+});
+
+t.test("handshakes that never end make room for others", { skip: notLong ?? false }, async (t) => {
+  const { port, engine } = await startSecureRig(t, hostRoutes);
+  const heard = Promise.withResolvers<Buffer>();
+  const listener = await startTcpServer(t, (socket) => socket.once("data", heard.resolve));
+  const client = connectTls({ ...trusting, port: listener });
+  const hello = await heard.promise;
+  client.destroy();
+  // So that none of them is ended by its deadline.
+  t.capture(performance, "now", () => 0);
+  for (let i = 0; i < clientHandshakesMax + 100; i += 1) {
+    const socket = connect(port, "127.0.0.1");
+    socket.write(hello);
+    await once(socket, "data");
+  }
+  t.equal(await get(port), page);
+  t.ok(engine.stats().connections <= clientHandshakesMax);
+});

@@ -1,0 +1,170 @@
+import { randomBytes } from "node:crypto";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import type { Socket } from "node:net";
+import { buffer, text } from "node:stream/consumers";
+import t, { type Test } from "tap";
+import { assert, nodeId } from "../../../../src/lib/index.ts";
+import {
+  callerAddress,
+  callTo,
+  echoed,
+  endingOf,
+  startCarriers,
+  startEcho,
+} from "../../fixtures/carriers.ts";
+import { freePort, startTcpServer, until } from "../../fixtures/rig.ts";
+
+/** A server for one connection. */
+async function startTask(t: Test) {
+  const { promise: accepted, resolve } = Promise.withResolvers<Socket>();
+  return { port: await startTcpServer(t, resolve), accepted };
+}
+
+for (const kind of ["local", "node"] as const) {
+  t.test(`${kind}: a task may speak and end first, and sees the caller's address`, async (t) => {
+    const { call, open } = await startCarriers(t);
+    const { port, accepted } = await startTask(t);
+    void accepted.then((task) => task.end(`hello ${task.remoteAddress}`));
+    const { client } = await call(port, kind);
+    t.equal(await text(client.iterator({ destroyOnReturn: false })), `hello ${callerAddress}`);
+    client.end("still heard");
+    t.equal(await text(await accepted), "still heard");
+    await until(() => open.a === 0 && open.b === 0, "the call ends");
+  });
+
+  t.test(`${kind}: megabytes of several calls arrive whole, both ways at once`, async (t) => {
+    const { call, cable } = await startCarriers(t);
+    const port = await startEcho(t);
+    const results = [];
+    for (const size of [6_000_000, 3_000_001, 65_536, 1, 0]) {
+      const sent = randomBytes(size);
+      const { client } = await call(port, kind);
+      results.push(buffer(client.end(sent)).then((got) => got.equals(sent)));
+    }
+    t.strictSame(await Promise.all(results), [true, true, true, true, true]);
+    t.equal(cable.connections, kind === "node" ? 1 : 0);
+  });
+
+  t.test(`${kind}: a reset is passed on as a reset, also right behind data`, async (t) => {
+    const { call, open } = await startCarriers(t);
+    for (const by of ["caller", "task"]) {
+      for (const words of ["", "half an answer"]) {
+        const { port, accepted } = await startTask(t);
+        const { client } = await call(port, kind);
+        const [one, other] = by === "task" ? [await accepted, client] : [client, await accepted];
+        one.write(words);
+        one.resetAndDestroy();
+        t.equal(await endingOf(other), "ECONNRESET", `by the ${by} after "${words}"`);
+      }
+    }
+    await until(() => open.a === 0 && open.b === 0, "the calls end");
+  });
+
+  t.test(`${kind}: after a failure the caller's first words reach the next task`, async (t) => {
+    const { accept, wayTo, open } = await startCarriers(t);
+    const { client, carry } = await accept();
+    client.end("first words");
+    t.equal(await carry(wayTo(await freePort(), kind)), "absent");
+    t.equal(open.b, 0);
+    t.equal(await carry(wayTo(await startEcho(t), kind)), undefined);
+    t.equal(await text(client), "first words");
+  });
+
+  t.test(`${kind}: an end that was seen before the call is passed on`, async (t) => {
+    const { accept, wayTo } = await startCarriers(t);
+    const { client, caller, carry } = await accept();
+    client.end();
+    await endingOf(caller);
+    await carry(wayTo(await startEcho(t), kind));
+    t.equal(await endingOf(client), "end");
+  });
+
+  t.test(`${kind}: the answer of a task that refuses an upload arrives`, async (t) => {
+    const { call, open } = await startCarriers(t);
+    const { port, accepted } = await startTask(t);
+    const { client } = await call(port, kind);
+    const task = await accepted;
+    task.once("data", () => task.write("too large", () => task.resetAndDestroy()));
+    t.equal(await echoed(client, "x".repeat(500_000)), "too large");
+    await until(() => open.a === 0 && open.b === 0, "the call ends");
+  });
+
+  t.test(`${kind}: a caller that is cut while it waits leaves nothing open`, async (t) => {
+    const { accept, wayTo, open } = await startCarriers(t);
+    const { caller, carry } = await accept();
+    const carrying = carry(wayTo(await startEcho(t), kind));
+    caller.destroy();
+    t.equal(await carrying, undefined);
+    await until(() => open.a === 0 && open.b === 0, "the call ends");
+  });
+
+  t.test(`${kind}: who does not read holds back its own sender, and nobody else`, async (t) => {
+    const { accept, call, wayTo } = await startCarriers(t);
+    const { port, accepted } = await startTask(t);
+    const { client, caller, carry } = await accept();
+    await carry(wayTo(port, kind));
+    const size = 32 * 1_048_576;
+    (await accepted).end(Buffer.alloc(size));
+    const other = await call(await startEcho(t), kind);
+    for (let before = -1; before < caller.writableLength || before === 0; ) {
+      before = caller.writableLength;
+      for (let round = 0; round < 20; round++) await echoed(other.client, "moving");
+    }
+    t.ok(caller.writableLength < size / 6, `the proxy holds ${caller.writableLength} octets`);
+    t.equal((await buffer(client)).length, size);
+  });
+
+  t.test(`${kind}: datagrams keep their borders, and a flow ends with its task`, async (t) => {
+    const { a, wayTo, open } = await startCarriers(t);
+    const task = createSocket("udp4").unref();
+    const sources = new Set<string>();
+    task.on("message", (datagram, { address, port }) => {
+      sources.add(address);
+      task.send(datagram, port, address);
+    });
+    await once(task.bind(0, "127.0.0.1"), "listening");
+    const got: string[] = [];
+    let closes = 0;
+    const flow = await a.openFlow(wayTo(task.address().port, kind, "udp"), {
+      onDatagram: (datagram) => got.push(Buffer.from(datagram).toString("hex")),
+      onClose: () => closes++,
+    });
+    assert(typeof flow !== "string", "the flow opens");
+    const sent = [1, 0, 65_507, 2].map((size) => randomBytes(size));
+    for (const datagram of sent) flow.send(datagram);
+    await until(() => got.length === sent.length, "all come back");
+    t.strictSame(
+      got,
+      sent.map((datagram) => datagram.toString("hex")),
+    );
+    t.strictSame([...sources], [callerAddress]);
+    await once(task.close(), "close");
+    flow.send(Uint8Array.of(1));
+    await until(() => closes > 0 && open.b === 0, "the flow ends");
+    flow.close();
+    flow.send(Uint8Array.of(1));
+    await new Promise(setImmediate);
+    t.equal(closes, 1);
+  });
+}
+
+t.test("the other node judges the call and who brings it", async (t) => {
+  const asked: unknown[] = [];
+  const { call } = await startCarriers(t, async (call, nodes) => {
+    asked.push(call, nodes.includes(nodeId("a")));
+    return "refused";
+  });
+  t.equal((await call(80)).failure, "refused");
+  t.strictSame(asked, [callTo(80), true]);
+});
+
+t.test("source ports are not the kernel's, and one that is taken is passed over", async (t) => {
+  const port = await startTcpServer(t, (socket) => socket.end(`${socket.remotePort}`));
+  const { call } = await startCarriers(t);
+  // Both carriers begin with the same port.
+  for (const kind of ["local", "node"] as const) {
+    const [source] = await once((await call(port, kind)).client, "data");
+    t.ok(Number(source) >= 62_000, `port ${source}`);
+  }
+});

@@ -1,0 +1,111 @@
+import { PassThrough } from "node:stream";
+import { setImmediate as endOfTurn } from "node:timers/promises";
+import t from "tap";
+import {
+  FrameReader,
+  frameKinds,
+  headerBytes,
+  payloadMaxBytes,
+} from "../../../../src/proxy/call-frames.ts";
+import { linkBacklogFramesMax } from "../../../../src/proxy/io/limits.ts";
+import { Outbox } from "../../../../src/proxy/io/mesh/outbox.ts";
+import { turn } from "../../../../src/proxy/io/sockets/turn.ts";
+import { WaitingRead } from "../../../../src/proxy/io/sockets/waiting-read.ts";
+import { until } from "../../fixtures/rig.ts";
+
+const { data, end, opened, pong } = frameKinds;
+const nothing = new Uint8Array();
+
+function outboxOn(line: PassThrough): Outbox {
+  return new Outbox({
+    get isWritable() {
+      return line.writable;
+    },
+    write: (bytes, onSent) => {
+      line.write(bytes, onSent);
+      return false;
+    },
+    destroy: () => line.destroy(),
+  });
+}
+
+t.test(
+  "on a full line a sender waits; an answer overtakes its data, and its end does not",
+  async (t) => {
+    const line = new PassThrough({ highWaterMark: 1 });
+    const outbox = outboxOn(line);
+    let [taken, wakes] = [0, 0];
+    while (outbox.add(data, 1, new Uint8Array(payloadMaxBytes), () => wakes++)) taken++;
+    outbox.add(end, 1, nothing);
+    outbox.add(opened, 2, nothing);
+    const kinds: number[] = [];
+    const reader = new FrameReader(({ kind }) => kinds.push(kind) > 0);
+    line.on("data", (chunk) => reader.read(chunk));
+    await until(() => outbox.isEmpty, "all has left");
+    t.strictSame(kinds, [data, data, opened, ...Array(taken - 1).fill(data), end]);
+    t.equal(wakes, 1);
+  },
+);
+
+t.test("the longest frames leave in pairs, and the odd one at the end of the turn", async (t) => {
+  const writes: number[] = [];
+  const write = ({ length }: Uint8Array) =>
+    writes.push(length / (headerBytes + payloadMaxBytes)) > 0;
+  const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
+  for (let i = 0; i < 5; i++) outbox.add(data, 1, new Uint8Array(payloadMaxBytes));
+  t.strictSame(writes, [2, 2]);
+  await endOfTurn();
+  t.strictSame(writes, [2, 2, 1]);
+});
+
+t.test("short frames of one turn leave together, and those of a quiet link at once", async (t) => {
+  const writes: number[] = [];
+  const write = (bytes: Uint8Array) => writes.push(bytes.length / headerBytes) > 0;
+  const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
+  for (let i = 0; i < 5; i++) outbox.add(data, 1, nothing);
+  t.strictSame(writes, []);
+  await endOfTurn();
+  t.strictSame(writes, [5]);
+  let atOnce = 0;
+  for (let i = 0; i < 100; i++) {
+    outbox.add(data, 1, nothing);
+    if (outbox.isEmpty) atOnce++;
+    await endOfTurn();
+  }
+  t.ok(atOnce >= 90, `${atOnce} of 100`);
+  t.equal(writes.length, 101);
+});
+
+t.test("what a turn has for a link leaves before what came on it is handed on", async (t) => {
+  const order: string[] = [];
+  const write = () => order.push("sent") > 0;
+  const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
+  const read = new WaitingRead(turn.lateReads, { onWaited: (lent) => order.push(`${lent}`) });
+  while (!read.keep(Buffer.from("came")));
+  outbox.add(data, 1, nothing);
+  await endOfTurn();
+  t.strictSame(order, ["sent", "came"]);
+});
+
+t.test("no frame overtakes the opening of its stream, however many wait", async (t) => {
+  const line = new PassThrough({ highWaterMark: 1 });
+  const outbox = outboxOn(line);
+  for (let stream = 1; stream <= 1_000; stream++) {
+    outbox.add(frameKinds.open, stream, new Uint8Array(1_000));
+    outbox.add(frameKinds.reset, stream, nothing);
+  }
+  const last = new Map<number, number>();
+  const reader = new FrameReader(({ kind, stream }) => last.set(stream, kind).size > 0);
+  line.on("data", (chunk) => reader.read(chunk));
+  await until(() => outbox.isEmpty, "all has left");
+  t.equal([...last.values()].filter((kind) => kind === frameKinds.reset).length, 1_000);
+});
+
+t.test("who asks and never reads is hung up on", async (t) => {
+  const line = new PassThrough({ highWaterMark: 1 });
+  const outbox = outboxOn(line);
+  for (let i = 0; i < linkBacklogFramesMax; i++) outbox.add(pong, 0, nothing);
+  t.notOk(line.destroyed);
+  outbox.add(pong, 0, nothing);
+  t.ok(line.destroyed);
+});

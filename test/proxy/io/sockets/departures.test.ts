@@ -1,0 +1,35 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import t from "tap";
+import { endsAtOnce, endsPerMs } from "../../../../src/proxy/io/limits.ts";
+import { Departures } from "../../../../src/proxy/io/sockets/departures.ts";
+import { until } from "../../fixtures/rig.ts";
+
+t.test("a crowd goes in order, and holds up neither a lone client nor the next few", async (t) => {
+  const departures = new Departures();
+  const crowd = Array.from({ length: 200 }, (_, i) => i);
+  const admitted = () => crowd.filter(() => departures.admits()).length;
+  const gone: number[] = [];
+  t.equal(admitted(), endsAtOnce);
+  for (const each of crowd) departures.putOff(() => gone.push(each));
+  departures.onArrival();
+  t.strictSame(gone, [0], "one goes for one that comes");
+  await nextTurn();
+  t.equal(admitted(), 1);
+  await until(() => gone.length === crowd.length, "all have gone");
+  t.strictSame(gone, crowd);
+  t.equal(admitted(), endsAtOnce);
+});
+
+t.test("nobody goes while ends still pour in", async (t) => {
+  const timers = t.capture(globalThis, "setInterval", () => 0);
+  const departures = new Departures();
+  const tick = () => timers.calls[0]?.args[0]();
+  let gone = 0;
+  for (let i = 0; i < 100; i++) {
+    departures.putOff(() => gone++);
+    tick();
+  }
+  t.equal(gone, 0);
+  tick();
+  t.equal(gone, endsPerMs);
+});

@@ -1,0 +1,79 @@
+import { once } from "node:events";
+import { connect, createServer, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import t from "tap";
+import { endsAtOnce } from "../../../../src/proxy/io/limits.ts";
+import { afterSilence, letEndWait, readLent } from "../../../../src/proxy/io/sockets/direct-io.ts";
+import { startEcho } from "../../fixtures/carriers.ts";
+import { listen, until } from "../../fixtures/rig.ts";
+
+t.test("this Node lets all reads of a connected socket go into one buffer", async (t) => {
+  const socket = connect(await startEcho(t), "127.0.0.1");
+  await once(socket, "connect");
+  const reads: Uint8Array[] = [];
+  readLent(socket, (bytes) => reads.push(bytes));
+  socket.write("one");
+  await until(() => reads.length === 1, "the first word is back");
+  await once(socket.end("two"), "close");
+  t.strictSame(
+    reads.map((bytes) => Buffer.from(bytes).toString()),
+    ["two", "two"],
+  );
+});
+
+t.test("what a socket has read before is neither lost nor overtaken", async (t) => {
+  const socket = connect(await startEcho(t), "127.0.0.1");
+  socket.write("one");
+  await until(() => socket.readableLength > 0, "the first word is back");
+  let read = "";
+  readLent(socket, (bytes) => {
+    read += Buffer.from(bytes);
+  });
+  await once(socket.end("two"), "close");
+  t.equal(read, "onetwo");
+});
+
+t.test(
+  "this Node lets reads bypass the stream, until a time-out has to know of them",
+  async (t) => {
+    const socket = connect(await startEcho(t), "127.0.0.1");
+    await once(socket, "connect");
+    const byStream: boolean[] = [];
+    readLent(socket, () => byStream.push(`${new Error("here").stack}`.includes("onStreamRead")));
+    socket.write("one");
+    await until(() => byStream.length === 1, "the first word is back");
+    afterSilence(socket, 60_000, () => undefined);
+    await once(socket.end("two"), "close");
+    t.strictSame(byStream, [false, true]);
+  },
+);
+
+for (const [leave, told] of [
+  ["destroy", "end"],
+  ["resetAndDestroy", "error"],
+] as const) {
+  t.test(`of a crowd that leaves, a few in each turn tell their ${told}`, async (t) => {
+    const count = 20 * endsAtOnce;
+    const greeted: Socket[] = [];
+    let heard = 0;
+    const server = createServer((socket) => {
+      letEndWait(socket);
+      socket.on("data", (word) => `${word}` === "hello" && greeted.push(socket));
+      socket.on(told, () => heard++);
+    });
+    t.teardown(() => void server.close());
+    const port = await listen(server);
+    const clients = Array.from({ length: count }, () => connect(port, "127.0.0.1"));
+    for (const client of clients) client.write("hello");
+    await until(() => greeted.length === count, "all have greeted");
+    for (const client of clients) client[leave]();
+    let most = 0;
+    while (heard < count) {
+      const before = heard;
+      await nextTurn();
+      most = Math.max(most, heard - before);
+    }
+    t.ok(most <= 2 * endsAtOnce, `at most ${most} in a turn`);
+    await until(() => greeted.every(({ closed }) => closed), "all are closed");
+  });
+}

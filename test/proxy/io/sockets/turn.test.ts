@@ -1,0 +1,39 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import t from "tap";
+import { turn } from "../../../../src/proxy/io/sockets/turn.ts";
+
+t.test("a write waits while connections keep coming, for a millisecond at most", async (t) => {
+  let nowMs = 1;
+  t.capture(performance, "now", () => nowMs);
+  const turnsWith = async (connections: number) => {
+    let [turns, isSent] = [0, false];
+    while (!turn.admits());
+    turn.writes.add({ flush: () => (isSent = true) }, 0);
+    for (; !isSent; turns++, nowMs += 0.125) {
+      if (turns < connections) turn.onAccepted();
+      await nextTurn();
+    }
+    return turns;
+  };
+  t.equal(await turnsWith(0), 1);
+  t.equal(await turnsWith(1_000), 9);
+  t.equal(await turnsWith(3), 4);
+});
+
+t.test("the longer it is quiet the fewer wait, and all do again under load", async (t) => {
+  const untilOneWaits = () => {
+    let count = 0;
+    while (!turn.admits()) count += 1;
+    return count;
+  };
+  const counts: number[] = [];
+  for (let i = 0; i < 30; i++) {
+    counts.push(untilOneWaits());
+    await nextTurn();
+  }
+  t.strictSame(counts.slice(-2), [512, 512]);
+  untilOneWaits();
+  t.ok(turn.admits(), "a second one in that turn");
+  await nextTurn();
+  t.equal(untilOneWaits(), 0);
+});

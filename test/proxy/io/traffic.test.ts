@@ -1,0 +1,170 @@
+import { once } from "node:events";
+import type { RequestListener } from "node:http";
+import { connect } from "node:net";
+import t from "tap";
+import { serviceKey } from "../../../src/lib/index.ts";
+import {
+  sumOfTraffic,
+  tickAt,
+  ticksBetween,
+  trafficAt,
+  trafficFigures,
+} from "../../../src/lib/stats/index.ts";
+import { countedRoutesOf } from "../../../src/proxy/index.ts";
+import { web } from "../../compose/parse.ts";
+import { askOver, h2cRoute, openSession, startH2cServer } from "../fixtures/http2.ts";
+import {
+  ask,
+  freePort,
+  lend,
+  local,
+  published,
+  type Rig,
+  remote,
+  startBackend,
+  startRig,
+  until,
+} from "../fixtures/rig.ts";
+import { startRuled } from "../fixtures/ruled-rig.ts";
+import { hostRoute, startSecureRig } from "../fixtures/secure-rig.ts";
+
+/** By service and route, what is not 0: answers by class, those broken off, and those timed. */
+function taken({ engine }: Pick<Rig, "engine">) {
+  const entries = engine.takeTraffic().map(({ service, name, row }) => {
+    const counts = {
+      ...Object.fromEntries([1, 2, 3, 4, 5].map((digit) => [`${digit}xx`, row[digit - 1]])),
+      broken: row[trafficAt.broken],
+      timed: row.slice(trafficAt.buckets).reduce((a, b) => a + b),
+    };
+    const told = Object.entries(counts).filter(([, count]) => count !== 0);
+    return [`${service} ${name}`, Object.fromEntries(told)];
+  });
+  return Object.fromEntries(entries);
+}
+
+const byPath: RequestListener = ({ url = "", socket }, response) => {
+  if (url === "/drop") socket.destroy();
+  else if (url === "/half") response.write("half", () => socket.destroy());
+  else if (url !== "/hang") response.writeHead(Number(url.slice(1)) || 200).end();
+};
+
+t.test("[N4] each route counts its requests by status, of both versions of HTTP", async (t) => {
+  const replica = local("a", (await startBackend(t, "a", byPath)).port);
+  const api = { ...hostRoute("a.test", replica), path: "/api" };
+  const rig = await startSecureRig(t, [hostRoute("a.test", replica), api]);
+  const session = await openSession(t, rig.port);
+  for (const path of ["/200", "/304", "/404", "/500", "/api"]) {
+    await ask(rig.configuration.httpPort, { host: "a.test", path });
+    await askOver(session, { ":path": path });
+  }
+  await ask(rig.configuration.httpPort, { host: "nobody.test" });
+  t.strictSame(taken(rig), {
+    "shop/web a.test/": { "2xx": 2, "3xx": 2, "4xx": 2, "5xx": 2, timed: 8 },
+    "shop/web a.test/api": { "2xx": 2, timed: 2 },
+  });
+  t.strictSame(taken(rig), {}, "nothing is told twice");
+});
+
+t.test("a replica that speaks HTTP/2 is counted alike", async (t) => {
+  const port = await startH2cServer(t, (stream) =>
+    stream.respond({ ":status": 503 }, { endStream: true }),
+  );
+  const rig = await startSecureRig(t, [h2cRoute(local("a", port))]);
+  await askOver(await openSession(t, rig.port));
+  t.strictSame(taken(rig), { "shop/web a.test/": { "5xx": 1, timed: 1 } });
+});
+
+t.test("a request that crosses machines is counted where it enters, once", async (t) => {
+  const { port } = await startBackend(t, "far");
+  const [near, far] = await Promise.all([startRig(t, "n1"), startRig(t, "n2")]);
+  await far.route({
+    hostRoutes: [hostRoute("a.test", local("a", port))],
+    local: [lend("a", port)],
+  });
+  const there = remote("a", "n2", far.configuration.edgePort);
+  await near.route({ hostRoutes: [hostRoute("a.test", there)] });
+  t.equal(`${(await ask(near.configuration.httpPort, { host: "a.test" })).body}`, "far");
+  t.strictSame([taken(near), taken(far)], [{ "shop/web a.test/": { "2xx": 1, timed: 1 } }, {}]);
+});
+
+t.test("what goes wrong is counted once, as what the client has got", async (t) => {
+  const rig = await startRuled(t, [{ timeout: "1s" }], { handler: byPath });
+  const counted = () => taken(rig)["shop/web a.test/"];
+  t.equal((await rig.get("/drop")).status, 502);
+  t.strictSame(counted(), { "5xx": 1, timed: 1 }, "however often it was sent");
+  await t.rejects(rig.get("/half"));
+  t.strictSame(counted(), { "2xx": 1, broken: 1, timed: 1 });
+
+  t.equal((await rig.get("/hang")).status, 504);
+  const late = trafficFigures(sumOfTraffic(rig.engine.takeTraffic().map(({ row }) => row)));
+  t.match(late, { requestsPerSecond: 1, failuresPerSecond: 1 });
+  t.ok((late.p50Ms ?? 0) >= 700, `it has waited: ${late.p50Ms} ms`);
+
+  await rig.change([{}]);
+  const asked = rig.replica.seen.requests;
+  const client = connect(rig.httpPort, "127.0.0.1");
+  client.write("GET /hang HTTP/1.1\r\nHost: a.test\r\n\r\n");
+  await until(() => rig.replica.seen.requests > asked, "the replica has it");
+  await once(client.resetAndDestroy(), "close");
+  await until(() => rig.engine.stats().connections === 0, "the proxy has seen it go");
+  t.strictSame(counted(), { "4xx": 1, timed: 1 }, "a client that leaves is no failure");
+});
+
+t.test("answers of the proxy itself count, but their time does not", async (t) => {
+  const rig = await startRuled(t, [{ rate_limit: "1/h" }]);
+  t.strictSame([(await rig.get("/")).status, (await rig.get("/")).status], [200, 429]);
+  await rig.route({ hostRoutes: [hostRoute("a.test")] });
+  t.equal((await rig.get("/")).status, 503);
+  t.strictSame(taken(rig), { "shop/web a.test/": { "2xx": 1, "4xx": 1, "5xx": 1, timed: 1 } });
+});
+
+t.test(
+  "a published port is a route, whose counts are not passed to its next service",
+  async (t) => {
+    const rig = await startRig(t);
+    const route = published(await freePort(), [local("a", (await startBackend(t, "a")).port)]);
+    await rig.route({ publishedPorts: [route] });
+    await ask(route.port);
+    t.strictSame(taken(rig), { [`shop/web :${route.port}`]: { "2xx": 1, timed: 1 } });
+    await ask(route.port);
+    const backend = { ...route.backend, service: serviceKey("shop", "api") };
+    await rig.route({ publishedPorts: [{ ...route, backend }] });
+    t.strictSame(taken(rig), {});
+  },
+);
+
+t.test("the routes of a service are those on which requests are read", async (t) => {
+  const ports = [
+    "8080:80",
+    "10.0.0.1:8081:80",
+    "127.0.0.1:8082:80",
+    "53:53/udp",
+    { published: 5432, target: 5432, app_protocol: "tcp" },
+  ];
+  const spec = web(`ports: ${JSON.stringify(ports)}\nx-ingress: [{host: a.test, port: 80}]`);
+  t.strictSame(countedRoutesOf(spec).toSorted(), ["10.0.0.1:8081", ":8080", "a.test/"]);
+});
+
+t.test("[N4] traceparent and X-Request-Id reach the replica, and come back", async (t) => {
+  const trace = {
+    traceparent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
+    tracestate: "shop=1",
+    "x-request-id": "order-17",
+  };
+  const handler: RequestListener = ({ headers }, response) =>
+    response.setHeader("X-Request-Id", headers["x-request-id"] ?? "").end(JSON.stringify(headers));
+  for (const rules of [{}, { timeout: "1m" }]) {
+    const rig = await startRuled(t, [rules], { handler });
+    const first = await rig.get("/", { headers: trace });
+    const second = await askOver(await openSession(t, rig.port), trace);
+    for (const { headers, body } of [first, second]) {
+      t.has(JSON.parse(`${body}`), trace);
+      t.equal(headers["x-request-id"], "order-17");
+    }
+  }
+});
+
+t.test("a span is measured rightly where the ticks begin anew", async (t) => {
+  for (const startMs of [0, 2 ** 24 - 1, 2 ** 25 - 1, 400 * 86_400_000])
+    t.equal(ticksBetween(tickAt(startMs), tickAt(startMs + 12.5)), tickAt(12.5));
+});

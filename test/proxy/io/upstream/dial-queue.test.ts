@@ -1,0 +1,182 @@
+import type { RequestListener, ServerResponse } from "node:http";
+import type { ServerHttp2Stream } from "node:http2";
+import { connect, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import t, { type Test } from "tap";
+import type { Endpoint } from "../../../../src/proxy/index.ts";
+import {
+  crowdedDialMs,
+  dialsAtFirst,
+  dialsPerUse,
+  slowAnswerMs,
+} from "../../../../src/proxy/io/limits.ts";
+import { DialQueue } from "../../../../src/proxy/io/upstream/dial-queue.ts";
+import { askOver, h2cRoute, openSession, startH2cServer } from "../../fixtures/http2.ts";
+import {
+  ask,
+  freePort,
+  lend,
+  local,
+  published,
+  remote,
+  startBackend,
+  startRig,
+  startTcpServer,
+  until,
+} from "../../fixtures/rig.ts";
+
+const crowd = 40;
+
+/** A crowd asks for a replica whose machine takes connections, and answers only those that are let in. */
+async function startCrowd(t: Test, handler?: RequestListener) {
+  const [here, there] = [await startRig(t, "n1"), await startRig(t, "n2")];
+  const replica = await startBackend(t, "far", handler);
+  await there.route({ local: [lend("far", replica.port)] });
+  const door = { isOpen: false, waiting: [] as Socket[] };
+  const letIn = (socket: Socket) => {
+    const onward = connect(there.configuration.edgePort, "127.0.0.1");
+    socket.pipe(onward.on("error", () => undefined)).pipe(socket);
+  };
+  const serve = (socket: Socket) => (door.isOpen ? letIn(socket) : door.waiting.push(socket));
+  const far = remote("far", "n2", await startTcpServer(t, serve));
+  const near = local("near", (await startBackend(t, "near")).port);
+  const port = await freePort();
+  const route = (...endpoints: Endpoint[]) =>
+    here.route({ publishedPorts: [published(port, endpoints, "http")] });
+  await route(far);
+  const answers: string[] = [];
+  const asking = Array.from({ length: crowd }, async () => {
+    answers.push(`${(await ask(port, { method: "POST", body: "x" })).body}`);
+  });
+  const haveAsked = (count: number) =>
+    until(() => here.engine.stats().requests === count, "all have asked");
+  await haveAsked(crowd);
+  await until(() => door.waiting.length >= dialsAtFirst, "the first connect");
+  const open = async () => {
+    door.isOpen = true;
+    for (const socket of door.waiting.splice(0)) letIn(socket);
+    await Promise.all(asking);
+  };
+  return { here, port, replica, door, letIn, far, near, route, answers, haveAsked, open };
+}
+
+t.test("requests share the first connection that is made to a slow machine", async (t) => {
+  const { replica, door, letIn, answers, open } = await startCrowd(t);
+  t.equal(door.waiting.length, dialsAtFirst);
+  door.waiting.splice(0, 1).map(letIn);
+  await until(() => answers.length + door.waiting.length === crowd, "the others are answered");
+  t.ok(answers.length >= crowd - 2 * dialsAtFirst);
+  t.equal(replica.seen.connections, 1);
+  await open();
+  t.strictSame(answers, Array(crowd).fill("far"));
+});
+
+t.test("requests that last each get a connection", async (t) => {
+  const begun: ServerResponse[] = [];
+  const { answers, open } = await startCrowd(t, (_request, response) => {
+    if (begun.push(response) === crowd) for (const each of begun) each.end("together");
+  });
+  await open();
+  t.strictSame(answers, Array(crowd).fill("together"));
+});
+
+for (const fate of ["leaves the table", "refuses one of them"]) {
+  t.test(`those that wait go elsewhere when their replica ${fate}`, async (t) => {
+    const { here, door, far, near, route, answers, open } = await startCrowd(t);
+    const refusals = fate === "leaves the table" ? 0 : 1;
+    await route(near, ...(refusals === 0 ? [] : [far]));
+    for (const socket of door.waiting.splice(0, refusals)) socket.destroy();
+    const others = crowd - dialsAtFirst + refusals;
+    await until(() => answers.length >= others, "the others are answered");
+    t.strictSame(answers, Array(others).fill("near"));
+    t.equal(here.engine.stats().retries, refusals, "without trying it");
+    await open();
+  });
+}
+
+t.test("a request whose client has left meanwhile is not sent", async (t) => {
+  const { here, port, replica, haveAsked, open } = await startCrowd(t);
+  const client = connect(port, "127.0.0.1");
+  client.write("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n");
+  await haveAsked(crowd + 1);
+  client.resetAndDestroy();
+  await until(() => here.engine.stats().connections === crowd, "it is seen to be gone");
+  await open();
+  await ask(port);
+  t.equal(replica.seen.requests, crowd + 1);
+});
+
+t.test("a crowd makes one connection to a replica that speaks HTTP/2", async (t) => {
+  const rig = await startRig(t);
+  const replica = await startH2cServer(t, (stream) => stream.end("shared"));
+  let connections = 0;
+  const door = await startTcpServer(t, (socket) => {
+    connections += 1;
+    socket.pipe(connect(replica, "127.0.0.1").on("error", () => undefined)).pipe(socket);
+  });
+  await rig.route({ hostRoutes: [h2cRoute(local("near", door))] });
+  const session = await openSession(t, rig.configuration.httpPort, "http");
+  const fromMs = performance.now();
+  const answers = await Promise.all(Array.from({ length: crowd }, () => askOver(session)));
+  t.strictSame(new Set(answers.map(({ body }) => body)), new Set(["shared"]));
+  // One more for each pause of this host, in which the replica seems silent.
+  t.ok(connections <= 1 + (performance.now() - fromMs) / slowAnswerMs, `${connections} made`);
+});
+
+for (const where of ["this", "another"]) {
+  t.test(
+    `a replica on ${where} machine that takes two streams a connection gets all`,
+    { timeout: 60_000 },
+    async (t) => {
+      const [here, there] = [await startRig(t, "n1"), await startRig(t, "n2")];
+      const begun: ServerHttp2Stream[] = [];
+      const serve = (stream: ServerHttp2Stream) => {
+        if (begun.push(stream.resume()) === crowd) for (const each of begun) each.end("together");
+      };
+      const port = await startH2cServer(t, serve, { maxConcurrentStreams: 2 });
+      await there.route({ local: [lend("one", port)] });
+      const endpoint =
+        where === "this" ? local("one", port) : remote("one", "n2", there.configuration.edgePort);
+      await here.route({ hostRoutes: [h2cRoute(endpoint)] });
+      const session = await openSession(t, here.configuration.httpPort, "http");
+      const answers = await Promise.all(
+        Array.from({ length: crowd }, () => askOver(session, {}, "x")),
+      );
+      t.strictSame(new Set(answers.map(({ body }) => body)), new Set(["together"]));
+    },
+  );
+}
+
+/** How many connect at a time to a busy replica, after connections that took so long. */
+async function dialsAfter(...timesMs: readonly number[]): Promise<number> {
+  let nowMs = 0;
+  const queue = new DialQueue({
+    uses: () => crowd,
+    nowMs: () => nowMs,
+    onWaiting: () => undefined,
+  });
+  const ends: (() => void)[] = [];
+  const enter = () =>
+    queue.enter({
+      canShare: false,
+      takeFree: () => false,
+      connect: () => new Promise((resolve) => ends.push(resolve)),
+      goElsewhere: () => undefined,
+    });
+  for (const tookMs of timesMs) {
+    enter();
+    nowMs += tookMs;
+    ends.pop()?.();
+    await nextTurn();
+  }
+  Array.from({ length: crowd }, enter);
+  return ends.length;
+}
+
+t.test("fewer connect at a time while connecting is slow", async (t) => {
+  const [slowMs, many] = [crowdedDialMs + 1, dialsAtFirst + crowd * dialsPerUse];
+  t.equal(await dialsAfter(5, crowdedDialMs), many);
+  t.equal(await dialsAfter(5, slowMs), dialsAtFirst);
+  t.equal(await dialsAfter(5, slowMs, 5), many, "until it is quick again");
+  t.equal(await dialsAfter(slowMs, slowMs), many, "not where the machine is only far away");
+});

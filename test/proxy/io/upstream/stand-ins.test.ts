@@ -1,0 +1,104 @@
+import { createServer as createTlsServer } from "node:tls";
+import t from "tap";
+import { nodeId, serviceKey, taskId } from "../../../../src/lib/index.ts";
+import { encodePreamble } from "../../../../src/proxy/preamble.ts";
+import {
+  ask,
+  authority,
+  freePort,
+  lend,
+  listen,
+  local,
+  published,
+  remote,
+  startBackend,
+  startRig,
+  tlsExchange,
+  until,
+  web,
+} from "../../fixtures/rig.ts";
+
+const member = { ALPNProtocols: ["skein-data/2"], ...(await authority.issue(nodeId("n2"))) };
+
+t.test("a proxy whose routes are old reaches the replicas of today", async (t) => {
+  const [n1, n2, n3] = [await startRig(t, "n1"), await startRig(t, "n2"), await startRig(t, "n3")];
+  const replica = await startBackend(t, "new");
+  const port = await freePort();
+  const [edge1, edge3] = [n1.configuration.edgePort, n3.configuration.edgePort];
+  const old = [remote("old1", "n1", edge1), remote("old3", "n3", edge3)];
+  await n2.route({ publishedPorts: [published(port, old)] });
+  // After the update there is one replica, and two nodes know of it.
+  await n1.route({
+    publishedPorts: [published(await freePort(), [local("new", replica.port)])],
+    local: [lend("new", replica.port)],
+  });
+  await n3.route({ publishedPorts: [published(await freePort(), [remote("new", "n1", edge1)])] });
+  for (let i = 0; i < 6; i += 1) {
+    const answer = await ask(port, { method: "POST", body: "x" });
+    t.equal(answer.body.toString(), "new");
+  }
+  t.equal(n2.engine.stats().retries, 0, "each node that it knew finds one");
+  t.ok(n1.engine.inUse(taskId("new")) > 0, "which is in use, and not the old one");
+  await n2.route({ publishedPorts: [published(port, [])] });
+  await until(() => n1.engine.inUse(taskId("new")) === 0, "it ends on every node of the way");
+});
+
+t.test("who answers for a task that has ended", async (t) => {
+  const [n1, n3] = [await startRig(t, "n1"), await startRig(t, "n3")];
+  const replica = await startBackend(t, "new");
+  const edgePort = n1.configuration.edgePort;
+  const wanted = { taskId: taskId("old"), target: 80, service: web };
+  const askFor = (preamble: Parameters<typeof encodePreamble>[0]) =>
+    tlsExchange(edgePort, encodePreamble(preamble), member);
+
+  const isElsewhere = [remote("new", "n3", n3.configuration.edgePort)];
+  const isBack = [remote("new", "n1", edgePort)];
+  await n1.route({ publishedPorts: [published(await freePort(), isElsewhere)] });
+  await n3.route({ publishedPorts: [published(await freePort(), isBack)] });
+  t.equal(await askFor(wanted), "\x01", "nobody, where two nodes think that the other one has it");
+
+  await n1.route({ local: [lend("new", replica.port)] });
+  t.equal(await askFor(wanted), "\x01", "nobody, where the service is not published");
+
+  const publishedPorts = [published(await freePort(), [local("new", replica.port)])];
+  await n1.route({ publishedPorts, local: [lend("new", replica.port)] });
+  t.equal(await askFor({ ...wanted, service: undefined }), "\x01", "nobody, where none is wanted");
+  t.equal(await askFor({ ...wanted, target: 81 }), "\x01", "nobody, for another port");
+  const other = serviceKey("shop", "other");
+  t.equal(await askFor({ ...wanted, service: other }), "\x01", "nobody of another service");
+  t.equal(replica.seen.connections, 0);
+});
+
+t.test("a replica that only fails is left to its asker, who knows others", async (t) => {
+  const rig = await startRig(t, "n1");
+  const [good, closed] = [await startBackend(t, "good"), await freePort()];
+  const endpoints = [local("a", closed), local("b", good.port)];
+  await rig.route({
+    publishedPorts: [published(await freePort(), endpoints)],
+    local: [lend("a", closed), lend("b", good.port)],
+  });
+  const preamble = encodePreamble({ taskId: taskId("a"), target: 80, service: web });
+  t.equal(await tlsExchange(rig.configuration.edgePort, preamble, member), "\x02");
+});
+
+t.test("a proxy that knows no services is asked in the way that it understands", async (t) => {
+  const { key, cert, ca } = await authority.issue(nodeId("n1"));
+  const preambles: string[] = [];
+  const earlier = createTlsServer({ key, cert, ca, ALPNProtocols: ["skein-data/1", "http/1.1"] });
+  earlier.on("secureConnection", (socket) => {
+    socket.on("error", () => undefined);
+    socket.once("data", (preamble: Buffer) => {
+      preambles.push(preamble.toString("latin1"));
+      socket.once("data", () => socket.end("HTTP/1.1 204 No Content\r\n\r\n"));
+      socket.write("\0");
+    });
+  });
+  t.teardown(() => earlier.close());
+  const edgePort = await listen(earlier);
+  const rig = await startRig(t, "n2");
+  const port = await freePort();
+  await rig.route({ publishedPorts: [published(port, [remote("a", "n1", edgePort)])] });
+  t.equal((await ask(port)).status, 204);
+  const { buffer } = encodePreamble({ taskId: taskId("a"), target: 80 });
+  t.strictSame(preambles, [Buffer.from(buffer).toString("latin1")]);
+});

@@ -1,0 +1,136 @@
+import { once } from "node:events";
+import type { ServerResponse } from "node:http";
+import { createServer } from "node:net";
+import t, { type Test } from "tap";
+import { seededRandom, silentLogger, taskId } from "../../../src/lib/index.ts";
+import { sumOfTraffic, trafficFigures } from "../../../src/lib/stats/index.ts";
+import type { RoutePlan } from "../../../src/proxy/index.ts";
+import { Crew } from "../../../src/proxy/io/workers/crew.ts";
+import {
+  ask,
+  configuration,
+  freePort,
+  isTaken,
+  local,
+  plan,
+  published,
+  startBackend,
+  until,
+  web,
+} from "../fixtures/rig.ts";
+import { hostRoute, keys, shakeHands } from "../fixtures/secure-rig.ts";
+
+/** So many connections all go to one of two workers once in 2^39 times. */
+const crowd = 40;
+const many = <T>(one: () => Promise<T>) => Promise.all(Array.from({ length: crowd }, one));
+
+const started = Promise.withResolvers<unknown>();
+const crew = new Crew({
+  random: seededRandom(1),
+  isDaemonAttached: () => true,
+  logger: { ...silentLogger, info: started.resolve, error: started.reject },
+});
+t.teardown(() => crew[Symbol.asyncDispose]());
+const { engine } = crew;
+const httpsPort = await freePort();
+const settings = await configuration("n1", { httpsPort, workers: { count: 2, isOnDemand: false } });
+const route = (routes: Partial<RoutePlan>) =>
+  engine.apply({ ...plan(routes), version: engine.tableVersion + 1 });
+const visit = () => ask(settings.httpPort, { host: "a.test" });
+await crew.configure(settings);
+await crew.setKeys(keys);
+await route({});
+engine.sweep();
+await started.promise;
+const quick = local("quick", (await startBackend(t, "quick")).port);
+
+/** A crowd of requests at the replica `slow`, until they are finished. */
+async function keepBusy(t: Test) {
+  const open: ServerResponse[] = [];
+  const { port } = await startBackend(t, "slow", (_request, response) => open.push(response));
+  await route({
+    hostRoutes: [hostRoute("a.test", local("slow", port))],
+    metered: [{ service: web }],
+  });
+  const answers = many(visit);
+  await until(() => open.length === crowd, "all have arrived");
+  return async () => {
+    for (const response of open) response.end("slow");
+    return new Set((await answers).map(({ body }) => String(body)));
+  };
+}
+
+t.test("uses and load are counted over all workers, and all follow a table", async (t) => {
+  const slow = taskId("slow");
+  const finish = await keepBusy(t);
+  t.ok(engine.inUse(slow) > 0 && engine.inUse(slow) < crowd, "each has some");
+  t.has(await crew.stats(), { connections: crowd, requests: crowd });
+  await crew.demand();
+  t.equal(Math.round((await crew.demand())[web]?.concurrency ?? 0), crowd);
+  await route({ hostRoutes: [hostRoute("a.test", quick)] });
+  await many(visit);
+  t.strictSame(await crew.inUse([slow]), { slow: crowd });
+  await finish();
+  t.strictSame(await crew.inUse([slow]), { slow: 0 });
+  await t.resolves(
+    many(async () => (await shakeHands(httpsPort)).destroy()),
+    "all have the keys",
+  );
+});
+
+t.test("the requests of a route are counted over all workers, and told once", async (t) => {
+  await route({ hostRoutes: [hostRoute("a.test", quick)] });
+  await crew.traffic();
+  await many(visit);
+  const { routes } = await crew.traffic();
+  t.equal(routes.length, 2, "each has some");
+  t.equal(trafficFigures(sumOfTraffic(routes.map(({ row }) => row))).requestsPerSecond, crowd);
+  t.strictSame((await crew.traffic()).routes, []);
+});
+
+t.test("a rate limit is one for all workers, and each route has its own", async (t) => {
+  const options = { rateLimit: { requests: 1, perMs: 3_600_000, burst: 5 } };
+  const hosts = ["a.test", "b.test"];
+  await route({ hostRoutes: hosts.map((host) => ({ ...hostRoute(host, quick), options })) });
+  for (const host of hosts) {
+    const answers = await many(() => ask(settings.httpPort, { host }));
+    t.equal(answers.filter(({ status }) => status === 200).length, 5);
+  }
+});
+
+t.test("a service that sleeps is wanted, whichever worker holds its request", async (t) => {
+  const metered = [{ service: web, holdMs: 60_000 }];
+  for (let i = 0; i < 12; i += 1) {
+    await route({ hostRoutes: [hostRoute("a.test")], metered });
+    const answer = visit();
+    t.strictSame(await crew.wanted([web]), [web]);
+    await route({ hostRoutes: [hostRoute("a.test", quick)], metered });
+    t.has(await answer, { status: 200 });
+  }
+});
+
+t.test(
+  "a port is not shared with another program; all change it and leave it together",
+  async (t) => {
+    const port = await freePort();
+    const other = createServer().listen({ host: "127.0.0.1", port, reusePort: true });
+    await once(other, "listening");
+    await route({ publishedPorts: [published(port, [quick])] });
+    isTaken(t, engine.problems, port);
+    other.close();
+    for (const protocol of ["http", "tcp"] as const) {
+      await route({ publishedPorts: [published(port, [quick], protocol)] });
+      t.strictSame(engine.problems, []);
+      await many(() => ask(port));
+    }
+    await route({});
+    await t.rejects(ask(port), { code: "ECONNREFUSED" });
+  },
+);
+
+t.test("at the end all let go of their ports, and finish what they have begun", async (t) => {
+  const finish = await keepBusy(t);
+  await crew.close({ isReplaced: false });
+  await t.rejects(visit(), { code: "ECONNREFUSED" });
+  t.strictSame(await finish(), new Set(["slow"]));
+});

@@ -1,0 +1,297 @@
+import t, { type Test } from "tap";
+import { Cell, nodeId } from "../../../src/lib/index.ts";
+import { orAborted } from "../../../src/raft/deadline.ts";
+import {
+  decodeFollow,
+  encodeFeed,
+  type FeedFrame,
+} from "../../../src/raft/followers/feed-codec.ts";
+import { FollowLoop, type FollowLoopOptions } from "../../../src/raft/followers/follow-loop.ts";
+import { Raft } from "../../../src/raft/index.ts";
+import { encodeExchange } from "../../../src/raft/proposal.ts";
+import type { PeerStream } from "../../../src/transport/index.ts";
+import { memoryStreamPair } from "../../../src/transport/memory-stream.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import {
+  a,
+  b,
+  c,
+  configurationEntry,
+  configurationOf,
+  d,
+  entry,
+  outcomeOf,
+  patiently,
+  recordingLogger,
+  storageWith,
+} from "../builders.ts";
+
+const self = nodeId("self");
+const timing = { tickMs: 100, heartbeatTicks: 2, electionTicks: 10 };
+const heartbeat = {
+  kind: "entries",
+  term: 1,
+  leader: { node: c, ageMs: 0 },
+  heartbeatMs: 60_000,
+  previous: { index: 1, term: 1 },
+  entries: [],
+  commitIndex: 1,
+} as const;
+const offer = {
+  kind: "snapshot",
+  term: 2,
+  meta: { index: 9, term: 2, configuration: configurationOf("abc") },
+  bytes: 1,
+} as const;
+const hang = ({ signal }: { readonly signal: AbortSignal }) =>
+  orAborted(new Promise<never>(() => undefined), signal);
+
+/** A follower that has subscribed with `a`, and would try `b` next. The test plays the feeders. */
+async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
+  const [clock, stop, random] = [new VirtualClock(), new AbortController(), { next: () => 0.25 }];
+  t.teardown(() => stop.abort());
+  const raft = new Raft({
+    self,
+    storage: storageWith([configurationEntry(1, "abc")]),
+    random,
+    timing,
+    appliedIndex: 0,
+  });
+  const { logger, logged } = recordingLogger();
+  const world = { isWanted: true, voters: [a, b], changes: 0, openStreams: 0 };
+  const subscriptions: string[] = [];
+  const streams: PeerStream[] = [];
+  const serve = async (feeder: string, stream: PeerStream) => {
+    streams.push(stream);
+    world.openStreams += 1;
+    for await (const frame of stream.frames()) {
+      const { index, term } = decodeFollow(frame);
+      subscriptions.push(`${feeder} ${index}@${term}`);
+    }
+  };
+  const broken: unknown[] = [];
+  const loop = new FollowLoop({
+    ...{ raft, timing, clock, random, logger },
+    isWanted: () => world.isWanted,
+    candidates: () => ({ voters: world.voters, leader: raft.leader, others: [] }),
+    knownHead: undefined,
+    open: async (to) => {
+      const pair = memoryStreamPair(self, to, () => Promise.resolve());
+      serve(to, pair.answerer).catch(() => {
+        world.openStreams -= 1;
+      });
+      return pair.opener;
+    },
+    request: async () => encodeExchange({ kind: "chunk", data: Uint8Array.of(1) }),
+    onChange: () => {
+      world.changes += 1;
+    },
+    onBroken: (error) => broken.push(error),
+    snapshotAttemptMs: 1_000,
+    signal: stop.signal,
+    ...options,
+  });
+  await clock.advance(0);
+  return {
+    ...{ loop, raft, clock, stop, world, subscriptions, streams, logged, broken },
+    reasons: () => logged("feeder left").map(({ why }) => why),
+    feed: async (frame: FeedFrame) => {
+      await streams.at(-1)?.send(encodeFeed(frame), patiently);
+      await clock.advance(frame.kind === "snapshot" ? 1 : 0);
+    },
+    /** How many ticks pass until the present feeder is left; undefined where it stays. */
+    ticksUntilLeft: async (atMost = 100) => {
+      const before = streams.length;
+      for (let ticks = 1; ticks <= atMost; ticks += 1) {
+        loop.tick();
+        await clock.advance(0);
+        if (!loop.isFollowing || streams.length > before) return ticks;
+      }
+      return undefined;
+    },
+  };
+}
+
+t.test("a feeder counts from its first frame on, and what it sends is taken in", async (t) => {
+  const { loop, raft, feed, subscriptions, logged, world } = await follow(t);
+  t.strictSame([subscriptions, loop.isFollowing, loop.feeder], [["a 1@1"], true, undefined]);
+  const leader = { node: c, ageMs: 250 };
+  await feed({ ...heartbeat, leader });
+  await feed({ ...heartbeat, leader, entries: [entry(2)], commitIndex: 2 });
+  t.strictSame([loop.feeder, raft.commitIndex, raft.leaderHint], [a, 2, { node: c, ageTicks: 3 }]);
+  t.strictSame(logged("following"), [{ feeder: a, index: 1 }]);
+  t.equal(world.changes, 3, "each frame, and the new feeder");
+});
+
+t.test("following ends and begins as soon as it is wanted, without blame", async (t) => {
+  const { loop, world, clock, reasons, subscriptions } = await follow(t);
+  for (const isWanted of [true, false, true]) {
+    world.isWanted = isWanted;
+    loop.tick();
+    await clock.advance(0);
+    t.strictSame([loop.isFollowing, world.openStreams], [isWanted, Number(isWanted)]);
+  }
+  t.strictSame([reasons(), subscriptions, world.changes], [[], ["a 1@1", "a 1@1"], 1]);
+});
+
+t.test("a stop ends the stream and the loop, without blame", async (t) => {
+  const { loop, world, stop, reasons } = await follow(t);
+  stop.abort();
+  t.strictSame([await outcomeOf(loop.done)(), world.openStreams, reasons()], [undefined, 0, []]);
+});
+
+const unreadable = () => {
+  throw new Error("unreadable state");
+};
+const failures: readonly (readonly [
+  string,
+  FeedFrame | undefined,
+  RegExp,
+  Partial<FollowLoopOptions>?,
+])[] = [
+  ["closes the stream", undefined, /closed the stream/],
+  ["is behind", { kind: "behind" }, /behind this node/],
+  ["names another history", { kind: "diverged" }, /another history/],
+  ["sends another history", { ...heartbeat, previous: { index: 1, term: 0 } }, /another history/],
+  ["leaves a gap", { ...heartbeat, previous: { index: 2, term: 1 }, commitIndex: 2 }, /left out/],
+  ["names an impossible term", { ...heartbeat, term: 2 ** 40 }, /impossible term/],
+  ["offers a snapshot in an impossible term", { ...offer, term: 2 ** 40 }, /impossible term/],
+  ["offers too large a snapshot", { ...offer, bytes: 2 ** 40 }, /has a snapshot of/],
+  ["sends an unreadable snapshot", offer, /unreadable state/, { checkSnapshot: unreadable }],
+];
+for (const [name, frame, why, options] of failures) {
+  t.test(`a feeder that ${name} is left for another, after a short pause`, async (t) => {
+    const { feed, streams, clock, reasons, subscriptions, world, broken, logged } = await follow(
+      t,
+      options,
+    );
+    await (frame === undefined ? streams[0]?.close() : feed(frame));
+    await clock.advance(13);
+    t.match(reasons().join(), why);
+    t.equal(logged("another history").length, Number(name.endsWith("history")));
+    t.equal(world.openStreams, 0);
+    await clock.advance(2);
+    t.strictSame([subscriptions, broken], [["a 1@1", "b 1@1"], []]);
+  });
+}
+
+t.test("a full feeder's suggestion is tried at once, and the full one is left alone", async (t) => {
+  const { feed, subscriptions, reasons } = await follow(t);
+  await feed({ kind: "redirect", nodes: [d] });
+  await feed({ kind: "redirect", nodes: [] });
+  t.strictSame([subscriptions, reasons()], [["a 1@1", "d 1@1", "b 1@1"], []]);
+});
+
+t.test("after a snapshot the same feeder is asked for what follows it", async (t) => {
+  const { feed, subscriptions, world } = await follow(t);
+  world.voters = [b];
+  await feed(offer);
+  t.strictSame(subscriptions, ["a 1@1", "a 9@2"]);
+  world.isWanted = false;
+  await feed(offer);
+  t.equal(subscriptions.length, 2, "unless that is not wanted any more");
+});
+
+t.test("a feeder need not speak while its snapshot is fetched", async (t) => {
+  const { feed, ticksUntilLeft } = await follow(t, {
+    request: (_to, _body, options) => hang(options),
+  });
+  await feed(offer);
+  t.equal(await ticksUntilLeft(), undefined);
+});
+
+t.test("an invariant that breaks while something is taken in is reported", async (t) => {
+  for (const frame of [heartbeat, offer]) {
+    const { feed, raft, broken, reasons } = await follow(t);
+    Object.assign(raft, { takeCommitted: unreadable, takeSnapshot: unreadable });
+    await feed(frame);
+    t.strictSame([broken.length, reasons()], [1, ["unreadable state"]]);
+  }
+});
+
+t.test("a feeder has two election timeouts to answer", async (t) => {
+  const { ticksUntilLeft, reasons } = await follow(t, { open: (_, options) => hang(options) });
+  t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it is silent"]]);
+});
+
+t.test("a feeder may miss three of its heartbeats, and a little more", async (t) => {
+  const { feed, ticksUntilLeft, reasons } = await follow(t);
+  await ticksUntilLeft(5);
+  await feed({ ...heartbeat, heartbeatMs: 250 });
+  t.strictSame([await ticksUntilLeft(), reasons()], [11, ["it is silent"]]);
+});
+
+t.test("a feeder that knows no leader is left after two election timeouts", async (t) => {
+  const { feed, raft, ticksUntilLeft, reasons } = await follow(t);
+  await feed(heartbeat);
+  t.equal(await ticksUntilLeft(), undefined);
+  raft.disconnected(c);
+  t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it hears no leader"]]);
+});
+
+t.test("the only feeder is tried after growing pauses, which its service ends", async (t) => {
+  const { feed, world, clock, loop } = await follow(t);
+  world.voters = [a];
+  const pausesFor = async (ms: number, frame: FeedFrame = { kind: "behind" }) => {
+    await feed(frame);
+    await clock.advance(ms - 1);
+    t.equal(loop.isFollowing, false);
+    await clock.advance(1);
+    t.equal(loop.isFollowing, true);
+  };
+  for (const ms of [150, 300, 600]) await pausesFor(ms);
+  await pausesFor(375, { ...heartbeat, term: 2 ** 40 });
+  await feed({ ...heartbeat, leader: undefined });
+  await pausesFor(150);
+});
+
+for (const [name, head, commitIndex, wanted] of [
+  ["is left when others are ahead of it for two seconds", 2, 1, 22],
+  ["stays while it has more to send", 5, 2, undefined],
+  ["stays while nobody is ahead", 1, 1, undefined],
+] as const) {
+  t.test(`a feeder ${name}`, async (t) => {
+    const { feed, ticksUntilLeft } = await follow(t, { knownHead: new Cell(head) });
+    await feed({ ...heartbeat, commitIndex });
+    t.equal(await ticksUntilLeft(), wanted);
+  });
+}
+
+t.test("a lag counts anew once the head that was known is reached", async (t) => {
+  const knownHead = new Cell(2);
+  const { feed, ticksUntilLeft, reasons } = await follow(t, { knownHead });
+  await ticksUntilLeft(10);
+  knownHead.set(3);
+  await feed({ ...heartbeat, entries: [entry(2)], commitIndex: 2 });
+  t.strictSame([await ticksUntilLeft(), reasons()], [22, ["it is behind the others"]]);
+});
+
+t.test(
+  "who is fed by no voter looks for one ever more rarely, but every ten minutes",
+  async (t) => {
+    const { feed, world, ticksUntilLeft, reasons } = await follow(t, {
+      timing: { ...timing, tickMs: 10_000, heartbeatTicks: 100 },
+    });
+    for (const [voter, ticks] of [
+      [b, 15],
+      [a, 30],
+      [b, 45],
+      [a, 45],
+    ] as const) {
+      world.voters = [voter];
+      await feed(heartbeat);
+      t.equal(await ticksUntilLeft(), ticks);
+    }
+    t.strictSame(reasons(), []);
+  },
+);
+
+t.test("a relay is kept while all voters lead or are full", async (t) => {
+  const { feed, world, ticksUntilLeft } = await follow(t);
+  await feed({ kind: "redirect", nodes: [d] });
+  await feed(heartbeat);
+  world.voters = [a, c];
+  t.equal(await ticksUntilLeft(), undefined);
+  world.voters = [a, b, c];
+  t.equal(await ticksUntilLeft(), 1);
+});

@@ -1,0 +1,167 @@
+import { getEventListeners } from "node:events";
+import t from "tap";
+import { RaftError } from "../../../src/raft/index.ts";
+import { decodeLeaderRequest, decodeProposal, encodeExchange } from "../../../src/raft/proposal.ts";
+import {
+  PendingProposals,
+  type PendingProposalsOptions,
+  type Reign,
+} from "../../../src/raft/runner/pending-proposals.ts";
+import type { ProposeOptions } from "../../../src/raft/runner/runner-contract.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { a, b, c, outcomeOf, patiently } from "../builders.ts";
+
+const [leading, following] = [
+  { leader: a, term: 1 },
+  { leader: b, term: 1 },
+];
+const answering = (kind: "accepted" | "refused") => async () => encodeExchange({ kind });
+
+/** The proposals of node `a`. */
+function start({ answer = answering("accepted"), isDropped = false } = {}) {
+  const clock = new VirtualClock();
+  const sent: string[] = [];
+  const requests: AbortSignal[] = [];
+  const note = (to: string, encoded: readonly Uint8Array[]) =>
+    sent.push(`${to} ${encoded.map((each) => decodeProposal(each)?.id)}`);
+  const options: PendingProposalsOptions = {
+    self: a,
+    clock,
+    timeoutMs: 100,
+    answerTicks: 2,
+    session: "s",
+    propose: (encoded) => {
+      note("own", encoded);
+      return isDropped
+        ? { kind: "dropped", reason: "overloaded" }
+        : { kind: "appended", lastIndex: 1, term: 1 };
+    },
+    request: (to, body, { signal }) => {
+      const request = decodeLeaderRequest(body);
+      if (request.kind === "propose") note(to, request.proposals);
+      requests.push(signal);
+      return answer();
+    },
+    wake: () => undefined,
+  };
+  const pending = new PendingProposals(options);
+  return {
+    ...{ pending, clock },
+    givenUp: () => requests.map(({ aborted }) => aborted),
+    tick: () => pending.tick({ isLeaderless: false }),
+    propose: (how: Partial<ProposeOptions> = {}, bytes = 1) =>
+      outcomeOf(pending.propose(new Uint8Array(bytes), { ...patiently, ...how })),
+    flush: async (reign: Reign | undefined) => {
+      pending.flush(reign);
+      await clock.advance(0);
+      return sent.splice(0);
+    },
+  };
+}
+
+t.test(
+  "proposals are sent together, once under each leader and term, until they are applied",
+  async (t) => {
+    const { pending, propose, flush, tick, givenUp } = start();
+    const { signal } = patiently;
+    const first = propose({ signal });
+    propose();
+    t.strictSame(await flush(undefined), []);
+    for (const [reign, to] of [
+      [following, b],
+      [{ leader: b, term: 2 }, b],
+      [{ leader: c, term: 2 }, c],
+      [leading, "own"],
+    ] as const) {
+      t.strictSame(await flush(reign), [`${to} s:1,s:2`]);
+      tick();
+      t.strictSame(await flush(reign), []);
+    }
+    t.strictSame(await flush(undefined), []);
+    for (const id of ["s:1", "another's"]) pending.applied(id, 7);
+    t.strictSame(
+      [await first(), pending.ids(), getEventListeners(signal, "abort")],
+      [7, ["s:2"], []],
+    );
+    t.strictSame(givenUp(), [false, false, false], "what was answered is forgotten");
+  },
+);
+
+for (const [name, script, reign] of [
+  ["the own log drops", { isDropped: true }, leading],
+  ["the leader refuses", { answer: answering("refused") }, following],
+  ["does not reach the leader", { answer: () => Promise.reject(new Error("lost")) }, following],
+] as const) {
+  t.test(`a proposal that ${name} is sent again with the next tick`, async (t) => {
+    const { propose, flush, tick } = start(script);
+    propose();
+    const sent = await flush(reign);
+    t.strictSame([sent.length, await flush(reign)], [1, []]);
+    tick();
+    t.strictSame(await flush(reign), sent);
+  });
+}
+
+t.test(
+  "a request is given up when its time is over, its leader is gone, or the log stops",
+  async (t) => {
+    const { pending, propose, flush, tick, givenUp } = start({
+      answer: () => new Promise(() => undefined),
+    });
+    const outcome = propose();
+    for (const isOver of [false, false, false, true]) {
+      await flush(following);
+      t.strictSame(givenUp(), [isOver]);
+      tick();
+    }
+    for (const term of [2, 3]) await flush({ leader: c, term });
+    t.strictSame(givenUp(), [true, true, false]);
+    pending.failAll(new RaftError("stopped", "closed"));
+    t.strictSame([givenUp(), await outcome()], [[true, true, true], "stopped"]);
+  },
+);
+
+t.test("a proposal fails at its deadline, and at once without a leader", async (t) => {
+  const { pending, propose, clock, tick } = start();
+  const first = propose();
+  await clock.advance(1);
+  const second = propose();
+  await clock.advance(99);
+  tick();
+  t.strictSame([await first(), await second(), pending.isWaiting], ["no_quorum", "waiting", true]);
+  pending.tick({ isLeaderless: true });
+  t.strictSame([await second(), pending.isWaiting], ["no_quorum", false]);
+});
+
+t.test(
+  "a proposal that is withdrawn, nameless, too large or waiting already is not sent",
+  async (t) => {
+    const { propose, flush } = start();
+    const caller = new AbortController();
+    const withdrawn = propose({ signal: caller.signal });
+    caller.abort(new Error("withdrawn"));
+    t.equal(await withdrawn(), "withdrawn");
+    t.equal(await propose({ signal: caller.signal })(), "withdrawn");
+    t.equal(await propose({ id: "" })(), "too_large");
+    t.equal(await propose({}, 1_008 * 1_024 + 1)(), "too_large");
+    t.equal(await propose({ id: "x" }, 1_008 * 1_024)(), "waiting");
+    t.equal(await propose({ id: "x" })(), "overloaded");
+    t.strictSame(await flush(leading), ["own x"]);
+  },
+);
+
+t.test(
+  "one request carries up to 1,016 KiB, with 16 bytes to spare for each proposal",
+  async (t) => {
+    for (const [more, wanted] of [
+      [0, ["b x,y", "b z"]],
+      [1, ["b x", "b y,z"]],
+    ] as const) {
+      const { propose, flush } = start();
+      const half = 508 * 1_024 - 16 - 2;
+      propose({ id: "x" }, half + more);
+      for (const id of "yz") propose({ id }, half);
+      t.strictSame(await flush(following), wanted);
+    }
+  },
+);

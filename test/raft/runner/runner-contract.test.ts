@@ -1,0 +1,423 @@
+import t from "tap";
+import { decodeFeed, encodeFollow } from "../../../src/raft/followers/feed-codec.ts";
+import { MemoryLogStorage, type RaftStatus } from "../../../src/raft/index.ts";
+import { encodeExchange, encodeProposal } from "../../../src/raft/proposal.ts";
+import { isSameStatus } from "../../../src/raft/runner/runner-contract.ts";
+import {
+  a,
+  b,
+  c,
+  configurationEntry,
+  configurationOf,
+  d,
+  entry,
+  nodes,
+  outcomeOf,
+  patiently,
+  storageWith,
+} from "../builders.ts";
+import { startLeader, startLone } from "../lone-runner.ts";
+import { bytesOf } from "../runners.ts";
+
+/** What one runner answers, and exactly when. */
+
+const heartbeat = (term: number) =>
+  ({ kind: "heartbeat", term, commitIndex: 0, readContext: 0 }) as const;
+const proposal = (id: string) => encodeProposal({ id, data: bytesOf(id) });
+const leading: RaftStatus = {
+  leader: a,
+  term: 2,
+  commitIndex: 2,
+  appliedIndex: 2,
+  voters: [a, b, c],
+  votersOutgoing: [],
+  learners: [],
+  hasQuorum: true,
+  feeder: undefined,
+  isSettled: true,
+  slowWriteMs: undefined,
+};
+
+t.test("a status differs from another by any of its facts", async (t) => {
+  t.equal(isSameStatus(leading, { ...leading, voters: [c, b, a] }), true);
+  const other = {
+    leader: b,
+    term: 3,
+    commitIndex: 3,
+    appliedIndex: 1,
+    voters: [a],
+    votersOutgoing: [a],
+    learners: [d],
+    feeder: b,
+    isSettled: false,
+    slowWriteMs: 1,
+  };
+  for (const [key, value] of Object.entries(other))
+    t.equal(isSameStatus(leading, { ...leading, [key]: value }), false, key);
+});
+
+t.test(
+  "an idle leader wakes for its heartbeats only, and writes, logs and shows nothing new",
+  async (t) => {
+    const { clock, status, storage, logged, take, askedToFeed, runner } = await startLeader(t);
+    await clock.advance(200);
+    take("heartbeat");
+    const before = status();
+    const [sleeps, saves] = [
+      t.capture(clock, "sleep", clock.sleep),
+      t.capture(storage, "save", storage.save),
+    ];
+    await clock.advance(6_000);
+    t.strictSame(
+      [sleeps().length, take("heartbeat").length, saves().length, askedToFeed],
+      [20, 40, 0, []],
+    );
+    t.equal(status(), before);
+    t.strictSame([before, logged("")], [leading, [{ leader: a, term: 2 }]]);
+    t.strictSame(
+      runner.progress()?.map(({ isActive }) => isActive),
+      [true, true, false],
+    );
+  },
+);
+
+t.test(
+  "a member that hears its leader sleeps through heartbeats, and one without a leader does not",
+  async (t) => {
+    for (const [hasLeader, wanted] of [
+      [true, 1],
+      [false, 2],
+    ] as const) {
+      const { clock, hear } = await startLone(t, "abc");
+      if (hasLeader) await hear(heartbeat(1));
+      const sleeps = t.capture(clock, "sleep", clock.sleep);
+      await clock.advance(800);
+      t.equal(sleeps().length, wanted);
+    }
+  },
+);
+
+t.test("a cluster is begun only on request, and only on a disk that holds nothing", async (t) => {
+  const holding = (batch: Parameters<MemoryLogStorage["save"]>[0]) => {
+    const memory = new MemoryLogStorage();
+    memory.saveNow(batch);
+    return memory;
+  };
+  for (const [bootstrap, memory, voters] of [
+    [true, storageWith([]), [a]],
+    [false, storageWith([]), []],
+    [true, holding({ entries: [entry(1)] }), []],
+    [true, holding({ entries: [], hardState: { term: 1, vote: b, commitIndex: 0 } }), []],
+  ] as const)
+    t.strictSame((await startLone(t, "", { bootstrap, memory })).status().voters, voters);
+});
+
+t.test("only proposals reach the state machine, each once", async (t) => {
+  const memory = storageWith([
+    configurationEntry(1, "abc"),
+    entry(2, 1, proposal("x")),
+    entry(3),
+    { ...entry(4, 1, proposal("y")), kind: "empty" },
+    entry(5, 1, proposal("x")),
+  ]);
+  const { machine, propose } = await startLone(t, "", { memory });
+  t.strictSame([await propose("x")(), machine.texts], [2, ["x"]]);
+});
+
+t.test("a long backlog is applied in several turns, without waiting for a tick", async (t) => {
+  const data = new Uint8Array(2 ** 20);
+  const entries = Array.from({ length: 20 }, (_, at) => entry(at + 2, 1, data));
+  const { runner, hear, status } = await startLone(t, "", {
+    memory: storageWith([configurationEntry(1, "abc"), ...entries], 1),
+  });
+  const applied: number[] = [];
+  runner.status.subscribe(() => applied.push(status().appliedIndex));
+  await hear({ ...heartbeat(1), commitIndex: 21 });
+  t.strictSame(applied, [17, 21]);
+});
+
+t.test(
+  "after four election timeouts without a leader all fails at once, until there is one",
+  async (t) => {
+    const { runner, clock, propose, hear, status } = await startLone(t, "abc");
+    const ask = () => [propose("x"), outcomeOf(runner.barrier(patiently))];
+    const seen = (asked: ReturnType<typeof ask>) => Promise.all(asked.map((outcome) => outcome()));
+    const early = ask();
+    await clock.advance(3_999);
+    t.strictSame([await seen(early), status().hasQuorum], [["waiting", "waiting"], false]);
+    await clock.advance(1);
+    t.strictSame(await seen([...early, ...ask()]), new Array(4).fill("no_quorum"));
+    await hear(heartbeat(1));
+    const late = ask();
+    await clock.advance(2_000);
+    t.strictSame(await seen(late), ["waiting", "waiting"]);
+  },
+);
+
+t.test(
+  "a proposal or a read has five seconds, or three election timeouts where that is more",
+  async (t) => {
+    for (const [electionTicks, timeoutMs, isRead] of [
+      [15, 5_000, false],
+      [30, 9_000, true],
+    ] as const) {
+      const { runner, clock, propose } = await startLone(t, "abc", {
+        timing: { tickMs: 100, heartbeatTicks: 7, electionTicks },
+      });
+      const outcome = isRead ? outcomeOf(runner.barrier(patiently)) : propose("x");
+      await clock.advance(timeoutMs - 1);
+      t.equal(await outcome(), "waiting");
+      await clock.advance(1);
+      t.equal(await outcome(), "no_quorum");
+    }
+  },
+);
+
+t.test(
+  "a member that hears no leader for two election timeouts asks voters, then all others",
+  async (t) => {
+    const memory = storageWith([configurationEntry(1, "acd", "b")]);
+    const timing = { tickMs: 100, heartbeatTicks: 1, electionTicks: 10 };
+    const { clock, askedToFeed, hear } = await startLone(t, "", {
+      memory,
+      timing,
+      feeders: () => nodes("ace"),
+    });
+    await clock.advance(1_999);
+    t.strictSame(askedToFeed, []);
+    await clock.advance(90);
+    await hear(heartbeat(1));
+    await clock.advance(500);
+    t.strictSame(askedToFeed, nodes("cdbe"));
+  },
+);
+
+t.test(
+  "a follower is fed each commit and each new term at once, and heartbeats in between",
+  async (t) => {
+    const { peer, hear, clock } = await startLone(t, "", {
+      memory: storageWith([configurationEntry(1, "abc"), entry(2)], 1),
+    });
+    const stream = await peer.openStream(a, patiently);
+    await stream.send(encodeFollow({ index: 1, term: 1 }), patiently);
+    const frames = stream.frames()[Symbol.asyncIterator]();
+    const next = async () => {
+      const frame = decodeFeed((await frames.next()).value);
+      return frame.kind === "entries" && [frame.leader?.node, frame.term, frame.commitIndex];
+    };
+    t.strictSame(await next(), [undefined, 1, 1]);
+    for (const [term, commitIndex] of [
+      [1, 1],
+      [1, 2],
+      [2, 2],
+    ] as const) {
+      await hear({ ...heartbeat(term), commitIndex });
+      t.strictSame(await outcomeOf(next())(), [b, term, commitIndex]);
+    }
+    for (let times = 0; times < 2; times += 1) {
+      await clock.advance(300);
+      t.strictSame(await outcomeOf(next())(), [b, 2, 2]);
+    }
+  },
+);
+
+t.test("a member counts as heard, and as leader, until its connection breaks", async (t) => {
+  const { runner, clock, hear, network, status } = await startLone(t, "abc");
+  await clock.advance(250);
+  await hear(heartbeat(1));
+  network.disconnect(c);
+  await clock.advance(900);
+  t.strictSame([runner.heardMs(b), status().leader], [250, b]);
+  network.disconnect(b);
+  await clock.advance(0);
+  t.strictSame([runner.heardMs(b), status().leader], [undefined, undefined]);
+});
+
+t.test("an impossible term is warned of once for each sender", async (t) => {
+  const { hear, logged } = await startLone(t, "abc");
+  const term = 2 ** 32 + 3;
+  await hear(heartbeat(2));
+  for (const from of [b, b, c]) await hear(heartbeat(term), from);
+  await hear(heartbeat(term - 1), d);
+  t.strictSame(
+    logged("impossible"),
+    [b, c].map((from) => ({ from, term, own: 2 })),
+  );
+});
+
+t.test(
+  "forwarded proposals are appended by a leader unless applied, and refused by others",
+  async (t) => {
+    const [leader, member] = [await startLeader(t), await startLone(t, "abc")];
+    const request = { kind: "propose" as const, proposals: [proposal("x")] };
+    for (let times = 0; times < 2; times += 1)
+      t.strictSame(await leader.ask(request), { kind: "accepted" });
+    t.strictSame(await leader.ask({ kind: "position" }), { kind: "position", index: 3, term: 2 });
+    t.strictSame(await member.ask(request), { kind: "refused" });
+    t.strictSame(
+      [leader.logged("refused"), member.logged("refused")],
+      [[], [{ from: b, kind: "propose" }]],
+    );
+  },
+);
+
+t.test("reads are answered by a leader, and asked of it by others", async (t) => {
+  const [leader, member] = [await startLeader(t), await startLone(t, "abc")];
+  t.equal(await outcomeOf(leader.runner.barrier(patiently))(), 2);
+  for (const [{ hear, take }, index] of [
+    [leader, 2],
+    [member, null],
+  ] as const) {
+    await hear({ kind: "read_request", round: "r" });
+    t.strictSame(take("read_answer"), [{ kind: "read_answer", round: "r", index, to: b }]);
+  }
+  const read = outcomeOf(member.runner.barrier(patiently));
+  await member.hear(heartbeat(1));
+  const [asked] = member.take("read_request");
+  if (asked?.kind === "read_request")
+    await member.hear({ kind: "read_answer", round: asked.round, index: 1 });
+  t.equal(await read(), 1);
+});
+
+t.test("positions are known of those who tell them", async (t) => {
+  const { runner, peer, network } = await startLone(t, "abc");
+  peer.onRequest(async () => encodeExchange({ kind: "position", index: 7, term: 3 }));
+  network.transport(c).onRequest(async () => encodeExchange({ kind: "refused" }));
+  t.strictSame([...(await runner.positions([b, c, d], patiently))], [[b, { index: 7, term: 3 }]]);
+});
+
+t.test("a commit is announced after five milliseconds, or at once on request", async (t) => {
+  const { runner, propose, clock, take } = await startLeader(t);
+  for (const text of "xyz") {
+    await propose(text)();
+    take("append_request");
+    await clock.advance(4);
+    t.equal(take("append_request").length, 0);
+    if (text === "z") runner.announce();
+    else await clock.advance(1);
+    t.equal(take("append_request").length, 1);
+  }
+});
+
+t.test("a change of members ends when it is settled, and no other begins before", async (t) => {
+  const { runner, agreeing, clock, status } = await startLeader(t);
+  const change = (voters: string, learners = "") =>
+    outcomeOf(runner.changeConfiguration(configurationOf(voters, learners), patiently));
+  t.equal(await change("")(), "invalid_configuration");
+  t.equal(await change("abc")(), undefined);
+  agreeing.clear();
+  const outcome = change("ab", "cd");
+  t.strictSame([await outcome(), await change("a")()], ["waiting", "configuration_pending"]);
+  t.strictSame(status(), {
+    ...leading,
+    voters: [a, b],
+    votersOutgoing: [a, b, c],
+    learners: [d, c],
+    isSettled: false,
+  });
+  agreeing.add(b);
+  await clock.advance(300);
+  t.strictSame([await outcome(), status().commitIndex], [undefined, 4]);
+});
+
+t.test(
+  "a change of members fails with the lead, also where the next leader takes it back",
+  async (t) => {
+    for (const [target, isTakenBack] of [
+      [configurationOf("ab"), false],
+      [configurationOf("ab"), true],
+      [configurationOf("abc", "d"), true],
+    ] as const) {
+      const { runner, agreeing, clock, hear } = await startLeader(t);
+      agreeing.clear();
+      const change = () => outcomeOf(runner.changeConfiguration(target, patiently));
+      const outcome = change();
+      if (isTakenBack)
+        await hear({
+          kind: "append_request",
+          term: 3,
+          previous: { index: 2, term: 2 },
+          entries: [entry(3, 3)],
+          commitIndex: 2,
+        });
+      else await clock.advance(1_100);
+      t.strictSame([await outcome(), await change()()], ["leadership_lost", "not_leader"]);
+    }
+  },
+);
+
+t.test(
+  "a transfer ends with the next leader, or with nobody after two election timeouts",
+  async (t) => {
+    const { runner, clock, hear, take } = await startLeader(t);
+    const transfer = () => outcomeOf(runner.transferLeadership(patiently));
+    const ignored = transfer();
+    t.strictSame(take("timeout_now"), [{ kind: "timeout_now", term: 2, to: b }]);
+    await clock.advance(1_999);
+    t.equal(await ignored(), "waiting");
+    await clock.advance(1);
+    t.equal(await ignored(), undefined);
+    const taken = transfer();
+    await hear({ kind: "vote_request", term: 3, lastEntry: runner.position(), isTransfer: true });
+    await hear(heartbeat(3));
+    t.strictSame([await taken(), await transfer()()], [b, "not_leader"]);
+    t.equal(
+      await outcomeOf((await startLone(t, "a")).runner.transferLeadership(patiently))(),
+      undefined,
+    );
+  },
+);
+
+t.test("a recovery ends when its entry is applied, and is refused under a leader", async (t) => {
+  const { runner, machine, logged, status } = await startLone(t, "abc");
+  const recover = () =>
+    runner
+      .recover({ learners: [b], data: bytesOf("x") }, patiently)
+      .then((index) => [index, [...machine.texts]]);
+  t.strictSame(await outcomeOf(recover())(), [3, ["x"]]);
+  t.strictSame([status().term, logged("without a majority")], [3, [{ index: 3, learners: [b] }]]);
+  t.equal(await outcomeOf(recover())(), "has_quorum");
+});
+
+t.test(
+  "a stop fails all that waits and all that comes, and nothing is heard or sent",
+  async (t) => {
+    const { runner, propose, agreeing, ask, hear, take, fatal } = await startLeader(t);
+    await propose("applied")();
+    agreeing.clear();
+    const waiting = [
+      propose("x"),
+      ...[
+        runner.barrier(patiently),
+        runner.changeConfiguration(configurationOf("ab"), patiently),
+        runner.transferLeadership(patiently),
+      ].map(outcomeOf),
+    ];
+    await runner[Symbol.asyncDispose]();
+    const late = [
+      propose("y"),
+      ...[runner.barrier(patiently), runner.saveApplied(), ask({ kind: "position" })].map(
+        outcomeOf,
+      ),
+    ];
+    for (const outcome of [...waiting, ...late]) t.equal(await outcome(), "stopped");
+    await hear(heartbeat(3), c);
+    t.strictSame([runner.heardMs(c), take("heartbeat_response"), fatal], [undefined, [], []]);
+  },
+);
+
+t.test("a broken invariant ends the log, once", async (t) => {
+  const { propose, hear, fatal, logged } = await startLone(t, "abc");
+  const outcome = propose("x");
+  for (let times = 0; times < 2; times += 1) await hear({ ...heartbeat(1), commitIndex: 9 });
+  t.strictSame(
+    [await outcome(), fatal.length, logged("raft stopped")],
+    ["storage_failed", 1, [{ error: fatal[0] }]],
+  );
+});
+
+t.test("an answer that was due in the next turn is not sent after a stop", async (t) => {
+  const { runner, hear, take } = await startLone(t, "abc");
+  await Promise.all([hear(heartbeat(1)), runner[Symbol.asyncDispose]()]);
+  t.strictSame(take("heartbeat_response"), []);
+});

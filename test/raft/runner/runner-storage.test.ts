@@ -1,0 +1,206 @@
+import t from "tap";
+import type { MemoryLogStorage } from "../../../src/raft/index.ts";
+import { encodeExchange } from "../../../src/raft/proposal.ts";
+import { AppliedProposals } from "../../../src/raft/runner/applied-proposals.ts";
+import {
+  b,
+  c,
+  configurationEntry,
+  configurationOf,
+  entry,
+  outcomeOf,
+  storageWith,
+} from "../builders.ts";
+import { startLeader, startLone } from "../lone-runner.ts";
+import { bytesOf } from "../runners.ts";
+
+/** What a runner writes, when it takes snapshots, and what it does while its disk is slow. */
+
+/** Saves wait for the result, and fail where that is rejected. */
+function holdSaves(storage: MemoryLogStorage): PromiseWithResolvers<void> {
+  const gate = Promise.withResolvers<void>();
+  storage.save = async (batch) => {
+    await gate.promise;
+    storage.saveNow(batch);
+  };
+  return gate;
+}
+
+t.test("the commit index is written with the next tick, or at once on request", async (t) => {
+  const { runner, propose, storage, clock } = await startLone(t, "a");
+  const saved = () => storage.hardState().commitIndex;
+  t.strictSame([await propose("x")(), saved()], [3, 2]);
+  await clock.advance(100);
+  t.strictSame([saved(), await propose("y")()], [3, 4]);
+  await runner.saveApplied();
+  t.equal(saved(), 4);
+});
+
+t.test(
+  "while a write hangs, a leader tries to hand over every five election timeouts",
+  async (t) => {
+    const timing = { tickMs: 100, heartbeatTicks: 1, electionTicks: 10 };
+    const { propose, storage, clock, logged, status, take } = await startLeader(t, { timing });
+    const gate = holdSaves(storage);
+    propose("x");
+    for (const [ms, tries] of [
+      [5_000, 0],
+      [100, 1],
+      [5_000, 0],
+      [100, 1],
+    ] as const) {
+      await clock.advance(ms);
+      t.equal(take("timeout_now").length, tries);
+    }
+    gate.resolve();
+    await clock.advance(6_000);
+    t.strictSame(logged("hangs"), [{ target: b }, { target: b }]);
+    t.strictSame(
+      [status().slowWriteMs, logged("come near")],
+      [10_200, [{ tookMs: 10_200, electionMs: 1_000 }]],
+    );
+  },
+);
+
+t.test("the only voter has nobody to hand over to, and ends when its write fails", async (t) => {
+  const { propose, storage, clock, logged, fatal } = await startLone(t, "a");
+  const gate = holdSaves(storage);
+  propose("x");
+  await clock.advance(6_000);
+  gate.reject(new Error("disk on fire"));
+  await clock.advance(0);
+  t.strictSame([logged("hangs"), fatal], [[], ["disk on fire"]]);
+});
+
+t.test(
+  "a stop waits for the write under way, of which nothing follows however it ends",
+  async (t) => {
+    for (const end of ["resolve", "reject"] as const) {
+      const { runner, storage, hear, take, fatal } = await startLone(t, "abc");
+      const gate = holdSaves(storage);
+      await hear({ kind: "timeout_now", term: 1 });
+      const stopped = outcomeOf(runner[Symbol.asyncDispose]());
+      t.equal(await stopped(), "waiting");
+      gate[end]();
+      t.strictSame([await stopped(), take("vote_request"), fatal], [undefined, [], []]);
+    }
+  },
+);
+
+t.test(
+  "a snapshot is taken after so many entries or bytes, and some entries are kept",
+  async (t) => {
+    // Each of these proposals counts 35 bytes.
+    for (const limit of [
+      { everyEntries: 3, everyBytes: 1e9 },
+      { everyEntries: 1e9, everyBytes: 105 },
+    ]) {
+      const { propose, storage } = await startLone(t, "a", {
+        snapshots: { ...limit, retainedEntries: 4 },
+      });
+      const seen: string[] = [];
+      for (const text of "uvwx") {
+        await propose(text)();
+        seen.push(`at ${storage.snapshotMeta()?.index}, from ${storage.firstIndex()}`);
+      }
+      t.strictSame(seen, ["at 3, from 1", "at 3, from 1", "at 3, from 1", "at 6, from 3"]);
+      t.strictSame(storage.snapshotMeta(), {
+        index: 6,
+        term: 2,
+        configuration: configurationOf("a"),
+      });
+      t.strictSame((await startLone(t, "", { memory: storage })).machine.texts, [..."uvwx"]);
+    }
+  },
+);
+
+t.test("by default 8 MiB of entries bring a snapshot", async (t) => {
+  for (const [bytes, index] of [
+    [2 ** 23 - 100, undefined],
+    [2 ** 23, 2],
+  ] as const) {
+    const memory = storageWith([configurationEntry(1, "abc"), entry(2, 1, new Uint8Array(bytes))]);
+    await startLone(t, "", { memory });
+    t.equal(memory.snapshotMeta()?.index, index);
+  }
+});
+
+t.test(
+  "the entries behind a snapshot that is fetched outlast only so many newer ones",
+  async (t) => {
+    const snapshots = { everyEntries: 1, everyBytes: 1e9, retainedEntries: 2, maxPutOff: 2 };
+    const { propose, storage, ask, clock } = await startLone(t, "a", { snapshots });
+    for (const index of [2, 6]) {
+      t.equal((await ask({ kind: "snapshot_chunk", index, term: 2, offset: 0 })).kind, "chunk");
+      for (const [step, first] of [index, index, index, index + 3].entries()) {
+        await propose(`${index} ${step}`)();
+        t.equal(storage.firstIndex(), first);
+      }
+      await clock.advance(11_000);
+    }
+  },
+);
+
+t.test("a member behind the log is offered the snapshot", async (t) => {
+  const { hear, storage, take, logged } = await startLeader(t, {
+    snapshots: { everyEntries: 2, everyBytes: 1e9, retainedEntries: 0 },
+  });
+  await hear({ kind: "heartbeat_response", term: 2, readContext: 0 }, c);
+  const bytes = storage.snapshotNow()?.data.length;
+  t.strictSame(take("snapshot_offer"), [
+    { kind: "snapshot_offer", term: 2, meta: storage.snapshotMeta(), bytes, to: c },
+  ]);
+  t.strictSame(logged("offering"), [{ to: c, index: 2, bytes }]);
+});
+
+const applied = new AppliedProposals();
+applied.add("x", 7);
+const data = applied.encode(bytesOf('["x"]'));
+const meta = { index: 9, term: 1, configuration: configurationOf("abc") };
+const offer = { kind: "snapshot_offer", term: 2, meta, bytes: data.length } as const;
+const serveSnapshot = async () => encodeExchange({ kind: "chunk", data });
+
+t.test("a leader's snapshot is fetched once, and ends the proposals that it holds", async (t) => {
+  const { peer, hear, clock, propose, machine, take, logged } = await startLone(t, "abc");
+  peer.onRequest(serveSnapshot);
+  const [held, other] = [propose("x"), propose("y")];
+  for (let times = 0; times < 2; times += 1) {
+    await hear(offer);
+    await clock.advance(1);
+    t.strictSame(take("append_accepted"), [
+      { kind: "append_accepted", term: 2, matchIndex: 9, to: b },
+    ]);
+  }
+  t.strictSame([await held(), await other(), machine.texts], [7, "waiting", ["x"]]);
+  t.strictSame([logged("fetching").length, logged("restored")], [1, [{ index: 9 }]]);
+});
+
+t.test(
+  "no snapshot is kept that is of a past leader, too large, or refused by the state machine",
+  async (t) => {
+    const { peer, hear, clock, machine, storage, logged, fatal } = await startLone(t, "abc");
+    peer.onRequest(serveSnapshot);
+    Object.assign(machine, {
+      check: () => {
+        throw new Error("too new");
+      },
+    });
+    for (const each of [offer, { ...offer, term: 1 }, { ...offer, bytes: 2 ** 40 }]) {
+      await hear(each);
+      await clock.advance(1);
+    }
+    t.strictSame([logged("fetching").length, storage.snapshotMeta(), fatal], [1, undefined, []]);
+  },
+);
+
+t.test("a recovery that waits for the disk ends with its caller, or with a stop", async (t) => {
+  for (const end of ["withdrawn", "stopped"]) {
+    const { runner, storage } = await startLone(t, "abc");
+    holdSaves(storage);
+    const caller = new AbortController();
+    const outcome = outcomeOf(runner.recover({ learners: [], data: bytesOf("x") }, caller));
+    if (end === "stopped") void runner[Symbol.asyncDispose]();
+    else caller.abort(new Error(end));
+    t.equal(await outcome(), end);
+  }
+});

@@ -1,0 +1,228 @@
+import t from "tap";
+import { codeOf, messageOf } from "../../../src/lib/index.ts";
+import type { SnapshotOffer } from "../../../src/raft/message.ts";
+import {
+  decodeLeaderRequest,
+  encodeExchange,
+  type LeaderAnswer,
+} from "../../../src/raft/proposal.ts";
+import type { Snapshot } from "../../../src/raft/raft-log.ts";
+import {
+  SnapshotReceiver,
+  type SnapshotReceiverOptions,
+  SnapshotSource,
+} from "../../../src/raft/runner/snapshot-transfer.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { a, b, configurationOf, recordingLogger } from "../builders.ts";
+
+const chunkBytes = 512 * 1_024;
+const refused = { kind: "refused" } as const;
+
+function snapshotOf(index: number, bytes = 10, term = 3): Snapshot {
+  // Seven letters: no chunk is like its neighbours.
+  return {
+    meta: { index, term, configuration: configurationOf("a") },
+    data: Buffer.alloc(bytes, "abcdefg"),
+  };
+}
+
+function offerOf({ meta, data }: Snapshot): SnapshotOffer {
+  return { kind: "snapshot_offer", term: 4, meta, bytes: data.byteLength };
+}
+
+function serve(snapshot: Snapshot | undefined) {
+  const clock = new VirtualClock();
+  const disk = { snapshot, loads: 0 };
+  const load = async () => {
+    disk.loads += 1;
+    return disk.snapshot;
+  };
+  const source = new SnapshotSource({ clock, load });
+  const offered = async (firstIndex: number) =>
+    (await source.offered({ newest: disk.snapshot?.meta, firstIndex }))?.meta.index;
+  return { clock, disk, source, offered };
+}
+
+/** A receiver that was just offered a snapshot; `fate` may replace the answer to its n-th request. */
+function fetching(
+  snapshot: Snapshot,
+  fate: (count: number) => LeaderAnswer | "lost" | false = () => false,
+  options: Partial<SnapshotReceiverOptions> = {},
+) {
+  const { clock, source } = serve(snapshot);
+  const stop = new AbortController();
+  const { logger, logged } = recordingLogger();
+  const [chunks, askedMs]: [number[], number[]] = [[], []];
+  const outcomes: string[] = [];
+  const receiver = new SnapshotReceiver({
+    clock,
+    logger,
+    signal: stop.signal,
+    attemptMs: 1_000,
+    request: async (_to, body) => {
+      const request = decodeLeaderRequest(body);
+      if (request.kind !== "snapshot_chunk") throw new Error(`unexpected ${request.kind}`);
+      chunks.push(request.offset / chunkBytes);
+      askedMs.push(clock.monotonic());
+      const answer = fate(chunks.length) || (await source.chunk(request, request.offset));
+      if (answer === "lost") throw new Error("lost");
+      return encodeExchange(answer);
+    },
+    onSnapshot: (from, term, { meta, data }) => {
+      const isWhole = Buffer.compare(data, snapshotOf(0, data.length).data) === 0;
+      outcomes.push(isWhole ? `${meta.index}@${meta.term} from ${from} in ${term}` : "damaged");
+    },
+    onFailed: (error) => outcomes.push(codeOf(error) ?? messageOf(error)),
+    ...options,
+  });
+  receiver.offer(a, offerOf(snapshot));
+  return { clock, receiver, stop, chunks, askedMs, outcomes, logged };
+}
+
+t.test(
+  "a snapshot arrives in chunks at 64 MiB a second; a lost one is asked for again, no other",
+  async (t) => {
+    const snapshot = snapshotOf(70, 3 * chunkBytes + 5);
+    const { receiver, clock, chunks, askedMs, outcomes, logged } = fetching(
+      snapshot,
+      (count) => (count === 2 || count === 3) && "lost",
+    );
+    receiver.offer(a, offerOf(snapshot));
+    await clock.advance(1_000);
+    t.strictSame(
+      [chunks, askedMs[1], outcomes],
+      [[0, 1, 1, 1, 2, 3], 1_000 / 128, ["70@3 from a in 4"]],
+    );
+    t.strictSame(logged("fetching"), [{ from: a, index: 70, bytes: snapshot.data.length }]);
+  },
+);
+
+t.test("a transfer that was given up goes on where it was with the next offer", async (t) => {
+  const snapshot = snapshotOf(70, 3 * chunkBytes);
+  const { receiver, clock, chunks, outcomes } = fetching(
+    snapshot,
+    (count) => count === 2 && refused,
+  );
+  await clock.advance(1_000);
+  receiver.offer(a, { ...offerOf(snapshot), term: 5 });
+  await clock.advance(1_000);
+  t.strictSame(
+    [chunks, outcomes],
+    [
+      [0, 1, 1, 2],
+      ["not_leader", "70@3 from a in 5"],
+    ],
+  );
+});
+
+for (const [name, answer, error] of [
+  ["is lost", "lost", "lost"],
+  ["is empty", { kind: "chunk", data: new Uint8Array() }, "malformed_message"],
+  ["is too long", { kind: "chunk", data: new Uint8Array(11) }, "malformed_message"],
+] as const) {
+  t.test(`a chunk that ${name} is asked for ten more times, after growing pauses`, async (t) => {
+    const { clock, askedMs, outcomes, logged } = fetching(snapshotOf(70), () => answer);
+    await clock.advance(20_000);
+    t.strictSame(askedMs, [0, 50, 150, 350, 750, 1_550, 3_150, 5_150, 7_150, 9_150, 11_150]);
+    t.strictSame([outcomes, logged("not fetched").length], [[error], 1]);
+  });
+}
+
+t.test("an offer that differs in anything takes the place of the one under way", async (t) => {
+  for (const [from, other] of [
+    [b, snapshotOf(70)],
+    [a, snapshotOf(90)],
+    [a, snapshotOf(70, 9)],
+    [a, snapshotOf(70, 10, 4)],
+  ] as const) {
+    const { data, meta } = other;
+    const { receiver, clock, outcomes } = fetching(snapshotOf(70), (count) =>
+      count === 1 ? "lost" : { kind: "chunk", data },
+    );
+    receiver.offer(from, offerOf(other));
+    await clock.advance(20_000);
+    t.strictSame(outcomes, [`${meta.index}@${meta.term} from ${from} in 4`]);
+  }
+});
+
+t.test("a snapshot above 512 MiB is refused before anything is fetched", async (t) => {
+  const { receiver, chunks, outcomes, logged, stop } = fetching(snapshotOf(70));
+  for (const bytes of [2 ** 29, 2 ** 29 + 1])
+    receiver.offer(a, { ...offerOf(snapshotOf(70)), bytes });
+  t.strictSame([chunks, outcomes, logged("too large").length], [[0, 0], ["too_large"], 1]);
+  stop.abort();
+});
+
+t.test(
+  "a snapshot that fails its check is not handed on, and is fetched anew next time",
+  async (t) => {
+    const check = () => {
+      throw new Error("too new");
+    };
+    const { receiver, clock, chunks, outcomes, logged } = fetching(snapshotOf(70), undefined, {
+      check,
+    });
+    await clock.advance(1);
+    t.strictSame(
+      [outcomes, logged("unreadable")],
+      [["too new"], [{ from: a, index: 70, error: "too new" }]],
+    );
+    receiver.offer(a, offerOf(snapshotOf(70)));
+    t.strictSame(chunks, [0, 0]);
+  },
+);
+
+t.test("after a stop nothing is handed on, and nothing has failed", async (t) => {
+  const { receiver, stop, clock, outcomes } = fetching(snapshotOf(70));
+  stop.abort();
+  receiver.offer(a, offerOf(snapshotOf(80, 0)));
+  await clock.advance(1_000);
+  t.strictSame(outcomes, []);
+});
+
+t.test(
+  "what is fetched stays on offer while the log goes on from it, whatever else is asked for",
+  async (t) => {
+    const { source, disk, offered } = serve(snapshotOf(70));
+    t.equal(await offered(60), 70);
+    disk.snapshot = snapshotOf(90);
+    t.strictSame(await source.chunk({ index: 90, term: 3 }, 0), refused);
+    t.strictSame(await source.chunk({ index: 70, term: 2 }, 0), refused);
+    t.strictSame([await offered(70), disk.loads], [70, 1]);
+    t.strictSame([await Promise.all([offered(71), offered(91)]), disk.loads], [[90, 90], 2]);
+  },
+);
+
+t.test("a snapshot counts as fetched for ten seconds after its last chunk", async (t) => {
+  const { source, disk, clock, offered } = serve(snapshotOf(70));
+  t.equal(source.fetchedIndex, undefined);
+  await offered(60);
+  await clock.advance(5_000);
+  await source.chunk({ index: 70, term: 3 }, 0);
+  disk.snapshot = snapshotOf(90);
+  await clock.advance(10_000);
+  t.equal(await offered(60), 70);
+  await clock.advance(1);
+  t.equal(await offered(60), 90);
+});
+
+t.test("a snapshot that nobody asks for is let go of after ten seconds", async (t) => {
+  const { source, disk, clock, offered } = serve(snapshotOf(70));
+  for (const [pauseMs, loads] of [
+    [5, 1],
+    [10_000, 1],
+    [10_001, 2],
+  ] as const) {
+    await clock.advance(pauseMs);
+    source.tick();
+    t.strictSame([await offered(60), disk.loads], [70, loads]);
+  }
+});
+
+t.test("a node without a snapshot offers and serves none", async (t) => {
+  const { source, offered } = serve(undefined);
+  t.strictSame(
+    [await offered(1), await source.chunk({ index: 1, term: 1 }, 0)],
+    [undefined, refused],
+  );
+});

@@ -1,0 +1,158 @@
+import t, { type Test } from "tap";
+import { Ticker } from "../../../src/raft/runner/ticker.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+
+const tickMs = 100;
+
+/** A countdown of `every` ticks, as a leader has for its heartbeats; `restart` begins it anew. */
+function countdown(t: Test, every: number, { lateTicks = 1 } = {}) {
+  const clock = new VirtualClock(0);
+  const stop = new AbortController();
+  const acts: number[] = [];
+  let [left, counted, sleeps, frozenMs, wanted] = [1, 0, 0, 0, every];
+  const ticker = new Ticker({
+    clock: {
+      now: () => clock.now(),
+      monotonic: () => clock.monotonic() + frozenMs,
+      sleep: (ms, options) => {
+        sleeps += 1;
+        return clock.sleep(ms, options);
+      },
+    },
+    tickMs,
+    tick: () => {
+      counted += 1;
+      left -= 1;
+      if (left > 0) return;
+      acts.push(clock.monotonic() + frozenMs);
+      left = wanted;
+    },
+    ticksUntilDue: () => left,
+    lateTicks: () => lateTicks,
+  });
+  const running = ticker.run(stop.signal);
+  t.teardown(async () => {
+    stop.abort();
+    await running;
+  });
+  return {
+    clock,
+    ticker,
+    acts,
+    counted: () => counted,
+    sleeps: () => sleeps,
+    freeze: (ms: number) => {
+      frozenMs += ms;
+    },
+    restart: (ticks: number) => {
+      [left, wanted] = [ticks, ticks];
+    },
+  };
+}
+
+t.test("sleeps until the tick that is due, and counts the others", async (t) => {
+  const { clock, acts, counted, sleeps } = countdown(t, 5);
+  await clock.advance(2_000);
+  t.strictSame(acts, [0, 500, 1_000, 1_500, 2_000]);
+  t.equal(counted(), 21);
+  t.equal(sleeps(), 5);
+});
+
+t.test("measures from now what is begun in between", async (t) => {
+  const { clock, ticker, acts, restart, counted } = countdown(t, 20);
+  await clock.advance(1_000);
+  ticker.catchUp();
+  t.equal(counted(), 11);
+  restart(12);
+  await clock.advance(1_100);
+  t.strictSame(acts, [0], "the time before does not count");
+  await clock.advance(100);
+  t.strictSame(acts, [0, 2_200]);
+});
+
+t.test("never acts where it only catches up", async (t) => {
+  const { ticker, acts, freeze } = countdown(t, 5);
+  freeze(10_000);
+  ticker.catchUp();
+  t.strictSame(acts, [0]);
+});
+
+t.test("wakes for what falls due sooner than planned", async (t) => {
+  const { clock, ticker, acts, restart } = countdown(t, 20);
+  await clock.advance(300);
+  ticker.catchUp();
+  restart(2);
+  ticker.replan();
+  await clock.advance(200);
+  t.strictSame(acts, [0, 500]);
+});
+
+t.test("after it stood still, looks at what has come before it acts", async (t) => {
+  for (const lateTicks of [5, 0]) {
+    const { clock, acts, freeze } = countdown(t, 5, { lateTicks });
+    await clock.advance(400);
+    freeze(7_000);
+    await clock.advance(100);
+    t.strictSame(acts, lateTicks > 0 ? [0, 7_500] : [0]);
+    await clock.advance(100);
+    t.strictSame(acts, lateTicks > 0 ? [0, 7_500] : [0, 7_600]);
+  }
+});
+
+t.test("does so also where something is read before its timer ends", async (t) => {
+  const { clock, ticker, acts, freeze } = countdown(t, 5, { lateTicks: 0 });
+  await clock.advance(450);
+  freeze(7_000);
+  ticker.catchUp();
+  await clock.advance(50);
+  t.strictSame(acts, [0]);
+  await clock.advance(50);
+  t.strictSame(acts, [0, 7_550]);
+});
+
+t.test("makes up for ticks that come late one by one", async (t) => {
+  const { clock, acts, freeze, counted } = countdown(t, 1, { lateTicks: 5 });
+  for (let round = 0; round < 4; round += 1) {
+    freeze(150);
+    await clock.advance(100);
+  }
+  t.equal(counted(), 1 + 4 * 2);
+  t.equal(acts.length, 9);
+});
+
+t.test("sleeps on where nothing falls due sooner", async (t) => {
+  const { clock, ticker, sleeps } = countdown(t, 5);
+  ticker.replan();
+  await clock.advance(100);
+  t.equal(sleeps(), 1);
+});
+
+t.test("takes a timer that ends a little early for its tick", async (t) => {
+  for (const [earlyMs, atMs] of [
+    [5, 495],
+    [15, 500],
+  ] as const) {
+    const { clock, acts, freeze } = countdown(t, 5, { lateTicks: 0 });
+    freeze(-earlyMs);
+    await clock.advance(600);
+    t.strictSame(acts, [0, atMs]);
+  }
+});
+
+t.test(
+  "catching up puts off no tick that is on time, is the next one, or may come late",
+  async (t) => {
+    for (const [every, lateTicks, frozenMs] of [
+      [5, 0, 1],
+      [1, 0, 700],
+      [5, 5, 700],
+    ] as const) {
+      const { clock, ticker, acts, freeze } = countdown(t, every, { lateTicks });
+      await clock.advance(every * tickMs - 1);
+      freeze(frozenMs);
+      ticker.catchUp();
+      await clock.advance(1);
+      t.strictSame(acts, [0, every * tickMs + frozenMs]);
+    }
+  },
+);

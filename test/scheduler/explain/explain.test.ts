@@ -1,0 +1,267 @@
+import t from "tap";
+import { type NodeId, nodeId, serviceKey } from "../../../src/lib/index.ts";
+import type { Member } from "../../../src/model/state/index.ts";
+import {
+  explainAwaitedImage,
+  explainBackOff,
+  explainDependency,
+  explainMakingRoom,
+  explainMissingImage,
+  explainUnplaceable,
+  explainWaitingForStop,
+  memory,
+  type Refusal,
+  type RefusalCode,
+  whatWouldHelp,
+} from "../../../src/scheduler/explain/explain.ts";
+import { explainService } from "../../../src/scheduler/explain/why.ts";
+import {
+  draining,
+  everywhere,
+  GiB,
+  hostPort,
+  lost,
+  type Nodes,
+  now,
+  planOf,
+  Scene,
+  type ServiceSketch,
+  sized,
+  stepsOf,
+  suspect,
+} from "../scene.ts";
+import { web } from "../world.ts";
+
+const replica = { service: web, slot: 2 };
+const needing = (cpuMillis: number, memoryBytes: number): ServiceSketch => ({
+  template: { reservations: { cpuMillis, memoryBytes } },
+});
+const refusalsOf = (scene: Scene) => explainService(scene, web)?.pending[0]?.nodes ?? [];
+const verdictsOf = (scene: Scene) =>
+  explainService(scene, web)?.nodes.map(
+    ({ fits, message }) => `${fits ? "yes" : "no"}: ${message}`,
+  );
+
+function refusal(nodeName: string, code: RefusalCode, more: Partial<Refusal> = {}): Refusal {
+  return { nodeId: nodeId(nodeName), nodeName, code, message: "", ...more };
+}
+
+t.test("amounts are told in the largest unit that fits", async (t) => {
+  t.strictSame([1_023, 1_024, -1_536, 1.26 * GiB, 2 ** 50].map(memory), [
+    "1023 B",
+    "1 KiB",
+    "-1.5 KiB",
+    "1.3 GiB",
+    "1024 TiB",
+  ]);
+});
+
+t.test("a replica that waits says what for, and blames no node", async (t) => {
+  const image = { image: "web:2", nodeName: "n1", message: "denied" };
+  for (const [found, cause, text] of [
+    [explainUnplaceable(replica, []), "unplaceable", "is pending: the cluster has no node for it."],
+    [
+      explainWaitingForStop(replica, "n1"),
+      "waiting_for_stop",
+      "waits until its predecessor on n1 has stopped.",
+    ],
+    [
+      explainMakingRoom(replica, { nodeName: "n1", victims: [] }),
+      "waiting_for_stop",
+      "waits for room on n1: until what stops there now has stopped.",
+    ],
+    [
+      explainAwaitedImage(replica, image),
+      "waiting_for_stop",
+      "is updated when n1 has fetched web:2.",
+    ],
+    [
+      explainMissingImage(replica, image),
+      "waiting_for_dependency",
+      "is not updated: n1 cannot fetch web:2: denied",
+    ],
+    [explainDependency(replica, "db"), "waiting_for_dependency", "waits for db."],
+  ] as const) {
+    t.strictSame(found, { ...replica, cause, message: `shop/web.2 ${text}`, nodes: [] });
+  }
+  const onNode = { ...replica, nodeName: "n1" };
+  t.strictSame(explainBackOff(onNode, { failures: 2, retryAtMs: now + 2_001, now }), {
+    ...onNode,
+    cause: "backing_off",
+    message: "shop/web.n1 has failed with 2 tasks in a row; a new task is tried in 3 s.",
+    nodes: [],
+    retryAtMs: now + 2_001,
+  });
+});
+
+t.test("nodes that refuse alike are named together, in the order of their names", async (t) => {
+  const refusals = Object.entries({ n3: "full", n2: "away", n1: "full" }).map(
+    ([nodeName, message]): Refusal => ({
+      nodeId: nodeId(nodeName),
+      nodeName,
+      code: "constraint",
+      message,
+    }),
+  );
+  t.equal(
+    explainUnplaceable(replica, refusals).message,
+    "shop/web.2 is pending: n1, n3: full; n2: away.",
+  );
+});
+
+t.test("the least that would have to be freed is named, a core counting as 4 GiB", async (t) => {
+  const helpOf = (gib: number) =>
+    whatWouldHelp([
+      refusal("n0", "draining"),
+      refusal("n1", "insufficient_cpu", { missing: { cpuMillis: 500 } }),
+      refusal("n2", "insufficient_memory", { missing: { memoryBytes: gib * GiB } }),
+    ]);
+  t.equal(helpOf(1.9), "freeing 1.9 GiB on n2, or adding a node that fits");
+  t.equal(helpOf(2.1), "freeing 0.5 CPUs on n1, or adding a node that fits");
+  t.equal(whatWouldHelp([refusal("n1", "draining")]), "adding a node that fits");
+});
+
+t.test("where all machines are too small, it is told by how much", async (t) => {
+  const helpOf = (cpuMillis: number, gib: number, more: Nodes = {}) =>
+    whatWouldHelp(
+      refusalsOf(
+        new Scene(
+          needing(cpuMillis, gib * GiB),
+          {},
+          { n1: sized(2_000), n2: sized(4_000, GiB), ...more },
+        ),
+      ),
+    );
+  t.equal(helpOf(4_000, 8), "a machine with 4 CPUs and 8 GiB of memory; none has both");
+  t.equal(
+    helpOf(5_000, 9),
+    "a machine with 5 CPUs and 9 GiB of memory; the largest has 4 and 8 GiB",
+  );
+  t.equal(
+    helpOf(1_000, 9, { n3: draining }),
+    "a machine with 9 GiB of memory; the largest that is open to it has 8 GiB",
+  );
+});
+
+t.test("what follows its data is helped only where that lies", async (t) => {
+  const helpOf = (...home: Refusal[]) =>
+    whatWouldHelp([refusal("n1", "volume_elsewhere"), ...home]);
+  const capacity = { cpuMillis: 1_000, memoryBytes: GiB };
+  t.strictSame([helpOf(), helpOf(refusal("n2", "constraint"))], ["", ""]);
+  t.equal(helpOf(refusal("n2", "not_alive")), "the return of n2, which has the data");
+  t.equal(helpOf(refusal("n2", "draining")), "resuming n2, which has the data");
+  t.equal(
+    helpOf(refusal("n2", "insufficient_cpu", { missing: { cpuMillis: 1_000 } })),
+    "freeing 1 CPU on n2",
+  );
+  t.equal(
+    helpOf(refusal("n2", "insufficient_cpu", { tooSmall: { needs: capacity, capacity } })),
+    "reserving no more than n2 has, where the data is: 1 CPU and 1 GiB",
+  );
+});
+
+t.test("a task may take all of a node, and lacks what others hold of it", async (t) => {
+  const whole = needing(4_000, 8 * GiB);
+  t.strictSame(stepsOf(whole), ["start web.1 r1 on n1"]);
+  const scene = new Scene(whole, {
+    a: { of: "db", held: { cpuMillis: 500 } },
+    b: { of: "db", on: "n2", held: { memoryBytes: GiB } },
+  });
+  t.strictSame(refusalsOf(scene), [
+    refusal("n1", "insufficient_cpu", {
+      message: "4 CPUs needed, 3.5 of 4 free",
+      missing: { cpuMillis: 500 },
+    }),
+    refusal("n2", "insufficient_memory", {
+      message: "8 GiB of memory needed, 7 GiB of 8 GiB free",
+      missing: { memoryBytes: GiB },
+    }),
+  ]);
+});
+
+t.test("each node says what it would answer to one more task", async (t) => {
+  const nodes = {
+    n2: { ...lost, sinceMs: now - 2_000 },
+    n3: { ...lost, sinceMs: now - 5_000 },
+    n4: { ...suspect, sinceMs: -Infinity },
+    n5: { report: null },
+    n6: {},
+    n7: { status: "left", sinceMs: now - 20_000 },
+    n8: { ...suspect, sinceMs: now - 1_000 },
+  } as const;
+  t.strictSame(verdictsOf(new Scene(everywhere, { a: {}, b: { on: "n2" } }, nodes)), [
+    "no: it has its one task already",
+    "no: the node failed 2 s ago, and its tasks are replaced in 3 s",
+    "no: the node failed 5 s ago",
+    "no: the node is suspect",
+    "no: the node has not reported its capacity yet",
+    "yes: 0 of this service, 0 tasks in all, 4 CPUs and 8 GiB unreserved",
+    "no: the node left 20 s ago",
+    "no: the node has been suspect for 1 s",
+  ]);
+  t.strictSame(explainService(new Scene(), web)?.pending, []);
+  t.equal(explainService(new Scene(), serviceKey("shop", "none")), undefined);
+});
+
+t.test("a node that is still joining is not said to have failed", async (t) => {
+  const scene = new Scene(everywhere, { a: {} });
+  (scene.observations.members as Map<NodeId, Member>).delete(nodeId("n2"));
+  t.equal(verdictsOf(scene)?.[1], "no: the node has not been heard from yet");
+});
+
+t.test("one more task would follow the volume of the next slot", async (t) => {
+  for (const [home, told] of [
+    ["n2", "n2"],
+    ["n3", "n3 (failed)"],
+    ["n9", "n9"],
+  ] as const) {
+    const scene = new Scene(
+      { template: { mounts: [{ kind: "volume", source: "data", target: "/d", readOnly: false }] } },
+      { a: {} },
+      { n3: lost },
+    );
+    scene.state = { ...scene.state, volumeHomes: new Map([["data#2", nodeId(home)]]) };
+    t.equal(verdictsOf(scene)?.[0], `no: the data of volume data is on ${told}`);
+  }
+});
+
+t.test(
+  "a port that is published on every node is nobody's host port, whatever his priority",
+  async (t) => {
+    const scene = new Scene(
+      { template: hostPort, placement: { constraints: [], priority: 1 } },
+      {},
+      { n2: draining },
+    ).beside("db", {
+      replicas: 0,
+      ports: [
+        { target: 1, published: 8080, protocol: "tcp", mode: "ingress", appProtocol: "auto" },
+      ],
+    });
+    t.strictSame(scene.plan().pending, [
+      "shop/web.1 is pending: n1: port 8080/tcp is published on every node by shop/db; n2: the node is draining.",
+    ]);
+  },
+);
+
+t.test("a new task says why it is on its node, and which one came next", async (t) => {
+  const whyOf = (...sketches: Parameters<typeof planOf>) =>
+    planOf(...sketches).command?.create[0]?.placement;
+  const empty = (name: string, gib: number) =>
+    `${name} had 0 of this service staying, 0 tasks in all, 4 CPUs and ${gib} GiB unreserved`;
+  const nodesOf = (...gibs: number[]) =>
+    Object.fromEntries(gibs.map((gib, i) => [`n${i + 1}`, sized(4_000, gib * GiB)]));
+  t.equal(
+    whyOf({}, {}, nodesOf(8, 2, 4, 4, 1)),
+    `${empty("n1", 8)}; next best: ${empty("n3", 4)}. 5 of 5 nodes could take it.`,
+  );
+  t.equal(
+    whyOf({}, {}, { ...nodesOf(2, 8), n3: draining }),
+    `${empty("n2", 8)}; next best: ${empty("n1", 2)}. 2 of 3 nodes could take it.`,
+  );
+  t.equal(
+    whyOf({ ...needing(500, GiB), replicas: 2 }, { a: {} }, { n2: draining }),
+    "n1 had 1 of this service staying, 1 task in all, 3.5 CPUs and 7 GiB unreserved. No other node could take it.",
+  );
+  t.equal(whyOf(everywhere), "Every node that meets the constraints runs one.");
+});

@@ -1,0 +1,140 @@
+import t from "tap";
+import { nodeId, taskId } from "../../../src/lib/index.ts";
+import {
+  compareOutcome,
+  type Supposition,
+  whatIf,
+} from "../../../src/scheduler/explain/what-if.ts";
+import {
+  draining,
+  everywhere,
+  failedAgo,
+  fenced,
+  GiB,
+  gone,
+  type NodeSketch,
+  now,
+  Scene,
+  stopFirst,
+  suspect,
+} from "../scene.ts";
+import { web } from "../world.ts";
+
+function play(scene: Scene, supposition: Partial<Supposition> = {}) {
+  const result = whatIf(scene, { commands: [], kill: [], addNodes: [], ...supposition });
+  if (result.kind === "rejected") throw new Error(result.message);
+  return {
+    ...result,
+    tasks: [...result.state.tasks.values()]
+      .filter(({ desired }) => desired === "running")
+      .map((each) => `${each.id} on ${each.nodeId}`),
+  };
+}
+
+t.test("a node that is away is supposed to stay so, and a suspect one to be well", async (t) => {
+  const tasksOf = (n1: NodeSketch) =>
+    play(
+      new Scene({ replicas: 2 }, { a: {} }, { n1: { ...n1, sinceMs: now }, n3: { report: null } }),
+    ).tasks;
+  for (const status of ["failed", "left"] as const)
+    t.strictSame(tasksOf({ status }), ["supposed-1 on n2", "supposed-2 on n2"]);
+  t.strictSame(play(new Scene({}, {}, { n1: suspect })).tasks, ["supposed-1 on n1"]);
+});
+
+t.test("no lease, pause or dependency is waited for", async (t) => {
+  const moved = ["supposed-1 on n2"];
+  t.strictSame(play(new Scene(fenced, { a: {} }), { kill: [nodeId("n1")] }).tasks, moved);
+  t.strictSame(play(new Scene({}, { a: failedAgo(0) })).tasks, moved);
+  t.strictSame(
+    play(
+      new Scene({
+        dependsOn: [{ service: "db", condition: "started", isRequired: true, restart: false }],
+      }),
+    ).tasks,
+    ["supposed-1 on n1"],
+  );
+});
+
+t.test("an update is played to its end", async (t) => {
+  const { tasks, isComplete } = play(new Scene({ ...stopFirst, revision: 2 }, { a: {} }));
+  t.strictSame([tasks, isComplete], [["supposed-1 on n1"], true]);
+});
+
+t.test("no job becomes due meanwhile, and what has ended stays so", async (t) => {
+  const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
+  t.strictSame(
+    play(
+      new Scene({
+        mode,
+        schedule: { cron: "* * * * *", timezone: "UTC", overlap: "forbid", isSuspended: false },
+      }),
+    ).tasks,
+    [],
+  );
+  const outcomes = (["completed", "failed", "starting"] as const).map(
+    (phase) =>
+      play(new Scene({ mode }, { a: { run: 1, status: { phase } } })).state.tasks.get(taskId("a"))
+        ?.result?.outcome,
+  );
+  t.strictSame(outcomes, ["succeeded", "failed", undefined]);
+});
+
+t.test(
+  "added machines have the platform of those that are there, else the usual one",
+  async (t) => {
+    const capacity = { cpuMillis: 1_000, memoryBytes: GiB };
+    for (const [value, report] of [
+      ["arm64", { platform: { os: "linux", arch: "arm64" } }],
+      ["amd64", null],
+    ] as const) {
+      const node = { ...draining, report };
+      const scene = new Scene(
+        {
+          ...everywhere,
+          placement: { constraints: [{ key: "node.platform.arch", operator: "==", value }] },
+        },
+        {},
+        { n1: node, n2: node },
+      );
+      t.strictSame(play(scene, { addNodes: [capacity, capacity] }).tasks, [
+        "supposed-1 on new-1",
+        "supposed-2 on new-2",
+      ]);
+    }
+  },
+);
+
+t.test("outcomes are compared place by place, of what should run", async (t) => {
+  const before = new Scene({}, { a: {}, b: { slot: 2 }, c: { slot: 3 } }).beside("same");
+  const ended = { slot: 4, result: { outcome: "failed", message: "", atMs: 0 } } as const;
+  for (const mode of [everywhere.mode, { kind: "global-job", retries: 0 }] as const) {
+    const after = new Scene(
+      {},
+      {
+        a: {},
+        d: { slot: 2, on: "n2" },
+        c: { ...gone, slot: 3 },
+        ended,
+        x: { of: "all" },
+        y: { of: "all", on: "n2" },
+      },
+    ).beside("all", { mode });
+    t.strictSame(compareOutcome(before.state, after.state), [
+      {
+        service: "shop/all",
+        before: 0,
+        after: 2,
+        moves: ["n1", "n2"].map((to) => ({ slot: 1, from: undefined, to })),
+      },
+      {
+        service: web,
+        before: 3,
+        after: 2,
+        moves: [
+          { slot: 2, from: "n1", to: "n2" },
+          { slot: 3, from: "n1", to: undefined },
+        ],
+      },
+    ]);
+  }
+});

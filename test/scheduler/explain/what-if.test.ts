@@ -1,0 +1,240 @@
+import t from "tap";
+import { nodeId, serviceKey } from "../../../src/lib/index.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { type Refusal, whatWouldHelp } from "../../../src/scheduler/explain/explain.ts";
+import {
+  compareOutcome,
+  type Supposition,
+  whatIf,
+} from "../../../src/scheduler/explain/what-if.ts";
+import { explainService } from "../../../src/scheduler/explain/why.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { World, web } from "../world.ts";
+
+const nothing: Supposition = { commands: [], kill: [], addNodes: [] };
+const GiB = 2 ** 30;
+
+function replicas(count: number): ServiceSpec["mode"] {
+  return { kind: "replicated", replicas: count };
+}
+
+function reserving(cpuMillis: number) {
+  return template({ reservations: { cpuMillis } });
+}
+
+function suppose(world: World, supposition: Partial<Supposition>) {
+  const { state, observations, now } = world;
+  const result = whatIf({ state, observations, now }, { ...nothing, ...supposition });
+  if (result.kind === "rejected") throw new Error(result.message);
+  const pending = [...result.explanations.values()].flat().map(({ message }) => message);
+  return { ...result, pending, changes: compareOutcome(state, result.state) };
+}
+
+t.test("what if nothing happens: nothing changes, and the state is not touched", async (t) => {
+  const world = new World(["n1", "n2"]);
+  world.put({ mode: replicas(4) });
+  world.run(3_000);
+  const before = JSON.stringify([...world.state.tasks]);
+  const { changes, isComplete } = suppose(world, {});
+  t.strictSame(changes, []);
+  t.ok(isComplete);
+  t.equal(JSON.stringify([...world.state.tasks]), before);
+});
+
+t.test("what if a node dies: its tasks move, or wait with their reasons", async (t) => {
+  const world = new World(["n1", "n2", "n3"], {
+    capacity: { cpuMillis: 1_000, memoryBytes: GiB },
+  });
+  const mounts = [{ kind: "volume" as const, source: "db", target: "/d", readOnly: false }];
+  world.put({ name: "db", mode: replicas(1), template: template({ mounts }) });
+  world.put({ mode: replicas(3), template: reserving(400) });
+  world.run(3_000);
+  const db = serviceKey("shop", "db");
+  const home = world.running(db)[0]?.nodeId ?? nodeId("");
+  const { changes, pending, explanations } = suppose(world, { kill: [home] });
+  const of = (key: string) => changes.find(({ service }) => service === key);
+  matchWhole(t, of(web), { before: 3, after: 3, moves: [{ from: home }] });
+  t.not(of(web)?.moves[0]?.to, home);
+  matchWhole(t, of(db), { before: 1, after: 0, moves: [{ slot: 1, from: home, to: undefined }] });
+  t.match(pending.join("\n"), `the data of volume db is on ${home} (failed)`);
+  const refusals = explanations.get(db)?.[0]?.nodes ?? [];
+  const own = refusals.find(({ nodeId }) => nodeId === home);
+  t.equal(own?.message, "the node has failed", "since when is not supposed");
+  t.equal(whatWouldHelp(refusals), `the return of ${home}, which has the data`);
+});
+
+t.test("what if a node dies and the others are full: its tasks are lost", async (t) => {
+  const world = new World(["n1", "n2"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
+  world.put({ mode: replicas(4), template: reserving(500) });
+  world.put({ name: "agent", mode: { kind: "global" } });
+  world.run(3_000);
+  const { changes, pending } = suppose(world, { kill: [nodeId("n2")] });
+  const lost = { from: "n2", to: undefined };
+  matchWhole(t, changes, [
+    { service: "shop/agent", before: 2, after: 1, moves: [lost] },
+    { service: web, before: 4, after: 2, moves: [lost, lost] },
+  ]);
+  t.equal(pending.length, 2);
+});
+
+t.test("what the supposition says is what the planner then does", async (t) => {
+  const world = new World(["n1", "n2", "n3", "n4"]);
+  world.put({ mode: replicas(7) });
+  world.run(3_000);
+  const { state } = suppose(world, { kill: [nodeId("n2")] });
+  const supposed = [...state.tasks.values()]
+    .filter(({ desired }) => desired === "running")
+    .map((task) => `${task.slot} ${task.nodeId}`);
+  world.setMember("n2", "failed");
+  world.run(20_000);
+  t.strictSame(
+    world
+      .running()
+      .map((task) => `${task.slot} ${task.nodeId}`)
+      .sort(),
+    supposed.sort(),
+  );
+});
+
+t.test("what if there were another machine: what waits is placed on it", async (t) => {
+  const world = new World(["n1"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
+  world.put({ mode: replicas(3), template: reserving(1_000) });
+  world.run(3_000);
+  const one = suppose(world, { addNodes: [{ cpuMillis: 1_000, memoryBytes: GiB }] });
+  matchWhole(t, one.changes, [{ before: 1, after: 2, moves: [{ from: undefined, to: "new-1" }] }]);
+  t.equal(one.pending.length, 1);
+  const big = suppose(world, { addNodes: [{ cpuMillis: 4_000, memoryBytes: GiB }] });
+  t.strictSame(big.pending, []);
+});
+
+t.test(
+  "what if a service is scaled or changed: the whole roll-out is played through",
+  async (t) => {
+    const world = new World(["n1", "n2"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
+    world.put({ mode: replicas(2), template: reserving(100) });
+    world.run(3_000);
+    const scale = { kind: "scale_service", service: web, nowMs: world.now } as const;
+    const scaled = suppose(world, { commands: [{ ...scale, replicas: 30 }] });
+    matchWhole(t, scaled.changes, [{ before: 2, after: 20 }]);
+    t.equal(scaled.pending.length, 10);
+    const spec = serviceSpec({
+      mode: replicas(2),
+      template: { ...reserving(100), image: "web:2" },
+    });
+    const rolled = suppose(world, {
+      commands: [{ kind: "put_services", specs: [spec], nowMs: world.now }],
+    });
+    t.ok(rolled.isComplete);
+    t.equal(rolled.changes[0]?.moves.length, 2);
+    t.ok([...rolled.state.tasks.values()].every((task) => task.revision === 2));
+    const wrong = whatIf(
+      { state: world.state, observations: world.observations, now: world.now },
+      { ...nothing, commands: [{ ...scale, service: serviceKey("shop", "nobody"), replicas: 1 }] },
+    );
+    t.match(wrong, { kind: "rejected", message: "No service shop/nobody." });
+  },
+);
+
+t.test("why: what each node would say to one more, and what would help", async (t) => {
+  const world = new World(["n1", "n2", "n3"], {
+    capacity: { cpuMillis: 1_000, memoryBytes: GiB },
+  });
+  world.put({ mode: replicas(3), template: reserving(700) });
+  world.run(3_000);
+  world.drain("n3");
+  world.scale(4);
+  world.run(3_000);
+  const { state, observations, now } = world;
+  const explained = explainService({ state, observations, now }, web);
+  matchWhole(t, explained?.nodes, [
+    { nodeName: "n1", fits: false, message: "0.7 CPUs needed, 0.3 of 1 free" },
+    { nodeName: "n2", fits: false, message: "0.7 CPUs needed, 0.3 of 1 free" },
+    { nodeName: "n3", fits: false, message: "the node is draining" },
+  ]);
+  const [pending] = explained?.pending ?? [];
+  t.equal(
+    whatWouldHelp(pending?.nodes ?? []),
+    "freeing 0.4 CPUs on n1, or adding a node that fits",
+  );
+  t.equal(explainService({ state, observations, now }, serviceKey("shop", "nobody")), undefined);
+});
+
+t.test("why: what no machine has is not to be freed on one", async (t) => {
+  const world = new World(["n1", "n2"], { capacity: { cpuMillis: 2_000, memoryBytes: 4 * GiB } });
+  const advice = (reservations: { cpuMillis?: number; memoryBytes?: number }) => {
+    world.put({ mode: replicas(1), template: template({ reservations }) });
+    world.run(3_000);
+    const { state, observations, now } = world;
+    const explained = explainService({ state, observations, now }, web);
+    return whatWouldHelp(explained?.pending[0]?.nodes ?? []);
+  };
+  t.equal(advice({ cpuMillis: 64_000 }), "a machine with 64 CPUs; the largest has 2");
+  t.equal(
+    advice({ cpuMillis: 1_000, memoryBytes: 8 * GiB }),
+    "a machine with 8 GiB of memory; the largest has 4 GiB",
+  );
+  t.equal(
+    advice({ cpuMillis: 3_000, memoryBytes: 8 * GiB }),
+    "a machine with 3 CPUs and 8 GiB of memory; the largest has 2 and 4 GiB",
+  );
+  world.drain("n2");
+  t.equal(
+    advice({ cpuMillis: 64_000 }),
+    "a machine with 64 CPUs; the largest that is open to it has 2",
+  );
+});
+
+t.test("why: only the node with the data can take what waits for it", async (t) => {
+  const refusal = (name: string, code: Refusal["code"]): Refusal => ({
+    nodeId: nodeId(name),
+    nodeName: name,
+    code,
+    message: "",
+  });
+  const elsewhere = refusal("n2", "volume_elsewhere");
+  const full = { ...refusal("n1", "insufficient_cpu"), missing: { cpuMillis: 400 } };
+  t.equal(whatWouldHelp([full, elsewhere]), "freeing 0.4 CPUs on n1");
+  const needs = { cpuMillis: 64_000, memoryBytes: 0 };
+  const small = { ...full, tooSmall: { needs, capacity: { cpuMillis: 2_000, memoryBytes: GiB } } };
+  t.match(
+    whatWouldHelp([small, elsewhere]),
+    /^reserving no more than n1 has,.*: 2 CPUs and 1 GiB$/,
+  );
+  const drained = refusal("n1", "draining");
+  t.equal(whatWouldHelp([drained, elsewhere]), "resuming n1, which has the data");
+  t.equal(whatWouldHelp([elsewhere]), "", "the node with the data was removed");
+});
+
+t.test(
+  "why: a task keeps the arithmetic of its choice and where in the log it was made",
+  async (t) => {
+    const world = new World(["n1", "n2"]);
+    world.put({ mode: replicas(1) });
+    world.run(3_000);
+    const [task] = world.running();
+    t.equal(
+      task?.placement,
+      "n1 had 0 of this service staying, 0 tasks in all, 4 CPUs and 8 GiB unreserved; next best: n2 had 0 of this service staying, 0 tasks in all, 4 CPUs and 8 GiB unreserved. 2 of 2 nodes could take it.",
+    );
+    t.equal(task?.createdAtIndex, 3);
+  },
+);
+
+for (const how of [{ order: "stop-first" }, { delayMs: 600_000 }] as const) {
+  t.test(`an update that waits is played to its end: ${JSON.stringify(how)}`, async (t) => {
+    const world = new World(["n1", "n2"]);
+    const first = { mode: replicas(4), update: { ...serviceSpec().update, ...how } };
+    world.put(first);
+    world.run(3_000);
+    const specs = [serviceSpec({ ...first, template: template({ image: "web:2" }) })];
+    const { state, isComplete } = suppose(world, {
+      commands: [{ kind: "put_services", specs, nowMs: world.now }],
+    });
+    t.ok(isComplete);
+    t.strictSame(
+      [...state.tasks.values()].map(({ revision }) => revision),
+      [2, 2, 2, 2],
+    );
+  });
+}

@@ -1,0 +1,356 @@
+import t from "tap";
+import type { DependencySpec, ScheduleSpec } from "../../../src/model/spec/index.ts";
+import type { JobRun } from "../../../src/model/state/index.ts";
+import { whatIsWaitedFor } from "../../../src/scheduler/dependencies.ts";
+import { notStartedReason } from "../../../src/scheduler/reasons.ts";
+import {
+  draining,
+  everywhere,
+  gone,
+  lost,
+  many,
+  notOn,
+  now,
+  planOf,
+  Scene,
+  type ServiceSketch,
+  sick,
+  starting,
+  stepsOf,
+  suspect,
+  type TaskSketch,
+  upFor,
+} from "../scene.ts";
+import { web } from "../world.ts";
+
+function run(
+  number: number,
+  state: JobRun["state"] = "active",
+  more: Partial<JobRun> = {},
+): JobRun {
+  return { number, state, trigger: "deploy", revision: 1, startedAtMs: 0, message: "", ...more };
+}
+
+function job({
+  completions = 1,
+  parallelism = 1,
+  retries = 9,
+  runs = [run(1)],
+} = {}): ServiceSketch {
+  return { mode: { kind: "replicated-job", completions, parallelism, retries }, agreed: { runs } };
+}
+
+function failure(agoMs: number, more: Partial<NonNullable<TaskSketch["result"]>> = {}): TaskSketch {
+  return {
+    run: 1,
+    status: null,
+    result: { outcome: "failed", message: "", atMs: now - agoMs, ...more },
+  };
+}
+
+const working = { run: 1 };
+const done = failure(0, { outcome: "succeeded" });
+const onEvery = { ...job(), mode: { kind: "global-job", retries: 0 } } as const;
+const changesOf = (...sketches: Parameters<typeof planOf>) =>
+  planOf(...sketches).command?.runs?.map(({ change }) => change);
+
+t.test(
+  "attempts pause ever longer, up to a minute, and at least as the manifest says",
+  async (t) => {
+    t.strictSame(
+      [1, 3, 7].map(
+        (count) =>
+          planOf(
+            job(),
+            many(count, (n) => failure(100 * n)),
+          ).wakesInMs,
+      ),
+      [900, 3_900, 59_900],
+    );
+    t.equal(
+      planOf(
+        { ...job(), template: { restart: { condition: "none", delayMs: 7_000, windowMs: 0 } } },
+        { a: failure(-500) },
+      ).wakesInMs,
+      7_000,
+    );
+    const { steps, reasons } = planOf(job(), { a: failure(1_000) });
+    t.strictSame(
+      [steps, reasons],
+      [["start web.1 r1 on n2"], ["Tries again in run 1: attempt 1 failed on n1."]],
+    );
+  },
+);
+
+t.test("a place that pauses or fits nowhere leaves its turn to the next", async (t) => {
+  const { steps, reasons, pending } = planOf(job({ completions: 3 }), { a: failure(0) });
+  t.strictSame(
+    [steps, reasons, pending],
+    [
+      ["start web.2 r1 on n1"],
+      ["Run 1 of the job."],
+      ["shop/web.1 has failed; a new task is tried in 1 s."],
+    ],
+  );
+  t.equal(planOf(job({ completions: 2 }), {}, { n1: draining, n2: draining }).pending.length, 2);
+});
+
+t.test("an attempt avoids a node that could not start a task of its own run", async (t) => {
+  const a = { ...gone, stopReason: notStartedReason("n1", "") };
+  t.equal(stepsOf(job(), { a: { ...a, run: 1 } })[0], "start web.1 r1 on n2");
+  t.equal(
+    stepsOf(job(), { a: { ...a, run: 2 }, b: { ...gone, run: 1 } })[0],
+    "start web.1 r1 on n1",
+  );
+});
+
+t.test("a run that fails says where and how, and stops its own tasks", async (t) => {
+  const ended = (message: string, failed: number) => [
+    {
+      kind: "end",
+      number: 1,
+      state: "failed",
+      atMs: now,
+      message,
+      counts: { succeeded: 0, failed },
+    },
+  ];
+  t.strictSame(
+    changesOf(job({ retries: 1 }), { a: failure(9), b: failure(0, { message: "boom" }) }),
+    ended("task 1 failed 2 times: boom", 2),
+  );
+  t.strictSame(
+    changesOf(onEvery, { a: failure(0, { exitCode: 3 }) }),
+    ended("the task of one node failed once: exit code 3", 1),
+  );
+  t.strictSame(
+    changesOf(job({ runs: [run(1, "active", { revision: 9 }), run(2, "failed")] })),
+    ended("Revision 9 is not known any more.", 0),
+  );
+  t.strictSame(
+    stepsOf(job({ completions: 2, retries: 0, runs: [run(1), run(2)] }), {
+      a: failure(0),
+      b: { run: 1, slot: 2 },
+      c: { run: 2 },
+    }),
+    ["stop b", "run 1 failed"],
+  );
+});
+
+t.test("of two that do the same work the one goes on that has been at it longer", async (t) => {
+  for (const behind of [upFor(1), starting, { status: null }, { createdAtMs: 5 }]) {
+    t.strictSame(stepsOf(job(), { a: { ...working, ...behind }, b: working }), ["stop a"]);
+    t.strictSame(stepsOf(job(), { a: working, b: { ...working, ...behind } }), ["stop b"]);
+  }
+});
+
+t.test("the task of a lost node is replaced, and stopped only when the work is done", async (t) => {
+  const nodes = { n1: { ...lost, ...draining } };
+  const { reasons, command } = planOf(job(), { a: working }, nodes);
+  t.strictSame(
+    [reasons, command?.create[0]?.replaces],
+    [["Replaces the task on n1, which was lost."], "a"],
+  );
+  t.strictSame(planOf(job(), { a: working, b: done }, nodes).reasons, [
+    "The task on n1 has done its work.",
+  ]);
+  t.equal(planOf(job(), { a: working }, { n1: { ...lost, sinceMs: now } }).wakesInMs, 5_000);
+  t.equal(planOf(job(), { a: working }).wakesInMs, undefined);
+  t.strictSame(stepsOf(job(), { a: { ...working, on: "removed" } }), [
+    "start web.1 r1 on n1",
+    "forget a",
+  ]);
+});
+
+t.test("what is left of an attempt is waited for on a live node only", async (t) => {
+  const tasks = { a: { ...failure(9_000), status: { containerId: "c" } }, b: failure(9_000) };
+  t.strictSame(stepsOf(job(), tasks), []);
+  t.strictSame(stepsOf(job(), tasks, { n1: lost }), ["start web.1 r1 on n2"]);
+});
+
+t.test("a job for every node counts those that take tasks, or may still be at work", async (t) => {
+  const over = ["run 1 succeeded"];
+  for (const n2 of [suspect, draining]) t.strictSame(stepsOf(onEvery, { a: done }, { n2 }), over);
+  t.strictSame(stepsOf({ ...onEvery, ...notOn("n2") }, { a: done }), over);
+  t.strictSame(stepsOf(onEvery, { a: done, b: { run: 2, on: "n2" } }, { n2: suspect }), [
+    "stop b",
+    ...over,
+  ]);
+  t.strictSame(
+    [4_999, 5_000].map((ms) =>
+      stepsOf(
+        onEvery,
+        { a: done, b: { ...working, on: "n2" } },
+        { n2: { ...lost, sinceMs: now - ms } },
+      ),
+    ),
+    [[], ["stop b", ...over]],
+  );
+  t.strictSame(
+    stepsOf(onEvery, {}, { n1: draining, n2: draining }),
+    [],
+    "without any it has not succeeded",
+  );
+});
+
+t.test("the tasks of the last five runs that had any are kept", async (t) => {
+  const runs = [...[1, 2, 3, 4, 5, 6].map((n) => run(n, "succeeded")), run(7, "skipped"), run(8)];
+  t.strictSame(
+    stepsOf(job({ runs }), {
+      ...many(6, (n) => ({ ...done, run: n })),
+      late: { run: 6 },
+      a: { run: 8 },
+    }),
+    ["stop late", "stop t1"],
+  );
+});
+
+t.test("a job that is to go at its end does so ten seconds after its last run", async (t) => {
+  const after = (ms: number, first = run(1, "failed")) =>
+    planOf({
+      ...job({ runs: [first, run(2, "failed"), run(3, "succeeded", { endedAtMs: now - ms })] }),
+      removedAtEnd: true,
+    });
+  t.strictSame([after(9_999).steps, after(9_999).wakesInMs], [[], 1]);
+  t.strictSame(after(10_000).steps, ["remove shop/web"]);
+  t.strictSame(after(10_000, run(1)).steps, ["start web.1 r1 on n1"]);
+});
+
+t.test("a changed job replaces only the runs that go on", async (t) => {
+  t.strictSame(
+    stepsOf(
+      { ...job({ runs: [run(1, "failed"), run(2)] }), revision: 2 },
+      { a: { run: 2 }, kept: done },
+    ),
+    ["stop a", "start web.1 r2 on n2", "run 2 replaced", "run 3 active"],
+  );
+});
+
+t.test("a schedule", async (t) => {
+  const dueAtMs = 960_000;
+  function scheduled(
+    dueAfterMs: number,
+    more: Partial<ScheduleSpec> = {},
+    runs: JobRun[] = [],
+  ): ServiceSketch {
+    return {
+      ...job(),
+      schedule: {
+        cron: "* * * * *",
+        timezone: "UTC",
+        overlap: "forbid",
+        isSuspended: false,
+        ...more,
+      },
+      agreed: { dueAfterMs, runs },
+    };
+  }
+
+  t.test("starts its last due time, and tells of those that were missed", async (t) => {
+    for (const [afterMs, message] of [
+      [900_000, ""],
+      [780_000, "2 earlier due times were missed."],
+    ] as const) {
+      t.strictSame(changesOf(scheduled(afterMs)), [
+        {
+          kind: "start",
+          run: run(1, "active", { trigger: "schedule", startedAtMs: now, dueAtMs, message }),
+        },
+      ]);
+    }
+  });
+
+  t.test("wakes the planner at the next due time that nobody has dealt with", async (t) => {
+    t.strictSame(
+      [900_000, 1_020_000].map((ms) => planOf(scheduled(ms)).wakesInMs),
+      [20_000, 80_000],
+    );
+    t.strictSame(stepsOf({ ...scheduled(0, { cron: "never" }), removedAtEnd: true }), []);
+  });
+
+  t.test("deals with a run that goes on in the same pass", async (t) => {
+    const steps = (overlap: ScheduleSpec["overlap"]) =>
+      stepsOf(scheduled(900_000, { overlap }, [run(1)]), { a: working });
+    t.strictSame(steps("forbid"), ["run 2 skipped"]);
+    t.strictSame(steps("allow"), ["start web.1 r1 on n2", "run 2 active"]);
+    t.strictSame(steps("replace"), [
+      "stop a",
+      "start web.1 r1 on n2",
+      "run 1 replaced",
+      "run 2 active",
+    ]);
+  });
+});
+
+t.test("what depends on another service", async (t) => {
+  const on = (condition: DependencySpec["condition"]) => ({
+    dependsOn: [{ service: "db", condition, isRequired: true, restart: false }],
+  });
+  function awaited(
+    condition: DependencySpec["condition"],
+    db: ServiceSketch,
+    ...tasks: TaskSketch[]
+  ) {
+    const scene = new Scene(
+      on(condition),
+      many(tasks.length, (slot) => ({ of: "db", slot, ...tasks[slot - 1] })),
+      { n2: suspect },
+    ).beside("db", db);
+    return whatIsWaitedFor(scene.draft(), web, scene.service);
+  }
+
+  t.test("waits for the newest run of a job as it is now", async (t) => {
+    const succeeded = job({ runs: [run(1, "succeeded")] });
+    t.equal(awaited("completed", succeeded), undefined);
+    for (const change of [{ revision: 2 }, everywhere])
+      t.equal(awaited("completed", { ...succeeded, ...change }), "db to complete");
+    t.equal(
+      awaited("completed", job({ runs: [run(1, "succeeded"), run(2)] })),
+      "db to complete (run 2)",
+    );
+    t.equal(
+      awaited("completed", job({ runs: [run(1, "failed")] })),
+      "db to complete: its run 1 failed",
+    );
+    t.equal(
+      awaited("completed", job({ runs: [run(1, "failed", { message: "boom" })] })),
+      "db to complete: its run 1 failed (boom)",
+    );
+  });
+
+  t.test("waits for one present task of it, and says how far the first is", async (t) => {
+    t.equal(awaited("started", {}, starting, sick), undefined);
+    t.equal(awaited("started", {}, { status: { phase: "completed" } }), undefined);
+    t.equal(awaited("started", {}, starting, { on: "n2" }), "db to run (1 is starting)");
+    t.equal(
+      awaited("healthy", {}, { on: "n2" }),
+      "db to be healthy (the machine of 1 does not answer)",
+    );
+    t.equal(awaited("started", {}, { status: null }), "db to run (1 is pending)");
+    t.equal(awaited("healthy", {}, sick), "db to be healthy (1 is unhealthy)");
+    t.equal(
+      awaited("started", { revision: 2 }, {}, { revision: 2, desired: "stopped" }),
+      "db to run",
+    );
+  });
+
+  t.test("waits as a job only before the first run of a revision", async (t) => {
+    const { steps, pending } = planOf({ ...job({ runs: [] }), ...on("started") });
+    t.strictSame(
+      [steps, pending],
+      [[], ["shop/web.1 waits for db to run, and there is no such service."]],
+    );
+    t.strictSame(planOf({ ...job(), ...on("started") }).pending, []);
+  });
+});
+
+t.test("a job and a service take over none of each other's tasks", async (t) => {
+  t.strictSame(planOf({}, { a: working }).reasons, [
+    "The service is no job any more.",
+    "Fills a free place of the service.",
+  ]);
+  t.strictSame(planOf(job(), { a: {} }).reasons, [
+    "The service became a job.",
+    "Run 1 of the job.",
+  ]);
+});

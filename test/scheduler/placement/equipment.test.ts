@@ -1,0 +1,105 @@
+import t from "tap";
+import {
+  deviceRequestsOf,
+  equipmentOf,
+} from "../../../src/agent/runtime/io/docker/containers/docker-equipment.ts";
+import { problemsOf, web, webFile } from "../../compose/parse.ts";
+import { planOf } from "../scene.ts";
+
+/** From a manifest, and what the engine of n2 says of itself, to a plan; n1 has nothing. */
+function planFor(lines: string, info: object, replicas = 1) {
+  const equipment = equipmentOf(info, () => false);
+  return planOf(
+    { replicas, template: web(lines).template },
+    {},
+    { n2: { report: equipment ? { equipment } : {} } },
+  );
+}
+
+const reserving = (text: string) => `deploy: {resources: {reservations: {${text}}}}`;
+const counting = (kind: string, value: number) =>
+  reserving(`generic_resources: [{discrete_resource_spec: {kind: ${kind}, value: ${value}}}]`);
+const byName = (id: string) =>
+  reserving(`devices: [{driver: cdi, device_ids: [nvidia.com/gpu=${id}], capabilities: [gpu]}]`);
+
+// Not recorded: written after the reference of the engine's API.
+const old = { ServerVersion: "20.10.24", Runtimes: { nvidia: {}, runc: {} } };
+const bare = { ServerVersion: "29.0.1", CDISpecDirs: ["/etc/cdi"] };
+const listing = {
+  ...bare,
+  DiscoveredDevices: ["0", "GPU-1a", "all"].map((id) => ({
+    Source: "cdi",
+    ID: `nvidia.com/gpu=${id}`,
+  })),
+};
+
+t.test("tasks go where the engine has their devices, and share them", async (t) => {
+  for (const [lines, info] of [
+    ["gpus: all", listing],
+    ["gpus: [{count: 4}]", old],
+    [byName("all"), listing],
+    [byName("0"), { ...bare, ServerVersion: "27.5.1" }],
+  ] as const) {
+    t.strictSame(
+      planFor(lines, info, 2).steps,
+      ["start web.1 r1 on n2", "start web.2 r1 on n2"],
+      lines,
+    );
+  }
+});
+
+t.test("a node says what it lacks", async (t) => {
+  for (const [lines, info, words] of [
+    ["gpus: all", bare, "its engine reports no driver for GPUs"],
+    ["gpus: [{count: 2}]", listing, "2 GPUs needed, it has 1"],
+    ["gpus: [{device_ids: [1]}]", listing, "its engine reports no GPU 1"],
+    [byName("0"), bare, "its engine reports no device nvidia.com/gpu=0"],
+    ["devices: [/dev/null, a.test/b=1]", listing, "its engine reports no device a.test/b=1"],
+    [byName("0"), old, "its engine has no CDI, which needs Docker 25"],
+    [counting("ssd", 1), old, "its engine has no ssd"],
+  ] as const) {
+    t.match(planFor(lines, info).pending[0], `n2: ${words}`);
+  }
+});
+
+t.test("what an engine counts is given out once", async (t) => {
+  const GenericResources = [
+    { DiscreteResourceSpec: { Kind: "ssd", Value: 5 } },
+    { NamedResourceSpec: { Kind: "gpu", Value: "a" } },
+    { NamedResourceSpec: { Kind: "gpu", Value: "b" } },
+  ];
+  t.match(
+    planFor(counting("ssd", 2), { GenericResources }, 3).pending[0],
+    /web\.3 .*2 ssd needed, 1 of 5 free/,
+  );
+  t.match(
+    planFor(counting("gpu", 1), { GenericResources }, 3).pending[0],
+    /web\.3 .*1 gpu needed, 0 of 2 free/,
+  );
+  t.equal(web(counting("gpu", 1)).update.order, "stop-first");
+});
+
+t.test("the engine is asked for all devices unless the manifest says which", async (t) => {
+  t.strictSame(
+    deviceRequestsOf(
+      web("gpus: [{}, {count: 0}, {driver: nvidia, device_ids: [3], capabilities: [video]}]")
+        .template,
+    ).DeviceRequests,
+    [
+      { Driver: "", Count: -1, Capabilities: [["gpu"]], Options: {} },
+      { Driver: "nvidia", DeviceIDs: ["3"], Capabilities: [["gpu", "video"]], Options: {} },
+    ],
+  );
+});
+
+t.test("a request that no engine would take is refused in the manifest", async (t) => {
+  for (const [lines, words] of [
+    ["gpus: some", "`some` is not an entry of `gpus`"],
+    ["gpus: [{count: 1, device_ids: [a]}]", "cannot both be set"],
+    ["gpus: [{count: many}]", "`gpus.count` must be `all`"],
+    [reserving("devices: [{count: 1}]"), "capabilities` must be a list"],
+    [reserving("generic_resources: [{}]"), "needs a `kind` and a `value`"],
+  ] as const) {
+    t.match(problemsOf(webFile(lines)).join(), words);
+  }
+});

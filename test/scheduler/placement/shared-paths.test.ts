@@ -1,0 +1,44 @@
+import t from "tap";
+import { serviceKey } from "../../../src/lib/index.ts";
+import { valid } from "../../compose/parse.ts";
+import { World } from "../world.ts";
+
+/** Submits services, given by their keys in a manifest; tells the nodes of each. */
+function up(services: readonly string[], world = new World(["n1", "n2", "n3"])): string {
+  const lines = services.map((keys, i) => `  s${i}: {image: web, ${keys}}\n`).join("");
+  const specs = valid(`name: shop\nvolumes: {v: {}}\nservices:\n${lines}`).services;
+  for (const spec of specs) world.put(spec);
+  world.run(30_000);
+  return specs
+    .map(({ name }) => Object.keys(world.perNode(serviceKey("shop", name))).sort())
+    .join(" ");
+}
+
+const mounting = (...mounts: readonly string[]) => mounts.map((each) => `volumes: [${each}]`);
+
+t.test("services meet on one machine where one writes what another mounts", async (t) => {
+  t.equal(up(mounting("/srv/a:/a", "/srv/a/:/a:ro")), "n1 n1");
+  t.equal(up(mounting("/srv/a/b:/a", "/srv/a/c:/a", "/srv/a:/a:ro")), "n1 n1 n1");
+  t.equal(up(mounting("/srv/a/b:/a:ro", "/srv/a:/a")), "n1 n1");
+  t.equal(up(mounting("/srv/a:/a", "v:/v", "/srv/a:/a, v:/v")), "n1 n1 n1", "by way of a volume");
+  t.equal(up(["volumes: [/srv/a:/a]", "volumes: [/srv/a:/a], x-machines: [n3]"]), "n3 n3");
+});
+
+t.test("paths that carry nothing from one to the other leave them spread", async (t) => {
+  t.equal(up(mounting("/srv/a:/a", "/srv/ab:/a", "/:/host")), "n1 n2 n3");
+  for (const mount of ["/srv/a:/a:ro", "/etc/localtime:/a", "/var/run/docker.sock:/a"]) {
+    t.equal(up(mounting(mount, mount)), "n1 n2", mount);
+  }
+  const three = "volumes: [/srv/a:/a], scale: 3";
+  t.equal(up([three, three]), "n1,n2,n3 n1,n2,n3");
+});
+
+t.test("an update stays with its directory, and a lost machine holds nobody", async (t) => {
+  const world = new World(["n1", "n2", "n3"]);
+  const services = mounting("/srv/a:/a", "/srv/a:/a:ro", "/srv/b:/b:ro");
+  t.equal(up(services, world), "n1 n1 n2");
+  const changed = services.map((keys) => `${keys}, user: other`);
+  t.equal(up(changed, world), "n1 n1 n2");
+  world.setMember("n1", "failed");
+  t.equal(up(changed, world), "n3 n3 n2");
+});

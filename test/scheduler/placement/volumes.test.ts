@@ -1,0 +1,92 @@
+import t from "tap";
+import { nodeId } from "../../../src/lib/index.ts";
+import type { MountSpec } from "../../../src/model/spec/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import { template } from "../../builders.ts";
+import { lost, type Nodes, notOn, stepsOf } from "../scene.ts";
+import { World } from "../world.ts";
+
+const data: MountSpec = { kind: "volume", source: "data", target: "/data", readOnly: false };
+
+function running(mount: MountSpec, replicas = 1): World {
+  const world = new World(["n1", "n2", "n3"]);
+  world.put({ mode: { kind: "replicated", replicas }, template: template({ mounts: [mount] }) });
+  world.run(10_000);
+  return world;
+}
+
+const lockOn = (...nodes: readonly string[]) => ({
+  id: "one",
+  holder: nodeId("n3"),
+  volumes: ["data"],
+  nodes: nodes.map(nodeId),
+  purpose: "copied",
+});
+
+t.test(
+  "a volume on a file server ties a task to no machine; a plugin's does, unless told",
+  async (t) => {
+    const plugin = { driver: { name: "far", options: {} } };
+    for (const [more, node] of [
+      [{ driver: { name: "local", options: { type: "nfs", device: ":/a" } } }, "n2"],
+      [{ ...plugin, isShared: true }, "n2"],
+      [plugin, "n1"],
+    ] as const) {
+      const world = running({ ...data, ...more });
+      world.setMember("n1", "failed");
+      world.run(30_000);
+      t.strictSame(world.perNode(), { [node]: 1 });
+    }
+  },
+);
+
+t.test("an external volume leads a task to the machine that has it", async (t) => {
+  const web = { template: { mounts: [data] }, volumes: { data: { isExternal: true } as const } };
+  const says = (isThere: boolean) => ({ report: { volumes: [{ name: "data", isThere }] } });
+  const steps = (nodes: Nodes, more = {}) =>
+    stepsOf({ ...web, replicas: 1, ...more }, {}, { n1: says(false), ...nodes });
+  t.strictSame(steps({ n2: says(true), n3: lost }), ["start web.1 r1 on n2"]);
+  t.strictSame(steps({}), [], "it waits for one that has not said");
+  t.strictSame(steps({ n2: { ...says(true), ...lost } }), [], "and for the one that has it");
+  t.strictSame(steps({ n2: says(false) }), ["start web.1 r1 on n1"], "not for what nobody has");
+  t.strictSame(steps({ n2: says(true) }, notOn("n2")), ["start web.1 r1 on n1"]);
+});
+
+t.test("a lock stops the replica of its machine, which then follows the data", async (t) => {
+  const world = running(data, 2);
+  const lock = lockOn("n2", "n3");
+  world.submit({ kind: "lock_volumes", lock });
+  world.run(10_000);
+  t.strictSame(world.perNode(), { n1: 1 });
+  t.strictSame(decodeState(encodeState(world.state)).state.volumeLocks, [lock]);
+  const rival = apply(world.state, 1_000, { kind: "lock_volumes", lock: { ...lock, id: "two" } });
+  t.match(rival.outcome, { code: "conflict" });
+  world.submit({ kind: "unlock_volumes", id: "one", home: nodeId("n3") });
+  world.run(5_000);
+  t.strictSame(world.perNode(), { n1: 1, n3: 1 });
+  const late = apply(world.state, 1_000, { kind: "unlock_volumes", id: "one", home: nodeId("n2") });
+  t.match(late.outcome, { code: "stale" }, "without the lock no home moves");
+});
+
+t.test("a replica comes back in its own slot, though a lower one is free", async (t) => {
+  const world = running(data, 2);
+  for (const { id, slot } of world.running()) if (slot === 1) world.fail(id);
+  world.scale(1);
+  world.run(700_000, undefined, 10_000);
+  t.strictSame(world.perNode(), { n2: 1 });
+  world.submit({ kind: "lock_volumes", lock: lockOn("n2") });
+  world.run(10_000);
+  t.strictSame(world.perNode(), {});
+  world.submit({ kind: "unlock_volumes", id: "one" });
+  world.run(5_000);
+  t.strictSame(world.perNode(), { n2: 1 });
+});
+
+t.test("a machine is preferred that says that it has a task's directory", async (t) => {
+  const mounts: MountSpec[] = [{ ...data, kind: "bind", source: "/srv" }];
+  const n2 = { report: { volumes: [{ name: "/srv", isThere: true }] } };
+  t.strictSame(stepsOf({ replicas: 1, template: { mounts } }, {}, { n2 }), [
+    "start web.1 r1 on n2",
+  ]);
+});

@@ -1,0 +1,308 @@
+import t from "tap";
+import type { Service } from "../../../src/model/state/index.ts";
+import { dependencyReason } from "../../../src/scheduler/reasons.ts";
+import {
+  draining,
+  emptied,
+  everywhere,
+  failedAgo,
+  fenced,
+  lost,
+  many,
+  notOn,
+  now,
+  paused,
+  planOf,
+  Scene,
+  type ServiceSketch,
+  sick,
+  starting,
+  stepsOf,
+  stopFirst,
+  stopping,
+  suspect,
+  type TaskSketch,
+  type Tasks,
+  upFor,
+} from "../scene.ts";
+import { web } from "../world.ts";
+
+/** Tasks `t1`, `t2` … in their slots: first these of revision 2, then those of revision 1. */
+function slots(count: number, ...updated: readonly TaskSketch[]): Tasks {
+  return many(count, (slot) =>
+    slot > updated.length ? { slot } : { slot, revision: 2, ...updated[slot - 1] },
+  );
+}
+
+function updateOf(
+  replicas: number,
+  update: ServiceSketch["update"] = {},
+  agreed: Partial<Service> = {},
+): ServiceSketch {
+  return { revision: 2, replicas, update, agreed };
+}
+
+t.test("a roll-out is stopped by more failed places than its ratio allows", async (t) => {
+  const half = updateOf(4, { maxFailureRatio: 0.5 });
+  t.strictSame(stepsOf(half, slots(4, sick, sick)), []);
+  t.strictSame(stepsOf(half, slots(4, sick, sick, sick)), ["rollout paused"]);
+  const a = { ...sick, revision: 2 };
+  t.strictSame(stepsOf({ ...half, ...everywhere }, { a, c: { on: "n2" } }), []);
+  t.strictSame(stepsOf({ ...half, ...everywhere }, { a, b: { ...a, on: "n2" }, c: {} }), [
+    "rollout paused",
+  ]);
+  t.strictSame(
+    stepsOf(updateOf(1, {}, { resumedAtIndex: 9 }), slots(1)),
+    ["rollout normal"],
+    "forgiving comes before all else",
+  );
+});
+
+t.test("what does not serve is updated first, and the rest by slot", async (t) => {
+  t.strictSame(
+    stepsOf(updateOf(3, { order: "stop-first", parallelism: 2 }), {
+      ...slots(2),
+      t3: { slot: 3, ...sick },
+    }),
+    ["stop t3", "stop t1"],
+  );
+});
+
+t.test("the next batch waits for the delay after the last of the one before", async (t) => {
+  const after = (ms: number) => planOf(updateOf(3, { delayMs: 9_000 }), slots(3, {}, upFor(ms)));
+  t.strictSame([after(8_999).steps, after(8_999).wakesInMs], [[], 1]);
+  t.strictSame(after(9_000).steps, ["start web.3 r2 on n2"]);
+  t.equal(planOf(updateOf(1, { delayMs: 9_000 }), slots(1, upFor(1))).wakesInMs, undefined);
+});
+
+t.test("a place that is filled or moved uses up the parallelism of an update", async (t) => {
+  const away = { t1: {}, t2: { slot: 2, on: "n3" } };
+  t.strictSame(stepsOf(updateOf(2), slots(1)), ["start web.2 r2 on n2"]);
+  for (const n3 of [lost, draining]) {
+    t.strictSame(stepsOf(updateOf(2), away, { n3 }), ["start web.2 r2 on n2"]);
+    t.strictSame(stepsOf(updateOf(2, { parallelism: 3 }), away, { n3 }), [
+      "start web.2 r2 on n2",
+      "start web.1 r2 on n1",
+    ]);
+  }
+  t.strictSame(stepsOf({ ...updateOf(2), ...fenced }, away, { n3: lost }), ["stop t2"]);
+  t.strictSame(
+    stepsOf({ ...updateOf(2), ...stopFirst }, { t1: {}, t2: { ...stopping, slot: 2 } }),
+    [],
+  );
+});
+
+t.test("a place that has failed, or whose own node is lost, holds up no update", async (t) => {
+  const service = updateOf(2, { order: "stop-first", failureAction: "continue" });
+  t.strictSame(stepsOf(service, { ...slots(2, failedAgo(0)), old: emptied }), ["stop t2"]);
+  t.strictSame(stepsOf(service, slots(2, { status: { restarts: 2, sinceMs: now } })), ["stop t2"]);
+  t.strictSame(
+    stepsOf({ ...service, ...everywhere }, { a: { revision: 2 }, b: { on: "n2" } }, { n1: lost }),
+    ["stop b"],
+  );
+});
+
+t.test(
+  "an old task stays for the time of monitor, and ten seconds more for a slow proxy",
+  async (t) => {
+    const after = (ms: number, routesIndex: number) => {
+      const { steps, wakesInMs } = planOf(
+        updateOf(1),
+        { old: {}, ...slots(1, { ...upFor(ms), createdAtIndex: 9 }) },
+        { n2: { report: { routesIndex } } },
+      );
+      return wakesInMs ?? steps;
+    };
+    t.strictSame(
+      [after(4_999, 9), after(5_000, 9), after(14_999, 8), after(15_000, 8)],
+      [1, ["stop old"], 1, ["stop old"]],
+    );
+    t.strictSame(
+      stepsOf(updateOf(1), { old: { on: "n2" }, ...slots(1, upFor(1)) }, { n2: lost }),
+      ["stop old"],
+      "not a lost one",
+    );
+    t.strictSame(
+      stepsOf({}, { old: { on: "n2" }, a: upFor(1) }, { n2: draining }),
+      ["stop old"],
+      "nor one that only moves",
+    );
+  },
+);
+
+t.test(
+  "once the first batch has proven, a new task counts at once unless it was restarted",
+  async (t) => {
+    const tasks = (restarts: number) => ({
+      old: { slot: 3 },
+      ...slots(3, {}, {}, { status: { sinceMs: now, restarts } }),
+    });
+    t.strictSame(
+      [1, 2, 3, 0].map((parallelism) => stepsOf(updateOf(3, { parallelism }), tasks(0))),
+      [["stop old"], ["stop old"], [], []],
+    );
+    t.strictSame(stepsOf(updateOf(3), tasks(1)), []);
+    t.strictSame(stepsOf(updateOf(3, {}, { forgivenRestarts: { t3: 1 } }), tasks(1)), ["stop old"]);
+    t.strictSame(
+      [0, 1].map((restarts) =>
+        stepsOf(updateOf(2), slots(2, { status: { sinceMs: now, restarts } })),
+      ),
+      [["start web.2 r2 on n2"], []],
+    );
+  },
+);
+
+t.test("a canary", async (t) => {
+  const strategy = {
+    kind: "canary",
+    share: { kind: "percent", percent: 30 },
+    bakeMs: 20_000,
+    pauses: false,
+  } as const;
+  const service = updateOf(4, { strategy, parallelism: 0, order: "stop-first" });
+
+  t.test("has its share of the places, rounded up", async (t) => {
+    t.strictSame(stepsOf(service, slots(4)), ["stop t1", "stop t2"]);
+    t.strictSame(stepsOf(service, slots(4, {})), ["stop t2"]);
+    t.strictSame(stepsOf(service, slots(4, { ...stopping, revision: 1 })), ["stop t2"]);
+    const onNodes = { a: {}, b: { on: "n2" } };
+    t.strictSame(stepsOf({ ...service, ...everywhere }, onNodes), ["stop a"]);
+    t.strictSame(
+      stepsOf({ ...service, ...everywhere }, { ...onNodes, c: { revision: 2, ...upFor(6_000) } }),
+      ["stop a"],
+    );
+  });
+
+  t.test("is promoted when all of it has served for its time", async (t) => {
+    const { steps, wakesInMs } = planOf(service, slots(4, {}, upFor(19_999)));
+    t.strictSame([steps, wakesInMs], [[], 1]);
+    t.strictSame(stepsOf(service, slots(4, {}, starting)), []);
+    t.strictSame(planOf(service, slots(4, {}, upFor(20_000))).command?.rollouts, [
+      { service: web, state: "normal", promoted: 2, atMs: now },
+    ]);
+    t.strictSame(stepsOf({ ...service, ...paused }, slots(4, {}, {})), []);
+  });
+
+  t.test("grows by added and moved replicas only until it is whole", async (t) => {
+    t.strictSame(stepsOf(service, slots(3, starting, starting)), ["start web.4 r1 on n2"]);
+    t.strictSame(
+      stepsOf(
+        service,
+        { ...slots(3, starting, starting), t4: { slot: 4, on: "n3" } },
+        { n3: lost },
+      ),
+      ["start web.4 r1 on n2"],
+    );
+    t.strictSame(
+      stepsOf({ ...service, agreed: { rollout: "paused", pauseCause: "canary" } }, slots(3, {})),
+      ["start web.4 r2 on n2"],
+    );
+  });
+});
+
+t.test("blue-green", async (t) => {
+  const update = { strategy: { kind: "blue-green", keepMs: 9_000 } } as const;
+  const held = {
+    revision: 3,
+    update,
+    agreed: { traffic: { revisions: [1], before: [], sinceMs: 0 } },
+  };
+  const movedAgo = (ms: number, agreed: Partial<Service> = {}) => ({
+    ...held,
+    agreed: { traffic: { revisions: [3], before: [1], sinceMs: now - ms }, ...agreed },
+  });
+  const green = { revision: 3, on: "n2" };
+
+  t.test(
+    "keeps the newest of what has the traffic whole, and stops what never got any",
+    async (t) => {
+      t.strictSame(stepsOf(held, { a: { revision: 2 }, green: { ...green, ...starting } }), [
+        "stop a",
+        "start web.1 r1 on n1",
+      ]);
+      t.strictSame(
+        stepsOf({ ...held, agreed: { traffic: { revisions: [1, 2], before: [], sinceMs: 0 } } }),
+        ["start web.1 r3 on n1", "start web.1 r2 on n2"],
+      );
+    },
+  );
+
+  t.test("moves the traffic when every place that can be served is", async (t) => {
+    t.strictSame(stepsOf(held, { blue: {}, green }), ["traffic to r3"]);
+    t.strictSame(
+      stepsOf(
+        { ...held, replicas: 2 },
+        { ...slots(2), green },
+        { n1: suspect, n2: { report: { isEngineSilent: true } } },
+      ),
+      [],
+    );
+    const tasks = { a: {}, b: { on: "n2" }, c: { revision: 3, ...starting }, green };
+    t.strictSame(stepsOf({ ...held, ...everywhere }, tasks), []);
+    t.strictSame(stepsOf({ ...held, ...everywhere }, tasks, { n1: lost }), ["traffic to r3"]);
+  });
+
+  t.test(
+    "lets what had the traffic stand by for its time, and while the new is in doubt",
+    async (t) => {
+      const tasks = { blue: {}, green };
+      const { steps, wakesInMs } = planOf(movedAgo(8_999), { ...tasks, never: { revision: 2 } });
+      t.strictSame([steps, wakesInMs], [["stop never"], 1]);
+      t.strictSame(stepsOf(movedAgo(9_000), tasks), ["stop blue"]);
+      t.strictSame(stepsOf(movedAgo(9_000, paused.agreed), tasks), []);
+      t.strictSame(stepsOf(movedAgo(9_000), { blue: {}, green: { ...green, ...starting } }), []);
+      t.equal(planOf(movedAgo(0), { green }).wakesInMs, undefined);
+    },
+  );
+
+  t.test("lets nothing stand by that has failed, or whose node is lost or drains", async (t) => {
+    const tasks = { blue: {}, green };
+    t.strictSame(
+      stepsOf(movedAgo(0, { revisions: [{ revision: 3, index: 1, cause: "failed" }] }), tasks),
+      ["stop blue"],
+    );
+    t.strictSame(planOf(movedAgo(0), tasks, { n1: lost }).reasons, ["Its node was lost."]);
+    t.strictSame(planOf(movedAgo(0), tasks, { n1: draining }).reasons, ["Its node is draining."]);
+  });
+});
+
+t.test("tasks from before the update of a service that they are bound to start anew", async (t) => {
+  const after = (tasks: Tasks, restart = true) =>
+    new Scene(
+      {
+        dependsOn: [
+          { service: "db", condition: "healthy", isRequired: true, restart },
+          { service: "none", condition: "started", isRequired: false, restart },
+        ],
+      },
+      { db: { of: "db" }, ...tasks },
+    )
+      .beside("db", { agreed: { revisions: [{ revision: 1, index: 9, cause: "submitted" }] } })
+      .plan().reasons;
+  const a = { createdAtIndex: 8 };
+  t.strictSame(after({ a }), [dependencyReason]);
+  t.strictSame(after({ a, b: { createdAtIndex: 9 } }), [
+    "A service that it depends on was updated; a new task on n1 replaces it.",
+  ]);
+  t.strictSame(after({ a }, false), []);
+  t.strictSame(after({ a: {} }), []);
+  t.strictSame(after({ a, db: { of: "db", ...starting } }), []);
+});
+
+t.test("a service whose revisions were never noted starts nobody anew", async (t) => {
+  const scene = new Scene(
+    { dependsOn: [{ service: "db", condition: "healthy", isRequired: true, restart: true }] },
+    { a: { createdAtIndex: 8 }, db: { of: "db" } },
+  );
+  t.strictSame(scene.beside("db").plan().steps, []);
+});
+
+t.test(
+  "a new task is watched for its time though its node meets the constraints no more",
+  async (t) => {
+    const service = { ...updateOf(2, stopFirst.update), ...notOn("n2") };
+    const after = (ms: number) =>
+      stepsOf(service, { a: {}, b: { slot: 2, revision: 2, on: "n2", ...upFor(ms) } });
+    t.strictSame([after(4_999), after(5_000)], [[], ["stop a"]]);
+  },
+);

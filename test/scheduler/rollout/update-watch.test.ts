@@ -1,0 +1,137 @@
+import t from "tap";
+import type { RolloutSpec } from "../../../src/model/spec/index.ts";
+import type { Task } from "../../../src/model/state/index.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { World, type WorldOptions, web } from "../world.ts";
+
+const monitorMs = 5_000;
+const replicas = 10;
+const nodes = ["n1", "n2", "n3"];
+const next = template({ image: "web:2" });
+
+/** Ten replicas that are updated as users get it who say nothing of it, but for `how`. */
+function updating(how: Partial<RolloutSpec> = {}, options: WorldOptions = {}): World {
+  const world = new World(nodes, { startMs: { min: 500, max: 500 }, ...options });
+  const usual = { ...serviceSpec().update, monitorMs, failureAction: "rollback" } as const;
+  const spec = { mode: { kind: "replicated", replicas }, update: { ...usual, ...how } } as const;
+  world.put(spec);
+  world.run(20_000);
+  world.put({ ...spec, template: next });
+  return world;
+}
+
+const isNew = ({ revision }: Task) => revision === 2;
+const isOld = ({ revision }: Task) => revision === 1;
+
+for (const order of ["start-first", "stop-first"] as const) {
+  for (const parallelism of [1, 2]) {
+    const name = `${order}, ${parallelism} at a time`;
+
+    t.test(`${name}: the first are watched for the time of monitor, the others overlap`, (t) => {
+      const world = updating({ order, parallelism });
+      const fromMs = world.now;
+      const replaced = () => replicas - world.running().filter(isOld).length;
+      const stopped = order === "start-first" ? 0 : parallelism;
+      // They come up 0.5 s after they were created.
+      world.run(monitorMs, () => t.equal(replaced(), stopped));
+      const atLeast = order === "start-first" ? replicas : replicas - parallelism;
+      while (world.serving().filter(isNew).length < replicas) {
+        world.run(250, () => t.ok(world.serving().length >= atLeast));
+      }
+      const tookMs = world.now - fromMs;
+      // Tasks of this order wait up to 1.7 s for those before them to end.
+      const stepMs = order === "start-first" ? 1_000 : 2_700;
+      t.ok(tookMs <= monitorMs + (replicas / parallelism) * stepMs, `took ${tookMs} ms`);
+      t.end();
+    });
+
+    t.test(`${name}: what dies 3 s after its start replaces no more than these`, (t) => {
+      const world = updating(
+        { order, parallelism },
+        { behaviourOf: (image) => (image === "web:2" ? "dies" : "serves") },
+      );
+      const kept = order === "start-first" ? replicas : replicas - parallelism;
+      world.run(60_000, () => {
+        t.ok(world.serving().filter((task) => !isNew(task)).length >= kept);
+        t.ok(world.running().filter(isNew).length <= parallelism);
+      });
+      t.match(world.state.services.get(web), { rollout: "rolled_back", revision: 3 });
+      t.equal(world.serving().length, replicas);
+      t.end();
+    });
+  }
+
+  for (const [whose, clocks] of [
+    ["nodes are behind", { nodeAheadMs: () => -60_000 }],
+    ["nodes are ahead", { nodeAheadMs: () => 60_000 }],
+    ["the leader is set forward", { leaderAheadMs: (nowMs) => (nowMs > 1_022_000 ? 60_000 : 0) }],
+    ["the leader runs too fast", { leaderAheadMs: (nowMs) => (nowMs - 1_000_000) / 50 }],
+  ] as const satisfies readonly (readonly [string, WorldOptions])[]) {
+    t.test(`${order}: the first is watched for its whole time though ${whose}`, (t) => {
+      const world = updating({ order }, { startMs: { min: 3_000, max: 3_000 }, ...clocks });
+      while (!world.serving().some(isNew)) world.run(250);
+      const stopped = order === "start-first" ? 0 : 1;
+      const replaced = () => replicas - world.running().filter(isOld).length;
+      world.run(monitorMs - 500, () => t.equal(replaced(), stopped));
+      world.run(5_000);
+      t.ok(replaced() > stopped, "and no longer");
+      t.end();
+    });
+  }
+
+  t.test(`${order}: a failure while the times overlap takes the update back`, (t) => {
+    const world = updating(
+      { order },
+      { behaviourOf: (_, task) => (isNew(task) && task.slot === 4 ? "dies" : "serves") },
+    );
+    const inPlace = (slot: number) => world.running().find((task) => task.slot === slot);
+    while (!world.serving().some((task) => isNew(task) && task.slot === 4)) world.run(250);
+    t.ok(inPlace(1) !== undefined && isNew(inPlace(1) as Task), "the first had shown well");
+    const rollout = () => world.state.services.get(web)?.rollout;
+    let most = 0;
+    while (rollout() === "normal" && world.now < 2_000_000) {
+      world.run(250);
+      most = Math.max(most, world.running().filter(isNew).length);
+    }
+    t.equal(rollout(), "rolled_back");
+    t.ok(most < replicas, `${most} of ${replicas} were replaced by then`);
+    world.run(60_000, () => t.ok(world.serving().length >= replicas - 1));
+    t.equal(world.serving().length, replicas);
+    t.ok(!world.serving().some(isNew));
+    t.end();
+  });
+
+  t.test(`${order}: one that was started again holds up the others for its whole time`, (t) => {
+    const world = updating({ order });
+    while (world.serving().filter(isNew).length < 3) world.run(250);
+    const third = world.serving().filter(isNew).at(-1);
+    world.setStatus(third?.id ?? ("" as never), { restarts: 1, sinceMs: world.now });
+    const before = world.tasks().filter(isNew).length;
+    world.run(monitorMs - 250, () => {
+      // One may have been on its way.
+      t.ok(world.tasks().filter(isNew).length <= before + 1);
+    });
+    world.run(40_000);
+    t.equal(world.serving().filter(isNew).length, replicas);
+    t.end();
+  });
+}
+
+t.test(
+  "a new version that fails backs off, however long the old one serves beside it",
+  async (t) => {
+    const world = new World(["n1", "n2"], {
+      behaviourOf: (image) => (image === "bad" ? "fails" : "serves"),
+    });
+    const first = {
+      mode: { kind: "replicated", replicas: 1 },
+      update: { ...serviceSpec().update, order: "start-first", failureAction: "continue" },
+    } as const;
+    world.put(first);
+    world.run(70_000);
+    world.put({ ...first, template: template({ image: "bad" }) });
+    world.run(120_000);
+    const attempts = world.commands.flatMap(({ create }) => create).length - 1;
+    t.ok(attempts >= 3 && attempts <= 10, `${attempts} attempts`);
+  },
+);
