@@ -14,6 +14,7 @@ import {
   decodeSync,
   encode,
 } from "../../src/gossip/message.ts";
+import { FrameReader } from "../../src/lib/frames.ts";
 import {
   nodeId,
   type Random,
@@ -36,7 +37,6 @@ import {
   encodeExchange,
   encodeProposal,
 } from "../../src/raft/proposal.ts";
-import { FrameReader } from "../../src/transport/io/frame-reader.ts";
 import {
   joinPurpose,
   joinRequestSchema,
@@ -49,6 +49,7 @@ import {
 } from "../../src/transport/io/pki/cluster-key.ts";
 import { createCluster, readMembership } from "../../src/transport/io/pki/credentials.ts";
 import { seal, unseal } from "../../src/transport/io/pki/seal.ts";
+import { peerFrameFormat } from "../../src/transport/limits.ts";
 import { decodeToken, encodeToken } from "../../src/transport/token.ts";
 import { serviceSpec, task } from "../builders.ts";
 
@@ -219,7 +220,7 @@ const cases: readonly Case[] = [
   {
     name: "frames of streams",
     samples: [Buffer.concat([Buffer.from([0, 0, 0, 3]), Buffer.from("abc")])],
-    decode: (bytes) => new FrameReader().take(bytes),
+    decode: (bytes) => new FrameReader(peerFrameFormat).push(bytes),
   },
   {
     name: "frames of consoles",

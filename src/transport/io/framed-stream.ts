@@ -1,11 +1,11 @@
 import type { Stream } from "@libp2p/interface";
+import { encodeFrame, FrameReader } from "../../lib/frames.ts";
 import { messageOf, type NodeId } from "../../lib/index.ts";
 import { useWakeUp } from "../../lib/io/system.ts";
 import { NetworkError } from "../errors.ts";
 import { interruption, orInterrupted } from "../interruption.ts";
-import { checkSize, maxFrameBytes } from "../limits.ts";
+import { checkSize, maxFrameBytes, peerFrameFormat } from "../limits.ts";
 import type { PeerStream } from "../peer-network.ts";
-import { FrameReader, headerBytes } from "./frame-reader.ts";
 
 /** Complete frames that may wait for their reader before the peer is told to stop. */
 const maxUnreadBytes = 2 ** 20;
@@ -21,7 +21,7 @@ const closeTimeoutMs = 10_000;
 export class FramedStream implements PeerStream {
   readonly #stream: Stream;
   readonly #peer: NodeId;
-  readonly #reader = new FrameReader();
+  readonly #reader = new FrameReader(peerFrameFormat);
   #unread: Uint8Array[] = [];
   #unreadBytes = 0;
   #failure: Error | undefined;
@@ -65,12 +65,8 @@ export class FramedStream implements PeerStream {
   async send(frame: Uint8Array, { signal }: { readonly signal: AbortSignal }): Promise<void> {
     checkSize(frame, { what: "frame", maxBytes: maxFrameBytes });
     if (signal.aborted) throw interruption(signal, this.#peer);
-    // One copy: the sender may use its buffer again.
-    const bytes = Buffer.allocUnsafe(headerBytes + frame.byteLength);
-    bytes.writeUInt32BE(frame.byteLength);
-    bytes.set(frame, headerBytes);
     try {
-      this.#stream.send(bytes);
+      this.#stream.send(encodeFrame(peerFrameFormat, frame));
     } catch (error) {
       throw this.#failure ?? broken(this.#peer, error);
     }
@@ -140,9 +136,9 @@ export class FramedStream implements PeerStream {
   #take(chunk: Uint8Array): void {
     if (this.#isDiscarding || this.#failure !== undefined) return;
     try {
-      for (const frame of this.#reader.take(chunk)) {
-        this.#unread.push(frame);
-        this.#unreadBytes += frame.byteLength;
+      for (const { payload } of this.#reader.push(chunk)) {
+        this.#unread.push(payload);
+        this.#unreadBytes += payload.byteLength;
       }
     } catch (error) {
       this.abort(error instanceof Error ? error : new Error(messageOf(error)));

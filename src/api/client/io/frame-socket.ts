@@ -1,13 +1,24 @@
 import type { Duplex } from "node:stream";
+import { encodeFrame, type FrameFormat, FrameReader } from "../../../lib/frames.ts";
 import { messageOf } from "../../../lib/index.ts";
 import type { ConsoleStream } from "../../contract/console-link.ts";
 import { maxConsoleFrameBytes } from "../../contract/endpoints.ts";
 import { ApiError } from "../../contract/problem.ts";
 import { TransportError } from "./transport-error.ts";
 
-const headerBytes = 4;
+const format: FrameFormat = {
+  lengthBytes: 4,
+  limit: {
+    maxBytes: maxConsoleFrameBytes,
+    error: (length) =>
+      new ApiError(
+        "invalid",
+        `The other side of the console announces a frame of ${length} bytes; ${maxConsoleFrameBytes} is the most.`,
+      ),
+  },
+};
 
-/** Frames over a connection: four octets of length, big-endian, then the frame. */
+/** Length-prefixed frames over a connection. */
 export class FrameSocket implements ConsoleStream {
   readonly #socket: Duplex;
   #failure: Error | undefined;
@@ -24,10 +35,7 @@ export class FrameSocket implements ConsoleStream {
     signal.throwIfAborted();
     const socket = this.#socket;
     if (!socket.writable) throw this.#broken("it was closed");
-    const bytes = Buffer.allocUnsafe(headerBytes + frame.byteLength);
-    bytes.writeUInt32BE(frame.byteLength);
-    bytes.set(frame, headerBytes);
-    if (socket.write(bytes)) return;
+    if (socket.write(encodeFrame(format, frame))) return;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const drained = () => resolve();
     const closed = () => reject(this.#broken("it was closed"));
@@ -43,28 +51,15 @@ export class FrameSocket implements ConsoleStream {
   }
 
   async *frames(): AsyncIterable<Uint8Array> {
-    let pending: Buffer = Buffer.alloc(0);
+    const reader = new FrameReader(format);
     try {
       for await (const chunk of this.#socket.iterator({ destroyOnReturn: false })) {
-        pending = pending.byteLength === 0 ? (chunk as Buffer) : Buffer.concat([pending, chunk]);
-        for (;;) {
-          if (pending.byteLength < headerBytes) break;
-          const length = pending.readUInt32BE();
-          if (length > maxConsoleFrameBytes) {
-            throw new ApiError(
-              "invalid",
-              `The other side of the console announces a frame of ${length} bytes; ${maxConsoleFrameBytes} is the most.`,
-            );
-          }
-          if (pending.byteLength < headerBytes + length) break;
-          yield pending.subarray(headerBytes, headerBytes + length);
-          pending = pending.subarray(headerBytes + length);
-        }
+        for (const { payload } of reader.push(chunk)) yield payload;
       }
     } catch (error) {
       throw this.#failure === undefined && error instanceof ApiError ? error : this.#broken(error);
     }
-    if (pending.byteLength > 0) throw this.#broken("it ended within a frame");
+    if (reader.pendingBytes > 0) throw this.#broken("it ended within a frame");
   }
 
   async close(): Promise<void> {

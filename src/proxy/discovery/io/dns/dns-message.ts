@@ -2,6 +2,7 @@
  * Messages as lists of records that stay bytes. What another server has said is passed on as it
  * is: decoded and encoded again it would lose its compression, and half as much would fit.
  */
+import { encodeFrame, type FrameFormat, FrameReader } from "../../../../lib/frames.ts";
 
 export const recordTypes = { a: 1, cname: 5, ptr: 12, opt: 41, ixfr: 251, axfr: 252, any: 255 };
 export const internetClass = 1;
@@ -156,21 +157,19 @@ export function pointerTo(offset: number): Buffer | undefined {
   return offset < 0x4000 ? words((pointerMark << 8) | offset) : undefined;
 }
 
+/** RFC 1035, section 4.2.2. */
+const tcpFormat: FrameFormat = { lengthBytes: 2 };
+
 /** As a message travels by TCP. */
 export function framed(message: Buffer): Buffer {
-  return Buffer.concat([words(message.length), message]);
+  return encodeFrame(tcpFormat, message);
 }
 
 /** The messages of a TCP connection. It reads no further than it is asked. */
 export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let rest = Buffer.alloc(0);
+  const reader = new FrameReader(tcpFormat);
   for await (const chunk of chunks) {
-    rest = Buffer.concat([rest, chunk]);
-    while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE(0)) {
-      const end = 2 + rest.readUInt16BE(0);
-      yield rest.subarray(2, end);
-      rest = rest.subarray(end);
-    }
+    for (const { payload } of reader.push(chunk)) yield payload;
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
+import { type FrameFormat, FrameReader } from "../../../../../lib/frames.ts";
 import type { LogLine, LogOptions } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 
@@ -7,9 +8,15 @@ import type { DockerEngine } from "../docker-engine.ts";
 const pieceBytes = 16 * 1024;
 /** A line longer than this arrives as several. */
 const maxLineBytes = 256 * 1024;
-/** A frame that claims more is no frame: the stream is out of step. */
-const maxFrameBytes = 4 * 1024 * 1024;
-const headerBytes = 8;
+const format: FrameFormat = {
+  lengthOffset: 4,
+  lengthBytes: 4,
+  limit: {
+    // A larger length means that the reader has lost the frame boundaries.
+    maxBytes: 4 * 2 ** 20,
+    error: (length) => new Error(`The engine announced ${length} bytes of log.`),
+  },
+};
 
 /** Opened by hand, because the client would collect a log that is not followed in memory. */
 export async function openLogStream(
@@ -45,6 +52,7 @@ export type LogFrame = { readonly stream: LogLine["stream"]; readonly payload: B
  * frames: its log starts with the digits of a timestamp, where a frame would name its stream.
  */
 export async function* readFrames(chunks: AsyncIterable<Buffer>): AsyncGenerator<LogFrame> {
+  const reader = new FrameReader(format);
   let pending: Buffer = Buffer.alloc(0);
   let isTerminal: boolean | undefined;
   for await (const chunk of chunks) {
@@ -55,17 +63,11 @@ export async function* readFrames(chunks: AsyncIterable<Buffer>): AsyncGenerator
       pending = rest;
       continue;
     }
-    pending = pending.length === 0 ? chunk : Buffer.concat([pending, chunk]);
-    while (pending.length >= headerBytes) {
-      const length = pending.readUInt32BE(4);
-      if (length > maxFrameBytes) throw new Error(`The engine announced ${length} bytes of log.`);
-      if (pending.length < headerBytes + length) break;
-      const payload = pending.subarray(headerBytes, headerBytes + length);
-      yield { stream: pending[0] === 2 ? "stderr" : "stdout", payload };
-      pending = pending.subarray(headerBytes + length);
+    for (const { header, payload } of reader.push(chunk)) {
+      yield { stream: header[0] === 2 ? "stderr" : "stdout", payload };
     }
   }
-  if (isTerminal && pending.length > 0) yield { stream: "stdout", payload: pending };
+  if (pending.length > 0) yield { stream: "stdout", payload: pending };
 }
 
 /** The lines with their ends; a line without an end stays, unless it is too long to wait for. */
