@@ -1,9 +1,9 @@
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
+import { upload } from "../../features/file-sync/io/deploy/upload.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import type { Piece } from "../../lib/piece.ts";
 import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
-import { upload } from "../deploy/files/upload.ts";
 import type { Session } from "../session/session.ts";
 
 /** In base64 they stay within what `restore` reads. */

@@ -3,13 +3,13 @@ import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import type { ValueView } from "../../api/contract/index.ts";
 import { savedHttpsSchema } from "../../api/contract/saved-https.ts";
+import { readValueBytes } from "../../features/secrets/io/deploy/value-bytes.ts";
 import { keysOfPassphrase, type Lock } from "../../features/secrets/io/passphrase.ts";
 import { codeOf } from "../../lib/index.ts";
 import { type ServiceSpec, valueUsesOf } from "../../model/spec/index.ts";
 import { valueKinds } from "../../model/spec/storage/value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { readValueBytes } from "../session/value-bytes.ts";
 import { hasHttpsKeys, httpsKeysText, saveHttps } from "./backup-https.ts";
 
 const savedValueSchema = z.object({

@@ -1,12 +1,12 @@
 import type { ManifestFile } from "../../compose/load/tree-builder.ts";
 import { type ParseManifestOptions, parseManifest } from "../../compose/parse-manifest.ts";
+import { deliverFiles } from "../../features/file-sync/io/deploy/step.ts";
+import { fittedToDaemon } from "../../features/services/io/deploy/first-daemons.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
-import { fittedToDaemon } from "../session/first-daemons.ts";
 import type { Session } from "../session/session.ts";
 import { readGivenFiles } from "../session/text-file.ts";
 import { variablesOf } from "../session/variables.ts";
-import { deliverFiles } from "./files/step.ts";
 
 export type RunOptions = {
   readonly rm?: boolean;

@@ -1,13 +1,11 @@
 import type { ServiceView } from "../../api/contract/index.ts";
+import { type PrepareOptions, prepareServices } from "../../features/services/io/deploy/prepare.ts";
 import { messageOf } from "../../lib/index.ts";
 import type { Manifest, ServiceSpec } from "../../model/spec/index.ts";
-import { buildsFor } from "../project/chosen-services.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { servicesToSubmit } from "./submission.ts";
-import type { SubmissionOptions } from "./submission-step.ts";
 
-type Options = Pick<SubmissionOptions, "files" | "build"> & {
+type Options = Pick<PrepareOptions, "files" | "build"> & {
   /** As the file has them. */
   readonly needed: readonly ServiceSpec[];
   readonly deployed: readonly ServiceView[];
@@ -26,9 +24,8 @@ export async function checkOutdated(
   const { needed, deployed, files, build } = options;
   if (needed.length === 0) return;
   if (build) {
-    const builder = new (await import("./images/builder.ts")).Builder(session, manifest, files);
-    for (const each of buildsFor(manifest.builds ?? [], needed))
-      await builder.build(each, { isQuiet: true });
+    const { rebuildImages } = await import("../../features/images/io/deploy/built-images.ts");
+    await rebuildImages(session, manifest, { files, only: needed });
   }
   const differing = await differingOf(session, manifest, options);
   for (const { namespace, name, rollout, pauseCause } of deployed) {
@@ -57,7 +54,7 @@ async function differingOf(
   const { client, signal } = session;
   const quiet = { ...session, note: () => undefined };
   try {
-    const services = await servicesToSubmit(quiet, manifest, { isDryRun: true, only, files });
+    const services = await prepareServices(quiet, manifest, { isDryRun: true, only, files });
     const body = { services, dryRun: true };
     const { changes } = await client.call("applyServices", { body, signal });
     return new Set(changes.filter(({ action }) => action === "update").map(({ name }) => name));

@@ -1,7 +1,8 @@
 import type { ImageTransfer } from "../../api/contract/index.ts";
+import { bytes } from "../../lib/bytes-text.ts";
 import { systemClock, timeoutSignal } from "../../lib/io/system.ts";
 import type { Session } from "../session/session.ts";
-import { bytes, shortImage } from "./table.ts";
+import { shortImage } from "./table.ts";
 
 const lookEveryMs = 1_500;
 /** The longer it takes, the fewer lines there are. */

@@ -1,11 +1,5 @@
 import { nearest } from "../../lib/nearest.ts";
-import {
-  type BuildSpec,
-  containersOf,
-  type Manifest,
-  type ServiceSpec,
-  serviceOfContext,
-} from "../../model/spec/index.ts";
+import { containersOf, type Manifest, type ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
 
 /**
@@ -45,22 +39,6 @@ export function withDependencies(
       if (dependsOn.some(({ service }) => service === spec.name)) all.add(spec);
   }
   return [...all];
-}
-
-/** Those of the images that these services run, and of what the images are made of. */
-export function buildsFor(
-  builds: readonly BuildSpec[],
-  chosen: readonly ServiceSpec[],
-): readonly BuildSpec[] {
-  const images = chosen.flatMap(({ template }) =>
-    containersOf(template).map((each) => each.template.image),
-  );
-  const needed = new Set(builds.filter(({ image }) => images.includes(image)));
-  for (const { keys } of needed) {
-    const bases = Object.values(keys.additional_contexts).map(serviceOfContext);
-    for (const build of builds) if (bases.includes(build.service)) needed.add(build);
-  }
-  return builds.filter((build) => needed.has(build));
 }
 
 function namesOf({ name, template }: ServiceSpec): readonly string[] {

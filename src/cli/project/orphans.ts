@@ -1,33 +1,10 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import type { ServiceView } from "../../api/contract/index.ts";
-import { type ParseManifestOptions, parseManifest } from "../../compose/parse-manifest.ts";
+import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
+import { orphansAmong } from "../../features/services/io/deploy/orphans.ts";
 import { CodedError, codeOf, messageOf } from "../../lib/index.ts";
-import { isJobMode, type ServiceSpec } from "../../model/spec/index.ts";
-import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { Deployments } from "./deployments.ts";
-
-/** What `--remove-orphans` takes of a namespace's services: those that no profile of the files has. */
-export function orphansAmong(
-  present: readonly ServiceView[],
-  files: ParseManifestOptions,
-): readonly ServiceView[] {
-  const whole = parseManifest({ ...files, profiles: ["*"] });
-  if (whole.kind === "invalid") {
-    throw new CliError(
-      "usage",
-      "The profiles of the file cannot be read together, so it is not known what is left over. Leave --remove-orphans out, and remove services by name.",
-    );
-  }
-  const known = new Set(whole.manifest.services.map(({ name }) => name));
-  return present.filter(({ name, spec }) => !known.has(name) && isOfAFile(spec));
-}
-
-/** A job that runs once, as `skein run` makes them, belongs to no file. */
-export function isOfAFile({ schedule, mode }: ServiceSpec): boolean {
-  return schedule !== undefined || !isJobMode(mode);
-}
 
 /** A service or a project that was renamed finds its address taken, by its own former name. */
 export async function withRenameHint(

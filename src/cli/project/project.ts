@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
+import { refuseOtherCluster } from "../../api/client/right-cluster.ts";
 import { codeOf } from "../../lib/index.ts";
-import { refuseOtherCluster } from "../session/contexts/right-cluster.ts";
 import type { Session } from "../session/session.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
 import { defaultFiles, defaultOverrides } from "./usual-files.ts";

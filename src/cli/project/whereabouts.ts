@@ -1,10 +1,9 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { clusterText, refuseOtherCluster } from "../../api/client/right-cluster.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import type { Manifest } from "../../model/spec/index.ts";
-import { refuseOtherCluster } from "../session/contexts/right-cluster.ts";
-import { clusterText } from "../session/harm.ts";
 import type { Session } from "../session/session.ts";
 import { type Deployment, Deployments } from "./deployments.ts";
 

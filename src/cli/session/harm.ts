@@ -1,13 +1,8 @@
-import type { ServiceView, StatusView } from "../../api/contract/index.ts";
+import { clusterText } from "../../api/client/right-cluster.ts";
+import type { ServiceView } from "../../api/contract/index.ts";
 import { counted } from "../../lib/index.ts";
 import { confirm, type YesFlag } from "./confirm.ts";
 import type { Session } from "./session.ts";
-
-/** People know a cluster by its name, or by its machines. */
-export function clusterText({ clusterId, clusterName, node, nodes }: StatusView): string {
-  const others = nodes.total > 1 ? ` and ${nodes.total - 1} more` : "";
-  return `cluster ${clusterName ?? clusterId} (${node.name}${others})`;
-}
 
 /** On a terminal: says what would be lost, and in which cluster, and asks. Of nothing it does not. */
 export async function confirmHarm(

@@ -5,8 +5,8 @@ import type { UnreadableFile } from "../../compose/load/named-file.ts";
 import type { ManifestFile } from "../../compose/load/tree-builder.ts";
 import { maxFileLength } from "../../compose/load/yaml-tree.ts";
 import { messageOf } from "../../lib/index.ts";
+import { openPipe, readPipe } from "../../lib/io/pipe.ts";
 import { CliError } from "./cli-error.ts";
-import { openPipe, readPipe } from "./pipe.ts";
 import type { Session } from "./session.ts";
 
 type ReadText = string | UnreadableFile | undefined;

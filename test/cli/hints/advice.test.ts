@@ -3,7 +3,6 @@ import { drainNode, StuckDrain } from "../../../src/cli/commands/cluster/node.ts
 import { remove, scale, steer } from "../../../src/cli/commands/deploy/change.ts";
 import { promote } from "../../../src/cli/commands/deploy/promote.ts";
 import { rollBack } from "../../../src/cli/commands/deploy/rollback.ts";
-import { withRestarts } from "../../../src/cli/commands/deploy/up-flags.ts";
 import { logOut } from "../../../src/cli/commands/images/registry.ts";
 import { urlMeantBy } from "../../../src/cli/commands/network/route.ts";
 import { why } from "../../../src/cli/commands/observe/planning.ts";
@@ -18,6 +17,7 @@ import { noteServiceAsImage } from "../../../src/cli/project/whole-project.ts";
 import { commandAt } from "../../../src/cli/session/command-tree.ts";
 import { findNamed, findTask } from "../../../src/cli/session/find-task.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
+import { withRestarts } from "../../../src/features/services/io/deploy/deploy.ts";
 import { CodedError } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";

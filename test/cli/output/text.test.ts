@@ -1,8 +1,9 @@
 import t from "tap";
-import { age, bytes, cores, table } from "../../../src/cli/output/table.ts";
+import { age, cores, table } from "../../../src/cli/output/table.ts";
 import { parseDurationMs } from "../../../src/cli/session/duration.ts";
 import { exitCodeOf } from "../../../src/cli/session/exit-code.ts";
 import { withoutQuorum } from "../../../src/cli/session/session.ts";
+import { bytes } from "../../../src/lib/bytes-text.ts";
 import { CodedError } from "../../../src/lib/index.ts";
 
 t.test("a table has aligned columns and no trailing blanks", async (t) => {

@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import { refuseOtherCluster } from "../../../src/api/client/right-cluster.ts";
 import {
   addContext,
   listContexts,
@@ -8,7 +9,6 @@ import {
   useContext,
 } from "../../../src/cli/commands/cluster/context.ts";
 import { chosenContext } from "../../../src/cli/session/contexts/chosen-context.ts";
-import { refuseOtherCluster } from "../../../src/cli/session/contexts/right-cluster.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { typedHere } from "../../../src/cli/session/typed-here.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
-import { buildCall } from "../../../src/cli/deploy/images/build-call.ts";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
+import { buildCall } from "../../../src/features/images/io/deploy/build-call.ts";
 import { refreshAfterMs } from "../../../src/model/spec/index.ts";
 import { problemsOf, valid, web, webFile } from "../parse.ts";
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import { mistypedPaths } from "../../../src/cli/deploy/files/mistyped-paths.ts";
+import { mistypedPaths } from "../../../src/features/file-sync/io/deploy/mistyped-paths.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { writeFiles } from "./files.ts";
 

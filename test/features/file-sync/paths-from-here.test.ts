@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import t from "tap";
-import { withPathsFromHere } from "../../../src/cli/deploy/files/paths-from-here.ts";
+import { withPathsFromHere } from "../../../src/features/file-sync/io/deploy/paths-from-here.ts";
 import { valid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 

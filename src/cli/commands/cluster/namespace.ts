@@ -1,6 +1,7 @@
 import type { NamespaceView, Removed } from "../../../api/contract/index.ts";
+import { bytes } from "../../../lib/bytes-text.ts";
 import { readBytes, readCpuMillis } from "../../../model/spec/values.ts";
-import { bytes, exactCores, table } from "../../output/table.ts";
+import { exactCores, table } from "../../output/table.ts";
 import { warnOfSilentNodes } from "../../rollout/silent-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";

@@ -1,6 +1,7 @@
 import type { NodeDetail } from "../../../api/contract/index.ts";
+import { bytes } from "../../../lib/bytes-text.ts";
 import { counted } from "../../../lib/index.ts";
-import { age, bytes, cores, exactCores, type Facts, factsText, table } from "../../output/table.ts";
+import { age, cores, exactCores, type Facts, factsText, table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationMs } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";

@@ -1,3 +1,4 @@
+import { clusterText } from "../../../api/client/right-cluster.ts";
 import type { NodeView } from "../../../api/contract/index.ts";
 import { startWithinMs, watchMaxMs } from "../../../api/contract/questions.ts";
 import {
@@ -12,7 +13,6 @@ import { table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { parseDurationMs } from "../../session/duration.ts";
-import { clusterText } from "../../session/harm.ts";
 import { type Session, show } from "../../session/session.ts";
 import { type Claim, claim, type Reached, reach } from "../../upgrade/fleet.ts";
 import { followWithCommand } from "../../upgrade/own-command.ts";

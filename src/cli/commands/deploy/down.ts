@@ -1,9 +1,9 @@
 import type { Removed, ServiceView, VolumeView } from "../../../api/contract/index.ts";
+import { isOfAFile, orphansAmong } from "../../../features/services/io/deploy/orphans.ts";
 import { originOf, type ServiceSpec } from "../../../model/spec/index.ts";
 import { namedServices } from "../../project/chosen-services.ts";
 import { noteLeftOver } from "../../project/left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
-import { isOfAFile, orphansAmong } from "../../project/orphans.ts";
 import { otherNameText } from "../../project/other-name.ts";
 import { checkClusterOfProject } from "../../project/project.ts";
 import { tellWhereabouts } from "../../project/whereabouts.ts";

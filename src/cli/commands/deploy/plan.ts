@@ -1,8 +1,10 @@
 import type { WhatIfView } from "../../../api/contract/index.ts";
+import {
+  type PrepareOptions,
+  prepareServices,
+} from "../../../features/services/io/deploy/prepare.ts";
 import { counted } from "../../../lib/index.ts";
 import { readBytes, readCpuMillis } from "../../../model/spec/values.ts";
-import { servicesToSubmit } from "../../deploy/submission.ts";
-import type { SubmissionOptions } from "../../deploy/submission-step.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { noteLeftOver } from "../../project/left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
@@ -16,7 +18,7 @@ import { pendingText } from "../observe/planning.ts";
 import { parsePair } from "./change.ts";
 
 type PlanOptions = ManifestFlags &
-  Pick<SubmissionOptions, "onConflict"> & {
+  Pick<PrepareOptions, "onConflict"> & {
     readonly kill?: readonly string[];
     readonly addNode?: readonly string[];
     readonly scale?: readonly string[];
@@ -34,7 +36,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   if (!readsFile) await checkClusterOfProject(session, options);
   const files = readsFile ? await manifestOptions(session, options) : undefined;
   const services = files
-    ? await servicesToSubmit(session, readManifest(session, options, files), {
+    ? await prepareServices(session, readManifest(session, options, files), {
         isDryRun: true,
         onConflict: options.onConflict,
         files,

@@ -1,14 +1,11 @@
-import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
+import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
 import { codeOf } from "../../../lib/index.ts";
-import type { ServiceSpec } from "../../../model/spec/index.ts";
-import { servicesToSubmit } from "../../deploy/submission.ts";
-import type { SubmissionOptions } from "../../deploy/submission-step.ts";
 import { describeAddresses, portWarnings } from "../../output/addresses-text.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { namedServices, withDependencies } from "../../project/chosen-services.ts";
 import { noteLeftOver } from "../../project/left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
-import { orphansAmong, withRenameHint } from "../../project/orphans.ts";
+import { withRenameHint } from "../../project/orphans.ts";
 import { tellWhereabouts } from "../../project/whereabouts.ts";
 import { withAwaitedUrls } from "../../rollout/awaited-urls.ts";
 import { followRollout } from "../../rollout/follow.ts";
@@ -19,11 +16,11 @@ import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { confirmHarm, serviceLoss } from "../../session/harm.ts";
 import type { Session } from "../../session/session.ts";
 import { within } from "../../session/within.ts";
-import { type QueueFlags, queueQuery } from "../cluster/queue.ts";
-import { withRestarts, withScales } from "./up-flags.ts";
+import type { QueueFlags } from "../cluster/queue.ts";
+import { withScales } from "./up-flags.ts";
 
 type UpOptions = ManifestFlags &
-  Pick<SubmissionOptions, "onConflict" | "registryAuth"> &
+  Pick<DeployOptions, "onConflict" | "registryAuth" | "removeOrphans" | "build" | "pull"> &
   YesFlag &
   QueueFlags & {
     readonly detach?: boolean;
@@ -32,10 +29,7 @@ type UpOptions = ManifestFlags &
     readonly deps?: boolean;
     readonly scale?: readonly string[];
     readonly forceRecreate?: boolean;
-    readonly removeOrphans?: boolean;
     readonly dryRun?: boolean;
-    readonly build?: boolean;
-    readonly pull?: "always" | "missing" | "never";
   };
 
 /** `skein up`: reads the file, submits it, shows the change and follows it to its end. */
@@ -52,7 +46,7 @@ export async function up(
   const { isInDoubt, otherFolder, remember } = await tellWhereabouts(session, files, manifest);
   if (isInDoubt && !options.dryRun)
     await confirm(session, { yes: options.yes, question: "Deploy it all the same?" });
-  const specs = await servicesToSubmit(session, manifest, {
+  const { applied, removed, preparedAtMs } = await deploy(session, manifest, {
     isDryRun: options.dryRun ?? false,
     onConflict: options.onConflict,
     registryAuth: options.registryAuth,
@@ -60,14 +54,18 @@ export async function up(
     build: options.build,
     pull: options.pull,
     only: names.length === 0 ? undefined : chosen,
+    queue: options.queue,
+    recreate: options.forceRecreate ? named.map(({ name }) => name) : [],
+    removeOrphans: options.removeOrphans,
+    confirmRemoval: (orphans) =>
+      confirmHarm(session, options, "removes", () => orphans.map(serviceLoss)),
+  }).catch(async (error: unknown) => {
+    throw await withRenameHint(session, error, { namespace, files });
   });
-  const since = new Date(session.now());
-  const applied = await submit(session, { namespace, specs, named, files }, options).catch(
-    async (error: unknown) => {
-      throw await withRenameHint(session, error, { namespace, files });
-    },
-  );
-  if (!options.dryRun) remember();
+  if (!options.dryRun) {
+    await warnOfSilentNodes(session, removed);
+    remember();
+  }
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
   if (!options.removeOrphans) noteLeftOver(session, files, applied.others, otherFolder);
@@ -101,50 +99,11 @@ export async function up(
   else session.print(describeAddresses(services, status));
   // The tasks run all the same, so that this is no failure.
   for (const warning of portWarnings(services, status)) session.note(`warning: ${warning}\n`);
+  const since = new Date(preparedAtMs);
   for (const { node, service, message } of await refusedStarts(session, services, since)) {
     session.note(`warning: ${node} could not start ${service}, others run it: ${message}\n`);
   }
   await noteNameless(session, namespace);
-}
-
-type Submission = {
-  readonly namespace: string;
-  readonly specs: ServiceSpec[];
-  /** Without those that only come along as dependencies. */
-  readonly named: readonly ServiceSpec[];
-  readonly files: ParseManifestOptions;
-};
-
-async function submit(
-  session: Session,
-  { namespace, specs, named, files }: Submission,
-  options: UpOptions,
-) {
-  const { client, signal } = session;
-  const { dryRun = false, pull, forceRecreate } = options;
-  const hasSteps = forceRecreate || options.removeOrphans;
-  const present = hasSteps
-    ? await client.call("listServices", { query: { namespace }, signal })
-    : [];
-  const orphans = options.removeOrphans ? orphansAmong(present, files) : [];
-  const remove = orphans.map(({ name }) => ({ namespace, name }));
-  if (!dryRun) await confirmHarm(session, options, "removes", () => orphans.map(serviceLoss));
-  const applied = await client.call("applyServices", {
-    // Nobody would be there to restart them when a quorum is back.
-    query: queueQuery(forceRecreate ? { queue: false } : options),
-    body: { services: specs, dryRun, pull, ...(remove.length > 0 && { remove }) },
-    signal,
-  });
-  const verb = dryRun ? "would remove" : "removed";
-  for (const { name } of remove)
-    session.note(`${verb} ${namespace}/${name}, which is not in the file\n`);
-  if (!dryRun) await warnOfSilentNodes(session, remove);
-  if (!forceRecreate) return applied;
-  const before = present.filter(({ name }) => named.some((each) => each.name === name));
-  return {
-    ...applied,
-    changes: await withRestarts(session, applied.changes, { before, isDryRun: dryRun }),
-  };
 }
 
 async function noteNameless({ client, signal, note }: Session, namespace: string): Promise<void> {

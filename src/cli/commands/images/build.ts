@@ -1,5 +1,5 @@
+import { Builder } from "../../../features/images/io/deploy/builder.ts";
 import { type BuildSpec, pinnedByContent, serviceOfContext } from "../../../model/spec/index.ts";
-import { Builder } from "../../deploy/images/builder.ts";
 import { shortImage } from "../../output/table.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";

@@ -1,7 +1,8 @@
+import { deliverImage } from "../../../features/images/io/deploy/deliver-image.ts";
+import { findLocalImage } from "../../../features/images/io/deploy/docker-command.ts";
+import { bytes } from "../../../lib/bytes-text.ts";
 import { isImageName, isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
-import { deliverImage } from "../../deploy/images/deliver-image.ts";
-import { findLocalImage } from "../../deploy/images/docker-command.ts";
-import { bytes, shortImage, table } from "../../output/table.ts";
+import { shortImage, table } from "../../output/table.ts";
 import { watchTransfers } from "../../output/transfer-watch.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";

@@ -1,5 +1,5 @@
+import { prepareServices } from "../../../features/services/io/deploy/prepare.ts";
 import { quoted } from "../../../lib/index.ts";
-import { servicesToSubmit } from "../../deploy/submission.ts";
 import { namedServices } from "../../project/chosen-services.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -27,7 +27,7 @@ export async function pull(
   const files = { ...(await manifestOptions(session, flags)), services: names };
   const manifest = readManifest(session, flags, files);
   const only = namedServices(manifest, names);
-  const services = await servicesToSubmit(session, manifest, {
+  const services = await prepareServices(session, manifest, {
     isDryRun: true,
     build: false,
     files,

@@ -1,4 +1,7 @@
 import { createInterface } from "node:readline/promises";
+import { dockerLoginFor } from "../../../features/images/io/deploy/docker-logins.ts";
+import { storeLogin } from "../../../features/images/io/deploy/store-login.ts";
+import { readValueBytes } from "../../../features/secrets/io/deploy/value-bytes.ts";
 import {
   loginName,
   type RegistryLogin,
@@ -6,12 +9,9 @@ import {
   registryOf,
 } from "../../../model/spec/images/registry-login.ts";
 import { maxValueBytes } from "../../../model/spec/storage/value-spec.ts";
-import { dockerLoginFor } from "../../deploy/registries/docker-logins.ts";
-import { storeLogin } from "../../deploy/registries/store-login.ts";
 import { age, table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
-import { readValueBytes } from "../../session/value-bytes.ts";
 
 type LoginOptions = { readonly username?: string; readonly passwordStdin?: boolean };
 

@@ -1,5 +1,6 @@
 import type { DoctorNode, DoctorView } from "../../../api/contract/index.ts";
-import { bytes, table } from "../../output/table.ts";
+import { bytes } from "../../../lib/bytes-text.ts";
+import { table } from "../../output/table.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
 

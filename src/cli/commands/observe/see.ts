@@ -1,6 +1,7 @@
 import type { NodeView, ServiceView, TaskView } from "../../../api/contract/index.ts";
+import { bytes } from "../../../lib/bytes-text.ts";
 import { shortEndpoints } from "../../output/addresses-text.ts";
-import { age, bytes, cores, exactCores, shortImage, table } from "../../output/table.ts";
+import { age, cores, exactCores, shortImage, table } from "../../output/table.ts";
 import { taskTable, transfersFor } from "../../output/task-table.ts";
 import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { showQueued } from "../cluster/queue.ts";

@@ -1,17 +1,18 @@
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import type { ValueView } from "../../../api/contract/index.ts";
+import { readValueBytes } from "../../../features/secrets/io/deploy/value-bytes.ts";
+import { bytes } from "../../../lib/bytes-text.ts";
 import { maxValueBytes, type ValueKind } from "../../../model/spec/storage/value-spec.ts";
 import type { ValueName } from "../../../model/state/index.ts";
 import { describeChanges } from "../../output/changes-text.ts";
-import { age, bytes, table } from "../../output/table.ts";
+import { age, table } from "../../output/table.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { nameInProject, nameToFill } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmHarm } from "../../session/harm.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
-import { readValueBytes } from "../../session/value-bytes.ts";
 
 type SetOptions = {
   readonly file: string | undefined;

@@ -1,6 +1,7 @@
 import type { VolumeList, VolumeView } from "../../../api/contract/index.ts";
+import { bytes } from "../../../lib/bytes-text.ts";
 import { saveCommand } from "../../output/save-volume.ts";
-import { bytes, table } from "../../output/table.ts";
+import { table } from "../../output/table.ts";
 import { nameInProject } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";

@@ -3,6 +3,7 @@ import { relative, resolve } from "node:path";
 import { isatty } from "node:tty";
 import type { ServiceView } from "../../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
+import { prepareServices } from "../../../features/services/io/deploy/prepare.ts";
 import {
   containersOf,
   type Manifest,
@@ -15,7 +16,6 @@ import {
 import { serviceNameProblem } from "../../../model/state/names.ts";
 import { madeUpFile, namedVolumes } from "../../deploy/one-off.ts";
 import { checkOutdated } from "../../deploy/outdated.ts";
-import { servicesToSubmit } from "../../deploy/submission.ts";
 import { requireTerminal } from "../../exec/console.ts";
 import { launch } from "../../exec/launch.ts";
 import { namedServices, withDependencies } from "../../project/chosen-services.ts";
@@ -105,7 +105,7 @@ async function prepared(
   const services = manifest.services.map((each) => (each === own ? { ...own, ingress: [] } : each));
   const only = [own, ...needs.missing];
   const how = { isDryRun: false, only, keepsValuesInUse: true, build, registryAuth, files };
-  const specs = await servicesToSubmit(session, { ...manifest, services }, how);
+  const specs = await prepareServices(session, { ...manifest, services }, how);
   const service = specs.find((each) => each.name === own.name) ?? own;
   return { service, others: specs.filter((each) => each !== service) };
 }

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
+import { handOverLogins } from "../../../features/images/io/deploy/hand-over.ts";
 import { oneOffSpec, type RunOptions } from "../../deploy/one-off.ts";
-import { handOverLogins } from "../../deploy/registries/hand-over.ts";
 import { noteUnreadInput, requireTerminal } from "../../exec/console.ts";
 import { launch } from "../../exec/launch.ts";
 import { noteServiceAsImage } from "../../project/whole-project.ts";

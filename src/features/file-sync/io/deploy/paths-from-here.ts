@@ -1,7 +1,6 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
-import { type ParseManifestOptions, parseManifest } from "../../../compose/parse-manifest.ts";
-import { inside } from "../../../features/file-sync/index.ts";
+import { type ParseManifestOptions, parseManifest } from "../../../../compose/parse-manifest.ts";
 import {
   localPath,
   type Manifest,
@@ -9,7 +8,8 @@ import {
   machinePathOf,
   mountsOf,
   type ServiceSpec,
-} from "../../../model/spec/index.ts";
+} from "../../../../model/spec/index.ts";
+import { inside } from "../../index.ts";
 import { withMounts } from "./shipments.ts";
 
 type Surroundings = {

@@ -1,4 +1,6 @@
-import type { ImageFacts } from "../../../agent/runtime/image-store.ts";
+import type { ImageFacts } from "../../../../agent/runtime/image-store.ts";
+import type { DeployContext } from "../../../../api/client/deploy-context.ts";
+import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import {
   type BuildSpec,
   builtImageName,
@@ -8,57 +10,69 @@ import {
   pinnedByContent,
   refreshAfterMs,
   type ServiceSpec,
-} from "../../../model/spec/index.ts";
-import type { Session } from "../../session/session.ts";
-import type { SubmissionOptions } from "../submission-step.ts";
+  serviceOfContext,
+} from "../../../../model/spec/index.ts";
 import { Builder } from "./builder.ts";
 import { deliverImage } from "./deliver-image.ts";
 import { findLocalImage } from "./docker-command.ts";
 
+export type BuildOptions = {
+  readonly files: ParseManifestOptions;
+  readonly isDryRun: boolean;
+  /** Builds only the images that these services need. */
+  readonly only?: readonly ServiceSpec[] | undefined;
+  /** Whether all images are built, or none; absent: those that are missing. */
+  readonly build?: boolean | undefined;
+  /** Overrides the pull policies of the services. */
+  readonly pull?: "always" | "missing" | "never" | undefined;
+};
+
 /** Builds what has to be built, hands it to the cluster, and names it by its content. */
 export async function withBuiltImages(
-  session: Session,
+  context: DeployContext,
   manifest: Manifest,
-  options: SubmissionOptions,
+  options: BuildOptions,
 ): Promise<Manifest> {
-  const builder = new Builder(session, manifest, options.files);
+  const builder = new Builder(context, manifest, options.files);
+  const { builds = [] } = manifest;
+  const needed = options.only ? buildsFor(builds, options.only) : builds;
   const pins = new Map<string, string>();
   // Services that name one image run one image, as in Compose.
-  for (const [image, [build]] of Map.groupBy(manifest.builds ?? [], (each) => each.image)) {
+  for (const [image, [build]] of Map.groupBy(needed, (each) => each.image)) {
     if (build === undefined) continue;
-    const { local, isDue } = await judge(session, { manifest, build }, options);
+    const { local, isDue } = await judge(context, { manifest, build }, options);
     if (isDue && options.isDryRun)
-      session.note(
+      context.note(
         `${build.service}: ${image} would be built. What that changes is shown only after: skein build\n`,
       );
     const facts = isDue && !options.isDryRun ? await builder.build(build) : local;
     if (facts === undefined) continue;
     pins.set(image, pinnedByContent(image, facts.fingerprint));
     if (options.isDryRun) continue;
-    const notices = await deliverImage(session, image, {
+    const notices = await deliverImage(context, image, {
       ...facts,
       isBuilt: isDue || isUnnamed(manifest, build),
     });
     if (build.keys.platforms.length === 1) continue;
-    for (const notice of notices) session.note(`warning: ${notice}\n`);
+    for (const notice of notices) context.note(`warning: ${notice}\n`);
   }
   return { ...manifest, services: manifest.services.map((spec) => withPins(spec, pins)) };
 }
 
 /** Whether it is to be built; `local` is this machine's image, unless a registry's goes before it. */
 async function judge(
-  session: Session,
+  context: DeployContext,
   { manifest, build }: { readonly manifest: Manifest; readonly build: BuildSpec },
-  options: SubmissionOptions,
+  options: BuildOptions,
 ): Promise<{ readonly local: ImageFacts | undefined; readonly isDue: boolean }> {
-  const { client, signal } = session;
+  const { client, signal } = context;
   const { image, keys } = build;
   const containers = manifest.services.flatMap(({ name: service, template }) =>
     containersOf(template).filter(({ name }) => (name || service) === build.service),
   );
   const written = containers[0]?.template.pullPolicy;
   const policy = neverPulls(written) ? written : (options.pull ?? written);
-  const found = await findLocalImage(session, image).catch((error: unknown) => {
+  const found = await findLocalImage(context, image).catch((error: unknown) => {
     // Who builds nothing needs no engine.
     if (options.build !== false && !options.isDryRun) throw error;
     return undefined;
@@ -99,4 +113,31 @@ function withPins(spec: ServiceSpec, pins: ReadonlyMap<string, string>): Service
       ...(pod && { pod: { ...pod, others: pod.others.map(pinned) } }),
     },
   };
+}
+
+/** Those of the images that these services run, and of what the images are made of. */
+function buildsFor(
+  builds: readonly BuildSpec[],
+  chosen: readonly ServiceSpec[],
+): readonly BuildSpec[] {
+  const images = chosen.flatMap(({ template }) =>
+    containersOf(template).map((each) => each.template.image),
+  );
+  const needed = new Set(builds.filter(({ image }) => images.includes(image)));
+  for (const { keys } of needed) {
+    const bases = Object.values(keys.additional_contexts).map(serviceOfContext);
+    for (const build of builds) if (bases.includes(build.service)) needed.add(build);
+  }
+  return builds.filter((build) => needed.has(build));
+}
+
+/** Builds the images of these services locally, without uploading them. Shows output only on failure. */
+export async function rebuildImages(
+  context: DeployContext,
+  manifest: Manifest,
+  { files, only }: Pick<BuildOptions, "files"> & { readonly only: readonly ServiceSpec[] },
+): Promise<void> {
+  const builder = new Builder(context, manifest, files);
+  for (const build of buildsFor(manifest.builds ?? [], only))
+    await builder.build(build, { isQuiet: true });
 }

@@ -1,18 +1,17 @@
-import type { CheckedDelivery, Obstacles } from "../../../api/contract/index.ts";
-import { below, inside } from "../../../features/file-sync/index.ts";
-import { CliError } from "../../session/cli-error.ts";
-import type { Session } from "../../session/session.ts";
-import type { SubmissionOptions } from "../submission-step.ts";
+import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
+import type { CheckedDelivery, Obstacles } from "../../../../api/contract/index.ts";
+import { below, inside } from "../../index.ts";
+import type { FileSyncOptions } from "./options.ts";
 import type { Shipment } from "./shipments.ts";
 import { upload } from "./upload.ts";
 
 /** Asks the nodes what the changes would meet, and refuses them unless it is said who gives way. */
 export async function settleConflicts(
-  session: Session,
+  context: DeployContext,
   changed: readonly Shipment[],
-  { isDryRun, onConflict }: Pick<SubmissionOptions, "isDryRun" | "onConflict">,
+  { isDryRun, onConflict }: Pick<FileSyncOptions, "isDryRun" | "onConflict">,
 ): Promise<void> {
-  const { client, signal, note } = session;
+  const { client, signal, note } = context;
   const overwrite = onConflict === "overwrite" && !isDryRun;
   const conflicts: string[] = [];
   const stuck: string[] = [];
@@ -20,7 +19,7 @@ export async function settleConflicts(
     const { path, within = "", pieces } = mount.delivery;
     const [listing] = pieces;
     if (mount.kind !== "volume" || load === undefined || listing === undefined) continue;
-    await upload(session, load.pieces.slice(0, 1));
+    await upload(context, load.pieces.slice(0, 1));
     const body = { volume: mount.source, within, listing, overwrite };
     const checked = await client.call("checkDelivery", { body, signal });
     for (const line of linesOf(mount, checked, "conflicts")) conflicts.push(line);
@@ -39,7 +38,7 @@ export async function settleConflicts(
   }
   if (conflicts.length === 0) return;
   if (onConflict === undefined) {
-    throw new CliError(
+    throw new DeployError(
       "conflict",
       `Changed both here and by the application:\n${listed(conflicts)}Nothing was submitted. Make both sides the same (\`skein exec\` shows the application's), or choose:\n  --on-conflict keep       the application's version stays\n  --on-conflict overwrite  the version from here replaces it`,
     );

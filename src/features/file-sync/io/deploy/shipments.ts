@@ -1,21 +1,6 @@
-import type { DeliveriesView } from "../../../api/contract/index.ts";
-import {
-  Layout,
-  mountPointsOf,
-  type Place,
-  placeIn,
-  sharersOf,
-  type Use,
-} from "../../../features/file-sync/index.ts";
-import { volumeNameOf } from "../../../features/file-sync/io/digest.ts";
-import {
-  findPlace,
-  type LocalFiles,
-  listLocalFiles,
-  type Origin,
-} from "../../../features/file-sync/io/local-files.ts";
-import { type LoadedPiece, makeParcel } from "../../../features/file-sync/io/parcel.ts";
-import { messageOf } from "../../../lib/index.ts";
+import { DeployError } from "../../../../api/client/deploy-context.ts";
+import type { DeliveriesView } from "../../../../api/contract/index.ts";
+import { messageOf } from "../../../../lib/index.ts";
 import {
   containersOf,
   isLocalMount,
@@ -24,8 +9,11 @@ import {
   mountsOf,
   runsPerNode,
   type ServiceSpec,
-} from "../../../model/spec/index.ts";
-import { CliError } from "../../session/cli-error.ts";
+} from "../../../../model/spec/index.ts";
+import { Layout, mountPointsOf, type Place, placeIn, sharersOf, type Use } from "../../index.ts";
+import { volumeNameOf } from "../digest.ts";
+import { findPlace, type LocalFiles, listLocalFiles, type Origin } from "../local-files.ts";
+import { type LoadedPiece, makeParcel } from "../parcel.ts";
 
 type Delivery = NonNullable<MountSpec["delivery"]>;
 type Load = LocalFiles & { readonly pieces: readonly LoadedPiece[] };
@@ -194,6 +182,6 @@ function explained<T>(what: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
-    throw new CliError("usage", `${what} cannot be delivered: ${messageOf(cause)}`, { cause });
+    throw new DeployError("usage", `${what} cannot be delivered: ${messageOf(cause)}`, { cause });
   }
 }

@@ -1,15 +1,14 @@
 import { readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { codeOf } from "../../../lib/index.ts";
+import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
+import { codeOf } from "../../../../lib/index.ts";
 import {
   type RegistryLogin,
   registryAt,
   serverAddressOf,
-} from "../../../model/spec/images/registry-login.ts";
-import { CliError } from "../../session/cli-error.ts";
-import type { Session } from "../../session/session.ts";
+} from "../../../../model/spec/images/registry-login.ts";
 
-type Here = Pick<Session, "environment" | "workingDirectory" | "signal">;
+type Here = Pick<DeployContext, "environment" | "workingDirectory" | "signal">;
 
 /** A helper may ask its user to unlock a key ring. */
 const helperTimeoutMs = 60_000;
@@ -47,7 +46,7 @@ async function readConfig({ environment, workingDirectory }: Here): Promise<Fiel
     return fieldsOf(JSON.parse((await readFile(file, "utf8")).trim() || "{}"));
   } catch (error) {
     if (codeOf(error) === "ENOENT") return {};
-    throw new CliError(
+    throw new DeployError(
       "usage",
       `${file} cannot be read (${codeOf(error) ?? "not as Docker writes it"}).`,
     );
@@ -84,7 +83,10 @@ async function askHelper(
   const { error, output } = await ended.promise;
   signal.throwIfAborted();
   if (codeOf(error) === "ENOENT")
-    throw new CliError("usage", `${program}, which Docker's config.json names, is not installed.`);
+    throw new DeployError(
+      "usage",
+      `${program}, which Docker's config.json names, is not installed.`,
+    );
   if (output.startsWith("credentials not found")) return undefined;
   try {
     const { Username: username, Secret: secret } = fieldsOf(JSON.parse(output));
@@ -92,7 +94,7 @@ async function askHelper(
       username === "<token>" ? { identitytoken: secret } : { username, password: secret },
     );
   } catch {
-    throw new CliError(
+    throw new DeployError(
       "failed",
       `${program} gave no login. To see why: echo ${address} | ${program} get`,
     );

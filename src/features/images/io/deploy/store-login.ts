@@ -1,9 +1,9 @@
-import type { RegistryLogin } from "../../../model/spec/images/registry-login.ts";
-import type { Session } from "../../session/session.ts";
+import type { DeployContext } from "../../../../api/client/deploy-context.ts";
+import type { RegistryLogin } from "../../../../model/spec/images/registry-login.ts";
 
 /** The user's name is sealed with the rest: some registries take a token in its place. */
 export async function storeLogin(
-  { client, signal }: Session,
+  { client, signal }: DeployContext,
   name: string,
   login: RegistryLogin,
   how: { readonly goesWithUsers?: true } = {},

@@ -1,8 +1,8 @@
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { inside } from "../../../features/file-sync/index.ts";
-import { nearest } from "../../../lib/nearest.ts";
-import type { MountSpec } from "../../../model/spec/index.ts";
+import { nearest } from "../../../../lib/nearest.ts";
+import type { MountSpec } from "../../../../model/spec/index.ts";
+import { inside } from "../../index.ts";
 
 /**
  * A warning for each source in the project's folder that is missing beside one of much the same

@@ -3,11 +3,10 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
-import type { ImageFacts } from "../../../agent/runtime/image-store.ts";
-import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
-import { type BuildSpec, isLocalContext, type Manifest } from "../../../model/spec/index.ts";
-import { CliError } from "../../session/cli-error.ts";
-import type { Session } from "../../session/session.ts";
+import type { ImageFacts } from "../../../../agent/runtime/image-store.ts";
+import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
+import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
+import { type BuildSpec, isLocalContext, type Manifest } from "../../../../model/spec/index.ts";
 import { buildCall } from "./build-call.ts";
 import { findLocalImage, readDocker, remedyFor, runDocker } from "./docker-command.ts";
 
@@ -16,29 +15,29 @@ const maxKeptOutput = 16_384;
 
 /** Builds the images of one project on this machine. */
 export class Builder {
-  readonly #session: Session;
+  readonly #context: DeployContext;
   readonly #manifest: Manifest;
   readonly #files: ParseManifestOptions;
   #hasBuildx: boolean | undefined;
 
-  constructor(session: Session, manifest: Manifest, files: ParseManifestOptions) {
-    this.#session = session;
+  constructor(context: DeployContext, manifest: Manifest, files: ParseManifestOptions) {
+    this.#context = context;
     this.#manifest = manifest;
     this.#files = files;
   }
 
   async build(build: BuildSpec, { isQuiet = false } = {}): Promise<ImageFacts> {
-    const session = this.#session;
+    const context = this.#context;
     const { service, image, keys } = build;
     if (isLocalContext(keys.context) && !existsSync(this.#locate(keys.context))) {
-      throw new CliError(
+      throw new DeployError(
         "usage",
         `${service} is built from ${this.#locate(keys.context)}, which is not there. Mend \`build.context\`.`,
       );
     }
     this.#hasBuildx ??=
-      session.environment["DOCKER_BUILDKIT"] !== "0" &&
-      (await runDocker(session, { args: ["buildx", "version"] }, () => undefined));
+      context.environment["DOCKER_BUILDKIT"] !== "0" &&
+      (await runDocker(context, { args: ["buildx", "version"] }, () => undefined));
     const call = buildCall(build, {
       hasBuildx: this.#hasBuildx,
       platform: await this.#platformOf(build),
@@ -51,13 +50,13 @@ export class Builder {
     const say = (output: string) => {
       const plain = stripVTControlCharacters(output).replace(/\r+\n?/g, "\n");
       kept = (kept + plain).slice(-maxKeptOutput);
-      if (!isQuiet) session.note(plain);
+      if (!isQuiet) context.note(plain);
     };
     say(`${service}: building ${image}\n`);
-    const built = (await runDocker(session, call, say)) && (await findLocalImage(session, image));
+    const built = (await runDocker(context, call, say)) && (await findLocalImage(context, image));
     if (built) return built;
-    if (isQuiet) session.note(kept);
-    throw new CliError(
+    if (isQuiet) context.note(kept);
+    throw new DeployError(
       "failed",
       `The build of ${service} has failed, as \`docker\` says above.${remedyFor(kept)}`,
     );
@@ -66,9 +65,9 @@ export class Builder {
   async #platformOf({ service, keys: { platforms } }: BuildSpec): Promise<string | undefined> {
     if (platforms.length <= 1) return platforms[0];
     const format = "--format={{.Server.Os}}/{{.Server.Arch}}";
-    const own = (await readDocker(this.#session, ["version", format], text)).trim();
+    const own = (await readDocker(this.#context, ["version", format], text)).trim();
     const chosen = platforms.find((each) => `${each}/`.startsWith(`${own}/`)) ?? platforms[0];
-    this.#session.note(
+    this.#context.note(
       `notice: ${service} is built for ${chosen} only; \`platform\` chooses another\n`,
     );
     return chosen;
@@ -81,7 +80,7 @@ export class Builder {
     const { variable, read } = source?.kind === "environment" ? source : { variable: key };
     const value = read?.() ?? environment[variable];
     if (value !== undefined) return { value };
-    throw new CliError(
+    throw new DeployError(
       "usage",
       `A build needs the secret \`${key}\`. Set the variable ${variable}.`,
     );
@@ -90,7 +89,7 @@ export class Builder {
   #locate(path: string): string {
     const { projectPath = "" } = this.#files;
     return resolve(
-      this.#session.workingDirectory,
+      this.#context.workingDirectory,
       projectPath,
       path.replace(/^~(?=\/|$)/, homedir),
     );

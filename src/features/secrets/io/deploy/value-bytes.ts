@@ -1,13 +1,12 @@
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
-import { codeOf, messageOf } from "../../lib/index.ts";
-import { CliError } from "./cli-error.ts";
-import { openPipe, readPipe } from "./pipe.ts";
-import type { Session } from "./session.ts";
+import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
+import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { openPipe, readPipe } from "../../../../lib/io/pipe.ts";
 
 /** A file or a pipe, byte for byte. `what` it holds is for messages: `the secret db`. */
 export async function readValueBytes(
-  { workingDirectory, signal }: Session,
+  { workingDirectory, signal }: DeployContext,
   file: string,
   { what, maxBytes }: { readonly what: string; readonly maxBytes: number },
 ): Promise<Buffer> {
@@ -22,7 +21,7 @@ export async function readValueBytes(
     why = reasons[codeOf(error) ?? ""] ?? messageOf(error);
   }
   const from = file === "-" ? "standard input" : file;
-  throw new CliError("usage", `Cannot read ${what} from ${from}: ${why}.`);
+  throw new DeployError("usage", `Cannot read ${what} from ${from}: ${why}.`);
 }
 
 const reasons: Readonly<Record<string, string>> = {

@@ -1,10 +1,10 @@
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { handOverLogins } from "../../../src/cli/deploy/registries/hand-over.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
+import { handOverLogins } from "../../../src/features/images/io/deploy/hand-over.ts";
 import { serviceSpec, template } from "../../builders.ts";
-import { quietSession } from "../views.ts";
+import { quietSession } from "../../cli/views.ts";
 
 const helper = `#!/bin/sh
 read -r address

@@ -1,29 +1,28 @@
 import { realpathSync } from "node:fs";
 import { homedir } from "node:os";
-import type { DeliveriesView } from "../../../api/contract/index.ts";
-import { inside } from "../../../features/file-sync/index.ts";
-import { findPlace, type Origin } from "../../../features/file-sync/io/local-files.ts";
-import { codeOf } from "../../../lib/index.ts";
-import type { Manifest, ServiceSpec } from "../../../model/spec/index.ts";
-import { bytes } from "../../output/table.ts";
-import { CliError } from "../../session/cli-error.ts";
-import type { Session } from "../../session/session.ts";
-import type { SubmissionOptions } from "../submission-step.ts";
+import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
+import type { DeliveriesView } from "../../../../api/contract/index.ts";
+import { bytes } from "../../../../lib/bytes-text.ts";
+import { codeOf } from "../../../../lib/index.ts";
+import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
+import { inside } from "../../index.ts";
+import { findPlace, type Origin } from "../local-files.ts";
 import { settleConflicts } from "./conflicts.ts";
+import type { FileSyncOptions } from "./options.ts";
 import { type Shipment, shipmentsOf, withShipments } from "./shipments.ts";
 import { describeShipments } from "./shipments-text.ts";
 import { upload } from "./upload.ts";
 
 /** Sends what the services mount from `project`, and gives them as they name it in the cluster. */
 export async function deliver(
-  session: Session,
+  context: DeployContext,
   manifest: Manifest,
-  options: Pick<SubmissionOptions, "isDryRun" | "onConflict" | "only"> & {
+  options: Pick<FileSyncOptions, "isDryRun" | "onConflict" | "only"> & {
     readonly project: string;
   },
 ): Promise<ServiceSpec[]> {
-  const { client, signal, environment } = session;
-  const known = await knownDeliveries(session, manifest.namespace);
+  const { client, signal, environment } = context;
+  const known = await knownDeliveries(context, manifest.namespace);
   const origin = { project: realpathSync(options.project), home: environment["HOME"] || homedir() };
   const all = shipmentsOf(manifest, origin, known);
   const shipments = ofChosen(all, options.only);
@@ -35,31 +34,31 @@ export async function deliver(
         mount.delivery.pieces[0]?.digest !== delivery.pieces[0]?.digest,
     ),
   );
-  await settleConflicts(session, changed, options);
-  for (const line of describeShipments(shipments, changed, known)) session.note(`${line}\n`);
-  warnOfSecrets(session, manifest, { shipments, origin });
+  await settleConflicts(context, changed, options);
+  for (const line of describeShipments(shipments, changed, known)) context.note(`${line}\n`);
+  warnOfSecrets(context, manifest, { shipments, origin });
   if (!options.isDryRun) {
     // Also what has not changed, which a cluster that has lost it gets back this way.
     const sent = await upload(
-      session,
+      context,
       shipments.flatMap(({ load }) => load?.pieces ?? []),
     );
     const pieces = changed.flatMap(({ mount }) => mount.delivery.pieces);
     if (pieces.length > 0) await client.call("spreadContent", { body: { pieces }, signal });
-    if (sent > 0) session.note(`files: sent ${bytes(sent)}\n`);
+    if (sent > 0) context.note(`files: sent ${bytes(sent)}\n`);
   }
   return manifest.services.map((spec) => withShipments(spec, all));
 }
 
 /** Those of the paths that these services mount, whoever else does. */
-function ofChosen(all: readonly Shipment[], only: SubmissionOptions["only"]): readonly Shipment[] {
+function ofChosen(all: readonly Shipment[], only: FileSyncOptions["only"]): readonly Shipment[] {
   const own = all.filter(({ spec }) => only?.some(({ name }) => name === spec.name) ?? true);
   const paths = new Set(own.map(({ place }) => place.path));
   return all.filter(({ place }) => paths.has(place.path));
 }
 
 async function knownDeliveries(
-  { client, signal }: Session,
+  { client, signal }: DeployContext,
   namespace: string,
 ): Promise<DeliveriesView> {
   try {
@@ -68,12 +67,12 @@ async function knownDeliveries(
     if (codeOf(cause) !== "not_found") throw cause;
     const message =
       "The daemon is too old to take files that lie beside the manifest. Upgrade it, or mount absolute paths of the nodes.";
-    throw new CliError("conflict", message, { cause });
+    throw new DeployError("conflict", message, { cause });
   }
 }
 
 function warnOfSecrets(
-  { note }: Session,
+  { note }: DeployContext,
   { secrets }: Manifest,
   { shipments, origin }: { readonly shipments: readonly Shipment[]; readonly origin: Origin },
 ): void {

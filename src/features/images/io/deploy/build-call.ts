@@ -1,6 +1,6 @@
 import { isAbsolute, resolve } from "node:path";
-import { type BuildSpec, isLocalContext, serviceOfContext } from "../../../model/spec/index.ts";
-import { CliError } from "../../session/cli-error.ts";
+import { DeployError } from "../../../../api/client/deploy-context.ts";
+import { type BuildSpec, isLocalContext, serviceOfContext } from "../../../../model/spec/index.ts";
 import type { DockerCall } from "./docker-command.ts";
 
 export type BuildSurroundings = {
@@ -23,7 +23,7 @@ export function buildCall(
     (key) => Object.keys(keys[key]).length > 0,
   );
   if (!hasBuildx && beyond !== undefined) {
-    throw new CliError(
+    throw new DeployError(
       "failed",
       `The build of ${service} has \`${beyond}\`, for which \`docker\` needs its buildx plugin. Install that on this machine.`,
     );

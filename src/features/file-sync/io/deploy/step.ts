@@ -1,22 +1,31 @@
 import { resolve } from "node:path";
-import { isLocalMount, mountsOf } from "../../../model/spec/index.ts";
-import type { SubmissionStep } from "../submission-step.ts";
+import type { DeployContext } from "../../../../api/client/deploy-context.ts";
+import { isLocalMount, type Manifest, mountsOf } from "../../../../model/spec/index.ts";
+import type { FileSyncOptions } from "./options.ts";
 
 /** Hands the cluster the files beside the manifest that its services mount. */
-export const deliverFiles: SubmissionStep = async (session, read, options) => {
-  const manifest = await takePathsFromHere(session, read, options);
+export async function deliverFiles(
+  context: DeployContext,
+  read: Manifest,
+  options: FileSyncOptions,
+): Promise<Manifest> {
+  const manifest = await takePathsFromHere(context, read, options);
   const mounts = manifest.services.flatMap(({ template }) => mountsOf(template));
   if (!mounts.some(({ kind }) => kind === "bind")) return manifest;
-  const project = resolve(session.workingDirectory, options.files.projectPath ?? ".");
+  const project = resolve(context.workingDirectory, options.files.projectPath ?? ".");
   const { mistypedPaths } = await import("./mistyped-paths.ts");
-  for (const line of mistypedPaths(mounts, project)) session.note(`${line}\n`);
+  for (const line of mistypedPaths(mounts, project)) context.note(`${line}\n`);
   if (!mounts.some(isLocalMount)) return manifest;
   const { deliver } = await import("./deliver.ts");
-  return { ...manifest, services: await deliver(session, manifest, { ...options, project }) };
-};
+  return { ...manifest, services: await deliver(context, manifest, { ...options, project }) };
+}
 
-const takePathsFromHere: SubmissionStep = async (session, manifest, { files }) => {
-  const { client, signal, workingDirectory, note } = session;
+async function takePathsFromHere(
+  context: DeployContext,
+  manifest: Manifest,
+  { files }: FileSyncOptions,
+): Promise<Manifest> {
+  const { client, signal, workingDirectory, note } = context;
   const here = files.environment["PWD"];
   const mounts = manifest.services.flatMap(({ template }) => mountsOf(template));
   if (!here || !mounts.some(({ source }) => source?.startsWith(here))) return manifest;
@@ -29,4 +38,4 @@ const takePathsFromHere: SubmissionStep = async (session, manifest, { files }) =
   const isUpgraded = !nodes.some(({ version }) => version.startsWith("0.1."));
   const around = { files, workingDirectory, running, isUpgraded, note };
   return { ...manifest, services: withPathsFromHere(manifest, around) };
-};
+}

@@ -1,9 +1,9 @@
-import type { LoadedPiece } from "../../../features/file-sync/io/parcel.ts";
-import type { Session } from "../../session/session.ts";
+import type { DeployContext } from "../../../../api/client/deploy-context.ts";
+import type { LoadedPiece } from "../parcel.ts";
 
 /** Sends those that the daemon lacks; resolves with how many bytes that was. */
 export async function upload(
-  { client, signal }: Session,
+  { client, signal }: DeployContext,
   pieces: readonly LoadedPiece[],
 ): Promise<number> {
   const digests = [...new Set(pieces.map(({ digest }) => digest))];

@@ -1,46 +1,45 @@
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ImageFacts } from "../../../agent/runtime/image-store.ts";
-import { readArchive } from "../../../features/images/io/archive.ts";
-import { codeOf } from "../../../lib/index.ts";
-import { pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
-import { openFileStore } from "../../../transport/blobs/io/file-store.ts";
-import { bytes } from "../../output/table.ts";
-import { CliError } from "../../session/cli-error.ts";
-import type { Session } from "../../session/session.ts";
+import type { ImageFacts } from "../../../../agent/runtime/image-store.ts";
+import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
+import { bytes } from "../../../../lib/bytes-text.ts";
+import { codeOf } from "../../../../lib/index.ts";
+import { pinnedByContent, withoutPin } from "../../../../model/spec/index.ts";
+import { openFileStore } from "../../../../transport/blobs/io/file-store.ts";
+import { readArchive } from "../archive.ts";
 import { readDocker } from "./docker-command.ts";
 
 const progressEveryMs = 2_000;
 
 /** Sees to it that a member has an image of this machine. Gives what to say of its platform. */
 export async function deliverImage(
-  session: Session,
+  context: DeployContext,
   name: string,
   { id, fingerprint, platform, isBuilt }: ImageFacts & { readonly isBuilt: boolean },
 ): Promise<readonly string[]> {
-  const { client, signal } = session;
+  const { client, signal } = context;
   const image = pinnedByContent(name, fingerprint);
   const { isThere, notices } = await client
     .call("offerImage", { body: { image, platform, isBuilt }, signal })
     .catch((error: unknown) => {
       if (codeOf(error) !== "not_found") throw error;
-      throw new CliError(
+      throw new DeployError(
         "conflict",
         "The daemon that was asked takes no images. Upgrade all machines first.",
       );
     });
-  if (!isThere) await upload(session, image, id);
+  if (!isThere) await upload(context, image, id);
   return notices;
 }
 
-async function upload(session: Session, image: string, id: string): Promise<void> {
-  const { client, signal, now } = session;
-  const say = (text: string) => session.note(`${withoutPin(image)}: ${text}\n`);
+async function upload(context: DeployContext, image: string, id: string): Promise<void> {
+  const { client, signal, now } = context;
+  const say = (text: string) => context.note(`${withoutPin(image)}: ${text}\n`);
   say("packing it for the cluster");
   await using directory = await mkdtempDisposable(join(tmpdir(), "skein-image-"));
   const pieces = await openFileStore(directory.path);
-  const parcel = await readDocker(session, ["image", "save", id], (archive) =>
+  const parcel = await readDocker(context, ["image", "save", id], (archive) =>
     readArchive(archive, pieces, { signal }),
   );
   const load = async () =>
@@ -62,7 +61,7 @@ async function upload(session: Session, image: string, id: string): Promise<void
   for (const piece of missing) await client.upload(piece, counting(piece.digest), { signal });
   say(`sent ${total}`);
   if ((await load()).length === 0) return;
-  throw new CliError(
+  throw new DeployError(
     "conflict",
     `Layers of ${withoutPin(image)} were removed from the node while the others were sent. Try again.`,
   );

@@ -1,13 +1,13 @@
-import { messageOf } from "../../../lib/index.ts";
-import { loginName, registryOf } from "../../../model/spec/images/registry-login.ts";
+import type { DeployContext } from "../../../../api/client/deploy-context.ts";
+import { messageOf } from "../../../../lib/index.ts";
+import { loginName, registryOf } from "../../../../model/spec/images/registry-login.ts";
 import {
   containersOf,
   fingerprintIn,
   imagesOfContainer,
   type Manifest,
   neverPulls,
-} from "../../../model/spec/index.ts";
-import type { Session } from "../../session/session.ts";
+} from "../../../../model/spec/index.ts";
 import { dockerLoginFor } from "./docker-logins.ts";
 import { storeLogin } from "./store-login.ts";
 
@@ -16,7 +16,7 @@ import { storeLogin } from "./store-login.ts";
  * others. What goes wrong is a warning: their images may well be had without.
  */
 export async function handOverLogins(
-  session: Session,
+  context: DeployContext,
   { namespace, services }: Pick<Manifest, "namespace" | "services">,
 ): Promise<void> {
   const pulled = services
@@ -25,18 +25,18 @@ export async function handOverLogins(
     .filter((image) => !image.startsWith("/") && fingerprintIn(image) === undefined);
   for (const registry of new Set(pulled.map(registryOf))) {
     try {
-      const login = await dockerLoginFor(session, registry);
+      const login = await dockerLoginFor(context, registry);
       if (login === undefined) continue;
-      const { isNew } = await storeLogin(session, loginName(registry, namespace), login, {
+      const { isNew } = await storeLogin(context, loginName(registry, namespace), login, {
         goesWithUsers: true,
       });
       if (isNew)
-        session.note(
+        context.note(
           `Your login to ${registry} is kept, sealed, while services of ${namespace} use it.\n`,
         );
     } catch (error) {
-      session.signal.throwIfAborted();
-      session.note(`warning: no login to ${registry} is handed over: ${messageOf(error)}\n`);
+      context.signal.throwIfAborted();
+      context.note(`warning: no login to ${registry} is handed over: ${messageOf(error)}\n`);
     }
   }
 }

@@ -1,8 +1,8 @@
-import type { DeliveriesView } from "../../../api/contract/index.ts";
-import { below } from "../../../features/file-sync/index.ts";
-import { counted } from "../../../lib/index.ts";
-import { runsPerNode } from "../../../model/spec/index.ts";
-import { bytes } from "../../output/table.ts";
+import type { DeliveriesView } from "../../../../api/contract/index.ts";
+import { bytes } from "../../../../lib/bytes-text.ts";
+import { counted } from "../../../../lib/index.ts";
+import { runsPerNode } from "../../../../model/spec/index.ts";
+import { below } from "../../index.ts";
 import type { Shipment } from "./shipments.ts";
 
 const maxNamed = 3;

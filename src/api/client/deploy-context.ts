@@ -1,0 +1,28 @@
+import { CodedError } from "../../lib/index.ts";
+import type { BareClient } from "./client.ts";
+
+/**
+ * The inputs that all deploy steps share. The steps live in `io/deploy/` of the features that own
+ * them and reach the cluster only through the API, so they can run in any process.
+ */
+export type DeployContext = {
+  readonly client: Pick<BareClient, "call" | "upload">;
+  /** The base of relative paths. */
+  readonly workingDirectory: string;
+  /** Locates the home directory and Docker's configuration, and is passed to `docker`. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** The caller's name for the cluster. `x-context` may match it if the cluster has no name. */
+  readonly context?: string | undefined;
+  /** Receives progress, warnings and build output, with their line breaks. */
+  readonly note: (text: string) => void;
+  readonly now: () => number;
+  readonly signal: AbortSignal;
+};
+
+/**
+ * A deploy step failed on the client's side.
+ * - `usage`: the project is invalid, or a file that it names cannot be read.
+ * - `conflict`: the cluster cannot accept the project in its current state.
+ * - `failed`: a local tool, such as `docker`, failed.
+ */
+export class DeployError extends CodedError<"usage" | "conflict" | "failed"> {}

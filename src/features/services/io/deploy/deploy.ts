@@ -1,0 +1,103 @@
+import type { DeployContext } from "../../../../api/client/deploy-context.ts";
+import type { AppliedChanges, RouteResponse, ServiceView } from "../../../../api/contract/index.ts";
+import { isJobMode, type Manifest } from "../../../../model/spec/index.ts";
+import { orphansAmong } from "./orphans.ts";
+import { type PrepareOptions, prepareServices } from "./prepare.ts";
+
+type Changes = AppliedChanges["changes"];
+
+export type DeployOptions = PrepareOptions & {
+  /** False: without a quorum the deploy fails instead of being queued. */
+  readonly queue?: boolean | undefined;
+  /** Names of services that get new containers even if they are unchanged. */
+  readonly recreate?: readonly string[] | undefined;
+  /** Removes the services of the namespace that the manifest does not define. */
+  readonly removeOrphans?: boolean | undefined;
+  /** Called before orphans are removed. If it rejects, no service changes. */
+  readonly confirmRemoval?: (orphans: readonly ServiceView[]) => Promise<void>;
+};
+
+type DeployResult = {
+  readonly applied: RouteResponse<"applyServices">;
+  readonly removed: readonly { readonly namespace: string; readonly name: string }[];
+  /** When builds and uploads were done. Earlier events do not belong to this rollout. */
+  readonly preparedAtMs: number;
+};
+
+/**
+ * Deploys a manifest: uploads what it references, then applies its services in one change.
+ * Resolves when the cluster has accepted the change, without waiting for the rollout.
+ * @throws DeployError, ApiError
+ */
+export async function deploy(
+  context: DeployContext,
+  manifest: Manifest,
+  options: DeployOptions,
+): Promise<DeployResult> {
+  const { client, signal, note } = context;
+  const { namespace } = manifest;
+  const { isDryRun, files, pull, removeOrphans, queue = true, recreate = [] } = options;
+  const services = await prepareServices(context, manifest, options);
+  const preparedAtMs = context.now();
+  const present =
+    removeOrphans || recreate.length > 0
+      ? await client.call("listServices", { query: { namespace }, signal })
+      : [];
+  const orphans = removeOrphans ? orphansAmong(present, files) : [];
+  if (orphans.length > 0 && !isDryRun) await options.confirmRemoval?.(orphans);
+  const removed = orphans.map(({ name }) => ({ namespace, name }));
+  const applied = await client.call("applyServices", {
+    // A queued change is applied later, when this client is no longer there to restart services.
+    query: { queue: queue && recreate.length === 0 ? "true" : "false" },
+    body: { services, dryRun: isDryRun, pull, ...(removed.length > 0 && { remove: removed }) },
+    signal,
+  });
+  const verb = isDryRun ? "would remove" : "removed";
+  for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);
+  const before = present.filter(({ name }) => recreate.includes(name));
+  const changes = await withRestarts(context, applied.changes, { before, isDryRun });
+  return { applied: { ...applied, changes }, removed, preparedAtMs };
+}
+
+/**
+ * Restarts those of the services that were there `before` and that the changes
+ * give no new containers anyway. A job is not run again.
+ */
+export async function withRestarts(
+  { client, signal, note }: DeployContext,
+  changes: Changes,
+  { before, isDryRun }: { readonly before: readonly ServiceView[]; readonly isDryRun: boolean },
+): Promise<Changes> {
+  const all: Changes = [];
+  for (const change of changes) {
+    const { namespace, name } = change;
+    const old = before.find((each) => each.name === name);
+    if (old?.job?.schedule === null && change.action === "none")
+      note(
+        `notice: ${name} is a job, and is not run again. For that: skein job run ${namespace}/${name}\n`,
+      );
+    if (
+      old === undefined ||
+      old.spec.isStopped ||
+      isJobMode(old.spec.mode) ||
+      (change.revision ?? 0) > old.revision
+    ) {
+      all.push(change);
+      continue;
+    }
+    const request = {
+      params: { namespace, name },
+      query: { queue: "false" },
+      body: { action: "restart" },
+      signal,
+    } as const;
+    const restart = isDryRun ? undefined : await client.call("steerService", request);
+    all.push({
+      ...change,
+      ...restart?.changes[0],
+      action: "update",
+      details: [...change.details, "new containers"],
+    });
+  }
+  return all;
+}

@@ -1,0 +1,55 @@
+import type { DeployContext } from "../../../../api/client/deploy-context.ts";
+import { refuseOtherCluster } from "../../../../api/client/right-cluster.ts";
+import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
+import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
+import { deliverFiles } from "../../../file-sync/io/deploy/step.ts";
+import type { BuildOptions } from "../../../images/io/deploy/built-images.ts";
+import { handOverLogins } from "../../../images/io/deploy/hand-over.ts";
+import { storeValues, type ValueOptions } from "../../../secrets/io/deploy/store-values.ts";
+import { fittedToDaemon } from "./first-daemons.ts";
+
+export type PrepareOptions = BuildOptions &
+  FileSyncOptions &
+  ValueOptions & {
+    /** False: local Docker credentials are not stored in the cluster. */
+    readonly registryAuth?: boolean | undefined;
+  };
+
+/**
+ * Uploads the images, files, secrets and registry credentials that exist only on this host, and
+ * returns specs that reference them by digest or version. No service changes until they are applied.
+ * A step that the manifest does not need sends no request. A dry run builds and stores nothing.
+ */
+export async function prepareServices(
+  context: DeployContext,
+  source: Manifest,
+  options: PrepareOptions,
+): Promise<ServiceSpec[]> {
+  const { isDryRun, only, registryAuth = true } = options;
+  await refuseOtherCluster(context, source.context);
+  const built = await buildImages(context, source, options);
+  const synced = await deliverFiles(context, built, options);
+  // Filter only now: how a directory is synced depends on all services that mount it.
+  const services = synced.services.filter(
+    ({ name }) => only?.some((each) => each.name === name) ?? true,
+  );
+  // Reject an old daemon by its version, before a route that it lacks gives a confusing error.
+  const beforeStoring = () => fittedToDaemon(context, services);
+  const manifest = await storeValues(
+    context,
+    { ...synced, services },
+    { ...options, beforeStoring },
+  );
+  if (registryAuth && !isDryRun) await handOverLogins(context, manifest);
+  return await fittedToDaemon(context, manifest.services);
+}
+
+async function buildImages(
+  context: DeployContext,
+  manifest: Manifest,
+  options: BuildOptions,
+): Promise<Manifest> {
+  if (manifest.builds === undefined) return manifest;
+  const { withBuiltImages } = await import("../../../images/io/deploy/built-images.ts");
+  return await withBuiltImages(context, manifest, options);
+}
